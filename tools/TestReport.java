@@ -10,13 +10,13 @@ import javax.xml.parsers.DocumentBuilderFactory;
 import org.w3c.dom.Element;
 
 /**
- * Tells which tests failed and which promise each of them guards, and counts. The last line is for machines.
+ * Tells which tests failed and which guarantee each of them guards, and counts. The last line is for machines.
  *
  * Usage: java TestReport.java STAGES_PASSED [FAILED_STAGE]
  */
 final class TestReport {
     private static final int SHOWN_LINES = 12;
-    private static final Pattern PROMISE = Pattern.compile("@Promise\\(\\{?([^)}]*)\\}?\\)");
+    private static final Pattern GUARDS = Pattern.compile("@Guards\\(\\{?([^)}]*)\\}?\\)");
 
     private int passed;
     private int failed;
@@ -58,24 +58,24 @@ final class TestReport {
         failed++;
         var name = test.getAttribute("name");
         System.out.println("FAILED " + test.getAttribute("classname") + "." + name
-                + promises(test.getAttribute("classname"), name).map(guarded -> " (guards " + guarded + ")").orElse(""));
+                + guarantees(test.getAttribute("classname"), name).map(guarded -> " (guards " + guarded + ")").orElse(""));
         trouble.getTextContent().strip().lines().limit(SHOWN_LINES).forEach(line -> System.out.println("    " + line));
     }
 
     /** What the annotation of the method, or else of its class, says in the source. */
-    private Optional<String> promises(String type, String name) throws IOException {
+    private Optional<String> guarantees(String type, String name) throws IOException {
         var source = source(type.substring(type.lastIndexOf('.') + 1).replaceFirst("[$(].*", ""));
         if (source.isEmpty()) return Optional.empty();
         var method = Pattern.compile("\\bvoid " + Pattern.quote(name.replaceFirst("\\W.*", "")) + "\\(").matcher(source.get());
         int end = method.find() ? method.start() : 0;
         int begin = Math.max(source.get().lastIndexOf("\n    }\n", end), source.get().lastIndexOf("\nclass ", end));
-        var ofMethod = begin < 0 ? Optional.<String>empty() : promiseIn(source.get().substring(begin, end));
-        return ofMethod.or(() -> promiseIn(source.get().substring(0, Math.max(0, source.get().indexOf("class ")))));
+        var ofMethod = begin < 0 ? Optional.<String>empty() : guaranteeIn(source.get().substring(begin, end));
+        return ofMethod.or(() -> guaranteeIn(source.get().substring(0, Math.max(0, source.get().indexOf("class ")))));
     }
 
-    private static Optional<String> promiseIn(String text) {
-        var matcher = PROMISE.matcher(text);
-        return matcher.find() ? Optional.of(matcher.group(1).replace("P.", "").strip()) : Optional.empty();
+    private static Optional<String> guaranteeIn(String text) {
+        var matcher = GUARDS.matcher(text);
+        return matcher.find() ? Optional.of(matcher.group(1).replace("Guarantee.", "").strip()) : Optional.empty();
     }
 
     private Optional<String> source(String type) throws IOException {

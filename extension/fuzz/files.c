@@ -69,7 +69,7 @@ seal(int name, uint8 *content, size_t length)
 }
 
 static void
-give_files(PgrStoreVisit visit, void *argument)
+give_files(PgrStateFileVisit visit, void *argument)
 {
 	const uint8 *at = input;
 	size_t		left = input_length;
@@ -106,7 +106,7 @@ LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 	{
 		if (now > 1000)
 			pgr_event_time(&event);
-		else if (!pgr_event_start(&event, 42, false, problem, sizeof(problem)))
+		else if (!pgr_border_start_event(&event, 42, false, problem, sizeof(problem)))
 			break;
 		/* The same input is the same story, whatever the clock shows. */
 		pgr_store_u64(bytes + 1, (uint64) now);

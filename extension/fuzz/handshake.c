@@ -11,20 +11,20 @@
 #include "peers/internal.h"
 
 PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-int			pgr_net_used = 0;
+int			pgr_connections_used = 0;
 PgrPeer		pgr_peers[PGR_MAX_NODES];
-int64		pgr_net_start_number = 7;
+int64		pgr_connections_start_number = 7;
 
 static int64 queued;
 
 void
-pgr_net_drop(PgrConnection *c)
+pgr_connections_drop(PgrConnection *c)
 {
 	PROMISE(false);
 }
 
 bool
-pgr_net_queue(PgrConnection *c, const uint8 *bytes, int32 length)
+pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length)
 {
 	uint8	   *copy = exact_copy(bytes, length);
 

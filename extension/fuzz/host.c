@@ -44,16 +44,16 @@ pgr_collation_versions(void)
 	return "libc 2.36, icu 153.120";
 }
 
-void		(*host_files) (PgrStoreVisit visit, void *argument) = NULL;
+void		(*host_files) (PgrStateFileVisit visit, void *argument) = NULL;
 
 int64
-pgr_max_failover_lag_bytes(void)
+pgr_settings_max_lag_bytes(void)
 {
 	return -1;
 }
 
 bool
-pgr_store_each(PgrStoreVisit visit, void *argument, char *problem, size_t size)
+pgr_state_directory_each(PgrStateFileVisit visit, void *argument, char *problem, size_t size)
 {
 	if (host_files != NULL)
 		host_files(visit, argument);
@@ -67,7 +67,7 @@ pgr_is_node_name(const char *name)
 }
 
 bool
-pgr_is_host(const char *host)
+pgr_nodes_is_host(const char *host)
 {
 	return host[0] != '\0';
 }

@@ -22,7 +22,7 @@ extern int	LLVMFuzzerTestOneInput(const uint8 *data, size_t size);
 	} while (0)
 
 /* The files that border.c finds in the state directory when it writes a start. */
-extern void (*host_files) (PgrStoreVisit visit, void *argument);
+extern void (*host_files) (PgrStateFileVisit visit, void *argument);
 
 /* A copy of exactly this size, so that the sanitizer sees every byte read beyond it. */
 static inline uint8 *

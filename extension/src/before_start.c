@@ -81,7 +81,7 @@ static Child children[CHILDREN] = {{run_helper}, {run_voter}, {run_resolver}};
 static void
 become_child(pid_t parent, int death_signal)
 {
-	pgr_in_prestart = true;
+	pgr_is_before_start = true;
 	/* Of a server that has ended it points to nothing. */
 	ProcGlobal = NULL;
 	on_exit_reset();
@@ -95,14 +95,14 @@ static void
 run_helper(void)
 {
 	(void) setpgid(0, 0);
-	pgr_helper_main();
+	pgr_job_main();
 }
 
 static void
 run_voter(void)
 {
 	close(pgr_data_lock_fd);
-	pgr_voter_child_main();
+	pgr_worker_voter_child_main();
 }
 
 static void
@@ -230,7 +230,7 @@ tend_children(int first)
 /*
  * Signals are blocked here, and stay so for the caller: none is lost.  (Since
  * 16 the postmaster has let them in.)  The operator's stop is answered at once;
- * the marker stays for the next start.
+ * the job file stays for the next start.
  */
 static void
 wait_with_children(int first, int64 until, bool (*is_over) (void))
@@ -283,13 +283,13 @@ await_files(void)
 	if (!pgr_loaded_file_is_gone(path, sizeof(path)))
 		return;
 	snprintf(why, sizeof(why), "the server waits for file \"%.300s\", which it needs to start", path);
-	pgr_failure_set(InvalidXLogRecPtr, why);
+	pgr_restart_failure_set(InvalidXLogRecPtr, why);
 	ereport(LOG,
 			(errmsg("pg_replica votes, and starts the server again when file \"%s\" is there", path),
 			 errhint("Install its package again, or stop the server and take the library out of shared_preload_libraries.")));
 	pgr_addresses_recall();
 	wait_with_children(VOTER, PG_INT64_MAX, is_startable);
-	pgr_failure_set(InvalidXLogRecPtr, "");
+	pgr_restart_failure_set(InvalidXLogRecPtr, "");
 }
 
 static void
@@ -304,15 +304,15 @@ start_anew(void)
 }
 
 static void
-do_work(const PgrMarker *marker)
+do_work(const PgrJob *job)
 {
 	ereport(LOG,
 			(errmsg("pg_replica %s this node from node \"%s\" before the server starts",
-					marker->work == PGR_WORK_REWIND ? "rewinds" : "clones",
-					marker->standby[0] != '\0' ? marker->standby : marker->source),
-			 marker->why[0] != '\0' ? errdetail("%s", marker->why) : 0));
-	pg_atomic_write_u32(&pgr_work->work, marker->work);
-	pgr_prestart_note_pending(marker->work);
+					job->work == PGR_WORK_REWIND ? "rewinds" : "clones",
+					job->standby[0] != '\0' ? job->standby : job->source),
+			 job->why[0] != '\0' ? errdetail("%s", job->why) : 0));
+	pg_atomic_write_u32(&pgr_work->work, job->work);
+	pgr_order_note_pending(job->work);
 	/* The helper asks another server at once. */
 	pgr_addresses_recall();
 	wait_with_children(HELPER, PG_INT64_MAX, NULL);
@@ -361,7 +361,7 @@ assert_standby(void)
 		ereport(LOG,
 				(errmsg("pg_replica removed the histories of newer timelines, which this node's data cannot reach"),
 				 errdetail("Its WAL goes on behind the point where they began. The primary has it rewound if necessary.")));
-	removed = pgr_placeholders_remove();
+	removed = pgr_history_remove_placeholders();
 	if (removed > 0)
 		ereport(LOG, (errmsg("pg_replica removed %d placeholders of timelines that were never used", removed)));
 	completed = pgr_segments_complete();
@@ -391,9 +391,9 @@ pause_after_failures(void)
 }
 
 void
-pgr_prestart_run(void)
+pgr_before_start_run(void)
 {
-	PgrMarker	marker;
+	PgrJob	job;
 	bool		found = false;
 	char		problem[512];
 
@@ -405,7 +405,7 @@ pgr_prestart_run(void)
 	/* a directory that a mistaken setting names is not made */
 	if (!pgr_config.valid && !pgr_file_exists(pgr_state_dir))
 		ereport(LOG, (errmsg("pg_replica has no state directory \"%s\"", pgr_state_dir)));
-	else if (!pgr_store_open(pgr_state_dir, problem, sizeof(problem)))
+	else if (!pgr_state_directory_open(pgr_state_dir, problem, sizeof(problem)))
 	{
 		if (!pgr_file_exists(PGR_FIRST_DATABASE))
 			ereport(FATAL,
@@ -413,19 +413,19 @@ pgr_prestart_run(void)
 					 errhint("Make the state directory accessible again.")));
 		ereport(LOG, (errmsg("pg_replica cannot use its state directory: %s", problem)));
 	}
-	else if (!pgr_marker_read(&marker, &found, problem, sizeof(problem)))
+	else if (!pgr_job_file_read(&job, &found, problem, sizeof(problem)))
 		ereport(FATAL,
 				(errmsg("pg_replica cannot tell whether work on this data directory is unfinished: %s", problem),
 				 errhint("Mend or remove the file; without it a rewind or clone is not finished, and the server must not use data that is half replaced.")));
 	pgr_nodes_recall();
 	if (found)
 	{
-		if (strcmp(marker.node, pgr_node_name) != 0)
+		if (strcmp(job.node, pgr_node_name) != 0)
 			ereport(FATAL,
 					(errmsg("the state directory \"%s\" belongs to node \"%s\", and this is node \"%s\"",
-							pgr_state_dir, marker.node, pgr_node_name),
+							pgr_state_dir, job.node, pgr_node_name),
 					 errhint("Give each node a state directory of its own.")));
-		do_work(&marker);
+		do_work(&job);
 	}
 	if (pgr_promotion_end_forget())
 		pgr_restart_exec();

@@ -1,16 +1,16 @@
 /*
  * before_start.h
  *		Work that needs Postgres to be down, done before it starts: rewind and
- *		clone, driven by a marker file that survives a power loss.
+ *		clone, driven by a job file that survives a power loss.
  */
-#ifndef PGR_PRESTART_H
-#define PGR_PRESTART_H
+#ifndef PGR_BEFORE_START_H
+#define PGR_BEFORE_START_H
 
 /*
  * In _PG_init of a configured server, last of all: makes sure this start is
  * one of a standby, removes placeholder history files, and does the ordered
  * work, if any.  After work it does not return: the server is re-executed.
  */
-extern void pgr_prestart_run(void);
+extern void pgr_before_start_run(void);
 
-#endif							/* PGR_PRESTART_H */
+#endif							/* PGR_BEFORE_START_H */

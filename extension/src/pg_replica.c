@@ -55,7 +55,7 @@ static bool
 only_prints_a_setting(void)
 {
 	int			count;
-	char	  **words = pgr_strings_of("/proc/self/cmdline", 0, &count);
+	char	  **words = pgr_command_line_strings("/proc/self/cmdline", 0, &count);
 	PgrOptions	options = {0};
 	const char *value;
 	char		letter;
@@ -63,7 +63,7 @@ only_prints_a_setting(void)
 	if (words == NULL || count == 0)
 		return false;
 	options.words = words + 1;
-	while ((letter = pgr_next_option(&options, &value)) != 0)
+	while ((letter = pgr_command_line_next_option(&options, &value)) != 0)
 		if (letter == 'C')
 			return true;
 	return false;
@@ -90,8 +90,8 @@ shmem_startup(void)
 	pgr_other_reset();
 	pgr_assistant_reset();
 	pgr_promotion_withdraw();
-	(void) pgr_placeholders_remove();
-	pgr_pending_settings_note();
+	(void) pgr_history_remove_placeholders();
+	pgr_reload_note_pending();
 }
 
 /*
@@ -108,25 +108,25 @@ _PG_init(void)
 	if (!process_shared_preload_libraries_in_progress)
 		return;
 
-	pgr_config_define();
+	pgr_settings_define();
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
 		pgr_standby_signal_lift();
 	if (IsUnderPostmaster || !IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
 
-	pgr_config_load();
+	pgr_configuration_load();
 	if (!pgr_config.configured)
 		return;
 	if (only_prints_a_setting())
 	{
-		pgr_config_force();
+		pgr_settings_force();
 		return;
 	}
 
 	pgr_collation_look();
 	pgr_restart_init();
-	pgr_work_init();
-	pgr_config_force();
+	pgr_order_init();
+	pgr_settings_force();
 
 	pgr_gate_init();
 	pgr_replay_init();
@@ -153,5 +153,5 @@ _PG_init(void)
 	shmem_startup_hook = shmem_startup;
 
 	/* may fork, take long, and re-execute the server */
-	pgr_prestart_run();
+	pgr_before_start_run();
 }

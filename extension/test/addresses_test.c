@@ -35,14 +35,14 @@ pgr_addresses_of(int node, PgrAddress *out, int max)
 static int	told = 0;			/* so many addresses of that node has the network */
 
 void
-pgr_net_set_addresses(int node, const PgrAddress *addresses, int n)
+pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n)
 {
 	if (node == MOVED)
 		told = n;
 }
 
 bool
-pgr_store_replace(const char *name, const void *content, int32 length, char *problem, size_t size)
+pgr_state_directory_replace(const char *name, const void *content, int32 length, char *problem, size_t size)
 {
 	writes++;
 	if (!disk_fails)
@@ -51,7 +51,7 @@ pgr_store_replace(const char *name, const void *content, int32 length, char *pro
 }
 
 uint8 *
-pgr_store_read(const char *name, int32 *length, bool *missing, char *problem, size_t size)
+pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *problem, size_t size)
 {
 	*length = (int32) strlen(written);
 	return (uint8 *) strdup(written);

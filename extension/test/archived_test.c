@@ -100,20 +100,20 @@ main(int argc, char **argv)
 
 	/* The source was writing the fifth when it had been copied, and has the sixth in store. */
 	control.minRecoveryPoint = (XLogRecPtr) 5 * SEGMENT + 100;
-	pgr_archived_by_source("copy", false);
+	pgr_archive_status_from_source("copy", false);
 	CHECK(!is_there(STATUS "0000000200000000%08X.ready", 3));
 	for (int segment = 3; segment <= 6; segment++)
 		CHECK_OR_SAY(is_there(STATUS "0000000200000000%08X.done", segment) == (segment < 5), " for segment %d", segment);
 
 	/* A base backup has nothing but what it needs, also that of a standby, which has such a point, too. */
-	pgr_archived_by_source("copy", true);
+	pgr_archive_status_from_source("copy", true);
 	CHECK(is_there(STATUS "0000000200000000%08X.done", 5) && is_there(STATUS "0000000200000000%08X.done", 6));
 
 	/* A standby's archiver tries the real history, which is its work, and one placeholder. */
 	CHECK(chdir("copy") == 0);
 	make(XLOGDIR "/archive_status/%08X.history.ready", 2);
 	make(XLOGDIR "/archive_status/%08X.history.ready", 3);
-	pgr_archived_numbers_are_others();
+	pgr_archive_status_numbers_are_others();
 	CHECK(is_there(XLOGDIR "/archive_status/%08X.history.ready", 2));
 	CHECK(is_there(XLOGDIR "/archive_status/%08X.history.done", 3));
 	CHECK(!is_there(XLOGDIR "/archive_status/%08X.history.done", 4));
@@ -121,10 +121,10 @@ main(int argc, char **argv)
 	/* What is still to be archived stays, unless there is a copy. */
 	CHECK(rename(XLOGDIR "/archive_status/000000020000000000000004.done",
 				 XLOGDIR "/archive_status/000000020000000000000004.ready") == 0 && mkdir("copies", 0700) == 0);
-	CHECK(pgr_archived_remove((XLogRecPtr) 5 * SEGMENT + 100, NULL) == 1);
+	CHECK(pgr_archive_status_remove_archived((XLogRecPtr) 5 * SEGMENT + 100, NULL) == 1);
 	CHECK(!is_there(XLOGDIR "/0000000200000000%08X", 3) && is_there(XLOGDIR "/0000000200000000%08X", 4));
 	make("copies/0000000200000000%08X", 4);
-	CHECK(pgr_archived_remove((XLogRecPtr) 5 * SEGMENT + 100, "copies") == 1);
+	CHECK(pgr_archive_status_remove_archived((XLogRecPtr) 5 * SEGMENT + 100, "copies") == 1);
 	CHECK(!is_there(XLOGDIR "/0000000200000000%08X", 4) && is_there(XLOGDIR "/0000000200000000%08X", 5));
 
 	return verdict("archived_test");

@@ -32,7 +32,7 @@ left_of_environment(void)
 	static char names[1024];
 
 	names[0] = '\0';
-	pgr_forget_client_environment();
+	pgr_conninfo_forget_environment();
 	for (char **entry = environ; *entry != NULL; entry++)
 		if (strncmp(*entry, "PG", 2) == 0)
 			snprintf(names + strlen(names), sizeof(names) - strlen(names), "%s ", *entry);

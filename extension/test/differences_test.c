@@ -33,7 +33,7 @@ superuser(void)
 }
 
 void
-pgr_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem, const char *fix)
+pgr_check_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem, const char *fix)
 {
 	size_t used = strlen(said);
 

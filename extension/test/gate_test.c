@@ -25,7 +25,7 @@ int			WaitLatch(Latch *latch, int events, long timeout, uint32 info) { return 0;
 void		ResetLatch(Latch *latch) {}
 void		ProcessWalRcvInterrupts(void) {}
 void		ProcessInterrupts(void) {}
-void		pgr_resolve_soon(void) {}
+void		pgr_addresses_resolve_soon(void) {}
 bool		pgr_slotsync_conninfo(char *conninfo, size_t size, char **why) { abort(); }
 void		pgr_slotsync_connected(void) { abort(); }
 
@@ -46,14 +46,14 @@ pgr_is_other_cluster(const char *name)
 }
 
 bool
-pgr_conninfo_to(char *out, size_t size, const char *name, const char *dbname, const char *application_name)
+pgr_other_cluster_conninfo(char *out, size_t size, const char *name, const char *dbname, const char *application_name)
 {
 	out[0] = '\0';
 	return true;
 }
 
 void
-pgr_forget_client_environment(void)
+pgr_conninfo_forget_environment(void)
 {
 }
 

@@ -145,45 +145,45 @@ test_identity(void)
 }
 
 static void
-test_marker(void)
+test_job_file(void)
 {
-	PgrMarker	marker;
-	PgrMarker	read;
+	PgrJob	job;
+	PgrJob	read;
 	char		golden[4096];
 	bool		missing;
 	bool		found;
 	int32		length;
 	uint8	   *written;
 
-	memset(&marker, 0, sizeof(marker));
-	strlcpy(marker.node, "n1", sizeof(marker.node));
-	strlcpy(marker.source, "n2", sizeof(marker.source));
-	strlcpy(marker.why, "its WAL went past the fork", sizeof(marker.why));
-	marker.work = PGR_WORK_REWIND;
-	marker.step = PGR_STEP_STAGED;
-	marker.failures = 2;
-	marker.identity_length = 3;
-	memcpy(marker.identity, "\1\2\377", 3);
-	CHECK(pgr_marker_write(&marker, problem, sizeof(problem)));
-	written = pgr_store_read(PGR_STORE_WORK, &length, &missing, problem, sizeof(problem));
+	memset(&job, 0, sizeof(job));
+	strlcpy(job.node, "n1", sizeof(job.node));
+	strlcpy(job.source, "n2", sizeof(job.source));
+	strlcpy(job.why, "its WAL went past the fork", sizeof(job.why));
+	job.work = PGR_WORK_REWIND;
+	job.step = PGR_STEP_STAGED;
+	job.failures = 2;
+	job.identity_length = 3;
+	memcpy(job.identity, "\1\2\377", 3);
+	CHECK(pgr_job_file_write(&job, problem, sizeof(problem)));
+	written = pgr_state_directory_read(PGR_STORE_WORK, &length, &missing, problem, sizeof(problem));
 	CHECK(golden_kept("work", written, length, golden, sizeof(golden)) == length);
 	CHECK(memcmp(golden, written, length) == 0);
-	CHECK(pgr_store_replace(PGR_STORE_WORK, golden, length, problem, sizeof(problem)));
-	CHECK(pgr_marker_read(&read, &found, problem, sizeof(problem)) && found);
-	CHECK(memcmp(&read, &marker, sizeof(marker)) == 0);
+	CHECK(pgr_state_directory_replace(PGR_STORE_WORK, golden, length, problem, sizeof(problem)));
+	CHECK(pgr_job_file_read(&read, &found, problem, sizeof(problem)) && found);
+	CHECK(memcmp(&read, &job, sizeof(job)) == 0);
 
 	/* Lines that are there only where there is something to say; the first release leaves them out, and does not mind them. */
-	strlcpy(marker.standby, "n3", sizeof(marker.standby));
-	marker.timeline = 2;
-	marker.fork = UINT64CONST(0x1500F8D38);
-	CHECK(pgr_marker_write(&marker, problem, sizeof(problem)));
-	CHECK(pgr_marker_read(&read, &found, problem, sizeof(problem)) && found);
-	CHECK(memcmp(&read, &marker, sizeof(marker)) == 0);
+	strlcpy(job.standby, "n3", sizeof(job.standby));
+	job.timeline = 2;
+	job.fork = UINT64CONST(0x1500F8D38);
+	CHECK(pgr_job_file_write(&job, problem, sizeof(problem)));
+	CHECK(pgr_job_file_read(&read, &found, problem, sizeof(problem)) && found);
+	CHECK(memcmp(&read, &job, sizeof(job)) == 0);
 
 	/* "pg_replica work 1", and what a later release may write */
 	golden[16] = '2';
-	CHECK(pgr_store_replace(PGR_STORE_WORK, golden, length, problem, sizeof(problem)));
-	CHECK(!pgr_marker_read(&read, &found, problem, sizeof(problem)) && found);
+	CHECK(pgr_state_directory_replace(PGR_STORE_WORK, golden, length, problem, sizeof(problem)));
+	CHECK(!pgr_job_file_read(&read, &found, problem, sizeof(problem)) && found);
 	CHECK(strstr(problem, "has format 2, this release of pg_replica reads 1") != NULL);
 	free(written);
 }
@@ -196,13 +196,13 @@ test_start_number(void)
 	int32		length;
 	uint8	   *written;
 
-	CHECK(pgr_store_replace(PGR_STORE_START_NUMBER, "41\n", 3, problem, sizeof(problem)));
-	CHECK(pgr_store_next_start(problem, sizeof(problem)) == 42);
-	written = pgr_store_read(PGR_STORE_START_NUMBER, &length, &missing, problem, sizeof(problem));
+	CHECK(pgr_state_directory_replace(PGR_STORE_START_NUMBER, "41\n", 3, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_next_start(problem, sizeof(problem)) == 42);
+	written = pgr_state_directory_read(PGR_STORE_START_NUMBER, &length, &missing, problem, sizeof(problem));
 	CHECK(golden_kept("startnumber", written, length, golden, sizeof(golden)) == length);
 	CHECK(memcmp(golden, written, length) == 0);
-	CHECK(pgr_store_replace(PGR_STORE_START_NUMBER, golden, length, problem, sizeof(problem)));
-	CHECK(pgr_store_next_start(problem, sizeof(problem)) == 43);
+	CHECK(pgr_state_directory_replace(PGR_STORE_START_NUMBER, golden, length, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_next_start(problem, sizeof(problem)) == 43);
 	free(written);
 }
 
@@ -212,11 +212,11 @@ main(int argc, char **argv)
 	if (argc != 3 || chdir(argv[1]) != 0)
 		return 2;
 	golden_folder = argv[2];
-	if (!pgr_store_open("golden-state", problem, sizeof(problem)))
+	if (!pgr_state_directory_open("golden-state", problem, sizeof(problem)))
 		return 2;
 	test_frame();
 	test_identity();
-	test_marker();
+	test_job_file();
 	test_start_number();
 	return verdict("golden_test");
 }

@@ -16,9 +16,9 @@
 
 /* What the rest of the host would bring along; what the server would is in fuzz/host.c. */
 PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-int			pgr_net_used = 0;
+int			pgr_connections_used = 0;
 PgrPeer		pgr_peers[PGR_MAX_NODES];
-int64		pgr_net_start_number = 7;
+int64		pgr_connections_start_number = 7;
 
 /* What is said of a node that comes back. */
 static int	warnings;
@@ -33,7 +33,7 @@ __wrap_errstart(int elevel, const char *domain)
 }
 
 void
-pgr_net_drop(PgrConnection *c)
+pgr_connections_drop(PgrConnection *c)
 {
 }
 
@@ -67,7 +67,7 @@ take_secret_of(int side)
 }
 
 bool
-pgr_net_queue(PgrConnection *c, const uint8 *bytes, int32 length)
+pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length)
 {
 	PgrConnection *other = c == &dialler ? &listener : &dialler;
 
@@ -83,7 +83,7 @@ advance(PgrConnection *c, PgrNetVersions versions, char *told)
 
 	pgr_config.self = c == &dialler ? 0 : 1;
 	take_secret_of(pgr_config.self);
-	pgr_net_versions = versions;
+	pgr_handshake_versions = versions;
 	if (told[0] == '\0' && !pgr_handshake_advance(c, &problem))
 		strlcpy(told, problem, sizeof(complaint[0]));
 }
@@ -103,7 +103,7 @@ call(PgrNetVersions dials)
 	listener.state = PGR_CONNECTION_ACCEPTED;
 
 	pgr_config.self = 0;
-	pgr_net_versions = dials;
+	pgr_handshake_versions = dials;
 	(void) pgr_handshake_begin(&dialler);
 }
 
@@ -199,12 +199,12 @@ test_newcomer(void)
 	secrets[0] = secrets[1] = "new";
 	CHECK(!takes_newcomer());
 	CHECK(strstr(complaint[1], "not another node of pg_replica.nodes") != NULL);
-	pgr_net_welcomes_others = true;
+	pgr_handshake_welcomes_others = true;
 	CHECK(takes_newcomer());
 	CHECK(strcmp(pgr_handshake_name(&listener), "n9") == 0);
 	secrets[0] = "old";
 	CHECK(!takes_newcomer());
-	pgr_net_welcomes_others = false;
+	pgr_handshake_welcomes_others = false;
 }
 
 /* Both sides call with a list; a node that runs has none, and its peers decide later. */
@@ -213,15 +213,15 @@ meet_with_lists(uint32 dials, uint32 listens)
 {
 	PgrNetVersions any = {1, 1};
 
-	pgr_net_list = dials;
+	pgr_handshake_list = dials;
 	call(any);
-	pgr_net_list = listens;
+	pgr_handshake_list = listens;
 	for (int turn = 0; turn < 2; turn++)
 	{
 		advance(&listener, any, complaint[1]);
 		advance(&dialler, any, complaint[0]);
 	}
-	pgr_net_list = 0;
+	pgr_handshake_list = 0;
 	return dialler.state == PGR_CONNECTION_ESTABLISHED && listener.state == PGR_CONNECTION_ESTABLISHED;
 }
 
@@ -245,13 +245,13 @@ test_older_copy(void)
 	warnings = 0;
 	meet(any, any);
 	CHECK(warnings == 0 && pgr_peers[0].start_number == 7 && pgr_peers[1].start_number == 7);
-	pgr_net_start_number = 8;
+	pgr_connections_start_number = 8;
 	meet(any, any);
 	CHECK(warnings == 0 && pgr_peers[1].start_number == 8);
-	pgr_net_start_number = 6;
+	pgr_connections_start_number = 6;
 	meet(any, any);
 	CHECK(warnings == 2 && pgr_peers[1].start_number == 6);
-	pgr_net_start_number = 7;
+	pgr_connections_start_number = 7;
 	meet(any, any);
 	CHECK(warnings == 2);
 }

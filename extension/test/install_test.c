@@ -186,11 +186,11 @@ test_warnings(void)
 static void
 test_addresses(void)
 {
-	CHECK(pgr_is_loopback("localhost") && pgr_is_loopback("127.0.0.1") && pgr_is_loopback("::1"));
-	CHECK(pgr_is_loopback("127.0.0.1, ::1 ,localhost") && pgr_is_loopback(""));
-	CHECK(!pgr_is_loopback("*") && !pgr_is_loopback("::") && !pgr_is_loopback("0.0.0.0"));
-	CHECK(!pgr_is_loopback("localhost,10.0.0.1") && !pgr_is_loopback("10.0.0.1 , localhost"));
-	CHECK(!pgr_is_loopback("localhost.example.com"));
+	CHECK(pgr_nodes_is_loopback("localhost") && pgr_nodes_is_loopback("127.0.0.1") && pgr_nodes_is_loopback("::1"));
+	CHECK(pgr_nodes_is_loopback("127.0.0.1, ::1 ,localhost") && pgr_nodes_is_loopback(""));
+	CHECK(!pgr_nodes_is_loopback("*") && !pgr_nodes_is_loopback("::") && !pgr_nodes_is_loopback("0.0.0.0"));
+	CHECK(!pgr_nodes_is_loopback("localhost,10.0.0.1") && !pgr_nodes_is_loopback("10.0.0.1 , localhost"));
+	CHECK(!pgr_nodes_is_loopback("localhost.example.com"));
 }
 
 /* Founding demands equal lists, however they were written. */
@@ -213,11 +213,11 @@ static void
 test_volumes(void)
 {
 	PostmasterPid = 1;
-	CHECK(pgr_is_volume_of_container("/proc") && !pgr_is_volume_of_container("/proc/sys"));
-	CHECK(!pgr_is_volume_of_container("/") && !pgr_is_volume_of_container("/missing"));
+	CHECK(pgr_install_is_volume("/proc") && !pgr_install_is_volume("/proc/sys"));
+	CHECK(!pgr_install_is_volume("/") && !pgr_install_is_volume("/missing"));
 	/* Elsewhere a data directory with a disk of its own is nothing special. */
 	PostmasterPid = 100;
-	CHECK(!pgr_is_volume_of_container("/proc"));
+	CHECK(!pgr_install_is_volume("/proc"));
 }
 
 /* What is made of a secret that was copied so; an error's text instead. */
@@ -254,14 +254,15 @@ test_secret(void)
 static void
 test_services(void)
 {
-	CHECK(strcmp(pgr_service_of("0::/system.slice/postgresql-17.service\n"), "postgresql-17") == 0);
-	CHECK(strcmp(pgr_service_of("0::/system.slice/system-postgresql.slice/postgresql@15-main.service\n"),
+	CHECK(strcmp(pgr_restart_command_service("0::/system.slice/postgresql-17.service\n"), "postgresql-17") == 0);
+	CHECK(strcmp(pgr_restart_command_service("0::/system.slice/system-postgresql.slice/postgresql@15-main.service\n"),
 				 "postgresql@15-main") == 0);
-	CHECK(strcmp(pgr_service_of("1:name=systemd:/system.slice/db.service\n"), "db") == 0);
-	CHECK(pgr_service_of("0::/\n") == NULL && pgr_service_of("0::/system.slice/docker-1f.scope\n") == NULL);
-	CHECK(pgr_service_of("0::/user.slice/user-0.slice/session-3.scope\n") == NULL);
-	CHECK(pgr_service_of("0::/user.slice/user-7.slice/user@7.service/app.slice/db.service\n") == NULL);
-	CHECK(pgr_service_of("0::/system.slice/system-patroni.slice/patroni@15-main.service\n") == NULL);
+	CHECK(strcmp(pgr_restart_command_service("1:name=systemd:/system.slice/db.service\n"), "db") == 0);
+	CHECK(pgr_restart_command_service("0::/\n") == NULL &&
+		  pgr_restart_command_service("0::/system.slice/docker-1f.scope\n") == NULL);
+	CHECK(pgr_restart_command_service("0::/user.slice/user-0.slice/session-3.scope\n") == NULL);
+	CHECK(pgr_restart_command_service("0::/user.slice/user-7.slice/user@7.service/app.slice/db.service\n") == NULL);
+	CHECK(pgr_restart_command_service("0::/system.slice/system-patroni.slice/patroni@15-main.service\n") == NULL);
 }
 
 int

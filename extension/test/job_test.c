@@ -30,13 +30,13 @@ static PgrWorkShared work;
 
 static int64 now_ms;
 static sigjmp_buf at_end;
-static PgrMarker begun;
+static PgrJob begun;
 static bool order_comes;
 
 static struct
 {
 	int64 at_ms;
-	PgrMarker marker;
+	PgrJob job;
 } attempts[ATTEMPTS_MAX];
 static int n_attempts;
 
@@ -82,15 +82,15 @@ pgr_is_other_cluster(const char *name)
 }
 
 bool
-pgr_marker_read(PgrMarker *marker, bool *found, char *problem, size_t size)
+pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size)
 {
-	*marker = begun;
+	*job = begun;
 	*found = true;
 	return true;
 }
 
 bool
-pgr_marker_write(const PgrMarker *marker, char *problem, size_t size)
+pgr_job_file_write(const PgrJob *job, char *problem, size_t size)
 {
 	return true;
 }
@@ -102,13 +102,13 @@ pgr_label_accept(void)
 }
 
 bool
-pgr_store_remove(const char *name, char *problem, size_t size)
+pgr_state_directory_remove(const char *name, char *problem, size_t size)
 {
 	return true;
 }
 
 bool
-pgr_tree_remove(const char *path)
+pgr_file_tree_remove(const char *path)
 {
 	return true;
 }
@@ -126,30 +126,30 @@ errdetail(const char *fmt, ...)
 }
 
 bool
-pgr_former_primary_needs_rewind(PgrMarker *marker)
+pgr_former_primary_needs_rewind(PgrJob *job)
 {
 	return false;
 }
 
 void
-pgr_forget_client_environment(void)
+pgr_conninfo_forget_environment(void)
 {
 }
 
 void
-pgr_work_phase(PgrWorkPhase phase)
+pgr_progress_phase(PgrWorkPhase phase)
 {
 }
 
 /* Only node n3 is there. */
 static bool
-attempt(const PgrMarker *marker)
+attempt(const PgrJob *job)
 {
 	if (n_attempts == ATTEMPTS_MAX)
 		siglongjmp(at_end, 1);
 	attempts[n_attempts].at_ms = now_ms;
-	attempts[n_attempts++].marker = *marker;
-	if (strcmp(marker->source, "n3") == 0)
+	attempts[n_attempts++].job = *job;
+	if (strcmp(job->source, "n3") == 0)
 		return true;
 	pgr_source_refusal = PGR_REFUSAL_LOST;
 	if (order_comes)
@@ -162,15 +162,15 @@ attempt(const PgrMarker *marker)
 }
 
 bool
-pgr_rewind_attempt(PgrMarker *marker)
+pgr_rewind_attempt(PgrJob *job)
 {
-	return attempt(marker);
+	return attempt(job);
 }
 
 bool
-pgr_clone_attempt(PgrMarker *marker)
+pgr_clone_attempt(PgrJob *job)
 {
-	return attempt(marker);
+	return attempt(job);
 }
 
 static void
@@ -185,7 +185,7 @@ begin(const char *source, uint32 failures)
 	strlcpy(begun.source, source, sizeof(begun.source));
 	n_attempts = 0;
 	if (sigsetjmp(at_end, 0) == 0)
-		pgr_helper_main();
+		pgr_job_main();
 }
 
 /* The first attempt with node n3 as the source, of a rewind that was begun from node n2. */
@@ -231,8 +231,8 @@ another_source_has_a_fork_of_its_own(void)
 
 		order_comes = i == 1;
 		last = attempt_elsewhere(0);
-		CHECK_OR_SAY(!XLogRecPtrIsInvalid(attempts[last - 1].marker.fork), " for the first source");
-		CHECK_OR_SAY(XLogRecPtrIsInvalid(attempts[last].marker.fork), " %s", order_comes ? "as ordered" : "by itself");
+		CHECK_OR_SAY(!XLogRecPtrIsInvalid(attempts[last - 1].job.fork), " for the first source");
+		CHECK_OR_SAY(XLogRecPtrIsInvalid(attempts[last].job.fork), " %s", order_comes ? "as ordered" : "by itself");
 	}
 	order_comes = false;
 }

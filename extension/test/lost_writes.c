@@ -32,8 +32,8 @@ typedef struct Note
 } Note;
 
 static int journal = -1;
-static ssize_t (*real_pwrite) (int, const void *, size_t, off_t);
-static ssize_t (*real_pwritev) (int, const struct iovec *, int, off_t);
+static ssize_t (*real_pwrite)(int, const void *, size_t, off_t);
+static ssize_t (*real_pwritev)(int, const struct iovec *, int, off_t);
 
 __attribute__((constructor)) static void
 begin(void)
@@ -57,9 +57,10 @@ begin(void)
 static void
 append(Note *note, const char *path, const void *before)
 {
-	struct iovec parts[] = {
-		{note, sizeof(*note)}, {(void *) path, note->path_length}, {(void *) before, note->length},
-		{&note->inode, sizeof(note->inode)}};
+	struct iovec parts[] = {{note, sizeof(*note)},
+							{(void *) path, note->path_length},
+							{(void *) before, note->length},
+							{&note->inode, sizeof(note->inode)}};
 	ssize_t length = (ssize_t) (sizeof(*note) + note->path_length + note->length + sizeof(note->inode));
 
 	/* One call, so that what other processes note stays before or behind it. */

@@ -15,14 +15,14 @@
 static void
 has_options(const char *expected, char *const words[MOST_WORDS])
 {
-	PgrOptions	options = {.words = (char **) words};
+	PgrOptions options = {.words = (char **) words};
 	const char *value;
-	char		letter;
-	char		found[256] = "";
+	char letter;
+	char found[256] = "";
 
-	while ((letter = pgr_next_option(&options, &value)) != 0)
+	while ((letter = pgr_command_line_next_option(&options, &value)) != 0)
 	{
-		size_t		length = strlen(found);
+		size_t length = strlen(found);
 
 		if (value == NULL)
 			snprintf(found + length, sizeof(found) - length, "%c", letter);
@@ -35,14 +35,14 @@ has_options(const char *expected, char *const words[MOST_WORDS])
 int
 main(void)
 {
-	has_options("", (char *[MOST_WORDS]) {NULL});
-	has_options("D(/data)", (char *[MOST_WORDS]) {"-D", "/data"});
-	has_options("D(data)C(port)", (char *[MOST_WORDS]) {"-Ddata", "-C", "port"});
+	has_options("", (char *[MOST_WORDS]){NULL});
+	has_options("D(/data)", (char *[MOST_WORDS]){"-D", "/data"});
+	has_options("D(data)C(port)", (char *[MOST_WORDS]){"-Ddata", "-C", "port"});
 	/* letters in one word, the last of which has a value */
-	has_options("FiD(data)", (char *[MOST_WORDS]) {"-FiD", "data"});
+	has_options("FiD(data)", (char *[MOST_WORDS]){"-FiD", "data"});
 	/* values that look like options */
-	has_options("c(-C)D(-D)", (char *[MOST_WORDS]) {"-c", "-C", "-D", "-D"});
-	has_options("-(config_file=/etc/C)D(data)", (char *[MOST_WORDS]) {"--config_file=/etc/C", "-D", "data"});
-	has_options("C", (char *[MOST_WORDS]) {"-C"});
+	has_options("c(-C)D(-D)", (char *[MOST_WORDS]){"-c", "-C", "-D", "-D"});
+	has_options("-(config_file=/etc/C)D(data)", (char *[MOST_WORDS]){"--config_file=/etc/C", "-D", "data"});
+	has_options("C", (char *[MOST_WORDS]){"-C"});
 	return verdict("options_test");
 }

@@ -29,7 +29,7 @@
 /* What the rest of the host and the server would bring along. */
 static PgrWorkerShared worker;
 PgrWorkerShared *pgr_worker = &worker;
-bool		pgr_in_prestart = false;
+bool		pgr_is_before_start = false;
 bool		IsUnderPostmaster = false;
 pid_t		PostmasterPid;
 WalRcvData *WalRcv = NULL;
@@ -41,7 +41,7 @@ XLogRecPtr	GetWalRcvFlushRecPtr(XLogRecPtr *start, TimeLineID *timeline) { retur
 void		WalRcvForceReply(void) {}
 int			pgr_segments_complete(void) { return 0; }
 int			pgr_connect_limit_ms(void) { return 5000; }
-void		pgr_gate_wrap(void) {}
+void		pgr_wal_receiver_wrap(void) {}
 void		pgr_slotsync_end(void) {}
 void		pgr_replay_tend(void) {}
 void		pgr_finding_set(PgrFinding which, const char *text) {}
@@ -52,7 +52,7 @@ void		pgr_assistant_reset(void) {}
 int			pgr_node_number(const char *name) { return 1; }
 void		pgr_other_init(void) {}
 void		pgr_other_reset(void) {}
-void		pgr_pending_settings_note(void) {}
+void		pgr_reload_note_pending(void) {}
 void		pgr_other_follow(bool follows) {}
 bool		pgr_is_other_cluster(const char *name) { return strcmp(name, PGR_OTHER_CLUSTER) == 0; }
 

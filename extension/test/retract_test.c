@@ -37,13 +37,13 @@ crashed(void)
 							 .highest_file = 19999};
 }
 
-#define HINDERS(change, expected)                                       \
-	do                                                                  \
-	{                                                                   \
-		PgrRetractFacts facts = crashed();                              \
-		facts.change;                                                   \
-		CHECK_OR_SAY(pgr_retract_hinders(&facts) == (expected), ": %s", \
-					 pgr_hindrance_words(pgr_retract_hinders(&facts))); \
+#define HINDERS(change, expected)                                               \
+	do                                                                          \
+	{                                                                           \
+		PgrRetractFacts facts = crashed();                                      \
+		facts.change;                                                           \
+		CHECK_OR_SAY(pgr_retract_hinders(&facts) == (expected), ": %s",         \
+					 pgr_retract_hindrance_words(pgr_retract_hinders(&facts))); \
 	} while (0)
 
 static void
@@ -78,7 +78,7 @@ record(RmgrId manager, uint8 info)
 {
 	PgrLostRecord record = {.manager = manager, .info = info};
 
-	return pgr_lost_record_hinders(&record);
+	return pgr_retract_record_hinders(&record);
 }
 
 static void
@@ -86,14 +86,14 @@ records_that_change_more_than_pages_hinder(void)
 {
 	PgrLostRecord end = {.manager = RM_XACT_ID, .info = XLOG_XACT_ABORT | XLOG_XACT_HAS_INFO};
 
-	CHECK(pgr_lost_record_hinders(&end) == PGR_NOTHING_HINDERS);
+	CHECK(pgr_retract_record_hinders(&end) == PGR_NOTHING_HINDERS);
 	end.has_origin = true;
-	CHECK(pgr_lost_record_hinders(&end) == PGR_LOST_ORIGIN);
+	CHECK(pgr_retract_record_hinders(&end) == PGR_LOST_ORIGIN);
 	end.files = 1;
-	CHECK(pgr_lost_record_hinders(&end) == PGR_LOST_FILES);
+	CHECK(pgr_retract_record_hinders(&end) == PGR_LOST_FILES);
 	end.files = 0;
 	end.flushes_at_once = true;
-	CHECK(pgr_lost_record_hinders(&end) == PGR_LOST_FILES);
+	CHECK(pgr_retract_record_hinders(&end) == PGR_LOST_FILES);
 
 	CHECK(record(RM_XACT_ID, XLOG_XACT_PREPARE) == PGR_LOST_PREPARED_TRANSACTION);
 	CHECK(record(RM_XACT_ID, XLOG_XACT_COMMIT_PREPARED | XLOG_XACT_HAS_INFO) == PGR_LOST_PREPARED_TRANSACTION);
@@ -128,6 +128,6 @@ main(void)
 	nothing_to_cut();
 	records_that_change_more_than_pages_hinder();
 	for (int i = 0; i < PGR_HINDRANCES; i++)
-		CHECK(pgr_hindrance_words(i) != NULL);
+		CHECK(pgr_retract_hindrance_words(i) != NULL);
 	return verdict("retract_test");
 }

@@ -71,7 +71,7 @@ pgr_settings_replaced(char *file, size_t file_size, char *error, size_t error_si
 }
 
 bool
-pgr_work_failed_to(const char *what, const char *path)
+pgr_progress_failed_to(const char *what, const char *path)
 {
 	printf("could not %s \"%s\": %s\n", what, path, strerror(errno));
 	return false;
@@ -168,7 +168,7 @@ make_node(void)
 	(void) chmod("orioledb_data/deep", S_IRUSR | S_IXUSR);
 	/* A key behind a link, and an extension's directory on another disk. */
 	(void) unlink("keys/server.key");
-	(void) pgr_tree_remove("elsewhere");
+	(void) pgr_file_tree_remove("elsewhere");
 	if (symlink("../vault/real.key", "keys/server.key") != 0 || symlink("disk", "elsewhere") != 0)
 		abort();
 }
@@ -229,7 +229,7 @@ rewinds(void)
 	make_node();
 	/* Ended in the middle, it is begun again. */
 	for (int i = 0; i < 2; i++)
-		CHECK_OR_SAY(pgr_stage_out_of_data_directory(PGR_REWIND_DIRECTORY), " the %dth time", i + 1);
+		CHECK_OR_SAY(pgr_swap_out_of_data_directory(PGR_REWIND_DIRECTORY), " the %dth time", i + 1);
 	is_startable("a rewind");
 	HAS(PGR_REWIND_DIRECTORY "/base/1/1", "old");
 	HAS(PGR_REWIND_DIRECTORY "/global/pg_control", "old");
@@ -238,8 +238,8 @@ rewinds(void)
 	(void) unlink(PGR_REWIND_DIRECTORY "/pg_wal/000000010000000000000002");
 	make_copy(PGR_REWIND_DIRECTORY);
 	for (int i = 0; i < 2; i++)
-		CHECK_OR_SAY(pgr_stage_into_data_directory(PGR_REWIND_DIRECTORY), " the %dth time", i + 1);
-	CHECK_OR_SAY(pgr_tree_remove(PGR_REWIND_DIRECTORY), ": %s", strerror(errno));
+		CHECK_OR_SAY(pgr_swap_into_data_directory(PGR_REWIND_DIRECTORY), " the %dth time", i + 1);
+	CHECK_OR_SAY(pgr_file_tree_remove(PGR_REWIND_DIRECTORY), ": %s", strerror(errno));
 	is_as_it_should_be("a rewind");
 }
 
@@ -280,12 +280,12 @@ clones(void)
 	make_copy(PGR_CLONE_DIRECTORY);
 	wal_is_synced = global_is_synced = false;
 	for (int i = 0; i < 2; i++)
-		CHECK_OR_SAY(pgr_stage_remove_old_data(), " the %dth time", i + 1);
+		CHECK_OR_SAY(pgr_swap_remove_old_data(), " the %dth time", i + 1);
 	CHECK_OR_SAY(wal_is_synced && global_is_synced, ": what was removed may be back after a power failure");
 	is_startable("a clone");
 	for (int i = 0; i < 2; i++)
-		CHECK_OR_SAY(pgr_stage_into_data_directory(PGR_CLONE_DIRECTORY), " the %dth time", i + 1);
-	CHECK_OR_SAY(pgr_tree_remove(PGR_CLONE_DIRECTORY), ": %s", strerror(errno));
+		CHECK_OR_SAY(pgr_swap_into_data_directory(PGR_CLONE_DIRECTORY), " the %dth time", i + 1);
+	CHECK_OR_SAY(pgr_file_tree_remove(PGR_CLONE_DIRECTORY), ": %s", strerror(errno));
 	is_as_it_should_be("a clone");
 }
 
@@ -296,14 +296,14 @@ modes_are_those_of_the_data_directory(void)
 
 	(void) chmod("orioledb_data/1", S_IRUSR | S_IWUSR);
 	SetDataDirectoryCreatePerm(S_IRWXU | S_IRGRP | S_IXGRP);
-	CHECK_OR_SAY(pgr_tree_set_modes("orioledb_data"), ": %s", strerror(errno));
+	CHECK_OR_SAY(pgr_file_tree_set_modes("orioledb_data"), ": %s", strerror(errno));
 	CHECK_OR_SAY(stat("orioledb_data/1", &status) == 0 && (status.st_mode & 0777) == 0640, ": %o", status.st_mode);
 	CHECK_OR_SAY(stat("orioledb_data", &status) == 0 && (status.st_mode & 0777) == 0750, ": %o", status.st_mode);
 	CHECK_OR_SAY(pgr_file_write("standby.signal", "", 0) && stat("standby.signal", &status) == 0 &&
 					 (status.st_mode & 0777) == 0640,
 				 ": %o", status.st_mode);
 	SetDataDirectoryCreatePerm(S_IRWXU);
-	CHECK_OR_SAY(pgr_tree_set_modes("orioledb_data") && stat("orioledb_data/1", &status) == 0 &&
+	CHECK_OR_SAY(pgr_file_tree_set_modes("orioledb_data") && stat("orioledb_data/1", &status) == 0 &&
 					 (status.st_mode & 0777) == 0600,
 				 ": %o", status.st_mode);
 }

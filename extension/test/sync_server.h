@@ -229,7 +229,7 @@ static bool postmaster_is_quick = false;
 
 /* Asked while we look at a walsender. */
 bool
-pgr_is_of_a_node(const char *name)
+pgr_admission_is_of_a_node(const char *name)
 {
 	if (postmaster_is_quick)
 	{

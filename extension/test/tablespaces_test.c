@@ -46,7 +46,7 @@ pgr_control_read(const char *path, ControlFileData *out)
 }
 
 bool
-pgr_work_failed(const char *format, ...)
+pgr_progress_failed(const char *format, ...)
 {
 	va_list values;
 
@@ -57,9 +57,9 @@ pgr_work_failed(const char *format, ...)
 }
 
 bool
-pgr_work_failed_to(const char *what, const char *path)
+pgr_progress_failed_to(const char *what, const char *path)
 {
-	return pgr_work_failed("could not %s \"%s\": %s", what, path, strerror(errno));
+	return pgr_progress_failed("could not %s \"%s\": %s", what, path, strerror(errno));
 }
 
 bool
@@ -120,7 +120,7 @@ make_link(const char *directory, const char *oid, const char *place)
 static void
 begin(Oid next_oid)
 {
-	if (!pgr_tree_remove("pg_tblspc") || !pgr_tree_remove("one") || !pgr_tree_remove("two"))
+	if (!pgr_file_tree_remove("pg_tblspc") || !pgr_file_tree_remove("one") || !pgr_file_tree_remove("two"))
 		abort();
 	control.checkPointCopy.ThisTimeLineID = 1;
 	control.checkPointCopy.nextOid = next_oid;

@@ -48,7 +48,7 @@ give_order(int signal_number)
 
 /* Runs this text as pg_basebackup.  How long that took, in ms. */
 static int64
-run(const char *script, bool order, bool *good, PgrTool *tool)
+run(const char *script, bool order, bool *good, PgrProgram *tool)
 {
 	char		path[MAXPGPATH];
 	char	   *none[] = {NULL};
@@ -70,14 +70,14 @@ run(const char *script, bool order, bool *good, PgrTool *tool)
 	pgr_order_taken(work.order_number);
 	(void) setitimer(ITIMER_REAL, &soon, NULL);
 	began = pgr_now_ms();
-	*good = pgr_work_run(tool);
+	*good = pgr_tools_run(tool);
 	return pgr_now_ms() - began;
 }
 
 static void
 ends_by_itself(void)
 {
-	PgrTool		tool;
+	PgrProgram		tool;
 	bool		good;
 
 	CHECK_OR_SAY(run("echo '  10/20 kB (50%) copied'; echo done", false, &good, &tool) < SOON_MS, " in time");
@@ -91,7 +91,7 @@ ends_by_itself(void)
 static void
 ends_when_it_is_told(void)
 {
-	PgrTool		tool;
+	PgrProgram		tool;
 	bool		good;
 	int64		took = run("exec sleep 100", true, &good, &tool);
 
@@ -103,7 +103,7 @@ ends_when_it_is_told(void)
 static void
 tells_whether_it_got_a_connection(void)
 {
-	PgrTool		tool;
+	PgrProgram		tool;
 	bool		good;
 
 	(void) run("echo 'pg_rewind: error: connection to server at \"h\", port 1 failed: FATAL:  schon zu viele Verbindungen'; exit 1",
@@ -146,7 +146,7 @@ tells_what_a_copy_lacks(void)
 static void
 is_ended_only_when_it_does_nothing(void)
 {
-	PgrTool		tool;
+	PgrProgram		tool;
 	bool		good;
 
 	stall_limit_ms = 3000;
@@ -162,7 +162,7 @@ is_ended_only_when_it_does_nothing(void)
 static void
 is_killed_otherwise(void)
 {
-	PgrTool		tool;
+	PgrProgram		tool;
 	bool		good;
 	int64		took = run("kill -STOP $$", true, &good, &tool);
 

@@ -189,7 +189,7 @@ holds(const char *name, const char *wanted)
 {
 	int32		length;
 	bool		missing;
-	uint8	   *content = pgr_store_read(name, &length, &missing, problem, sizeof(problem));
+	uint8	   *content = pgr_state_directory_read(name, &length, &missing, problem, sizeof(problem));
 	bool		same = content != NULL && length == (int32) strlen(wanted) &&
 		memcmp(content, wanted, length) == 0;
 
@@ -206,38 +206,38 @@ test_store(void)
 	int			files = 0;
 
 	strlcpy(state, path_of("state"), sizeof(state));
-	CHECK(pgr_store_open(state, problem, sizeof(problem)));
-	CHECK(pgr_store_lock(problem, sizeof(problem)));
-	CHECK(pgr_store_next_start(problem, sizeof(problem)) == 1);
-	CHECK(pgr_store_next_start(problem, sizeof(problem)) == 2);
-	CHECK(pgr_store_replace("ballot", "one", 3, problem, sizeof(problem)));
-	CHECK(pgr_store_replace("ballot", "two", 3, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_open(state, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_lock(problem, sizeof(problem)));
+	CHECK(pgr_state_directory_next_start(problem, sizeof(problem)) == 1);
+	CHECK(pgr_state_directory_next_start(problem, sizeof(problem)) == 2);
+	CHECK(pgr_state_directory_replace("ballot", "one", 3, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_replace("ballot", "two", 3, problem, sizeof(problem)));
 	CHECK(holds("ballot", "two"));
-	CHECK(pgr_store_append("log", 0, "abcdef", 6, problem, sizeof(problem)));
-	CHECK(pgr_store_append("log", 3, "X", 1, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_append("log", 0, "abcdef", 6, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_append("log", 3, "X", 1, problem, sizeof(problem)));
 	CHECK(holds("log", "abcX"));
-	CHECK(!pgr_store_append("log", 9, "hole", 4, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_append("log", 9, "hole", 4, problem, sizeof(problem)));
 	/* No room for all of it: what was not confirmed is not read by the next process. */
 	CHECK(getrlimit(RLIMIT_FSIZE, &room) == 0);
 	no_room = room;
 	no_room.rlim_cur = 6;
 	signal(SIGXFSZ, SIG_IGN);
 	CHECK(setrlimit(RLIMIT_FSIZE, &no_room) == 0);
-	CHECK(!pgr_store_append("log", 4, "too long", 8, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_append("log", 4, "too long", 8, problem, sizeof(problem)));
 	CHECK(setrlimit(RLIMIT_FSIZE, &room) == 0);
 	CHECK(holds("log", "abcX"));
-	CHECK(!pgr_store_append("log", -1, "x", 1, problem, sizeof(problem)));
-	CHECK(!pgr_store_append("log", PGR_STORE_FILE_MAX, "x", 1, problem, sizeof(problem)));
-	CHECK(!pgr_store_replace("../escape", "x", 1, problem, sizeof(problem)));
-	CHECK(!pgr_store_replace(".hidden", "x", 1, problem, sizeof(problem)));
-	CHECK(!pgr_store_replace("", "x", 1, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_append("log", -1, "x", 1, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_append("log", PGR_STORE_FILE_MAX, "x", 1, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_replace("../escape", "x", 1, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_replace(".hidden", "x", 1, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_replace("", "x", 1, problem, sizeof(problem)));
 	CHECK(holds("log", "abcX"));
-	CHECK(pgr_store_each(count_file, &files, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_each(count_file, &files, problem, sizeof(problem)));
 	CHECK(files == 2);			/* not the lock, not the start number */
-	CHECK(pgr_store_replace(PGR_STORE_START_NUMBER, "garbage", 7, problem, sizeof(problem)));
-	CHECK(pgr_store_next_start(problem, sizeof(problem)) == 0);
+	CHECK(pgr_state_directory_replace(PGR_STORE_START_NUMBER, "garbage", 7, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_next_start(problem, sizeof(problem)) == 0);
 	chmod(state, 0755);
-	CHECK(!pgr_store_open(state, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_open(state, problem, sizeof(problem)));
 }
 
 /* What was asked of the system in the state directory, in its order.  run.sh puts these in the place of libc's. */
@@ -307,26 +307,26 @@ test_durability(void)
 
 	strlcpy(state, path_of("durable"), sizeof(state));
 	calls[0] = '\0';
-	CHECK(pgr_store_open(state, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_open(state, problem, sizeof(problem)));
 	snprintf(state, sizeof(state), "sync %s; ", last_dir_separator(directory) + 1);
 	CHECK(made_calls(state));
-	CHECK(pgr_store_replace("ballot", "one", 3, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_replace("ballot", "one", 3, problem, sizeof(problem)));
 	CHECK(made_calls("sync .new.ballot; rename; sync durable; "));
-	CHECK(pgr_store_append("log", 0, "abc", 3, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_append("log", 0, "abc", 3, problem, sizeof(problem)));
 	CHECK(made_calls("sync log; sync durable; "));
-	CHECK(pgr_store_append("log", 3, "def", 3, problem, sizeof(problem)));
+	CHECK(pgr_state_directory_append("log", 3, "def", 3, problem, sizeof(problem)));
 	CHECK(made_calls("sync log; "));
 	/* Nobody is told what a former process wrote, before it is on disk. */
-	CHECK(pgr_store_each(count_file, &files, problem, sizeof(problem)) && files == 2);
+	CHECK(pgr_state_directory_each(count_file, &files, problem, sizeof(problem)) && files == 2);
 	CHECK(made_calls("sync ballot; read ballot; sync log; read log; "));
-	CHECK(pgr_store_remove("ballot", problem, sizeof(problem)));
+	CHECK(pgr_state_directory_remove("ballot", problem, sizeof(problem)));
 	CHECK(made_calls("sync durable; "));
 
 	sync_fails = true;
-	CHECK(!pgr_store_each(count_file, &files, problem, sizeof(problem)) && files == 2);
-	CHECK(!pgr_store_replace("log", "other", 5, problem, sizeof(problem)));
-	CHECK(!pgr_store_append("log", 6, "ghi", 3, problem, sizeof(problem)));
-	CHECK(!pgr_store_remove("ballot", problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_each(count_file, &files, problem, sizeof(problem)) && files == 2);
+	CHECK(!pgr_state_directory_replace("log", "other", 5, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_append("log", 6, "ghi", 3, problem, sizeof(problem)));
+	CHECK(!pgr_state_directory_remove("ballot", problem, sizeof(problem)));
 	sync_fails = false;
 	CHECK(holds("log", "abcdef"));
 }

@@ -58,7 +58,7 @@ joined() {
     STAGES_PASSED=$((STAGES_PASSED + ${#BESIDE[@]}))
 }
 
-# Which tests failed and which promise they guard; the last line counts. $1: the stage that failed, if one did.
+# Which tests failed and which guarantee they guard; the last line counts. $1: the stage that failed, if one did.
 report() { "$JAVA_HOME/bin/java" tools/TestReport.java "$STAGES_PASSED" "$@"; }
 
 # Servers sync their files all the time: with plenty of memory nobody has to wait for a disk. In some containers no
@@ -179,7 +179,10 @@ changed_files() {
     local base
     base=$(git merge-base HEAD '@{upstream}' 2>/dev/null) || base=$(git rev-parse HEAD)
     [ "$base" != "$(git rev-parse HEAD)" ] || [ -n "$(git status --porcelain)" ] || base=HEAD~1
-    { git diff --name-only --diff-filter=d "$base"; git ls-files --others --exclude-standard; } | sort -u
+    {
+        git diff --name-only --diff-filter=d "$base"
+        git ls-files --others --exclude-standard
+    } | sort -u
 }
 
 # The cluster tests that planted bugs name for the files $@, those that most bugs name first.
@@ -215,10 +218,16 @@ test_changed() {
         [ ${#tests[@]} = 0 ] || printf '%s\n' "${tests[@]}"
     )
     if [ ${#tests[@]} -gt "$MOST_CLUSTER_TESTS" ]; then
-        say "NOT TESTED here: ./dev cluster-tests -Dtest=$(IFS=,; echo "${tests[*]:MOST_CLUSTER_TESTS}")"
+        say "NOT TESTED here: ./dev cluster-tests -Dtest=$(
+            IFS=,
+            echo "${tests[*]:MOST_CLUSTER_TESTS}"
+        )"
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
-    [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(IFS=,; echo "${tests[*]}")"
+    [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(
+        IFS=,
+        echo "${tests[*]}"
+    )"
     say "all of it took $((SECONDS - start)) s"
     report
 }

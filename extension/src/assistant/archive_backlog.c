@@ -41,13 +41,13 @@
 #define WAITS_TOO_LONG_S 300	/* a command may hang, or be empty, without an error */
 
 void
-pgr_unarchived_directory(char *path, size_t size)
+pgr_archive_backlog_directory(char *path, size_t size)
 {
 	snprintf(path, size, "%s/%s", pgr_state_dir, KEPT_DIRECTORY);
 }
 
 bool
-pgr_unarchived_file(const char *entry, char *name, size_t size)
+pgr_archive_backlog_file(const char *entry, char *name, size_t size)
 {
 	size_t		length = strlen(entry);
 
@@ -85,10 +85,10 @@ look_at_all(PgrEntryVisit copy, PgrEntryVisit status, void *argument)
 {
 	char		directory[MAXPGPATH];
 
-	pgr_unarchived_directory(directory, sizeof(directory));
-	(void) pgr_directory_each(directory, copy, argument);
+	pgr_archive_backlog_directory(directory, sizeof(directory));
+	(void) pgr_file_each_in(directory, copy, argument);
 	if (is_without_archiver())
-		(void) pgr_directory_each(STATUS_DIRECTORY, status, argument);
+		(void) pgr_file_each_in(STATUS_DIRECTORY, status, argument);
 }
 
 static bool
@@ -104,13 +104,13 @@ count_status(const char *directory, const char *entry, void *argument)
 {
 	char		name[MAXFNAMELEN];
 
-	if (pgr_unarchived_file(entry, name, sizeof(name)))
+	if (pgr_archive_backlog_file(entry, name, sizeof(name)))
 		++*(int *) argument;
 	return true;
 }
 
 int
-pgr_unarchived_count(void)
+pgr_archive_backlog_count(void)
 {
 	int			files = 0;
 
@@ -133,7 +133,7 @@ look_at_waiting(const char *directory, const char *entry, void *argument)
 	struct stat status;
 
 	snprintf(path, sizeof(path), "%s/%s", directory, entry);
-	if (!pgr_unarchived_file(entry, name, sizeof(name)) || stat(path, &status) != 0)
+	if (!pgr_archive_backlog_file(entry, name, sizeof(name)) || stat(path, &status) != 0)
 		return true;
 	if (waiting->files++ == 0 || status.st_mtime < waiting->since)
 		waiting->since = status.st_mtime;
@@ -151,7 +151,7 @@ pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size
 	snprintf(value, value_size, XLogArchiveMode == ARCHIVE_MODE_OFF ? "off" : "by the primary");
 	if (XLogArchiveMode == ARCHIVE_MODE_OFF || is_without_archiver())
 		return true;
-	(void) pgr_directory_each(STATUS_DIRECTORY, look_at_waiting, &waiting);
+	(void) pgr_file_each_in(STATUS_DIRECTORY, look_at_waiting, &waiting);
 	snprintf(value, value_size, "%d files wait", waiting.files);
 	if (waiting.files == 0 || (!fails && time(NULL) - waiting.since < WAITS_TOO_LONG_S))
 		return true;
@@ -170,7 +170,7 @@ look_for_first(const char *directory, const char *entry, void *argument)
 	XLogSegNo	segment;
 	XLogRecPtr	begin;
 
-	if (!pgr_unarchived_file(entry, name, sizeof(name)) || !IsXLogFileName(name))
+	if (!pgr_archive_backlog_file(entry, name, sizeof(name)) || !IsXLogFileName(name))
 		return true;
 	XLogFromFileName(name, &timeline, &segment, wal_segment_size);
 	XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, begin);
@@ -180,12 +180,12 @@ look_for_first(const char *directory, const char *entry, void *argument)
 }
 
 XLogRecPtr
-pgr_unarchived_begins(void)
+pgr_archive_backlog_begins(void)
 {
 	XLogRecPtr	first = InvalidXLogRecPtr;
 
 	if (is_without_archiver())
-		(void) pgr_directory_each(STATUS_DIRECTORY, look_for_first, &first);
+		(void) pgr_file_each_in(STATUS_DIRECTORY, look_for_first, &first);
 	return first;
 }
 
@@ -215,7 +215,7 @@ look_at_status(const char *directory, const char *entry, void *argument)
 {
 	char		name[MAXFNAMELEN];
 
-	if (pgr_unarchived_file(entry, name, sizeof(name)) && take_earlier(name))
+	if (pgr_archive_backlog_file(entry, name, sizeof(name)) && take_earlier(name))
 	{
 		handing.is_copy = false;
 		snprintf(handing.path, sizeof(handing.path), XLOGDIR "/%s", name);
@@ -231,7 +231,7 @@ find_file(void)
 	handing.is_unused = handing.name[0] == '\0' && may_lack_numbers && !RecoveryInProgress();
 	if (!handing.is_unused)
 		return handing.name[0] != '\0';
-	may_lack_numbers = pgr_archived_lacks_number(false, handing.name);
+	may_lack_numbers = pgr_archive_status_lacks_number(false, handing.name);
 	if (!may_lack_numbers)
 		return false;
 	handing.is_copy = false;
@@ -316,7 +316,7 @@ settle(int status, int64 now)
 }
 
 void
-pgr_unarchived_tend(void)
+pgr_archive_backlog_tend(void)
 {
 	int64		now = pgr_now_ms();
 	char		command[4 * MAXPGPATH];
@@ -331,7 +331,7 @@ pgr_unarchived_tend(void)
 	{
 		may_lack_numbers = true;
 		if (XLogArchiveMode == ARCHIVE_MODE_ALWAYS)
-			pgr_archived_numbers_are_others();
+			pgr_archive_status_numbers_are_others();
 	}
 	if (pgr_config.valid && has_command() && find_file() && command_for_file(command, sizeof(command)) &&
 		pgr_shell_begin(&handing.shell, command, false))

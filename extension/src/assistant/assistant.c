@@ -421,7 +421,7 @@ pgr_assistant_main(Datum argument)
 		if (!ready && (!RecoveryInProgress() || HotStandbyActive()))
 		{
 			ready = true;
-			pgr_boot_note();
+			pgr_machine_note_boot();
 			pgr_restart_note_ready();
 			pgr_libraries_keep();
 			/* slots are known by now */
@@ -443,10 +443,10 @@ pgr_assistant_main(Datum argument)
 		pgr_role_password_tend();
 		pgr_left_sessions_tend();
 		next_check = ready ? pgr_check_tend() : TURN_MS;
-		pgr_unarchived_tend();
+		pgr_archive_backlog_tend();
 		pgr_replay_resume();
 		pgr_next_start_tend();
-		pgr_failure_tend(RecoveryInProgress(), GetXLogReplayRecPtr(NULL));
+		pgr_restart_failure_tend(RecoveryInProgress(), GetXLogReplayRecPtr(NULL));
 		next_check = Min(next_check, pgr_wal_room_tend());
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
 						 Min(pause_ms(ready, chores_run), next_check), PG_WAIT_EXTENSION);

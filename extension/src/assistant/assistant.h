@@ -64,7 +64,7 @@ typedef struct PgrTaskCell
 #define PGR_WAL_QUESTIONS 16
 typedef struct PgrWalQuestion
 {
-	int64		ticket;
+	int64		question_id;
 	bool		asked;
 	bool		answered;
 	bool		yes;
@@ -133,7 +133,7 @@ extern void pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majorit
 extern void pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n);
 extern void pgr_assistant_store(const char *name, const void *content, uint32 length);
 extern bool pgr_assistant_result(PgrTaskResult *out);
-extern void pgr_assistant_compare_wal(int64 ticket, const char *summary);
+extern void pgr_assistant_compare_wal(int64 question_id, const char *summary);
 extern bool pgr_assistant_wal_answer(PgrWalQuestion *out);
 extern void pgr_assistant_wake(void);
 

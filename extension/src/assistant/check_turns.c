@@ -57,7 +57,7 @@ begin(bool thoroughly)
 	BackgroundWorker worker;
 	MemoryContext before;
 
-	pgr_describe_worker(&worker, "pg_replica check", "pgr_check_main");
+	pgr_process_describe_worker(&worker, "pg_replica check", "pgr_check_main");
 	worker.bgw_flags |= BGWORKER_BACKEND_DATABASE_CONNECTION;
 	worker.bgw_start_time = BgWorkerStart_ConsistentState;
 	worker.bgw_main_arg = BoolGetDatum(thoroughly);

@@ -21,11 +21,11 @@
 #include "base/disk_space.h"
 #include "state/state_directory.h"
 
-#define PROBE_INTERVAL_MS	1500
-#define PROBE_ANEW_EVERY	15
-#define PROBE_SIZE			(1024 * 1024)
-#define PROBE_BLOCK			8192
-#define PROBE_LIMIT_MS		5000	/* a write that takes longer hangs */
+#define PROBE_INTERVAL_MS 1500
+#define PROBE_ANEW_EVERY 15
+#define PROBE_SIZE (1024 * 1024)
+#define PROBE_BLOCK 8192
+#define PROBE_LIMIT_MS 5000 /* a write that takes longer hangs */
 
 static void
 probe_path(char *path, size_t size, const char *directory)
@@ -52,9 +52,9 @@ write_block(int fd)
 static int
 probe_anew(const char *directory)
 {
-	char		path[MAXPGPATH];
-	int			fd;
-	int			result;
+	char path[MAXPGPATH];
+	int fd;
+	int result;
 
 	probe_path(path, sizeof(path), directory);
 	(void) unlink(path);
@@ -87,9 +87,9 @@ has_room(const char *directory)
 static int
 probe_in_place(const char *directory)
 {
-	char		path[MAXPGPATH];
-	int			fd;
-	int			result;
+	char path[MAXPGPATH];
+	int fd;
+	int result;
 
 	if (!has_room(directory))
 		return ENOSPC;
@@ -109,10 +109,10 @@ probe_in_place(const char *directory)
 static int
 probe_state(void)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 	struct stat status;
-	int			fd;
-	int			result;
+	int fd;
+	int result;
 
 	probe_path(path, sizeof(path), pgr_state_dir);
 	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
@@ -144,8 +144,8 @@ pgr_probe_loop(void)
 	for (uint32 round = 0;; round++)
 	{
 		struct timespec pause = {PROBE_INTERVAL_MS / 1000, (PROBE_INTERVAL_MS % 1000) * 1000000L};
-		bool		anew = round % PROBE_ANEW_EVERY == 0;
-		int			result;
+		bool anew = round % PROBE_ANEW_EVERY == 0;
+		int result;
 
 		pg_atomic_write_u64(&shared->probe_begun_ms, pgr_now_ms());
 		result = anew ? probe_anew(XLOGDIR) : probe_in_place(XLOGDIR);
@@ -163,9 +163,9 @@ bool
 pgr_assistant_disks_are_well(char *why, size_t why_size)
 {
 	PgrAssistantShared *shared = pgr_assistant;
-	int64		begun = pg_atomic_read_u64(&shared->probe_begun_ms);
-	uint32		failure = pg_atomic_read_u32(&shared->probe_errno);
-	int64		running = begun == 0 ? 0 : pgr_now_ms() - begun;
+	int64 begun = pg_atomic_read_u64(&shared->probe_begun_ms);
+	uint32 failure = pg_atomic_read_u32(&shared->probe_errno);
+	int64 running = begun == 0 ? 0 : pgr_now_ms() - begun;
 
 	if (running > PROBE_LIMIT_MS)
 	{
@@ -185,7 +185,7 @@ pgr_assistant_disks_are_well(char *why, size_t why_size)
 bool
 pgr_state_disk_has_room(char *value, size_t value_size, char *why, size_t why_size)
 {
-	bool		well = has_room(pgr_state_dir);
+	bool well = has_room(pgr_state_dir);
 
 	strlcpy(value, well ? "not full" : "full", value_size);
 	strlcpy(why, well ? "" : "the disk of the state directory is full: votes take the room that was kept for them",

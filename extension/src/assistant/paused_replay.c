@@ -25,8 +25,8 @@
 static int
 turn_of_this_node(void)
 {
-	PgrTable	members;
-	int			before = 0;
+	PgrTable members;
+	int before = 0;
 
 	if (!pgr_table_find("members", &members))
 		return pgr_config.self;
@@ -44,7 +44,7 @@ turn_of_this_node(void)
 static const char *
 find_need(PgrNeed *need)
 {
-	PgrNeed		needs[PGR_NEEDS];
+	PgrNeed needs[PGR_NEEDS];
 
 	if (!pgr_settings_needed(needs))
 		return NULL;
@@ -69,11 +69,11 @@ void
 pgr_replay_resume(void)
 {
 	static int64 restarts_ms = 0;
-	PgrNeed		need;
+	PgrNeed need;
 	const char *value;
 
-	if (!RecoveryInProgress() || GetRecoveryPauseState() != RECOVERY_PAUSED ||
-		pgr_restart_is_under_way() || (value = find_need(&need)) == NULL)
+	if (!RecoveryInProgress() || GetRecoveryPauseState() != RECOVERY_PAUSED || pgr_restart_is_under_way() ||
+		(value = find_need(&need)) == NULL)
 	{
 		restarts_ms = 0;
 		return;

@@ -63,7 +63,7 @@ pgr_role_password_main(Datum argument)
 	pgr_session_begin(PGR_DATABASE, InvalidOid);
 	if (!follows_from_secret(password))
 		return;
-	pgr_transaction_begin();
+	pgr_session_transaction_begin();
 	if (!is_in_force(password))
 	{
 		(void) SPI_execute(psprintf("ALTER ROLE %s PASSWORD %s", quote_identifier(pgr_replication_user),
@@ -72,7 +72,7 @@ pgr_role_password_main(Datum argument)
 		ereport(LOG,
 				(errmsg("pg_replica gives \"%s\" the password of the cluster's new secret", pgr_replication_user)));
 	}
-	pgr_transaction_end();
+	pgr_session_transaction_end();
 	if (pgr_password_write(password))
 		pg_atomic_write_u32(&pgr_assistant->password_of, DatumGetUInt32(argument));
 }
@@ -88,7 +88,7 @@ start_worker(uint32 secret)
 		return;
 	begun = secret;
 	begun_ms = pgr_now_ms();
-	pgr_describe_worker(&worker, "pg_replica password", "pgr_role_password_main");
+	pgr_process_describe_worker(&worker, "pg_replica password", "pgr_role_password_main");
 	worker.bgw_flags |= BGWORKER_BACKEND_DATABASE_CONNECTION;
 	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
 	worker.bgw_main_arg = UInt32GetDatum(secret);

@@ -65,7 +65,7 @@ socket_address(struct sockaddr_un *address, socklen_t *length)
 	char		directory[MAXPGPATH];
 	char		path[MAXPGPATH];
 
-	if (!pgr_first_of(Unix_socket_directories, directory, sizeof(directory)))
+	if (!pgr_text_first_of(Unix_socket_directories, directory, sizeof(directory)))
 		return false;
 	UNIXSOCK_PATH(path, PostPortNumber, directory);
 	if (strlen(path) >= sizeof(address->sun_path))

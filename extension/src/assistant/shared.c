@@ -33,7 +33,7 @@ pgr_assistant_init(void)
 	pg_atomic_init_u32(&shared->secrets, 1);
 	pg_atomic_init_u32(&shared->password_of, 0);
 
-	pgr_register_worker("pg_replica assistant", "pgr_assistant_main", 1);
+	pgr_process_register_worker("pg_replica assistant", "pgr_assistant_main", 1);
 }
 
 void

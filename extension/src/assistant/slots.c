@@ -288,7 +288,7 @@ unwanted_slots(const PgrSlotWish *wishes, int n_wishes, char names[][PGR_NAME_SI
 static int
 wish_for_own(PgrSlotWish *wishes, int n)
 {
-	XLogRecPtr	begin = pgr_unarchived_begins();
+	XLogRecPtr	begin = pgr_archive_backlog_begins();
 
 	if (XLogRecPtrIsInvalid(begin) || n >= PGR_SLOT_WISHES)
 		return n;

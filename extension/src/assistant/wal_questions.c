@@ -13,13 +13,13 @@
 #include "wal/comparison.h"
 
 void
-pgr_assistant_compare_wal(int64 ticket, const char *summary)
+pgr_assistant_compare_wal(int64 question_id, const char *summary)
 {
 	PgrAssistantShared *shared = pgr_assistant;
-	PgrWalQuestion *question = &shared->wal_questions[(uint64) ticket % PGR_WAL_QUESTIONS];
+	PgrWalQuestion *question = &shared->wal_questions[(uint64) question_id % PGR_WAL_QUESTIONS];
 
 	SpinLockAcquire(&shared->mutex);
-	question->ticket = ticket;
+	question->question_id = question_id;
 	question->asked = true;
 	question->answered = false;
 	strlcpy(question->text, summary, sizeof(question->text));
@@ -31,7 +31,7 @@ bool
 pgr_assistant_wal_answer(PgrWalQuestion *out)
 {
 	PgrAssistantShared *shared = pgr_assistant;
-	bool		found = false;
+	bool found = false;
 
 	SpinLockAcquire(&shared->mutex);
 	for (int i = 0; i < PGR_WAL_QUESTIONS && !found; i++)
@@ -66,10 +66,10 @@ pgr_assistant_tend_wal_questions(void)
 	SpinLockRelease(&shared->mutex);
 	if (slot == NULL)
 		return;
-	question.yes = question.text[0] == '\0' ? pgr_wal_sum_up(question.words, sizeof(question.words)) :
-		pgr_wal_has_all(question.text, question.words, sizeof(question.words));
+	question.yes = question.text[0] == '\0' ? pgr_wal_sum_up(question.words, sizeof(question.words))
+											: pgr_wal_has_all(question.text, question.words, sizeof(question.words));
 	SpinLockAcquire(&shared->mutex);
-	if (slot->ticket == question.ticket && !slot->asked)
+	if (slot->question_id == question.question_id && !slot->asked)
 	{
 		slot->yes = question.yes;
 		strlcpy(slot->words, question.words, sizeof(slot->words));

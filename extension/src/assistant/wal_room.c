@@ -189,9 +189,9 @@ remove_old_wal(void *argument)
 	if (XLogRecPtrIsInvalid(end) || end <= kept || !pgr_control_read(XLOG_CONTROL_FILE, &control))
 		return;
 	first = Min(Min(end - kept, oldest_of_slots(end)), control.checkPointCopy.redo);
-	first = Min(first, or_end(pgr_unarchived_begins(), end));
+	first = Min(first, or_end(pgr_archive_backlog_begins(), end));
 	first = Min(first, or_end(PgrOldestUnsummarized(), end));
-	files = pgr_archived_remove(first, NULL);
+	files = pgr_archive_status_remove_archived(first, NULL);
 	if (files == 0)
 		return;
 	pg_atomic_write_u64(&room->removed, first / wal_segment_size - 1);

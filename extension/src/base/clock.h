@@ -23,4 +23,4 @@ pgr_now_ms(void)
 	return pgr_now_ns() / 1000000;
 }
 
-#endif							/* PGR_CLOCK_H */
+#endif /* PGR_CLOCK_H */

@@ -18,19 +18,19 @@
 #define WITH_VALUE "BCcDdfhkNprStvW-"
 
 char **
-pgr_strings_of(const char *path, int spare, int *count)
+pgr_command_line_strings(const char *path, int spare, int *count)
 {
-	int			fd = open(path, O_RDONLY | O_CLOEXEC);
-	char	   *text = malloc(STRINGS_MAX + 1);
-	size_t		length = 0;
-	char	  **strings;
-	int			n = 0;
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	char *text = malloc(STRINGS_MAX + 1);
+	size_t length = 0;
+	char **strings;
+	int n = 0;
 
 	if (fd < 0 || text == NULL)
 		return NULL;
 	for (;;)
 	{
-		ssize_t		got = read(fd, text + length, STRINGS_MAX - length);
+		ssize_t got = read(fd, text + length, STRINGS_MAX - length);
 
 		if (got <= 0)
 			break;
@@ -51,9 +51,9 @@ pgr_strings_of(const char *path, int spare, int *count)
 }
 
 char
-pgr_next_option(PgrOptions *options, const char **value)
+pgr_command_line_next_option(PgrOptions *options, const char **value)
 {
-	char		letter;
+	char letter;
 
 	*value = NULL;
 	if (options->letter == NULL || *options->letter == '\0')

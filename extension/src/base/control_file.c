@@ -10,9 +10,9 @@
 bool
 pgr_control_read(const char *path, ControlFileData *out)
 {
-	size_t		length;
-	char	   *content = pgr_file_read(path, PG_CONTROL_FILE_SIZE, &length);
-	bool		whole = content != NULL && length >= sizeof(*out);
+	size_t length;
+	char *content = pgr_file_read(path, PG_CONTROL_FILE_SIZE, &length);
+	bool whole = content != NULL && length >= sizeof(*out);
 
 	if (whole)
 		memcpy(out, content, sizeof(*out));

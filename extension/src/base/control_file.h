@@ -11,4 +11,4 @@
 /* False if it cannot be read. */
 extern bool pgr_control_read(const char *path, ControlFileData *out);
 
-#endif							/* PGR_CONTROL_FILE_H */
+#endif /* PGR_CONTROL_FILE_H */

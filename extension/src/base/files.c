@@ -28,7 +28,7 @@ close_after_failure(int fd)
 }
 
 bool
-pgr_fsync_path(const char *path)
+pgr_file_fsync(const char *path)
 {
 	int			fd = open(path, O_RDONLY | O_CLOEXEC);
 
@@ -40,7 +40,7 @@ pgr_fsync_path(const char *path)
 }
 
 bool
-pgr_fsync_parent(const char *path)
+pgr_file_fsync_parent(const char *path)
 {
 	char		parent[MAXPGPATH];
 	char	   *slash;
@@ -53,7 +53,7 @@ pgr_fsync_parent(const char *path)
 		parent[1] = '\0';
 	else
 		*slash = '\0';
-	return pgr_fsync_path(parent);
+	return pgr_file_fsync(parent);
 }
 
 static bool
@@ -101,7 +101,7 @@ pgr_file_write(const char *path, const void *content, size_t length)
 		return close_after_failure(fd);
 	if (close(fd) != 0 || rename(temporary, path) != 0)
 		return false;
-	return pgr_fsync_parent(path);
+	return pgr_file_fsync_parent(path);
 }
 
 char *
@@ -201,7 +201,7 @@ pgr_file_copy(const char *from, const char *to)
  * rename entries.
  */
 bool
-pgr_directory_each(const char *directory, PgrEntryVisit visit, void *argument)
+pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument)
 {
 	DIR		   *handle = opendir(directory);
 	struct dirent *entry;
@@ -252,11 +252,11 @@ remove_entry(const char *directory, const char *name, void *argument)
 	char		path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_tree_remove(path);
+	return pgr_file_tree_remove(path);
 }
 
 bool
-pgr_tree_remove(const char *path)
+pgr_file_tree_remove(const char *path)
 {
 	struct stat status;
 
@@ -267,7 +267,7 @@ pgr_tree_remove(const char *path)
 	/* Somebody may have protected it, and nothing can be removed from it then. */
 	if ((status.st_mode & S_IRWXU) != S_IRWXU)
 		(void) chmod(path, S_IRWXU);
-	if (!pgr_directory_each(path, remove_entry, NULL))
+	if (!pgr_file_each_in(path, remove_entry, NULL))
 		return false;
 	return rmdir(path) == 0 || errno == ENOENT;
 }
@@ -280,7 +280,7 @@ copy_entry(const char *directory, const char *name, void *argument)
 
 	snprintf(from, sizeof(from), "%s/%s", directory, name);
 	snprintf(to, sizeof(to), "%s/%s", (const char *) argument, name);
-	return pgr_tree_copy(from, to);
+	return pgr_file_tree_copy(from, to);
 }
 
 static bool
@@ -296,7 +296,7 @@ copy_link(const char *from, const char *to)
 }
 
 bool
-pgr_tree_copy(const char *from, const char *to)
+pgr_file_tree_copy(const char *from, const char *to)
 {
 	struct stat status;
 
@@ -310,7 +310,7 @@ pgr_tree_copy(const char *from, const char *to)
 		return true;
 	if (mkdir(to, S_IRWXU) != 0 && errno != EEXIST)
 		return false;
-	return pgr_directory_each(from, copy_entry, unconstify(char *, to)) && chmod(to, status.st_mode & 07777) == 0;
+	return pgr_file_each_in(from, copy_entry, unconstify(char *, to)) && chmod(to, status.st_mode & 07777) == 0;
 }
 
 static bool
@@ -319,11 +319,11 @@ set_mode_of_entry(const char *directory, const char *name, void *argument)
 	char		path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_tree_set_modes(path);
+	return pgr_file_tree_set_modes(path);
 }
 
 bool
-pgr_tree_set_modes(const char *path)
+pgr_file_tree_set_modes(const char *path)
 {
 	struct stat status;
 	mode_t		mode;
@@ -337,7 +337,7 @@ pgr_tree_set_modes(const char *path)
 		mode |= (mode & (S_IRUSR | S_IXUSR)) >> 3;
 	if ((status.st_mode & 07777) != mode && chmod(path, mode) != 0)
 		return false;
-	return !S_ISDIR(status.st_mode) || pgr_directory_each(path, set_mode_of_entry, NULL);
+	return !S_ISDIR(status.st_mode) || pgr_file_each_in(path, set_mode_of_entry, NULL);
 }
 
 static bool
@@ -346,21 +346,21 @@ fsync_entry(const char *directory, const char *name, void *argument)
 	char		path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_tree_fsync(path);
+	return pgr_file_tree_fsync(path);
 }
 
 bool
-pgr_tree_fsync(const char *path)
+pgr_file_tree_fsync(const char *path)
 {
 	struct stat status;
 
 	if (lstat(path, &status) != 0)
 		return false;
-	if (S_ISDIR(status.st_mode) && !pgr_directory_each(path, fsync_entry, NULL))
+	if (S_ISDIR(status.st_mode) && !pgr_file_each_in(path, fsync_entry, NULL))
 		return false;
 	if (!S_ISDIR(status.st_mode) && !S_ISREG(status.st_mode))
 		return true;
-	return pgr_fsync_path(path);
+	return pgr_file_fsync(path);
 }
 
 static bool
@@ -373,23 +373,23 @@ count_entry(const char *directory, const char *name, void *argument)
 	if (lstat(path, &status) != 0)
 		return true;
 	if (S_ISDIR(status.st_mode))
-		*(uint64 *) argument += pgr_tree_size(path);
+		*(uint64 *) argument += pgr_file_tree_size(path);
 	else if (S_ISREG(status.st_mode))
 		*(uint64 *) argument += status.st_size;
 	return true;
 }
 
 uint64
-pgr_tree_size(const char *path)
+pgr_file_tree_size(const char *path)
 {
 	uint64		size = 0;
 
-	(void) pgr_directory_each(path, count_entry, &size);
+	(void) pgr_file_each_in(path, count_entry, &size);
 	return size;
 }
 
 uint64
-pgr_space_to_spare(const char *directory)
+pgr_file_space_to_spare(const char *directory)
 {
 	struct statvfs space;
 

@@ -9,10 +9,10 @@
 #ifndef PGR_FILES_H
 #define PGR_FILES_H
 
-extern bool pgr_fsync_path(const char *path);
+extern bool pgr_file_fsync(const char *path);
 
 /* Of the directory that holds the path. */
-extern bool pgr_fsync_parent(const char *path);
+extern bool pgr_file_fsync_parent(const char *path);
 
 /* Writes a temporary file beside it, fsyncs, renames, fsyncs the directory. */
 extern bool pgr_file_write(const char *path, const void *content, size_t length);
@@ -26,25 +26,25 @@ extern bool pgr_file_exists(const char *path);
 extern bool pgr_file_copy(const char *from, const char *to);
 
 /* Removes a file or a whole tree; what is absent counts as removed. */
-extern bool pgr_tree_remove(const char *path);
+extern bool pgr_file_tree_remove(const char *path);
 
 /* Copies a file or a whole tree with its modes, but no sockets and the like; fsyncs the files. */
-extern bool pgr_tree_copy(const char *from, const char *to);
+extern bool pgr_file_tree_copy(const char *from, const char *to);
 
 /* Makes a tree as readable for the group as the data directory is. */
-extern bool pgr_tree_set_modes(const char *path);
+extern bool pgr_file_tree_set_modes(const char *path);
 
 /* fsyncs a tree, not following symbolic links. */
-extern bool pgr_tree_fsync(const char *path);
+extern bool pgr_file_tree_fsync(const char *path);
 
 /* Bytes in regular files below a directory; what vanishes meanwhile is not counted. */
-extern uint64 pgr_tree_size(const char *path);
+extern uint64 pgr_file_tree_size(const char *path);
 
 /* Half of what is free where this directory is; the other half is for those who cannot do without. */
-extern uint64 pgr_space_to_spare(const char *directory);
+extern uint64 pgr_file_space_to_spare(const char *directory);
 
 /* Calls visit for each entry but "." and ".."; stops at the first false. */
 typedef bool (*PgrEntryVisit) (const char *directory, const char *name, void *argument);
-extern bool pgr_directory_each(const char *directory, PgrEntryVisit visit, void *argument);
+extern bool pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument);
 
 #endif							/* PGR_FILES_H */

@@ -41,7 +41,7 @@ pgr_session_begin(const char *name, Oid number)
 }
 
 void
-pgr_transaction_begin(void)
+pgr_session_transaction_begin(void)
 {
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
@@ -49,7 +49,7 @@ pgr_transaction_begin(void)
 }
 
 void
-pgr_transaction_end(void)
+pgr_session_transaction_end(void)
 {
 	SPI_finish();
 	PopActiveSnapshot();

@@ -13,7 +13,7 @@
 extern void pgr_session_begin(const char *name, Oid number);
 
 /* A transaction in it, with a snapshot, in which SPI can be used. */
-extern void pgr_transaction_begin(void);
-extern void pgr_transaction_end(void);
+extern void pgr_session_transaction_begin(void);
+extern void pgr_session_transaction_end(void);
 
 #endif /* PGR_OWN_SESSION_H */

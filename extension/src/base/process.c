@@ -13,22 +13,21 @@
 
 #include "base/process.h"
 
-bool		pgr_in_prestart = false;
+bool pgr_is_before_start = false;
 
 /*
- * pgr_describe_worker
+ * pgr_process_describe_worker
  *		The library is named by the path it was loaded from: a plain name is
  *		looked up anew at each start of the worker, and with a library that was
  *		preloaded by its path it would not be found, again and again.
  */
 void
-pgr_describe_worker(BackgroundWorker *worker, const char *name, const char *function)
+pgr_process_describe_worker(BackgroundWorker *worker, const char *name, const char *function)
 {
-	Dl_info		library;
+	Dl_info library;
 	const char *path = "pg_replica";
 
-	if (dladdr((void *) pgr_register_worker, &library) != 0 &&
-		library.dli_fname[0] == '/' &&
+	if (dladdr((void *) pgr_process_register_worker, &library) != 0 && library.dli_fname[0] == '/' &&
 		strlen(library.dli_fname) < sizeof(worker->bgw_library_name))
 		path = library.dli_fname;
 
@@ -43,26 +42,25 @@ pgr_describe_worker(BackgroundWorker *worker, const char *name, const char *func
 }
 
 void
-pgr_register_worker(const char *name, const char *function, int restart_time)
+pgr_process_register_worker(const char *name, const char *function, int restart_time)
 {
 	BackgroundWorker worker;
 
-	pgr_describe_worker(&worker, name, function);
+	pgr_process_describe_worker(&worker, name, function);
 	worker.bgw_restart_time = restart_time;
 	if (!IsUnderPostmaster)
 		RegisterBackgroundWorker(&worker);
 	else if (!RegisterDynamicBackgroundWorker(&worker, NULL))
-		ereport(LOG,
-				(errmsg("pg_replica could not start the worker \"%s\"", name),
-				 errhint("Raise max_worker_processes, and restart the server.")));
+		ereport(LOG, (errmsg("pg_replica could not start the worker \"%s\"", name),
+					  errhint("Raise max_worker_processes, and restart the server.")));
 }
 
 bool
-pgr_try_aside(bool (*attempt) (void *argument), void *argument)
+pgr_process_try_aside(bool (*attempt)(void *argument), void *argument)
 {
-	pid_t		parent = getpid();
-	pid_t		pid;
-	int			status = -1;
+	pid_t parent = getpid();
+	pid_t pid;
+	int status = -1;
 
 	fflush(NULL);
 	pid = fork();

@@ -13,21 +13,21 @@
  * True in a process that was forked before the server's start, and in all of
  * its children: there is no Postgres around it.
  */
-extern bool pgr_in_prestart;
+extern bool pgr_is_before_start;
 
 /* What all workers that run a function of our library have in common. */
 struct BackgroundWorker;
-extern void pgr_describe_worker(struct BackgroundWorker *worker, const char *name, const char *function);
+extern void pgr_process_describe_worker(struct BackgroundWorker *worker, const char *name, const char *function);
 
 /* In _PG_init: a background worker that runs this function of our library. */
-extern void pgr_register_worker(const char *name, const char *function, int restart_time);
+extern void pgr_process_register_worker(const char *name, const char *function, int restart_time);
 
 /*
  * Has a child of this process of Postgres call "attempt", and waits for it: what
  * it changes in its memory, or breaks, is gone with it.  False if it says so, or
  * does not come to its end.
  */
-extern bool pgr_try_aside(bool (*attempt) (void *argument), void *argument);
+extern bool pgr_process_try_aside(bool (*attempt) (void *argument), void *argument);
 
 /* Nothing of its parent's signals is left, and it ends with its parent, by this one. */
 static inline void

@@ -48,7 +48,7 @@ program_path(const char *name, char *path, size_t size)
 }
 
 static void
-run_program(const PgrTool *tool, int output)
+run_program(const PgrProgram *tool, int output)
 {
 	char		path[MAXPGPATH];
 	char	   *argv[ARGUMENTS_MAX + 2];
@@ -82,7 +82,7 @@ run_program(const PgrTool *tool, int output)
 }
 
 static void
-take_line(PgrTool *tool, const char *line)
+take_line(PgrProgram *tool, const char *line)
 {
 	if (line[0] == '\0' || (tool->progress != NULL && tool->progress(line)))
 		return;
@@ -115,7 +115,7 @@ used_ms(pid_t pid)
 
 /* Reads lines until the program closes its output; false: it was ended. */
 static bool
-read_output(PgrTool *tool, int fd, pid_t pid)
+read_output(PgrProgram *tool, int fd, pid_t pid)
 {
 	char		line[1024];
 	size_t		length = 0;
@@ -170,7 +170,7 @@ read_output(PgrTool *tool, int fd, pid_t pid)
 
 /* Its status; "asked": it was told to end, and is made to if it does not. */
 static int
-wait_for_end(const PgrTool *tool, pid_t pid, bool asked)
+wait_for_end(const PgrProgram *tool, pid_t pid, bool asked)
 {
 	int64		since = pgr_now_ms();
 	int			status = 0;
@@ -194,7 +194,7 @@ wait_for_end(const PgrTool *tool, pid_t pid, bool asked)
 }
 
 bool
-pgr_tool_run(PgrTool *tool)
+pgr_program_run(PgrProgram *tool)
 {
 	int			pipes[2];
 	pid_t		pid;

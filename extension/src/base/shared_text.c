@@ -7,36 +7,36 @@
 #include "base/shared_text.h"
 
 /*
- * pgr_text_begin, pgr_text_end
- *		Bracket a change of something readers copy with pgr_text_copy().  If
+ * pgr_shared_text_begin, pgr_shared_text_end
+ *		Bracket a change of something readers copy with pgr_shared_text_copy().  If
  *		a writer died in between, the version is odd and stays odd here.
  */
 void
-pgr_text_begin(pg_atomic_uint32 *version)
+pgr_shared_text_begin(pg_atomic_uint32 *version)
 {
 	pg_atomic_write_u32(version, pg_atomic_read_u32(version) | 1);
 	pg_write_barrier();
 }
 
 void
-pgr_text_end(pg_atomic_uint32 *version)
+pgr_shared_text_end(pg_atomic_uint32 *version)
 {
 	pg_write_barrier();
 	pg_atomic_write_u32(version, (pg_atomic_read_u32(version) | 1) + 1);
 }
 
 /*
- * pgr_text_copy
+ * pgr_shared_text_copy
  *		Copy what the version protects.  False if a writer is, or died, in the
  *		middle of a change: readers do not wait for a process that may never
  *		go on.
  */
 bool
-pgr_text_copy(pg_atomic_uint32 *version, void *to, const void *from, size_t size)
+pgr_shared_text_copy(pg_atomic_uint32 *version, void *to, const void *from, size_t size)
 {
 	for (int tries = 0; tries < 1000; tries++)
 	{
-		uint32		before = pg_atomic_read_u32(version);
+		uint32 before = pg_atomic_read_u32(version);
 
 		if (before & 1)
 			continue;

@@ -9,11 +9,10 @@
 #include "port/atomics.h"
 
 /* Bracket a change. */
-extern void pgr_text_begin(pg_atomic_uint32 *version);
-extern void pgr_text_end(pg_atomic_uint32 *version);
+extern void pgr_shared_text_begin(pg_atomic_uint32 *version);
+extern void pgr_shared_text_end(pg_atomic_uint32 *version);
 
 /* False: it has been changing for too long, or its writer died. */
-extern bool pgr_text_copy(pg_atomic_uint32 *version, void *to, const void *from,
-						  size_t size);
+extern bool pgr_shared_text_copy(pg_atomic_uint32 *version, void *to, const void *from, size_t size);
 
-#endif							/* PGR_SHARED_TEXT_H */
+#endif /* PGR_SHARED_TEXT_H */

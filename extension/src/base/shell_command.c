@@ -25,7 +25,7 @@ name_this_server(void)
 
 	snprintf(port, sizeof(port), "%d", PostPortNumber);
 	(void) setenv("PGPORT", port, 1);
-	if (pgr_first_of(Unix_socket_directories, directory, sizeof(directory)))
+	if (pgr_text_first_of(Unix_socket_directories, directory, sizeof(directory)))
 		(void) setenv("PGHOST", directory, 1);
 }
 

@@ -7,9 +7,9 @@
 #include "base/text.h"
 
 bool
-pgr_first_of(const char *list, char *out, size_t size)
+pgr_text_first_of(const char *list, char *out, size_t size)
 {
-	size_t		length;
+	size_t length;
 
 	if (list == NULL)
 		return false;
@@ -26,12 +26,12 @@ pgr_first_of(const char *list, char *out, size_t size)
 
 /* Files of text begin with "pg_replica", what they are, and their format; 0: this one does not. */
 int
-pgr_format_of(const char *text, const char *what)
+pgr_text_format_of(const char *text, const char *what)
 {
-	char		begin[64];
-	int			length = snprintf(begin, sizeof(begin), "pg_replica %s ", what);
-	char	   *end;
-	long		format;
+	char begin[64];
+	int length = snprintf(begin, sizeof(begin), "pg_replica %s ", what);
+	char *end;
+	long format;
 
 	if (strncmp(text, begin, length) != 0)
 		return 0;
@@ -40,7 +40,7 @@ pgr_format_of(const char *text, const char *what)
 }
 
 int
-pgr_hex_encode(const uint8 *in, size_t length, char *out)
+pgr_text_to_hex(const uint8 *in, size_t length, char *out)
 {
 	static const char digit[] = "0123456789abcdef";
 
@@ -54,15 +54,14 @@ pgr_hex_encode(const uint8 *in, size_t length, char *out)
 }
 
 int
-pgr_hex_decode(const char *in, size_t length, uint8 *out, size_t capacity)
+pgr_text_from_hex(const char *in, size_t length, uint8 *out, size_t capacity)
 {
 	if (length % 2 != 0 || length / 2 > capacity)
 		return -1;
 	for (size_t i = 0; i < length; i++)
 	{
-		char		c = in[i];
-		int			value = c >= '0' && c <= '9' ? c - '0' :
-			c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+		char c = in[i];
+		int value = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 
 		if (value < 0)
 			return -1;

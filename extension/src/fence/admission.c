@@ -46,11 +46,11 @@ pgr_admit(const char **names, int n)
 	if (same)
 		return;
 
-	pgr_text_begin(&fence->admitted_version);
+	pgr_shared_text_begin(&fence->admitted_version);
 	fence->n_admitted = (uint32) n;
 	for (int i = 0; i < n; i++)
 		strlcpy(fence->admitted[i], names[i], NAMEDATALEN);
-	pgr_text_end(&fence->admitted_version);
+	pgr_shared_text_end(&fence->admitted_version);
 }
 
 static bool
@@ -63,8 +63,8 @@ is_admitted(const char *name)
 
 	/* the count and the names must be of one version */
 	version = pg_atomic_read_u32(&fence->admitted_version);
-	if (!pgr_text_copy(&fence->admitted_version, &n, &fence->n_admitted, sizeof(n)) ||
-		!pgr_text_copy(&fence->admitted_version, admitted, fence->admitted, sizeof(admitted)) ||
+	if (!pgr_shared_text_copy(&fence->admitted_version, &n, &fence->n_admitted, sizeof(n)) ||
+		!pgr_shared_text_copy(&fence->admitted_version, admitted, fence->admitted, sizeof(admitted)) ||
 		pg_atomic_read_u32(&fence->admitted_version) != version)
 		return false;			/* it is tried again in a moment */
 
@@ -98,7 +98,7 @@ is_of_a_receiver(const char *name)
 }
 
 bool
-pgr_is_of_a_node(const char *name)
+pgr_admission_is_of_a_node(const char *name)
 {
 	pgr_nodes_refresh();
 	for (int i = 0; i < pgr_config.n_nodes; i++)
@@ -173,7 +173,7 @@ authentication(Port *port, int status)
 	const char *name = port->application_name ? port->application_name : "";
 	bool		physical = am_walsender && !am_db_walsender;
 	bool		ours = strcmp(name, REWIND_NAME) == 0 || strcmp(name, CLONE_NAME) == 0 ||
-		(physical && pgr_is_of_a_node(name));
+		(physical && pgr_admission_is_of_a_node(name));
 
 	if (previous_authentication)
 		previous_authentication(port, status);

@@ -130,6 +130,6 @@ extern void pgr_admit(const char **names, int n);
  * <node>_i... or ..._i<letters and digits>_t<digits>?  Whoever receives WAL
  * by such a name was admitted by it.
  */
-extern bool pgr_is_of_a_node(const char *name);
+extern bool pgr_admission_is_of_a_node(const char *name);
 
 #endif							/* PGR_FENCE_H */

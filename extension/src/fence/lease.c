@@ -56,7 +56,7 @@ pgr_fence_is_open(void)
 bool
 pgr_fence_stays_closed(void)
 {
-	uint64		deadline = pg_atomic_read_u64(&pgr_fence->deadline);
+	uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
 
 	return deadline == 0 || (int64) deadline + (int64) pgr_election_timeout * 1000000 < pgr_now_ns();
 }
@@ -64,7 +64,7 @@ pgr_fence_stays_closed(void)
 bool
 pgr_fence_lasts(int64 ms)
 {
-	uint64		deadline = pg_atomic_read_u64(&pgr_fence->deadline);
+	uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
 
 	return deadline != 0 && (int64) deadline > pgr_now_ns() + ms * 1000000;
 }
@@ -73,8 +73,8 @@ void
 pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, bool quorum)
 {
 	PgrFenceShared *fence = pgr_fence;
-	uint64		before = pg_atomic_read_u64(&fence->deadline);
-	uint64		after;
+	uint64 before = pg_atomic_read_u64(&fence->deadline);
+	uint64 after;
 
 	if (deadline_ms <= 0)
 		after = 0;
@@ -83,9 +83,9 @@ pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, bool quorum)
 
 	if (why != NULL && strncmp(fence->why, why, sizeof(fence->why) - 1) != 0)
 	{
-		pgr_text_begin(&fence->why_version);
+		pgr_shared_text_begin(&fence->why_version);
 		strlcpy(fence->why, why, sizeof(fence->why));
-		pgr_text_end(&fence->why_version);
+		pgr_shared_text_end(&fence->why_version);
 	}
 
 	pg_atomic_write_u64(&fence->term, (uint64) term);
@@ -114,8 +114,8 @@ void
 pgr_fence_reason(char *out, size_t size)
 {
 	PgrFenceShared *fence = pgr_fence;
-	uint64		deadline = pg_atomic_read_u64(&fence->deadline);
-	char		why[PGR_REASON_SIZE] = "";
+	uint64 deadline = pg_atomic_read_u64(&fence->deadline);
+	char why[PGR_REASON_SIZE] = "";
 
 	if (!pgr_config.valid)
 	{
@@ -125,7 +125,7 @@ pgr_fence_reason(char *out, size_t size)
 
 	if (deadline != 0)
 	{
-		int64		late_ms = (pgr_now_ns() - (int64) deadline) / 1000000;
+		int64 late_ms = (pgr_now_ns() - (int64) deadline) / 1000000;
 
 		snprintf(out, size,
 				 "the lease of this node ran out " INT64_FORMAT " ms ago, "
@@ -134,8 +134,7 @@ pgr_fence_reason(char *out, size_t size)
 		return;
 	}
 
-	if (!pgr_text_copy(&fence->why_version, why, fence->why, sizeof(why)) ||
-		why[0] == '\0')
+	if (!pgr_shared_text_copy(&fence->why_version, why, fence->why, sizeof(why)) || why[0] == '\0')
 		strlcpy(why, "this node is not the primary of the cluster", sizeof(why));
 	why[sizeof(why) - 1] = '\0';
 	strlcpy(out, why, size);
@@ -151,16 +150,16 @@ static bool
 wait_for_renewal(void)
 {
 	static uint32 wait_event = 0;
-	int64		patience = (int64) pgr_election_timeout * 1000000;
-	int64		begin = pgr_now_ns();
+	int64 patience = (int64) pgr_election_timeout * 1000000;
+	int64 begin = pgr_now_ns();
 
 	if (wait_event == 0)
 		wait_event = WaitEventExtensionNew("PgReplicaLeaseRenewal");
 
 	for (;;)
 	{
-		uint64		deadline = pg_atomic_read_u64(&pgr_fence->deadline);
-		int64		now = pgr_now_ns();
+		uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
+		int64 now = pgr_now_ns();
 
 		if ((int64) deadline > now)
 			return true;
@@ -169,8 +168,7 @@ wait_for_renewal(void)
 		if (now > (int64) deadline + patience && now > begin + patience / 5)
 			return false;
 
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 POLL_MS, wait_event);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, wait_event);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -183,7 +181,7 @@ wait_for_renewal(void)
 PGR_HOT void
 pgr_fence_require(void)
 {
-	char		why[PGR_REASON_SIZE];
+	char why[PGR_REASON_SIZE];
 
 	if (pgr_fence_is_open())
 		return;
@@ -195,8 +193,6 @@ pgr_fence_require(void)
 		return;
 
 	pgr_fence_reason(why, sizeof(why));
-	ereport(ERROR,
-			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-			 errmsg("cannot write: %s", why),
-			 errhint("Connect to the primary; pg_replica.members() names it.")));
+	ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION), errmsg("cannot write: %s", why),
+					errhint("Connect to the primary; pg_replica.members() names it.")));
 }

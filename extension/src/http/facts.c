@@ -34,7 +34,7 @@
 static bool
 is_stopping(void)
 {
-	return pg_atomic_read_u32(&pgr_restart->operator_stop) != 0 || pgr_server_is_stopping();
+	return pg_atomic_read_u32(&pgr_restart->operator_stop) != 0 || pgr_restart_server_is_stopping();
 }
 
 static void
@@ -122,7 +122,7 @@ pgr_http_look(PgrHttpFacts *facts, bool with_tables)
 	facts->node = pgr_node_name;
 	facts->version = PGR_VERSION;
 	facts->server_version = GetConfigOption("server_version", false, false);
-	facts->sync_mode = pgr_sync_mode_name();
+	facts->sync_mode = pgr_settings_sync_mode_name();
 	if (with_tables)
 	{
 		(void) pgr_table_find("status", &facts->status);

@@ -74,7 +74,7 @@ begin_if_wanted(void)
 	uint32		none = 0;
 
 	if (is_wanted() && pg_atomic_compare_exchange_u32(begun, &none, 1))
-		pgr_register_worker("pg_replica http", "pgr_http_main", 1);
+		pgr_process_register_worker("pg_replica http", "pgr_http_main", 1);
 }
 
 void

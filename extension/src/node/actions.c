@@ -65,15 +65,15 @@ store(PgrLoop *loop, const PgrAction *action)
 	bool		done;
 
 	/* What was sent before does not wait for the disk. */
-	pgr_net_flush_all();
+	pgr_connections_flush_all();
 
 	/* The watchdog has more patience with a slow disk than with a loop. */
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
 	if (action->tag == PGR_ACTION_STORE_REPLACE)
-		done = pgr_store_replace(action->name, action->content, action->length,
+		done = pgr_state_directory_replace(action->name, action->content, action->length,
 								 problem, sizeof(problem));
 	else
-		done = pgr_store_append(action->name, action->number, action->content, action->length,
+		done = pgr_state_directory_append(action->name, action->number, action->content, action->length,
 								problem, sizeof(problem));
 	pg_atomic_write_u32(&pgr_worker->storing, 0);
 	if (done)
@@ -154,7 +154,7 @@ restart(PgrLoop *loop, const PgrAction *action)
 		bool		ordered;
 
 		pg_atomic_write_u32(&pgr_worker->storing, 1);
-		ordered = pgr_prestart_order((PgrWork) action->work, action->name, action->standby, action->content,
+		ordered = pgr_order_give((PgrWork) action->work, action->name, action->standby, action->content,
 									 action->length, action->text, error, sizeof(error));
 		pg_atomic_write_u32(&pgr_worker->storing, 0);
 		if (!ordered)
@@ -171,7 +171,7 @@ restart(PgrLoop *loop, const PgrAction *action)
 void
 pgr_actions_resume(PgrLoop *loop)
 {
-	PgrWork		work = pgr_prestart_pending();
+	PgrWork		work = pgr_order_pending();
 
 	if (work == PGR_WORK_NONE)
 		return;
@@ -358,7 +358,7 @@ run(PgrLoop *loop, const PgrAction *action)
 				int			node = pgr_node_number(action->name);
 
 				if (node >= 0)
-					(void) pgr_net_send(node, action->content, action->length);
+					(void) pgr_connections_send(node, action->content, action->length);
 				break;
 			}
 		case PGR_ACTION_SET_LEASE:
@@ -385,12 +385,12 @@ run(PgrLoop *loop, const PgrAction *action)
 			restart(loop, action);
 			break;
 		case PGR_ACTION_START_AFTER:
-			pgr_prestart_answer((PgrWork) action->work, action->name, (XLogRecPtr) action->number,
+			pgr_order_answer((PgrWork) action->work, action->name, (XLogRecPtr) action->number,
 								action->content, action->length, action->text);
 			break;
 		case PGR_ACTION_LIST_NODES:
 			pgr_nodes_set(action->nodes, action->n_nodes);
-			pgr_net_meet();
+			pgr_newcomers_meet();
 			loop->addresses_ms = 0;
 			break;
 		case PGR_ACTION_LOG:

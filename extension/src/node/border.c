@@ -40,7 +40,7 @@ wall_clock_offset(void)
 }
 
 bool
-pgr_event_start(PgrWriter *to, int64 seed, bool child, char *problem, size_t size)
+pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size)
 {
 	FileCount	files = {to, 0};
 	int32		count_at;
@@ -62,7 +62,7 @@ pgr_event_start(PgrWriter *to, int64 seed, bool child, char *problem, size_t siz
 	pgr_put_u32(to, pgr_election_timeout);
 	pgr_put_u32(to, pgr_priority);
 	pgr_put_u32(to, pgr_crash_restart_grace);
-	pgr_put_i64(to, pgr_max_failover_lag_bytes());
+	pgr_put_i64(to, pgr_settings_max_lag_bytes());
 	pgr_put_u8(to, (uint8) pgr_sync_mode);
 	pgr_put_u32(to, pgr_sync_standbys);
 	pgr_put_u8(to, pgr_witness);
@@ -71,7 +71,7 @@ pgr_event_start(PgrWriter *to, int64 seed, bool child, char *problem, size_t siz
 	pgr_put_u8(to, pgr_allow_collation_mismatch);
 	count_at = to->length;
 	pgr_put_u32(to, 0);
-	if (!pgr_store_each(put_file, &files, problem, size))
+	if (!pgr_state_directory_each(put_file, &files, problem, size))
 		return false;
 	pgr_store_u32(to->data + count_at, files.count);
 	pgr_put_i64(to, wall_clock_offset());

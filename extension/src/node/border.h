@@ -151,13 +151,13 @@ static inline void
 pgr_event_wal_compared(PgrWriter *to, const PgrWalQuestion *answered)
 {
 	pgr_event_begin(to, 12);
-	pgr_put_i64(to, answered->ticket);
+	pgr_put_i64(to, answered->question_id);
 	pgr_put_u8(to, answered->yes);
 	pgr_put_str(to, answered->words);
 }
 
 static inline void
-pgr_event_requested(PgrWriter *to, const PgrMailSlot *slot)
+pgr_event_requested(PgrWriter *to, const PgrRequest *slot)
 {
 	const char *argument = slot->arguments;
 
@@ -264,7 +264,7 @@ pgr_event_other_seen(PgrWriter *to, const PgrOtherCluster *seen)
 }
 
 /* False: the state directory's files could not be read, or are too large. */
-extern bool pgr_event_start(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
+extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
 
 /*
  * The actions: number, name, and the members of PgrAction that take their

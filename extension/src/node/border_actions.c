@@ -39,7 +39,7 @@ take_nodes(PgrReader *from, PgrAction *action)
 		pgr_take_text(from, node.host, sizeof(node.host));
 		node.port = pgr_take_u32(from);
 		node.raft_port = pgr_take_u32(from);
-		if (pgr_is_node_name(node.name) && pgr_is_host(node.host) && action->n_nodes < PGR_MAX_NODES)
+		if (pgr_is_node_name(node.name) && pgr_nodes_is_host(node.host) && action->n_nodes < PGR_MAX_NODES)
 			action->nodes[action->n_nodes++] = node;
 	}
 }

@@ -143,14 +143,14 @@ enter(Call call, const uint8 *event, int32 length, uint8 *actions, int32 capacit
 }
 
 void
-pgr_box_abandon(void)
+pgr_core_guard_abandon(void)
 {
 	inside = false;
 	pgr_core_poison();
 }
 
 bool
-pgr_box_start(char *problem, size_t size)
+pgr_core_guard_start(char *problem, size_t size)
 {
 	char	   *locale = strdup(setlocale(LC_ALL, NULL));
 	sigset_t	mask;
@@ -177,7 +177,7 @@ pgr_box_start(char *problem, size_t size)
 }
 
 int32
-pgr_box_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity,
+pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity,
 			 char *problem, size_t size)
 {
 	int			answer = enter(CALL_STEP, event, length, actions, capacity, problem, size);
@@ -186,7 +186,7 @@ pgr_box_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity,
 }
 
 int32
-pgr_box_state(uint8 *out, int32 capacity, char *problem, size_t size)
+pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size)
 {
 	int			answer = enter(CALL_STATE, NULL, 0, out, capacity, problem, size);
 
@@ -194,7 +194,7 @@ pgr_box_state(uint8 *out, int32 capacity, char *problem, size_t size)
 }
 
 bool
-pgr_box_tidy(bool idle, char *problem, size_t size)
+pgr_core_guard_tidy(bool idle, char *problem, size_t size)
 {
 	int64		headroom = pgr_core_headroom();
 	int64		garbage = headroom_after_collection - headroom;

@@ -57,7 +57,7 @@ pgr_loop_step(PgrLoop *loop)
 		return;
 	}
 	pgr_trace_event(loop->event.data, loop->event.length);
-	length = pgr_box_step(loop->event.data, loop->event.length,
+	length = pgr_core_guard_step(loop->event.data, loop->event.length,
 						  loop->actions, PGR_CORE_MAX_ACTIONS, problem, sizeof(problem));
 	if (length < 0)
 	{
@@ -71,13 +71,13 @@ pgr_loop_step(PgrLoop *loop)
 	if (!loop->broken && pgr_trace_wants_state())
 	{
 		/* What was asked for is done, so the bytes may be used again. */
-		length = pgr_box_state(loop->actions, PGR_CORE_MAX_ACTIONS, problem, sizeof(problem));
+		length = pgr_core_guard_state(loop->actions, PGR_CORE_MAX_ACTIONS, problem, sizeof(problem));
 		if (length < 0)
 			pgr_loop_fail(loop, problem);
 		else
 			pgr_trace_state(loop->actions, length);
 	}
-	if (!loop->broken && !pgr_box_tidy(false, problem, sizeof(problem)))
+	if (!loop->broken && !pgr_core_guard_tidy(false, problem, sizeof(problem)))
 		pgr_loop_fail(loop, problem);
 }
 
@@ -164,7 +164,7 @@ tell_answers(PgrLoop *loop)
 static void
 tell_requests(PgrLoop *loop)
 {
-	PgrMailSlot *slot;
+	PgrRequest *slot;
 
 	while (!loop->child && !loop->broken && (slot = pgr_mailbox_take()) != NULL)
 	{
@@ -181,7 +181,7 @@ tell_network(PgrLoop *loop)
 
 	for (int n = 0; n < MESSAGES_PER_TURN && !loop->broken; n++)
 	{
-		if (!pgr_net_next(&event))
+		if (!pgr_connections_next(&event))
 			return false;
 		switch (event.kind)
 		{
@@ -219,7 +219,7 @@ tell_progress(PgrLoop *loop, int64 now)
 	if (seen[0] == PGR_WORK_NONE || memcmp(seen, told, sizeof(told)) == 0)
 		return;
 	memcpy(told, seen, sizeof(told));
-	pgr_event_progress(&loop->event, (PgrWork) seen[0], pgr_work_phase_name((PgrWorkPhase) seen[1]),
+	pgr_event_progress(&loop->event, (PgrWork) seen[0], pgr_progress_phase_name((PgrWorkPhase) seen[1]),
 					   (int64) seen[2], (int64) seen[3]);
 	pgr_loop_step(loop);
 }
@@ -268,7 +268,7 @@ tell_failover_settings(PgrLoop *loop)
 	loop->priority = pgr_priority;
 	loop->crash_restart_grace = pgr_crash_restart_grace;
 	loop->max_failover_lag = pgr_max_failover_lag;
-	pgr_event_failover_configured(&loop->event, pgr_priority, pgr_crash_restart_grace, pgr_max_failover_lag_bytes());
+	pgr_event_failover_configured(&loop->event, pgr_priority, pgr_crash_restart_grace, pgr_settings_max_lag_bytes());
 	pgr_loop_step(loop);
 }
 
@@ -351,7 +351,7 @@ wait_for_something(PgrLoop *loop, bool more)
 
 	loop->tick_ms = patient ? Min(pgr_election_timeout / 3, CALM_TICK_MAX_MS) : TICK_MS;
 	until = Min(next_time(loop), next_observation(loop, SLACK_MS));
-	until = Min(until, pgr_net_next_tick());
+	until = Min(until, pgr_connections_next_tick());
 	if (loop->sealing)
 		until = Min(until, now + 1);
 	if (loop->child)
@@ -362,7 +362,7 @@ wait_for_something(PgrLoop *loop, bool more)
 	fds[fixed++] = (struct pollfd) {.fd = pgr_wake_fd, .events = POLLIN};
 	if (!loop->child)
 		fds[fixed++] = (struct pollfd) {.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH], .events = POLLIN};
-	n = fixed + pgr_net_poll_set(fds + fixed, PGR_NET_POLL_MAX - fixed, patient, loop->leader);
+	n = fixed + pgr_connections_poll_set(fds + fixed, PGR_NET_POLL_MAX - fixed, patient, loop->leader);
 	if (poll(fds, n, (int) Max(Min(until - now, loop->tick_ms + SLACK_MS), 0)) < 0)
 	{
 		if (errno != EINTR)
@@ -378,7 +378,7 @@ wait_for_something(PgrLoop *loop, bool more)
 							"the postmaster is gone", true);
 		pgr_loop_fail(loop, "the postmaster is gone");
 	}
-	pgr_net_handle(fds + fixed, n - fixed, pgr_now_ms());
+	pgr_connections_handle(fds + fixed, n - fixed, pgr_now_ms());
 }
 
 static void
@@ -390,7 +390,7 @@ turn(PgrLoop *loop)
 
 	pgr_loop_heartbeat(now);
 	refresh_addresses(loop, now);
-	pgr_net_tick(now);
+	pgr_connections_tick(now);
 	more = tell_network(loop);
 	tell_answers(loop);
 	tell_requests(loop);
@@ -407,10 +407,10 @@ turn(PgrLoop *loop)
 	/* Last, so that a vote of this turn leaves with it. */
 	tell_seal(loop, pgr_now_ms());
 	pgr_actions_restart(loop);
-	pgr_net_flush_all();
+	pgr_connections_flush_all();
 	if (loop->broken)
 		return;
-	if (!more && !pgr_box_tidy(true, problem, sizeof(problem)))
+	if (!more && !pgr_core_guard_tidy(true, problem, sizeof(problem)))
 	{
 		pgr_loop_fail(loop, problem);
 		return;
@@ -436,7 +436,7 @@ pgr_loop_say_crashed(void)
 	loop.seen.phase = PGR_POSTGRES_CRASH_RECOVERY;
 	pgr_event_observed(&loop.event, &loop.seen, NULL);
 	pgr_loop_step(&loop);
-	pgr_net_flush_all();
+	pgr_connections_flush_all();
 }
 
 bool
@@ -463,7 +463,7 @@ pgr_loop_run(bool child, PgrLoopGoesOn goes_on, char *problem, size_t size)
 		pgr_finding_set(PGR_FINDING_CORE, "");
 	while (!loop.broken && goes_on())
 		turn(&loop);
-	pgr_net_close();
+	pgr_connections_close();
 	pgr_trace_end();
 	strlcpy(problem, loop.problem, size);
 	return !loop.broken;

@@ -44,7 +44,7 @@ take_lock(PgrLoop *loop, PgrLoopGoesOn goes_on)
 	int64		since = pgr_now_ms();
 	int64		logged = 0;
 
-	while (!pgr_store_lock(loop->problem, sizeof(loop->problem)))
+	while (!pgr_state_directory_lock(loop->problem, sizeof(loop->problem)))
 	{
 		int64		now = pgr_now_ms();
 		struct pollfd wake = {.fd = pgr_wake_fd, .events = POLLIN};
@@ -87,14 +87,14 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 		return false;
 	}
 	pgr_finding_set(PGR_FINDING_SECRET, "");
-	if (!pgr_store_open(pgr_state_dir, problem, size))
+	if (!pgr_state_directory_open(pgr_state_dir, problem, size))
 	{
 		pgr_finding_set(PGR_FINDING_STORE, problem);
 		return false;
 	}
 	if (!take_lock(loop, goes_on))
 		return false;
-	start_number = pgr_store_next_start(problem, size);
+	start_number = pgr_state_directory_next_start(problem, size);
 	if (start_number == 0)
 	{
 		pgr_finding_set(PGR_FINDING_STORE, problem);
@@ -106,8 +106,8 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 		snprintf(problem, size, "no random number could be made");
 		return false;
 	}
-	if (!pgr_box_start(problem, size) ||
-		!pgr_event_start(&loop->event, seed, loop->child, problem, size))
+	if (!pgr_core_guard_start(problem, size) ||
+		!pgr_border_start_event(&loop->event, seed, loop->child, problem, size))
 		return false;
 	loop->sync_mode = pgr_sync_mode;
 	loop->sync_standbys = loop->standbys_told = pgr_sync_standbys;
@@ -117,6 +117,6 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 	loop->max_failover_lag = pgr_max_failover_lag;
 	pgr_trace_begin(loop->child);
 	pgr_addresses_recall();
-	pgr_net_init(start_number);
+	pgr_connections_init(start_number);
 	return true;
 }

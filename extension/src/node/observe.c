@@ -137,7 +137,7 @@ is_consistent(XLogRecPtr replayed)
 static PgrPhase
 phase_now(XLogRecPtr replayed)
 {
-	if (pgr_server_is_stopping())
+	if (pgr_restart_server_is_stopping())
 		return PGR_POSTGRES_STOPPING;
 	if (!RecoveryInProgress())
 		return PGR_POSTGRES_PRIMARY;
@@ -268,7 +268,7 @@ look_at_oldest_wal(PgrObservation *out)
 	{
 		XLogSegNo	segment = 0;
 
-		if (pgr_directory_each(XLOGDIR, oldest_segment, &segment) && segment != 0)
+		if (pgr_file_each_in(XLOGDIR, oldest_segment, &segment) && segment != 0)
 			XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, known.oldest);
 	}
 	out->oldest_lsn = known.oldest;
@@ -343,7 +343,7 @@ look_at_receivers(PgrObservation *out)
 		if (pid == 0 || (state != WALSNDSTATE_CATCHUP && state != WALSNDSTATE_STREAMING))
 			continue;
 		reader = pgr_sync_reader_of(pid);
-		if (reader == NULL || (!pgr_is_of_a_node(reader->name) && !is_of_a_follower(reader->name)))
+		if (reader == NULL || (!pgr_admission_is_of_a_node(reader->name) && !is_of_a_follower(reader->name)))
 			continue;
 		memset(receiver->application_name, 0, PGR_NAME_SIZE);
 		strlcpy(receiver->application_name, reader->name, PGR_NAME_SIZE);
@@ -387,7 +387,7 @@ flags_now(const PgrObservation *out)
 		flags |= PGR_FLAG_NOT_CONSISTENT;
 	if (!enableFsync)
 		flags |= PGR_FLAG_FSYNC_OFF;
-	if (pgr_prestart_pending() != PGR_WORK_NONE)
+	if (pgr_order_pending() != PGR_WORK_NONE)
 		flags |= PGR_FLAG_WORK_PENDING;
 	if (!pgr_assistant_disks_are_well(why, sizeof(why)))
 		flags |= PGR_FLAG_PROBE_FAILED;
@@ -424,7 +424,7 @@ pgr_observe(PgrObservation *out)
 
 	memset(out, 0, offsetof(PgrObservation, slots));
 	look_at_identity(out);
-	if (!pgr_in_prestart)
+	if (!pgr_is_before_start)
 	{
 		pgr_gate_tend();
 		pgr_replay_tend();
@@ -435,7 +435,7 @@ pgr_observe(PgrObservation *out)
 	}
 	else if (pg_atomic_read_u32(&pgr_work->ended_on) != 0 && pg_atomic_read_u32(&pgr_work->work) == PGR_WORK_NONE)
 		out->phase = PGR_POSTGRES_STARTING;
-	(void) pgr_failure_get(out->failure, sizeof(out->failure));
+	(void) pgr_restart_failure_get(out->failure, sizeof(out->failure));
 	if (out->failure[0] != '\0' && pgr_receiver_waits_for_room())
 		strlcat(out->failure, "; the disk of pg_wal is nearly full, so no more WAL is received", sizeof(out->failure));
 	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && !pgr_wal_room_for_promotion())

@@ -75,7 +75,7 @@ place_placeholders(TimeLineID current, TimeLineID wanted, char *error, size_t er
 		TLHistoryFilePath(path, number);
 		if (pgr_file_exists(path))
 			continue;
-		pgr_placeholder_text(text, sizeof(text), number);
+		pgr_history_placeholder_text(text, sizeof(text), number);
 		if (!pgr_file_write(path, text, strlen(text)))
 		{
 			snprintf(error, error_size, "could not write file \"%s\": %s", path, strerror(errno));

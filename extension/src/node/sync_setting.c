@@ -90,7 +90,7 @@ look_at_sender(WalSnd *sender, uint64 stamp, PgrSyncSender *out)
 	/* Then an operator's own setting counts it. */
 	if (has_read && pgr_sync_wanted()[0] == '\0')
 		priority = 0;
-	if (priority == 0 && (reader == NULL || !pgr_is_of_a_node(reader->name)))
+	if (priority == 0 && (reader == NULL || !pgr_admission_is_of_a_node(reader->name)))
 		return false;
 	memset(out, 0, sizeof(*out));
 	if (reader != NULL)

@@ -71,8 +71,8 @@ void
 pgr_worker_register(void)
 {
 	/* At once: a second of silence would cost a healthy primary its place. */
-	pgr_register_worker("pg_replica node", "pgr_node_worker_main", 0);
-	pgr_register_worker("pg_replica watchdog", "pgr_watchdog_main", 1);
+	pgr_process_register_worker("pg_replica node", "pgr_node_worker_main", 0);
+	pgr_process_register_worker("pg_replica watchdog", "pgr_watchdog_main", 1);
 }
 
 /*
@@ -87,7 +87,7 @@ on_terminate(SIGNAL_ARGS)
 
 	if (parent == 0 && pg_atomic_read_u32(&pgr_worker->leave_now) != 0)
 	{
-		pgr_box_abandon();
+		pgr_core_guard_abandon();
 		proc_exit(1);
 	}
 	leave = true;
@@ -148,7 +148,7 @@ worker_goes_on(void)
 		if (!pgr_auth_load(pgr_secret_file, error, sizeof(error)))
 			ereport(LOG, (errmsg("pg_replica goes on with the secret that it has: %s", error)));
 		else if (had_former && !pgr_auth_has_former())
-			pgr_net_meet_anew();
+			pgr_handshake_meet_anew();
 	}
 	if (!leave)
 		return true;
@@ -326,7 +326,7 @@ set_up_child_signals(void)
 }
 
 void
-pgr_voter_child_main(void)
+pgr_worker_voter_child_main(void)
 {
 	char		problem[640];
 

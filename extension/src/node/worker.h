@@ -43,11 +43,11 @@ extern PGDLLEXPORT void pgr_watchdog_main(Datum argument);
 
 /*
  * The same loop without Postgres's shared memory, for the child that
- * pgr_prestart_run() forks.  The caller has forked; the function never
+ * pgr_before_start_run() forks.  The caller has forked; the function never
  * returns.  It dies with its parent and holds the state directory's lock only
  * while it lives, so the parent must have reaped it before it re-executes.
  * SIGTERM ends it.
  */
-extern void pgr_voter_child_main(void) pg_attribute_noreturn();
+extern void pgr_worker_voter_child_main(void) pg_attribute_noreturn();
 
 #endif							/* PGR_WORKER_H */

@@ -23,10 +23,10 @@
 
 typedef struct Known
 {
-	PgrAddress	addresses[PGR_ADDRESSES_PER_NODE];
-	int			n;
-	char		host[PGR_HOST_SIZE];	/* that this is about */
-	bool		numeric;		/* the host is an address, so there is nothing to refresh */
+	PgrAddress addresses[PGR_ADDRESSES_PER_NODE];
+	int n;
+	char host[PGR_HOST_SIZE]; /* that this is about */
+	bool numeric;			  /* the host is an address, so there is nothing to refresh */
 } Known;
 
 /* To this process. */
@@ -53,14 +53,14 @@ parse_numeric(const char *text, PgrAddress *address)
 bool
 pgr_address_text(const PgrAddress *address, char *text, size_t size)
 {
-	return getnameinfo((const struct sockaddr *) &address->address, address->length,
-					   text, size, NULL, 0, NI_NUMERICHOST) == 0;
+	return getnameinfo((const struct sockaddr *) &address->address, address->length, text, size, NULL, 0,
+					   NI_NUMERICHOST) == 0;
 }
 
 static bool
 is_numeric(int node)
 {
-	PgrAddress	address;
+	PgrAddress address;
 
 	if (strcmp(known[node].host, pgr_config.nodes[node].host) != 0)
 	{
@@ -80,16 +80,15 @@ is_numeric(int node)
 static void
 recall_line(const char *line, PgrResolved *found)
 {
-	char		name[PGR_NAME_SIZE];
-	char		host[PGR_HOST_SIZE];
-	char		text[PGR_ADDRESS_TEXT_SIZE];
+	char name[PGR_NAME_SIZE];
+	char host[PGR_HOST_SIZE];
+	char text[PGR_ADDRESS_TEXT_SIZE];
 
 	if (sscanf(line, "%63s %255s %63s", name, host, text) != 3)
 		return;
 	for (int i = 0; i < pgr_config.n_nodes; i++)
 	{
-		if (strcmp(pgr_config.nodes[i].name, name) != 0 ||
-			strcmp(pgr_config.nodes[i].host, host) != 0 ||
+		if (strcmp(pgr_config.nodes[i].name, name) != 0 || strcmp(pgr_config.nodes[i].host, host) != 0 ||
 			found[i].count == PGR_ADDRESSES_PER_NODE)
 			continue;
 		if (parse_numeric(text, &found[i].addresses[found[i].count]))
@@ -101,13 +100,12 @@ void
 pgr_addresses_recall(void)
 {
 	static PgrResolved found[PGR_MAX_NODES];
-	char		problem[256];
-	bool		missing;
-	int32		length;
-	char	   *rest;
-	char	   *line;
-	uint8	   *content = pgr_store_read(PGR_STORE_ADDRESSES, &length, &missing,
-										 problem, sizeof(problem));
+	char problem[256];
+	bool missing;
+	int32 length;
+	char *rest;
+	char *line;
+	uint8 *content = pgr_state_directory_read(PGR_STORE_ADDRESSES, &length, &missing, problem, sizeof(problem));
 
 	/* Losing this file costs a look-up, so its damage is nobody's business. */
 	if (content == NULL)
@@ -134,11 +132,11 @@ has_all(const Known *before, const PgrAddress *found, int n)
 {
 	for (int i = 0; i < n; i++)
 	{
-		bool		has = false;
+		bool has = false;
 
 		for (int k = 0; k < before->n && !has; k++)
 			has = before->addresses[k].length == found[i].length &&
-				memcmp(&before->addresses[k].address, &found[i].address, found[i].length) == 0;
+				  memcmp(&before->addresses[k].address, &found[i].address, found[i].length) == 0;
 		if (!has)
 			return false;
 	}
@@ -149,12 +147,12 @@ has_all(const Known *before, const PgrAddress *found, int n)
 static bool
 look_again(void)
 {
-	bool		changed = false;
+	bool changed = false;
 
 	for (int i = 0; i < pgr_config.n_nodes; i++)
 	{
-		PgrAddress	found[PGR_ADDRESSES_PER_NODE];
-		int			n;
+		PgrAddress found[PGR_ADDRESSES_PER_NODE];
+		int n;
 
 		if (i == pgr_config.self || is_numeric(i))
 			continue;
@@ -171,23 +169,22 @@ look_again(void)
 static bool
 save(void)
 {
-	static char content[PGR_MAX_NODES * PGR_ADDRESSES_PER_NODE *
-						(PGR_NAME_SIZE + PGR_HOST_SIZE + 64)];
-	size_t		length = 0;
-	char		problem[256];
+	static char content[PGR_MAX_NODES * PGR_ADDRESSES_PER_NODE * (PGR_NAME_SIZE + PGR_HOST_SIZE + 64)];
+	size_t length = 0;
+	char problem[256];
 
 	for (int i = 0; i < pgr_config.n_nodes; i++)
 	{
 		for (int k = 0; k < known[i].n; k++)
 		{
-			char		text[PGR_ADDRESS_TEXT_SIZE];
+			char text[PGR_ADDRESS_TEXT_SIZE];
 
 			if (pgr_address_text(&known[i].addresses[k], text, sizeof(text)))
-				length += snprintf(content + length, sizeof(content) - length, "%s %s %s\n",
-								   pgr_config.nodes[i].name, pgr_config.nodes[i].host, text);
+				length += snprintf(content + length, sizeof(content) - length, "%s %s %s\n", pgr_config.nodes[i].name,
+								   pgr_config.nodes[i].host, text);
 		}
 	}
-	return pgr_store_replace(PGR_STORE_ADDRESSES, content, (int32) length, problem, sizeof(problem));
+	return pgr_state_directory_replace(PGR_STORE_ADDRESSES, content, (int32) length, problem, sizeof(problem));
 }
 
 /* What could not be written is written the next time: losing it costs a look-up. */
@@ -208,11 +205,11 @@ describe_failure(char *text, size_t size)
 	text[0] = '\0';
 	for (int i = 0; i < pgr_config.n_nodes && text[0] == '\0'; i++)
 	{
-		int			error = i == pgr_config.self ? 0 : pgr_addresses_lookup_error(i);
+		int error = i == pgr_config.self ? 0 : pgr_addresses_lookup_error(i);
 
 		if (error != 0)
-			snprintf(text, size, "host \"%s\" of node \"%s\" cannot be looked up: %s%s",
-					 pgr_config.nodes[i].host, pgr_config.nodes[i].name, gai_strerror(error),
+			snprintf(text, size, "host \"%s\" of node \"%s\" cannot be looked up: %s%s", pgr_config.nodes[i].host,
+					 pgr_config.nodes[i].name, gai_strerror(error),
 					 known[i].n > 0 ? "; the addresses found last are used" : "");
 	}
 }
@@ -223,7 +220,7 @@ tell_of_failure(int64 now)
 {
 	static char told[PGR_FINDING_SIZE] = "";
 	static int64 told_ms = 0;
-	char		text[PGR_FINDING_SIZE];
+	char text[PGR_FINDING_SIZE];
 
 	describe_failure(text, sizeof(text));
 	pgr_finding_set(PGR_FINDING_NAMES, text);
@@ -243,6 +240,6 @@ pgr_addresses_refresh(int64 now)
 	(void) look_again();
 	for (int i = 0; i < pgr_config.n_nodes; i++)
 		if (i != pgr_config.self)
-			pgr_net_set_addresses(i, known[i].addresses, known[i].n);
+			pgr_connections_set_addresses(i, known[i].addresses, known[i].n);
 	tell_of_failure(now);
 }

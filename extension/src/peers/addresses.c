@@ -45,7 +45,7 @@ put_first(PgrAddress *addresses, int n, const PgrAddress *first)
 {
 	for (int i = 1; i < n; i++)
 	{
-		if (!pgr_net_same_host(&addresses[i], first))
+		if (!pgr_socket_same_host(&addresses[i], first))
 			continue;
 		addresses[i] = addresses[0];
 		addresses[0] = *first;
@@ -63,7 +63,7 @@ int
 pgr_addresses_of(int node, PgrAddress *out, int max)
 {
 	PgrAddressesShared *shared = pgr_addresses;
-	int			n;
+	int n;
 
 	if (node < 0 || node >= PGR_MAX_NODES)
 		return 0;
@@ -79,7 +79,7 @@ int
 pgr_addresses_lookup_error(int node)
 {
 	PgrAddressesShared *shared = pgr_addresses;
-	int			error;
+	int error;
 
 	SpinLockAcquire(&shared->mutex);
 	error = is_of_now(node) ? shared->resolved[node].error : 0;
@@ -103,7 +103,7 @@ pgr_addresses_remember(int node, const PgrResolved *found)
 }
 
 void
-pgr_resolve_soon(void)
+pgr_addresses_resolve_soon(void)
 {
 	pg_atomic_uint32 *asked = &pgr_addresses->resolve_asked;
 

@@ -43,7 +43,7 @@ reserve(uint8 **buffer, int32 *capacity, int32 *at, int32 *length, int32 more, i
 }
 
 void
-pgr_net_flush(PgrConnection *c)
+pgr_buffer_flush(PgrConnection *c)
 {
 	while (c->out_at < c->out_length && !c->ended)
 	{
@@ -65,24 +65,24 @@ pgr_net_flush(PgrConnection *c)
 
 /* Room for one frame behind what is queued. */
 bool
-pgr_net_room(PgrConnection *c, int32 size)
+pgr_buffer_room(PgrConnection *c, int32 size)
 {
 	return reserve(&c->out, &c->out_capacity, &c->out_at, &c->out_length, size, OUT_MAX);
 }
 
 bool
-pgr_net_queue(PgrConnection *c, const uint8 *bytes, int32 length)
+pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length)
 {
-	if (!pgr_net_room(c, length))
+	if (!pgr_buffer_room(c, length))
 		return false;
 	memcpy(c->out + c->out_length, bytes, length);
 	c->out_length += length;
-	pgr_net_flush(c);
+	pgr_buffer_flush(c);
 	return true;
 }
 
 void
-pgr_net_read(PgrConnection *c)
+pgr_buffer_read(PgrConnection *c)
 {
 	int32		limit = PGR_FRAME_SIZE(PGR_FRAME_PAYLOAD_MAX);
 	int32		wanted = IN_MIN;

@@ -18,10 +18,10 @@
 #define COMPLAIN_MAX_MS 600000
 
 PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-int			pgr_net_used;
+int			pgr_connections_used;
 static PgrConnection *frame_in_use = NULL;	/* whose was taken last */
 PgrPeer		pgr_peers[PGR_MAX_NODES];
-int64		pgr_net_start_number;
+int64		pgr_connections_start_number;
 
 static PgrNetEvent events[EVENTS_MAX];
 static int	n_events = 0;
@@ -36,10 +36,10 @@ static PgrPeer strangers;
 static int	of_other_version = -1;
 
 void
-pgr_net_init(int64 start_number)
+pgr_connections_init(int64 start_number)
 {
-	pgr_net_start_number = start_number;
-	pgr_net_used = PGR_MAX_NODES;
+	pgr_connections_start_number = start_number;
+	pgr_connections_used = PGR_MAX_NODES;
 	for (int i = 0; i < PGR_NET_CONNECTIONS; i++)
 	{
 		pgr_connections[i].fd = -1;
@@ -50,7 +50,7 @@ pgr_net_init(int64 start_number)
 }
 
 void
-pgr_net_report(PgrNetEventKind kind, int node, int64 refused_ms)
+pgr_connections_report(PgrNetEventKind kind, int node, int64 refused_ms)
 {
 	if (next_event == n_events)
 		next_event = n_events = 0;
@@ -69,7 +69,7 @@ pgr_net_report(PgrNetEventKind kind, int node, int64 refused_ms)
  * cannot fill the server log.
  */
 void
-pgr_net_complain(const PgrConnection *c, int64 now, const char *what)
+pgr_connections_complain(const PgrConnection *c, int64 now, const char *what)
 {
 	PgrPeer    *limit = c->outgoing ? &pgr_peers[c->node] : &strangers;
 	char		host[64] = "unknown address";
@@ -104,7 +104,7 @@ pgr_net_complain(const PgrConnection *c, int64 now, const char *what)
 
 /* Closes and forgets; what that means for others is the caller's to say. */
 void
-pgr_net_drop(PgrConnection *c)
+pgr_connections_drop(PgrConnection *c)
 {
 	if (c->state == PGR_CONNECTION_UNUSED)
 		return;
@@ -117,9 +117,9 @@ pgr_net_drop(PgrConnection *c)
 	memset(c, 0, sizeof(*c));
 	c->fd = -1;
 	c->node = -1;
-	while (pgr_net_used > PGR_MAX_NODES &&
-		   pgr_connections[pgr_net_used - 1].state == PGR_CONNECTION_UNUSED)
-		pgr_net_used--;
+	while (pgr_connections_used > PGR_MAX_NODES &&
+		   pgr_connections[pgr_connections_used - 1].state == PGR_CONNECTION_UNUSED)
+		pgr_connections_used--;
 }
 
 /* The connection ended by itself: tell the core, and look what is left. */
@@ -130,7 +130,7 @@ lose(PgrConnection *c, int64 now)
 	bool		outgoing = c->outgoing;
 	int			node = c->node;
 
-	pgr_net_drop(c);
+	pgr_connections_drop(c);
 	if (outgoing)
 	{
 		PgrPeer    *peer = &pgr_peers[node];
@@ -139,16 +139,16 @@ lose(PgrConnection *c, int64 now)
 		peer->retry_ms = Min(peer->retry_ms * 2, PGR_NET_RETRY_MAX_MS);
 		peer->next_address = was_established ? 0 : peer->next_address + 1;
 		if (was_established)
-			pgr_net_report(PGR_NET_LOST, node, 0);
+			pgr_connections_report(PGR_NET_LOST, node, 0);
 		else
-			pgr_resolve_soon();
+			pgr_addresses_resolve_soon();
 	}
 	if (was_established && node >= 0)
 		pgr_probe_begin(node, now);
 }
 
 bool
-pgr_net_send(int node, const uint8 *payload, int32 length)
+pgr_connections_send(int node, const uint8 *payload, int32 length)
 {
 	PgrConnection *c = &pgr_connections[node];
 
@@ -156,7 +156,7 @@ pgr_net_send(int node, const uint8 *payload, int32 length)
 		c->out_length - c->out_at > PGR_NET_QUEUE_MAX ||
 		length < 1 || length > PGR_FRAME_PAYLOAD_MAX)
 		return false;
-	if (!pgr_net_room(c, PGR_FRAME_SIZE(length)) ||
+	if (!pgr_buffer_room(c, PGR_FRAME_SIZE(length)) ||
 		!pgr_frame_encode(c->out + c->out_length, c->key, c->sequence, payload, length))
 		return false;
 	c->sequence++;
@@ -165,15 +165,15 @@ pgr_net_send(int node, const uint8 *payload, int32 length)
 }
 
 void
-pgr_net_flush_all(void)
+pgr_connections_flush_all(void)
 {
 	for (int node = 0; node < pgr_config.n_nodes; node++)
 		if (pgr_connections[node].out_at < pgr_connections[node].out_length)
-			pgr_net_flush(&pgr_connections[node]);
+			pgr_buffer_flush(&pgr_connections[node]);
 }
 
 void
-pgr_net_set_addresses(int node, const PgrAddress *addresses, int n)
+pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n)
 {
 	PgrPeer    *peer = &pgr_peers[node];
 
@@ -193,7 +193,7 @@ dialled(PgrConnection *c, int64 now)
 		error = errno;
 	if (error != 0)
 	{
-		pgr_net_complain(c, now, strerror(error));
+		pgr_connections_complain(c, now, strerror(error));
 		lose(c, now);
 		return;
 	}
@@ -212,14 +212,14 @@ dial(int node, int64 now)
 	if (c->state != PGR_CONNECTION_UNUSED || peer->n_addresses == 0 || now < peer->dial_at_ms)
 		return;
 	c->remote = peer->addresses[peer->next_address % peer->n_addresses];
-	pgr_net_with_port(&c->remote, pgr_config.nodes[node].raft_port);
+	pgr_socket_with_port(&c->remote, pgr_config.nodes[node].raft_port);
 	c->fd = socket(c->remote.address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (c->fd < 0)
 	{
 		peer->dial_at_ms = now + PGR_NET_RETRY_MAX_MS;
 		return;
 	}
-	pgr_net_set_options(c->fd);
+	pgr_socket_set_options(c->fd);
 	c->outgoing = true;
 	c->node = node;
 	c->state = PGR_CONNECTION_DIALLING;
@@ -229,17 +229,17 @@ dial(int node, int64 now)
 		dialled(c, now);
 	else if (errno != EINPROGRESS)
 	{
-		pgr_net_complain(c, now, strerror(errno));
+		pgr_connections_complain(c, now, strerror(errno));
 		lose(c, now);
 	}
 }
 
 void
-pgr_net_tick(int64 now)
+pgr_connections_tick(int64 now)
 {
 	pgr_listen_tick(now);
 	pgr_probe_tick(now);
-	for (int i = 0; i < pgr_net_used; i++)
+	for (int i = 0; i < pgr_connections_used; i++)
 	{
 		PgrConnection *c = &pgr_connections[i];
 
@@ -248,7 +248,7 @@ pgr_net_tick(int64 now)
 		if (!c->ended && now < c->deadline_ms)
 			continue;
 		if (c->outgoing && !c->ended)
-			pgr_net_complain(c, now, "no answer in time");
+			pgr_connections_complain(c, now, "no answer in time");
 		lose(c, now);
 	}
 	for (int node = 0; node < pgr_config.n_nodes; node++)
@@ -257,11 +257,11 @@ pgr_net_tick(int64 now)
 }
 
 int64
-pgr_net_next_tick(void)
+pgr_connections_next_tick(void)
 {
 	int64		next = Min(pgr_listen_next_tick(), pgr_probe_next_tick());
 
-	for (int i = 0; i < pgr_net_used; i++)
+	for (int i = 0; i < pgr_connections_used; i++)
 	{
 		const PgrConnection *c = &pgr_connections[i];
 
@@ -289,12 +289,12 @@ holds_frame(const PgrConnection *c)
 }
 
 int
-pgr_net_poll_set(struct pollfd *fds, int max, bool patient, int leader)
+pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader)
 {
 	int			n = pgr_listen_poll_set(fds, max);
 
 	n += pgr_probe_poll_set(fds + n, max - n);
-	for (int i = 0; i < pgr_net_used && n < max; i++)
+	for (int i = 0; i < pgr_connections_used && n < max; i++)
 	{
 		const PgrConnection *c = &pgr_connections[i];
 
@@ -338,7 +338,7 @@ on_readable(PgrConnection *c, int64 now)
 	PgrConnectionState before = c->state;
 	const char *problem = "";
 
-	pgr_net_read(c);
+	pgr_buffer_read(c);
 	if (before == PGR_CONNECTION_ESTABLISHED)
 	{
 		/* On the connection we dialled only we speak. */
@@ -348,7 +348,7 @@ on_readable(PgrConnection *c, int64 now)
 	}
 	if (!pgr_handshake_advance(c, &problem))
 	{
-		pgr_net_complain(c, now, problem);
+		pgr_connections_complain(c, now, problem);
 		if (c->outgoing && c->version == PGR_NET_NO_VERSION)
 			note_other_version(c->node, problem);
 		lose(c, now);
@@ -366,7 +366,7 @@ on_readable(PgrConnection *c, int64 now)
 		ereport(DEBUG1,
 				(errmsg_internal("pg_replica speaks version %u of the protocol with node \"%s\"",
 								 c->version, pgr_config.nodes[c->node].name)));
-		pgr_net_report(PGR_NET_CONNECTED, c->node, 0);
+		pgr_connections_report(PGR_NET_CONNECTED, c->node, 0);
 	}
 	else if (c->ended && before == PGR_CONNECTION_PROVED)
 	{
@@ -374,7 +374,7 @@ on_readable(PgrConnection *c, int64 now)
 		if (pgr_peers[c->node].former_secret)
 			return;
 		pgr_finding_set(PGR_FINDING_SECRET, "another node does not accept this node's secret");
-		pgr_net_complain(c, now, "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
+		pgr_connections_complain(c, now, "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
 	}
 }
 
@@ -387,7 +387,7 @@ handle_connection(PgrConnection *c, short revents, int64 now)
 		return;
 	}
 	if ((revents & POLLOUT) != 0)
-		pgr_net_flush(c);
+		pgr_buffer_flush(c);
 	if ((revents & (POLLIN | POLLRDHUP | POLLHUP | POLLERR)) != 0)
 		on_readable(c, now);
 }
@@ -402,7 +402,7 @@ give_back(void)
 }
 
 void
-pgr_net_handle(const struct pollfd *fds, int n, int64 now)
+pgr_connections_handle(const struct pollfd *fds, int n, int64 now)
 {
 	give_back();
 	for (int i = 0; i < n; i++)
@@ -413,7 +413,7 @@ pgr_net_handle(const struct pollfd *fds, int n, int64 now)
 		if (revents == 0 || pgr_listen_handle(&fds[i], now) ||
 			pgr_probe_handle(&fds[i], now))
 			continue;
-		for (int k = 0; k < pgr_net_used; k++)
+		for (int k = 0; k < pgr_connections_used; k++)
 		{
 			PgrConnection *c = &pgr_connections[k];
 
@@ -446,7 +446,7 @@ take_frame(PgrConnection *c, PgrNetEvent *event)
 			lent_size = size;
 			return true;
 		case PGR_FRAME_BAD:
-			pgr_net_complain(c, pgr_now_ms(), problem);
+			pgr_connections_complain(c, pgr_now_ms(), problem);
 			c->ended = true;
 			c->in_at = c->in_length;
 			return false;
@@ -457,7 +457,7 @@ take_frame(PgrConnection *c, PgrNetEvent *event)
 }
 
 bool
-pgr_net_next(PgrNetEvent *event)
+pgr_connections_next(PgrNetEvent *event)
 {
 	give_back();
 	if (next_event < n_events)
@@ -465,11 +465,11 @@ pgr_net_next(PgrNetEvent *event)
 		*event = events[next_event++];
 		return true;
 	}
-	for (int i = 0; i < pgr_net_used; i++)
+	for (int i = 0; i < pgr_connections_used; i++)
 	{
-		PgrConnection *c = &pgr_connections[next_connection % pgr_net_used];
+		PgrConnection *c = &pgr_connections[next_connection % pgr_connections_used];
 
-		next_connection = (next_connection + 1) % pgr_net_used;
+		next_connection = (next_connection + 1) % pgr_connections_used;
 		if (take_frame(c, event))
 			return true;
 		/* What arrived before the end still counts; then the end does. */
@@ -485,11 +485,11 @@ pgr_net_next(PgrNetEvent *event)
 }
 
 void
-pgr_net_close(void)
+pgr_connections_close(void)
 {
 	pgr_listen_close();
 	for (int i = 0; i < PGR_MAX_NODES; i++)
 		pgr_probe_cancel(i);
 	for (int i = 0; i < PGR_NET_CONNECTIONS; i++)
-		pgr_net_drop(&pgr_connections[i]);
+		pgr_connections_drop(&pgr_connections[i]);
 }

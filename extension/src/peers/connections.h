@@ -7,8 +7,8 @@
  * The voting loop polls the descriptors, hands them back, and then takes
  * events until there are none.
  */
-#ifndef PGR_NET_H
-#define PGR_NET_H
+#ifndef PGR_CONNECTIONS_H
+#define PGR_CONNECTIONS_H
 
 #include <poll.h>
 
@@ -34,45 +34,45 @@ typedef struct PgrNetEvent
 } PgrNetEvent;
 
 /* start_number: of this voting process, told to the other nodes. */
-extern void pgr_net_init(int64 start_number);
+extern void pgr_connections_init(int64 start_number);
 
 /* Where a node can be reached, numeric, best first. */
-extern void pgr_net_set_addresses(int node, const PgrAddress *addresses, int n);
+extern void pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n);
 
 /* Whatever their ports. */
-extern bool pgr_net_same_host(const PgrAddress *a, const PgrAddress *b);
+extern bool pgr_socket_same_host(const PgrAddress *a, const PgrAddress *b);
 
 /*
  * The nodes are others now, or elsewhere.  From then on those that know the
  * secret are heard although no list has them: the core decides who joins.
  */
-extern void pgr_net_meet(void);
+extern void pgr_newcomers_meet(void);
 
 /* What is due by the clock: dialling, time limits, probes, listening. */
-extern void pgr_net_tick(int64 now);
+extern void pgr_connections_tick(int64 now);
 
-/* When pgr_net_tick() has something to do next. */
-extern int64 pgr_net_next_tick(void);
+/* When pgr_connections_tick() has something to do next. */
+extern int64 pgr_connections_next_tick(void);
 
 /*
  * Who is patient is woken by messages of the leader only (-1: of nobody).  The
  * others are read whenever it wakes up.
  */
-extern int	pgr_net_poll_set(struct pollfd *fds, int max, bool patient, int leader);
-extern void pgr_net_handle(const struct pollfd *fds, int n, int64 now);
-extern bool pgr_net_next(PgrNetEvent *event);
+extern int	pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader);
+extern void pgr_connections_handle(const struct pollfd *fds, int n, int64 now);
+extern bool pgr_connections_next(PgrNetEvent *event);
 
 /*
  * False: not connected, or too much is queued; the message is dropped.  What
- * was sent leaves with pgr_net_flush_all(): several messages to one node wake
+ * was sent leaves with pgr_connections_flush_all(): several messages to one node wake
  * it once.
  */
-extern bool pgr_net_send(int node, const uint8 *payload, int32 length);
-extern void pgr_net_flush_all(void);
+extern bool pgr_connections_send(int node, const uint8 *payload, int32 length);
+extern void pgr_connections_flush_all(void);
 
 /* A secret is not accepted any longer: who is connected by it has to prove itself by another. */
-extern void pgr_net_meet_anew(void);
+extern void pgr_handshake_meet_anew(void);
 
-extern void pgr_net_close(void);
+extern void pgr_connections_close(void);
 
-#endif							/* PGR_NET_H */
+#endif							/* PGR_CONNECTIONS_H */

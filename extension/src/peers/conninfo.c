@@ -50,7 +50,7 @@ is_of_libpq(const char *variable)
  * libpq would take from them what a connection string does not say.
  */
 void
-pgr_forget_client_environment(void)
+pgr_conninfo_forget_environment(void)
 {
 	char	  **entry = environ;
 

@@ -5,10 +5,10 @@
 #ifndef PGR_CONNINFO_H
 #define PGR_CONNINFO_H
 
-#define PGR_CONNINFO_SIZE	4096
+#define PGR_CONNINFO_SIZE 4096
 
 /* So long a connection to another server may take to come about. */
-extern int	pgr_connect_limit_ms(void);
+extern int pgr_connect_limit_ms(void);
 
 /* A server was silent for that long: the next attempts of this process may take another time. */
 extern void pgr_connect_limit_was_short(void);
@@ -18,8 +18,7 @@ extern void pgr_connect_limit_was_short(void);
  * addresses that are known at this moment.  With "dbname" NULL it is one for
  * physical replication.  False if there is no such node, or it does not fit.
  */
-extern bool pgr_conninfo(char *out, size_t size, int node, const char *dbname,
-						 const char *application_name);
+extern bool pgr_conninfo(char *out, size_t size, int node, const char *dbname, const char *application_name);
 
 /*
  * The same for servers that "where" names, as libpq has it: the one that accepts
@@ -35,6 +34,6 @@ extern bool pgr_conninfo_add_option(char *conninfo, size_t size, const char *nam
  * For a process that connects to another node: variables for libpq and
  * Postgres's programs are taken out of its environment.
  */
-extern void pgr_forget_client_environment(void);
+extern void pgr_conninfo_forget_environment(void);
 
-#endif							/* PGR_CONNINFO_H */
+#endif /* PGR_CONNINFO_H */

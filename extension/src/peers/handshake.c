@@ -27,9 +27,9 @@
 #define MAGIC_HELLO 0x50475231	/* "PGR1" */
 #define MAGIC_CHALLENGE 0x50475232	/* "PGR2" */
 
-PgrNetVersions pgr_net_versions = {.oldest = 1, .newest = 1};
-bool		pgr_net_welcomes_others = false;
-uint32		pgr_net_list = 0;
+PgrNetVersions pgr_handshake_versions = {.oldest = 1, .newest = 1};
+bool		pgr_handshake_welcomes_others = false;
+uint32		pgr_handshake_list = 0;
 
 #define LABEL_DIALLER "pg_replica dialler 1"
 #define LABEL_LISTENER "pg_replica listener 1"
@@ -70,16 +70,16 @@ pgr_handshake_begin(PgrConnection *c)
 
 	memset(hello, 0, PGR_NET_HELLO_SIZE);
 	pgr_store_u32(hello, MAGIC_HELLO);
-	pgr_store_u16(hello + HELLO_NEWEST, pgr_net_versions.newest);
-	pgr_store_u16(hello + HELLO_OLDEST, pgr_net_versions.oldest);
+	pgr_store_u16(hello + HELLO_NEWEST, pgr_handshake_versions.newest);
+	pgr_store_u16(hello + HELLO_OLDEST, pgr_handshake_versions.oldest);
 	strlcpy((char *) hello + HELLO_FROM, pgr_config.nodes[pgr_config.self].name, PGR_NAME_SIZE);
 	strlcpy((char *) hello + HELLO_TO, pgr_config.nodes[c->node].name, PGR_NAME_SIZE);
-	pgr_store_u32(hello + HELLO_LIST, pgr_net_list);
-	pgr_store_u64(hello + HELLO_START, (uint64) pgr_net_start_number);
+	pgr_store_u32(hello + HELLO_LIST, pgr_handshake_list);
+	pgr_store_u64(hello + HELLO_START, (uint64) pgr_connections_start_number);
 	if (!pgr_auth_nonce(hello + HELLO_NONCE))
 		return false;
 	c->state = PGR_CONNECTION_GREETED;
-	return pgr_net_queue(c, hello, PGR_NET_HELLO_SIZE);
+	return pgr_buffer_queue(c, hello, PGR_NET_HELLO_SIZE);
 }
 
 const char *
@@ -125,8 +125,8 @@ other_version(PgrConnection *c, uint16 theirs)
 	c->version = PGR_NET_NO_VERSION;
 	snprintf(text, sizeof(text),
 			 "it speaks version %u of the protocol of pg_replica, this node %u to %u; install a newer release of pg_replica %s",
-			 theirs, pgr_net_versions.oldest, pgr_net_versions.newest,
-			 theirs < pgr_net_versions.oldest ? "there" : "here");
+			 theirs, pgr_handshake_versions.oldest, pgr_handshake_versions.newest,
+			 theirs < pgr_handshake_versions.oldest ? "there" : "here");
 	return text;
 }
 
@@ -138,12 +138,12 @@ judge_hello(PgrConnection *c, const char **problem)
 	uint16		oldest = pgr_load_u16(hello + HELLO_OLDEST);
 
 	*problem = NULL;
-	if (newest < pgr_net_versions.oldest || oldest > pgr_net_versions.newest || oldest > newest)
+	if (newest < pgr_handshake_versions.oldest || oldest > pgr_handshake_versions.newest || oldest > newest)
 	{
-		*problem = other_version(c, newest < pgr_net_versions.oldest ? newest : oldest);
+		*problem = other_version(c, newest < pgr_handshake_versions.oldest ? newest : oldest);
 		return VERDICT_OTHER_VERSION;
 	}
-	c->version = Min(newest, pgr_net_versions.newest);
+	c->version = Min(newest, pgr_handshake_versions.newest);
 	if (hello[HELLO_FROM + PGR_NAME_SIZE - 1] != 0 || hello[HELLO_TO + PGR_NAME_SIZE - 1] != 0 ||
 		node_of_name(hello + HELLO_TO) != pgr_config.self)
 	{
@@ -151,7 +151,7 @@ judge_hello(PgrConnection *c, const char **problem)
 		return VERDICT_NOT_ME;
 	}
 	c->node = node_of_name(hello + HELLO_FROM);
-	if (c->node < 0 && pgr_net_welcomes_others && pgr_is_node_name(pgr_handshake_name(c)))
+	if (c->node < 0 && pgr_handshake_welcomes_others && pgr_is_node_name(pgr_handshake_name(c)))
 		return VERDICT_WELCOME;
 	if (c->node < 0 || c->node == pgr_config.self || pgr_handshake_name(c)[0] == '\0')
 	{
@@ -159,8 +159,8 @@ judge_hello(PgrConnection *c, const char **problem)
 		*problem = "it calls itself by a name that is not another node of pg_replica.nodes";
 		return VERDICT_UNKNOWN;
 	}
-	if (pgr_net_list != 0 && pgr_load_u32(hello + HELLO_LIST) != 0 &&
-		pgr_load_u32(hello + HELLO_LIST) != pgr_net_list)
+	if (pgr_handshake_list != 0 && pgr_load_u32(hello + HELLO_LIST) != 0 &&
+		pgr_load_u32(hello + HELLO_LIST) != pgr_handshake_list)
 	{
 		*problem = "join() was called there with another list of servers";
 		return VERDICT_OTHER_LIST;
@@ -187,16 +187,16 @@ on_hello(PgrConnection *c, const uint8 *hello, const char **problem)
 	/* what was agreed on; to somebody who is refused, what he would have to speak */
 	pgr_store_u16(challenge + CHALLENGE_VERSION,
 				  verdict != VERDICT_OTHER_VERSION ? c->version :
-				  pgr_load_u16(hello + HELLO_NEWEST) < pgr_net_versions.oldest ?
-				  pgr_net_versions.oldest : pgr_net_versions.newest);
+				  pgr_load_u16(hello + HELLO_NEWEST) < pgr_handshake_versions.oldest ?
+				  pgr_handshake_versions.oldest : pgr_handshake_versions.newest);
 	challenge[CHALLENGE_VERDICT + 1] = (uint8) verdict;
-	pgr_store_u64(challenge + CHALLENGE_START, (uint64) pgr_net_start_number);
+	pgr_store_u64(challenge + CHALLENGE_START, (uint64) pgr_connections_start_number);
 	if (!pgr_auth_nonce(challenge + CHALLENGE_NONCE))
 	{
 		*problem = "no random number could be made";
 		return false;
 	}
-	if (!pgr_net_queue(c, challenge, PGR_NET_CHALLENGE_SIZE))
+	if (!pgr_buffer_queue(c, challenge, PGR_NET_CHALLENGE_SIZE))
 		*problem = "the answer could not be sent";
 	c->state = PGR_CONNECTION_CHALLENGED;
 	return *problem == NULL;
@@ -234,7 +234,7 @@ on_challenge(PgrConnection *c, const uint8 *challenge, const char **problem)
 		*problem = verdict_text(-1);
 	else if (challenge[CHALLENGE_VERDICT + 1] == VERDICT_OTHER_VERSION ||
 			 (challenge[CHALLENGE_VERDICT + 1] == VERDICT_WELCOME &&
-			  (version < pgr_net_versions.oldest || version > pgr_net_versions.newest)))
+			  (version < pgr_handshake_versions.oldest || version > pgr_handshake_versions.newest)))
 		*problem = other_version(c, version);
 	else if (challenge[CHALLENGE_VERDICT + 1] != VERDICT_WELCOME)
 		*problem = verdict_text(challenge[CHALLENGE_VERDICT + 1]);
@@ -244,7 +244,7 @@ on_challenge(PgrConnection *c, const uint8 *challenge, const char **problem)
 		memcpy(c->transcript + PGR_NET_HELLO_SIZE, challenge, PGR_NET_CHALLENGE_SIZE);
 		c->state = PGR_CONNECTION_PROVED;
 		c->former_secret = pgr_peers[c->node].former_secret && pgr_auth_has_former();
-		if (make_proof(c, LABEL_DIALLER, proof) && pgr_net_queue(c, proof, PGR_MAC_SIZE))
+		if (make_proof(c, LABEL_DIALLER, proof) && pgr_buffer_queue(c, proof, PGR_MAC_SIZE))
 			return true;
 		*problem = "the proof could not be made or sent";
 	}
@@ -253,9 +253,9 @@ on_challenge(PgrConnection *c, const uint8 *challenge, const char **problem)
 
 /* The newer of two connections from one node is the one it still uses. */
 PgrConnection *
-pgr_net_older_of(const PgrConnection *c)
+pgr_handshake_older_of(const PgrConnection *c)
 {
-	for (int i = PGR_MAX_NODES; i < pgr_net_used; i++)
+	for (int i = PGR_MAX_NODES; i < pgr_connections_used; i++)
 	{
 		PgrConnection *other = &pgr_connections[i];
 
@@ -292,13 +292,13 @@ on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 	}
 	if (!make_proof(c, LABEL_LISTENER, expected) ||
 		!make_proof(c, LABEL_SESSION, c->key) ||
-		!pgr_net_queue(c, expected, PGR_MAC_SIZE))
+		!pgr_buffer_queue(c, expected, PGR_MAC_SIZE))
 	{
 		*problem = "the proof could not be made or sent";
 		return false;
 	}
-	if ((older = pgr_net_older_of(c)) != NULL)
-		pgr_net_drop(older);
+	if ((older = pgr_handshake_older_of(c)) != NULL)
+		pgr_connections_drop(older);
 	c->state = PGR_CONNECTION_ESTABLISHED;
 	c->sequence = 0;
 	/* It is on no list yet. */
@@ -376,8 +376,8 @@ pgr_handshake_advance(PgrConnection *c, const char **problem)
 }
 
 void
-pgr_net_meet_anew(void)
+pgr_handshake_meet_anew(void)
 {
-	for (int i = 0; i < pgr_net_used; i++)
+	for (int i = 0; i < pgr_connections_used; i++)
 		pgr_connections[i].ended = pgr_connections[i].state != PGR_CONNECTION_UNUSED;
 }

@@ -88,37 +88,37 @@ typedef struct PgrPeer
 
 /*
  * First our connections to the nodes, by their index, then those that others
- * made; pgr_net_used is behind the last one in use.
+ * made; pgr_connections_used is behind the last one in use.
  */
 extern PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-extern int	pgr_net_used;
+extern int	pgr_connections_used;
 extern PgrPeer pgr_peers[PGR_MAX_NODES];
-extern int64 pgr_net_start_number;
+extern int64 pgr_connections_start_number;
 
 /* peers/connections.c */
-extern void pgr_net_report(PgrNetEventKind kind, int node, int64 refused_ms);
-extern void pgr_net_drop(PgrConnection *c);
-extern void pgr_net_complain(const PgrConnection *c, int64 now, const char *what);
+extern void pgr_connections_report(PgrNetEventKind kind, int node, int64 refused_ms);
+extern void pgr_connections_drop(PgrConnection *c);
+extern void pgr_connections_complain(const PgrConnection *c, int64 now, const char *what);
 
 /* peers/socket.c */
-extern void pgr_net_set_options(int fd);
-extern void pgr_net_with_port(PgrAddress *address, int port);
+extern void pgr_socket_set_options(int fd);
+extern void pgr_socket_with_port(PgrAddress *address, int port);
 
 /* peers/buffer.c */
-extern bool pgr_net_room(PgrConnection *c, int32 size);
-extern bool pgr_net_queue(PgrConnection *c, const uint8 *bytes, int32 length);
-extern void pgr_net_flush(PgrConnection *c);
-extern void pgr_net_read(PgrConnection *c);
+extern bool pgr_buffer_room(PgrConnection *c, int32 size);
+extern bool pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length);
+extern void pgr_buffer_flush(PgrConnection *c);
+extern void pgr_buffer_read(PgrConnection *c);
 
 /* peers/handshake.c */
-extern PgrNetVersions pgr_net_versions;
-extern bool pgr_net_welcomes_others;
-extern uint32 pgr_net_list;		/* of join() and found() alone: which list of servers was asked for */
+extern PgrNetVersions pgr_handshake_versions;
+extern bool pgr_handshake_welcomes_others;
+extern uint32 pgr_handshake_list;		/* of join() and found() alone: which list of servers was asked for */
 extern bool pgr_handshake_begin(PgrConnection *c);
 
 /* False: "problem" says why the connection must be closed. */
 extern bool pgr_handshake_advance(PgrConnection *c, const char **problem);
-extern PgrConnection *pgr_net_older_of(const PgrConnection *c);
+extern PgrConnection *pgr_handshake_older_of(const PgrConnection *c);
 
 /* As the node that has called us names itself. */
 extern const char *pgr_handshake_name(const PgrConnection *c);

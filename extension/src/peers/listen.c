@@ -58,7 +58,7 @@ add(const char *name, const char *host, bool optional)
 	{
 		listener->address.length = found->ai_addrlen;
 		memcpy(&listener->address.address, found->ai_addr, found->ai_addrlen);
-		pgr_net_with_port(&listener->address, pgr_config.listen_port);
+		pgr_socket_with_port(&listener->address, pgr_config.listen_port);
 	}
 	if (found != NULL)
 		freeaddrinfo(found);
@@ -210,7 +210,7 @@ is_of_a_node(const PgrAddress *remote)
 {
 	for (int node = 0; node < pgr_config.n_nodes; node++)
 		for (int i = 0; i < pgr_peers[node].n_addresses; i++)
-			if (pgr_net_same_host(remote, &pgr_peers[node].addresses[i]))
+			if (pgr_socket_same_host(remote, &pgr_peers[node].addresses[i]))
 				return true;
 	return false;
 }
@@ -244,7 +244,7 @@ place_for_stranger(void)
 		}
 	}
 	if (victim != NULL)
-		pgr_net_drop(victim);
+		pgr_connections_drop(victim);
 	return victim;
 }
 
@@ -258,8 +258,8 @@ welcome(int fd, const PgrAddress *remote, int64 now)
 		close(fd);
 		return;
 	}
-	pgr_net_set_options(fd);
-	pgr_net_used = Max(pgr_net_used, (int) (c - pgr_connections) + 1);
+	pgr_socket_set_options(fd);
+	pgr_connections_used = Max(pgr_connections_used, (int) (c - pgr_connections) + 1);
 	c->state = PGR_CONNECTION_ACCEPTED;
 	c->fd = fd;
 	c->outgoing = false;

@@ -8,12 +8,12 @@
 #include "state/node_table.h"
 
 void
-pgr_net_meet(void)
+pgr_newcomers_meet(void)
 {
 	/* Whom the connections are to. */
 	static PgrNode met[PGR_MAX_NODES];
 
-	pgr_net_welcomes_others = true;
+	pgr_handshake_welcomes_others = true;
 	for (int node = 0; node < PGR_MAX_NODES; node++)
 	{
 		if (node == pgr_config.self || memcmp(&met[node], &pgr_config.nodes[node], sizeof(PgrNode)) == 0)
@@ -21,13 +21,13 @@ pgr_net_meet(void)
 		if (met[node].name[0] != '\0')
 		{
 			pgr_probe_cancel(node);
-			pgr_net_drop(&pgr_connections[node]);
+			pgr_connections_drop(&pgr_connections[node]);
 			pgr_peers[node] = (PgrPeer){.retry_ms = PGR_NET_RETRY_MIN_MS};
 		}
 		met[node] = pgr_config.nodes[node];
 	}
 	/* Those that called before they were listed are nodes now. */
-	for (int i = PGR_MAX_NODES; i < pgr_net_used; i++)
+	for (int i = PGR_MAX_NODES; i < pgr_connections_used; i++)
 		if (pgr_connections[i].state == PGR_CONNECTION_ESTABLISHED)
 			pgr_connections[i].node = pgr_node_number(pgr_handshake_name(&pgr_connections[i]));
 }

@@ -131,7 +131,7 @@ pgr_other_named(const char *conninfo)
 }
 
 bool
-pgr_conninfo_to(char *out, size_t size, const char *name, const char *dbname, const char *application_name)
+pgr_other_cluster_conninfo(char *out, size_t size, const char *name, const char *dbname, const char *application_name)
 {
 	char host[PGR_HOST_SIZE] = "";
 	char port[16] = "";
@@ -312,7 +312,7 @@ pgr_other_loop(void)
 	looks_at = shared->named;
 	seen = shared->seen;
 	SpinLockRelease(&shared->mutex);
-	pgr_forget_client_environment();
+	pgr_conninfo_forget_environment();
 	while (how_often_named() == looks_at)
 	{
 		if (!look(&query, &seen))

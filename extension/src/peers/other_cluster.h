@@ -65,6 +65,7 @@ extern void pgr_other_named(const char *conninfo);
  * cluster's primary.  That one libpq looks for on all hosts that are named,
  * unless it was found before.
  */
-extern bool pgr_conninfo_to(char *out, size_t size, const char *name, const char *dbname, const char *application_name);
+extern bool pgr_other_cluster_conninfo(char *out, size_t size, const char *name, const char *dbname,
+									   const char *application_name);
 
 #endif /* PGR_OTHER_CLUSTER_H */

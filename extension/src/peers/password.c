@@ -30,7 +30,7 @@ pgr_password_make(bool from_former, char password[PGR_PASSWORD_SIZE])
 	if (!pgr_auth_secret_mac(from_former, LABEL, (const uint8 *) "", 0, mac))
 		return false;
 	strcpy(password, MADE);
-	(void) pgr_hex_encode(mac, sizeof(mac), password + strlen(MADE));
+	(void) pgr_text_to_hex(mac, sizeof(mac), password + strlen(MADE));
 	return true;
 }
 

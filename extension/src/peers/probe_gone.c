@@ -60,7 +60,7 @@ ask(Probe *probe, int i, int node, int port)
 	PgrAddress	address = pgr_peers[node].reached;
 	int			fd;
 
-	pgr_net_with_port(&address, port);
+	pgr_socket_with_port(&address, port);
 	probe->answer[i] = ANSWER_OTHER;
 	fd = socket(address.address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
@@ -95,8 +95,8 @@ conclude(int node, int64 now)
 		return;
 	/* it leads to a process that is no more */
 	if (pgr_connections[node].state == PGR_CONNECTION_ESTABLISHED)
-		pgr_net_drop(&pgr_connections[node]);
-	pgr_net_report(PGR_NET_LOST, node, now - probe->refused_since_ms);
+		pgr_connections_drop(&pgr_connections[node]);
+	pgr_connections_report(PGR_NET_LOST, node, now - probe->refused_since_ms);
 }
 
 static void

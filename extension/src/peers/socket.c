@@ -11,7 +11,7 @@
 #include "peers/internal.h"
 
 void
-pgr_net_with_port(PgrAddress *address, int port)
+pgr_socket_with_port(PgrAddress *address, int port)
 {
 	if (address->address.ss_family == AF_INET)
 		((struct sockaddr_in *) &address->address)->sin_port = htons((uint16) port);
@@ -20,7 +20,7 @@ pgr_net_with_port(PgrAddress *address, int port)
 }
 
 bool
-pgr_net_same_host(const PgrAddress *a, const PgrAddress *b)
+pgr_socket_same_host(const PgrAddress *a, const PgrAddress *b)
 {
 	if (a->address.ss_family != b->address.ss_family)
 		return false;
@@ -34,7 +34,7 @@ pgr_net_same_host(const PgrAddress *a, const PgrAddress *b)
 }
 
 void
-pgr_net_set_options(int fd)
+pgr_socket_set_options(int fd)
 {
 	int			on = 1;
 	int			idle_s = 1;

@@ -45,8 +45,8 @@
 void
 pgr_failover_slots_init(void)
 {
-	if (pgr_failover_slots_possible())
-		pgr_register_worker("pg_replica failover slots", "pgr_failover_slots_main", 1);
+	if (pgr_settings_allow_failover_slots())
+		pgr_process_register_worker("pg_replica failover slots", "pgr_failover_slots_main", 1);
 }
 
 /* ---- the primary ---------------------------------------------------- */

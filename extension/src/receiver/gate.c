@@ -55,7 +55,7 @@ pgr_gate_init(void)
 	pg_atomic_init_u64(&gate->attempt_ms, 0);
 	pg_atomic_init_u64(&gate->last_log_ms, 0);
 
-	pgr_gate_wrap();
+	pgr_wal_receiver_wrap();
 }
 
 static pid_t
@@ -82,7 +82,7 @@ end_connecting(void)
 static void
 end_old_connection(void)
 {
-	if (pgr_in_prestart || WalRcv == NULL)
+	if (pgr_is_before_start || WalRcv == NULL)
 		return;
 	end_connecting();
 	/* The attempt to reply makes it notice; a waiting one looks again. */
@@ -110,7 +110,7 @@ pgr_gate_is_drained(void)
 	pid_t		sender = pg_atomic_read_u32(&pgr_gate->sender_pid);
 
 	/* A WAL receiver that died inside a send is no longer Postgres's. */
-	return sender == 0 || pgr_in_prestart || WalRcv == NULL || sender != walreceiver_pid();
+	return sender == 0 || pgr_is_before_start || WalRcv == NULL || sender != walreceiver_pid();
 }
 
 static bool
@@ -139,7 +139,7 @@ pgr_gate_open(const PgrUpstream *upstream)
 	pg_atomic_write_u32(&gate->attempts, 0);
 	pg_atomic_write_u64(&gate->last_log_ms, 0);
 	pg_atomic_fetch_add_u64(&gate->epoch, 1);
-	if (!pgr_in_prestart && WalRcv != NULL)
+	if (!pgr_is_before_start && WalRcv != NULL)
 		WalRcvForceReply();
 }
 
@@ -155,7 +155,7 @@ pgr_gate_is_streaming(void)
 	PgrGateShared *gate = pgr_gate;
 	uint64		epoch = pg_atomic_read_u64(&gate->epoch);
 
-	return pgr_gate_epoch_is_open(epoch) && !pgr_in_prestart && WalRcv != NULL &&
+	return pgr_gate_epoch_is_open(epoch) && !pgr_is_before_start && WalRcv != NULL &&
 		pg_atomic_read_u64(&gate->streaming_epoch) == epoch &&
 		pg_atomic_read_u32(&gate->streaming_pid) == (uint32) walreceiver_pid();
 }
@@ -174,7 +174,7 @@ pgr_gate_tend(void)
 	static int	ended = 0;
 	PgrGateShared *gate = pgr_gate;
 
-	if (pgr_in_prestart || WalRcv == NULL ||
+	if (pgr_is_before_start || WalRcv == NULL ||
 		pg_atomic_read_u32(&gate->connecting_pid) == 0)
 		return;
 	if (epoch != pg_atomic_read_u64(&gate->epoch))

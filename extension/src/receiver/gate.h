@@ -74,7 +74,7 @@ extern void pgr_gate_init(void);
 extern void pgr_gate_reset(void);
 
 /* receiver/wal_receiver.c */
-extern void pgr_gate_wrap(void);
+extern void pgr_wal_receiver_wrap(void);
 
 /* Closes the gate and returns at once; ask pgr_gate_is_drained() after it. */
 extern void pgr_gate_close(void);

@@ -127,7 +127,7 @@ pgr_replay_tend(void)
 	bool		hurries = nothing_is_received();
 	uint32		told = pg_atomic_read_u32(&replay->told_pid);
 
-	if (pgr_in_prestart || ProcGlobal == NULL || !RecoveryInProgress() || (!hurries && told == 0))
+	if (pgr_is_before_start || ProcGlobal == NULL || !RecoveryInProgress() || (!hurries && told == 0))
 		return;
 	pg_atomic_write_u32(&replay->hurries, hurries ? 1 : 0);
 	pg_atomic_write_u32(&replay->told_pid, 0);

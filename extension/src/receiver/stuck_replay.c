@@ -88,7 +88,7 @@ tablespace_has_room(const char *directory, const char *name, void *argument)
 static bool
 is_everywhere_room(void)
 {
-	return has_room(".") && has_room(XLOGDIR) && pgr_directory_each("pg_tblspc", tablespace_has_room, NULL);
+	return has_room(".") && has_room(XLOGDIR) && pgr_file_each_in("pg_tblspc", tablespace_has_room, NULL);
 }
 
 /* What the startup process waits for. */
@@ -149,12 +149,12 @@ wait_until_mended(const ErrorData *message)
 {
 	Cause cause = cause_of(message);
 	bool is_known = cause.directory[0] != '\0' || cause.space;
-	int64 pause = is_known ? PGR_FAILURE_PAUSE_MAX_MS : pgr_failure_pause_ms();
+	int64 pause = is_known ? PGR_FAILURE_PAUSE_MAX_MS : pgr_restart_failure_pause_ms();
 	int64 since = pgr_now_ms();
 	int64 mended = 0;
 	char failure[PGR_FAILURE_SIZE];
 
-	(void) pgr_failure_get(failure, sizeof(failure));
+	(void) pgr_restart_failure_get(failure, sizeof(failure));
 	ereport(LOG,
 			(errmsg("pg_replica keeps this server running: %s", failure),
 			 is_known ? errhint("The server goes on by itself when this is corrected.")
@@ -173,7 +173,7 @@ wait_until_mended(const ErrorData *message)
 	/* The next start does not wait as well. */
 	pg_atomic_write_u32(&pgr_restart->failure_waited, 1);
 	if (is_mended(&cause))
-		pgr_failure_set(InvalidXLogRecPtr, "");
+		pgr_restart_failure_set(InvalidXLogRecPtr, "");
 }
 
 static void
@@ -183,7 +183,7 @@ note_failure(const char *text)
 
 	snprintf(line, sizeof(line), "%s: %s", PromoteIsTriggered() ? "its promotion failed" : "replay has stopped", text);
 	line[strcspn(line, "\n")] = '\0';
-	pgr_failure_set(GetXLogReplayRecPtr(NULL), line);
+	pgr_restart_failure_set(GetXLogReplayRecPtr(NULL), line);
 	pg_atomic_write_u64(&pgr_restart->failed_ms, pgr_now_ms());
 }
 
@@ -247,8 +247,8 @@ on_message(ErrorData *message)
 		pgr_restart_note_began();
 		pg_atomic_write_u32(&pgr_restart->startup_pid, MyProcPid);
 		if (message->message_id != NULL && strcmp(message->message_id, "selected new timeline ID: %u") == 0)
-			pgr_numbers_to_report();
-		if (message->elevel >= FATAL && !pgr_server_is_stopping())
+			pgr_raised_numbers_to_report();
+		if (message->elevel >= FATAL && !pgr_restart_server_is_stopping())
 		{
 			note_failure(message->message);
 			/*

@@ -185,7 +185,7 @@ slotsync_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 
 	if (!pgr_slotsync_conninfo(actual, sizeof(actual), err))
 		return NULL;
-	pgr_forget_client_environment();
+	pgr_conninfo_forget_environment();
 	connection = (original.walrcv_connect)(PGR_WALRCV_CONNECT_VALUES(actual));
 	if (connection != NULL)
 		pgr_slotsync_connected();
@@ -199,8 +199,8 @@ connect_to_upstream(PGR_WALRCV_CONNECT_ARGUMENTS)
 	char		actual[PGR_CONNINFO_SIZE];
 	WalReceiverConn *connection = NULL;
 
-	pgr_forget_client_environment();
-	if (!pgr_conninfo_to(actual, sizeof(actual), my_upstream.node, NULL, my_upstream.application_name))
+	pgr_conninfo_forget_environment();
+	if (!pgr_other_cluster_conninfo(actual, sizeof(actual), my_upstream.node, NULL, my_upstream.application_name))
 		*err = pstrdup("its connection string is too long");
 	else if ((connection = (original.walrcv_connect)(PGR_WALRCV_CONNECT_VALUES(actual))) == NULL &&
 			 !pgr_is_other_cluster(my_upstream.node))
@@ -243,7 +243,7 @@ gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 		if (*err != NULL)
 			pfree(*err);
 		/* It may have moved. */
-		pgr_resolve_soon();
+		pgr_addresses_resolve_soon();
 		PgrWalReceiverInterrupts();
 	}
 }
@@ -291,7 +291,7 @@ history_from_descendant(WalReceiverConn *conn, TimeLineID tli,
 		return;
 	}
 	*content = palloc(256);
-	pgr_placeholder_text(*content, 256, tli);
+	pgr_history_placeholder_text(*content, 256, tli);
 	*size = strlen(*content);
 }
 
@@ -461,7 +461,7 @@ gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 }
 
 void
-pgr_gate_wrap(void)
+pgr_wal_receiver_wrap(void)
 {
 	load_file("libpqwalreceiver", false);
 	if (WalReceiverFunctions == NULL)

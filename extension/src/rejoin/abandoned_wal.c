@@ -24,7 +24,7 @@
 #define KEPT_BYTES (UINT64CONST(1024) * 1024 * 1024)
 
 void
-pgr_rewound_directory(char *path, size_t size)
+pgr_abandoned_wal_directory(char *path, size_t size)
 {
 	snprintf(path, size, "%s/%s", pgr_state_dir, KEPT_DIRECTORY);
 }
@@ -37,14 +37,14 @@ count_set(const char *directory, const char *name, void *argument)
 }
 
 int
-pgr_rewound_count(uint64 *bytes)
+pgr_abandoned_wal_count(uint64 *bytes)
 {
 	char		directory[MAXPGPATH];
 	int			sets = 0;
 
-	pgr_rewound_directory(directory, sizeof(directory));
-	(void) pgr_directory_each(directory, count_set, &sets);
-	*bytes = sets > 0 ? pgr_tree_size(directory) : 0;
+	pgr_abandoned_wal_directory(directory, sizeof(directory));
+	(void) pgr_file_each_in(directory, count_set, &sets);
+	*bytes = sets > 0 ? pgr_file_tree_size(directory) : 0;
 	return sets;
 }
 
@@ -83,7 +83,7 @@ drop_old_sets(const char *directory)
 		}
 		if (handle != NULL)
 			closedir(handle);
-		if (n <= KEPT_SETS || !pgr_tree_remove(oldest))
+		if (n <= KEPT_SETS || !pgr_file_tree_remove(oldest))
 			return;
 	}
 }
@@ -134,17 +134,17 @@ keep_segment(const char *directory, const char *name, void *argument)
 
 /*
  * That it cannot be kept is no reason not to rejoin: the cluster has decided
- * against it.  So it leaves room for this node's vote, and for the marker of the
+ * against it.  So it leaves room for this node's vote, and for the job file of the
  * work.
  */
 void
-pgr_abandoned_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRecPtr end, int segment_size)
+pgr_abandoned_wal_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRecPtr end, int segment_size)
 {
 	Keeping		keeping = {0};
 	char		parent[MAXPGPATH],
 				directory[MAXPGPATH];
 
-	pgr_rewound_directory(parent, sizeof(parent));
+	pgr_abandoned_wal_directory(parent, sizeof(parent));
 	snprintf(directory, sizeof(directory), "%s/%u-%X-%X", parent,
 			 timeline, LSN_FORMAT_ARGS(fork));
 	(void) mkdir(parent, S_IRWXU);
@@ -156,12 +156,12 @@ pgr_abandoned_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRe
 		return;
 	}
 	keeping.to = directory;
-	keeping.room = Min(KEPT_BYTES, pgr_space_to_spare(directory));
+	keeping.room = Min(KEPT_BYTES, pgr_file_space_to_spare(directory));
 	keeping.segment_size = segment_size;
 	XLByteToSeg(fork, keeping.first, keeping.segment_size);
 	XLByteToSeg(end, keeping.last, keeping.segment_size);
-	(void) pgr_directory_each(wal, keep_segment, &keeping);
-	(void) pgr_fsync_path(directory);
+	(void) pgr_file_each_in(wal, keep_segment, &keeping);
+	(void) pgr_file_fsync(directory);
 	drop_old_sets(parent);
 	ereport(LOG,
 			(errmsg("pg_replica kept the rewound WAL in \"%s\" (%llu bytes)", directory,
@@ -172,7 +172,7 @@ pgr_abandoned_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRe
 }
 
 void
-pgr_rewound_keep(const char *control_path, const char *wal, TimeLineID timeline, XLogRecPtr fork)
+pgr_abandoned_wal_keep_rewound(const char *control_path, const char *wal, TimeLineID timeline, XLogRecPtr fork)
 {
 	ControlFileData control;
 	XLogRecPtr	end;
@@ -186,6 +186,6 @@ pgr_rewound_keep(const char *control_path, const char *wal, TimeLineID timeline,
 					LSN_FORMAT_ARGS(end), LSN_FORMAT_ARGS(fork), timeline),
 			 errdetail("%llu bytes of its WAL are not part of the cluster's history.",
 					   (unsigned long long) (end > fork ? end - fork : 0))));
-	pgr_unarchived_keep(wal, fork, control.xlog_seg_size);
-	pgr_abandoned_keep(wal, timeline, fork, end, control.xlog_seg_size);
+	pgr_unarchived_wal_keep(wal, fork, control.xlog_seg_size);
+	pgr_abandoned_wal_keep(wal, timeline, fork, end, control.xlog_seg_size);
 }

@@ -11,15 +11,15 @@
  * Copies the WAL between "fork" and "end" out of the directory "wal", in a set of
  * its own, and removes the oldest sets.
  */
-extern void pgr_abandoned_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRecPtr end,
+extern void pgr_abandoned_wal_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRecPtr end,
 							   int segment_size);
 
 /* Before a rewind: the same up to the end of the WAL, which it logs; and what is still to be archived. */
-extern void pgr_rewound_keep(const char *control_path, const char *wal,
+extern void pgr_abandoned_wal_keep_rewound(const char *control_path, const char *wal,
 							 TimeLineID timeline, XLogRecPtr fork);
 
 /* rejoin/unarchived_wal.c: before the WAL in "wal" is taken away: copies what of it before "fork" is still to be archived. */
-extern void pgr_unarchived_keep(const char *wal, XLogRecPtr fork, int segment_size);
+extern void pgr_unarchived_wal_keep(const char *wal, XLogRecPtr fork, int segment_size);
 
 /*
  * Before a clone, whose WAL is received beside the old one: where room is short, what
@@ -28,7 +28,7 @@ extern void pgr_unarchived_keep(const char *wal, XLogRecPtr fork, int segment_si
 extern void pgr_old_wal_make_room(XLogRecPtr fork);
 
 /* Any process: where the sets are, and how many. */
-extern void pgr_rewound_directory(char *path, size_t size);
-extern int	pgr_rewound_count(uint64 *bytes);
+extern void pgr_abandoned_wal_directory(char *path, size_t size);
+extern int	pgr_abandoned_wal_count(uint64 *bytes);
 
 #endif							/* PGR_REWOUND_H */

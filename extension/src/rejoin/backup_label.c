@@ -93,7 +93,7 @@ was_member(void)
 	char problem[512];
 	bool missing;
 	int32 length;
-	uint8 *record = pgr_store_read("floor", &length, &missing, problem, sizeof(problem));
+	uint8 *record = pgr_state_directory_read("floor", &length, &missing, problem, sizeof(problem));
 
 	free(record);
 	return !missing;

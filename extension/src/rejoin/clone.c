@@ -41,10 +41,10 @@ wal_directory_option(char *out, size_t size)
 	if (!pgr_file_exists(XLOGDIR))
 		return true;
 	if (realpath(XLOGDIR, target) == NULL)
-		return pgr_work_failed("could not follow the symbolic link \"%s\": %s", XLOGDIR, strerror(errno));
+		return pgr_progress_failed("could not follow the symbolic link \"%s\": %s", XLOGDIR, strerror(errno));
 	snprintf(directory, sizeof(directory), "%s/%s", target, PGR_CLONE_DIRECTORY);
-	if (!pgr_tree_remove(directory))
-		return pgr_work_failed("could not remove \"%s\": %s", directory, strerror(errno));
+	if (!pgr_file_tree_remove(directory))
+		return pgr_progress_failed("could not remove \"%s\": %s", directory, strerror(errno));
 	snprintf(out, size, "--waldir=%s", directory);
 	return true;
 }
@@ -81,14 +81,14 @@ copy_from(const char *node, const PgrTablespaces *tablespaces)
 	char	   *arguments[10 + PGR_TABLESPACES_MAX] = {target, server, "--wal-method=stream",
 		"--checkpoint=fast", "--progress", "--no-password", "--no-sync"};
 	int			n = 7;
-	PgrTool		tool = {.name = "pg_basebackup", .arguments = arguments, .line = watch_for_links,
+	PgrProgram		tool = {.name = "pg_basebackup", .arguments = arguments, .line = watch_for_links,
 	.reason_to_end = reason_to_end};
 
 	strlcpy(server, "--dbname=", sizeof(server));
-	if (!pgr_conninfo_to(server + strlen(server), PGR_CONNINFO_SIZE, node, NULL, "pg_replica_clone"))
-		return pgr_work_failed("node \"%s\" is not in pg_replica.nodes", node);
-	if (!pgr_tree_remove(PGR_CLONE_DIRECTORY))
-		return pgr_work_failed("could not remove \"%s\": %s", PGR_CLONE_DIRECTORY, strerror(errno));
+	if (!pgr_other_cluster_conninfo(server + strlen(server), PGR_CONNINFO_SIZE, node, NULL, "pg_replica_clone"))
+		return pgr_progress_failed("node \"%s\" is not in pg_replica.nodes", node);
+	if (!pgr_file_tree_remove(PGR_CLONE_DIRECTORY))
+		return pgr_progress_failed("could not remove \"%s\": %s", PGR_CLONE_DIRECTORY, strerror(errno));
 	if (!wal_directory_option(wal, sizeof(wal)))
 		return false;
 	if (pgr_clone_max_rate > 0)
@@ -101,13 +101,13 @@ copy_from(const char *node, const PgrTablespaces *tablespaces)
 	for (int i = 0; i < tablespaces->n; i++)
 	{
 		if (!pgr_tablespace_mapping(&tablespaces->all[i], mappings[i], sizeof(mappings[i])))
-			return pgr_work_failed("the path of tablespace %s is too long", tablespaces->all[i].oid);
+			return pgr_progress_failed("the path of tablespace %s is too long", tablespaces->all[i].oid);
 		arguments[n++] = mappings[i];
 	}
 	snprintf(target, sizeof(target), "--pgdata=%s/%s", DataDir, PGR_CLONE_DIRECTORY);
-	pgr_work_phase(PGR_PHASE_COPYING);
+	pgr_progress_phase(PGR_PHASE_COPYING);
 	useless[0] = '\0';
-	if (pgr_work_run(&tool) && useless[0] == '\0')
+	if (pgr_tools_run(&tool) && useless[0] == '\0')
 		return true;
 	if (useless[0] != '\0')
 		strlcpy(tool.last_line, useless, sizeof(tool.last_line));
@@ -116,7 +116,7 @@ copy_from(const char *node, const PgrTablespaces *tablespaces)
 
 /* Only once: what it brings is the same a minute later. */
 static bool
-copy_by_command(const PgrMarker *marker, const PgrTablespaces *tablespaces)
+copy_by_command(const PgrJob *job, const PgrTablespaces *tablespaces)
 {
 	static bool tried = false;
 
@@ -124,53 +124,53 @@ copy_by_command(const PgrMarker *marker, const PgrTablespaces *tablespaces)
 		return false;
 	tried = true;
 	if (tablespaces->n > 0)
-		return pgr_work_failed("pg_replica.clone_command is not used, because the data has tablespaces");
-	return pgr_other_files_are_few(marker->source) && pgr_clone_by_command(marker) &&
-		pgr_linked_files_fetch(marker->source, true);
+		return pgr_progress_failed("pg_replica.clone_command is not used, because the data has tablespaces");
+	return pgr_other_files_are_few(job->source) && pgr_clone_by_command(job) &&
+		pgr_linked_files_fetch(job->source, true);
 }
 
 static bool
-copy_data(const PgrMarker *marker, const char *from, const PgrTablespaces *tablespaces)
+copy_data(const PgrJob *job, const char *from, const PgrTablespaces *tablespaces)
 {
-	if (copy_by_command(marker, tablespaces))
+	if (copy_by_command(job, tablespaces))
 		return true;
 	/* Why the command's copy was of no use says nothing about this one. */
 	pgr_source_refusal = PGR_REFUSAL_NONE;
 	/* A standby has what is not replicated only as it was when it was cloned itself. */
 	return !pgr_order_is_new() && copy_from(from, tablespaces) &&
-		pgr_linked_files_fetch(marker->source, from != marker->source);
+		pgr_linked_files_fetch(job->source, from != job->source);
 }
 
 bool
-pgr_clone_attempt(PgrMarker *marker)
+pgr_clone_attempt(PgrJob *job)
 {
-	const char *from = marker->standby[0] != '\0' ? marker->standby : marker->source;
+	const char *from = job->standby[0] != '\0' ? job->standby : job->source;
 
-	if (marker->step < PGR_STEP_REMOVING)
+	if (job->step < PGR_STEP_REMOVING)
 	{
 		static PgrTablespaces tablespaces;
 
 		/* As a rewind left them. */
 		if (!pgr_tablespaces_return(PGR_REWIND_DIRECTORY))
 			return false;
-		if (from != marker->source && !pgr_other_files_are_few(marker->source))
+		if (from != job->source && !pgr_other_files_are_few(job->source))
 			return false;
-		if (!pgr_tablespaces_find(from, marker->source, &tablespaces))
+		if (!pgr_tablespaces_find(from, job->source, &tablespaces))
 			return false;
-		pgr_old_wal_make_room(marker->fork);
+		pgr_old_wal_make_room(job->fork);
 		/* Replication connections may be all that it lets us have. */
 		pgr_source_refusal = PGR_REFUSAL_NONE;
-		if (!copy_data(marker, from, &tablespaces))
+		if (!copy_data(job, from, &tablespaces))
 		{
 			(void) pgr_tablespaces_forget();
 			return false;
 		}
-		pgr_work_phase(PGR_PHASE_SWAPPING);
-		pgr_archived_by_source(PGR_CLONE_DIRECTORY, true);
+		pgr_progress_phase(PGR_PHASE_SWAPPING);
+		pgr_archive_status_from_source(PGR_CLONE_DIRECTORY, true);
 		/* The copy has the modes of the source's files. */
-		if (!pgr_tree_set_modes(PGR_CLONE_DIRECTORY) || !pgr_tree_set_modes(PGR_CLONE_DIRECTORY "/" XLOGDIR "/.") ||
+		if (!pgr_file_tree_set_modes(PGR_CLONE_DIRECTORY) || !pgr_file_tree_set_modes(PGR_CLONE_DIRECTORY "/" XLOGDIR "/.") ||
 			!pgr_tablespaces_set_modes(&tablespaces))
-			return pgr_work_failed_to("set permissions of", PGR_CLONE_DIRECTORY);
+			return pgr_progress_failed_to("set permissions of", PGR_CLONE_DIRECTORY);
 		if (!pgr_wal_sizes_fit(PGR_CLONE_DIRECTORY "/" XLOG_CONTROL_FILE))
 			return false;
 
@@ -178,32 +178,32 @@ pgr_clone_attempt(PgrMarker *marker)
 		 * Done here, because pg_basebackup says nothing while it syncs, and what
 		 * says nothing for long is taken for stuck.
 		 */
-		if (!pgr_tree_fsync(PGR_CLONE_DIRECTORY) || !pgr_tree_fsync(PGR_CLONE_DIRECTORY "/" XLOGDIR "/.") ||
-			!pgr_fsync_path(PGR_CLONE_DIRECTORY "/" XLOGDIR "/.."))
-			return pgr_work_failed_to("fsync", PGR_CLONE_DIRECTORY);
+		if (!pgr_file_tree_fsync(PGR_CLONE_DIRECTORY) || !pgr_file_tree_fsync(PGR_CLONE_DIRECTORY "/" XLOGDIR "/.") ||
+			!pgr_file_fsync(PGR_CLONE_DIRECTORY "/" XLOGDIR "/.."))
+			return pgr_progress_failed_to("fsync", PGR_CLONE_DIRECTORY);
 		if (!pgr_tablespaces_fsync(&tablespaces))
 			return false;
 		/* A rewind that began has kept what the cluster went on without. */
-		if (marker->step == PGR_STEP_ORDERED && !XLogRecPtrIsInvalid(marker->fork))
-			pgr_rewound_keep(XLOG_CONTROL_FILE, XLOGDIR, marker->timeline, marker->fork);
+		if (job->step == PGR_STEP_ORDERED && !XLogRecPtrIsInvalid(job->fork))
+			pgr_abandoned_wal_keep_rewound(XLOG_CONTROL_FILE, XLOGDIR, job->timeline, job->fork);
 		/* From here on this is nobody's data (rule A9). */
 		if (!pgr_identity_remove() || !pgr_consent_remove())
 			return false;
-		pgr_marker_step(marker, PGR_STEP_REMOVING);
+		pgr_job_file_step(job, PGR_STEP_REMOVING);
 	}
-	pgr_work_phase(PGR_PHASE_SWAPPING);
-	if (marker->step == PGR_STEP_REMOVING)
+	pgr_progress_phase(PGR_PHASE_SWAPPING);
+	if (job->step == PGR_STEP_REMOVING)
 	{
-		if (!pgr_stage_remove_old_data())
+		if (!pgr_swap_remove_old_data())
 			return false;
-		pgr_marker_step(marker, PGR_STEP_RETURNING);
+		pgr_job_file_step(job, PGR_STEP_RETURNING);
 	}
-	if (marker->step == PGR_STEP_RETURNING)
+	if (job->step == PGR_STEP_RETURNING)
 	{
 		if (!pgr_tablespaces_return(PGR_CLONE_DIRECTORY) ||
-			!pgr_stage_into_data_directory(PGR_CLONE_DIRECTORY))
+			!pgr_swap_into_data_directory(PGR_CLONE_DIRECTORY))
 			return false;
-		pgr_marker_step(marker, PGR_STEP_FINISHING);
+		pgr_job_file_step(job, PGR_STEP_FINISHING);
 	}
-	return pgr_tree_remove(PGR_CLONE_DIRECTORY);
+	return pgr_file_tree_remove(PGR_CLONE_DIRECTORY);
 }

@@ -201,8 +201,8 @@ static bool
 run_shell(char *command, bool silent, char *why, size_t size)
 {
 	char *arguments[] = {"-c", command, NULL};
-	PgrTool tool = {.name = "/bin/sh", .arguments = arguments, .silent = silent, .may_rest = true};
-	bool good = pgr_work_run(&tool);
+	PgrProgram tool = {.name = "/bin/sh", .arguments = arguments, .silent = silent, .may_rest = true};
+	bool good = pgr_tools_run(&tool);
 
 	strlcpy(why, tool.last_line, size);
 	return good;
@@ -239,7 +239,7 @@ complete_wal(const Primary *primary, const Begin *begin, int segment_size)
 		TimeLineID timeline = timeline_of(segment, primary, begin, segment_size);
 
 		if (timeline == 0)
-			return pgr_work_failed(
+			return pgr_progress_failed(
 				"pg_replica.clone_command brought data of timeline %u, which the cluster had left before %X/%X",
 				begin->timeline, LSN_FORMAT_ARGS(begin->lsn));
 		XLogFileName(name, timeline, segment, segment_size);
@@ -249,9 +249,9 @@ complete_wal(const Primary *primary, const Begin *begin, int segment_size)
 		if (pgr_file_exists(path))
 			continue;
 		if (!fetches || !fetch_segment(command, name, segment_size))
-			return pgr_work_failed("pg_replica.clone_command brought data that lacks WAL file %s, and %s", name,
-								   fetches ? "its restore_command does not get it"
-										   : "there is no restore_command in its " PG_AUTOCONF_FILENAME);
+			return pgr_progress_failed("pg_replica.clone_command brought data that lacks WAL file %s, and %s", name,
+									   fetches ? "its restore_command does not get it"
+											   : "there is no restore_command in its " PG_AUTOCONF_FILENAME);
 		fetched++;
 	}
 	if (fetched > 0)
@@ -267,15 +267,15 @@ place_wal(void)
 	char target[PATH_MAX], inner[PATH_MAX + 32];
 
 	if (!pgr_file_exists(COPY_WAL) && mkdir(COPY_WAL, pg_dir_create_mode) != 0)
-		return pgr_work_failed_to("make directory", COPY_WAL);
+		return pgr_progress_failed_to("make directory", COPY_WAL);
 	if (stat(XLOGDIR, &here) != 0 || stat(COPY_WAL, &copy) != 0 || here.st_dev == copy.st_dev)
 		return true;
 	if (realpath(XLOGDIR, target) == NULL)
-		return pgr_work_failed_to("examine", XLOGDIR);
+		return pgr_progress_failed_to("examine", XLOGDIR);
 	snprintf(inner, sizeof(inner), "%s/" PGR_CLONE_DIRECTORY, target);
-	return (pgr_tree_remove(inner) && pgr_tree_copy(COPY_WAL, inner) && pgr_tree_remove(COPY_WAL) &&
+	return (pgr_file_tree_remove(inner) && pgr_file_tree_copy(COPY_WAL, inner) && pgr_file_tree_remove(COPY_WAL) &&
 			symlink(inner, COPY_WAL) == 0) ||
-		   pgr_work_failed_to("move", COPY_WAL);
+		   pgr_progress_failed_to("move", COPY_WAL);
 }
 
 static bool
@@ -287,16 +287,16 @@ can_follow(const char *node)
 	bool good;
 
 	if (!pgr_control_read(PGR_CLONE_DIRECTORY "/" XLOG_CONTROL_FILE, &control))
-		return pgr_work_failed("pg_replica.clone_command brought no data of this version of PostgreSQL");
+		return pgr_progress_failed("pg_replica.clone_command brought no data of this version of PostgreSQL");
 	if (!ask_primary(node, &primary))
 		return false;
 	begin = where_it_begins(&control);
 	if (control.system_identifier != primary.system_identifier)
-		good = pgr_work_failed(
+		good = pgr_progress_failed(
 			"pg_replica.clone_command brought data of system identifier %llu, this cluster's is %llu",
 			(unsigned long long) control.system_identifier, (unsigned long long) primary.system_identifier);
 	else if (pgr_label_is_accepted(PGR_CLONE_DIRECTORY "/" BACKUP_LABEL_FILE))
-		good = pgr_work_failed("pg_replica.clone_command brought the backup that this node was cloned from before");
+		good = pgr_progress_failed("pg_replica.clone_command brought the backup that this node was cloned from before");
 	else
 		good = place_wal() && complete_wal(&primary, &begin, control.xlog_seg_size);
 	free(primary.history);
@@ -304,9 +304,9 @@ can_follow(const char *node)
 }
 
 static void
-put_environment(const PgrMarker *marker)
+put_environment(const PgrJob *job)
 {
-	int node = pgr_node_number(marker->source);
+	int node = pgr_node_number(job->source);
 	char directory[MAXPGPATH + 32], port[16] = "";
 
 	snprintf(directory, sizeof(directory), "%s/" PGR_CLONE_DIRECTORY, DataDir);
@@ -314,24 +314,24 @@ put_environment(const PgrMarker *marker)
 		snprintf(port, sizeof(port), "%d", pgr_config.nodes[node].port);
 	(void) setenv("PGREPLICA_DIRECTORY", directory, 1);
 	(void) setenv("PGREPLICA_NODE", pgr_node_name, 1);
-	(void) setenv("PGREPLICA_REASON", marker->why, 1);
-	(void) setenv("PGREPLICA_PRIMARY", marker->source, 1);
+	(void) setenv("PGREPLICA_REASON", job->why, 1);
+	(void) setenv("PGREPLICA_PRIMARY", job->source, 1);
 	(void) setenv("PGREPLICA_PRIMARY_HOST", node >= 0 ? pgr_config.nodes[node].host : "", 1);
 	(void) setenv("PGREPLICA_PRIMARY_PORT", port, 1);
 }
 
 bool
-pgr_clone_by_command(const PgrMarker *marker)
+pgr_clone_by_command(const PgrJob *job)
 {
 	char why[512];
 
-	if (!pgr_tree_remove(PGR_CLONE_DIRECTORY) || !pgr_tree_remove(XLOGDIR "/" PGR_CLONE_DIRECTORY) ||
+	if (!pgr_file_tree_remove(PGR_CLONE_DIRECTORY) || !pgr_file_tree_remove(XLOGDIR "/" PGR_CLONE_DIRECTORY) ||
 		mkdir(PGR_CLONE_DIRECTORY, S_IRWXU) != 0)
-		return pgr_work_failed_to("make directory", PGR_CLONE_DIRECTORY);
-	put_environment(marker);
-	pgr_work_phase(PGR_PHASE_COPYING);
+		return pgr_progress_failed_to("make directory", PGR_CLONE_DIRECTORY);
+	put_environment(job);
+	pgr_progress_phase(PGR_PHASE_COPYING);
 	ereport(LOG, (errmsg("pg_replica takes the copy from pg_replica.clone_command")));
 	if (!run_shell(pgr_clone_command, false, why, sizeof(why)))
-		return pgr_work_failed("pg_replica.clone_command failed%s%s", why[0] != '\0' ? ": " : "", why);
-	return can_follow(marker->source);
+		return pgr_progress_failed("pg_replica.clone_command failed%s%s", why[0] != '\0' ? ": " : "", why);
+	return can_follow(job->source);
 }

@@ -12,6 +12,6 @@
  * the WAL that the primary does not have any more.  False with a logged reason if
  * there is no copy that can follow the cluster.
  */
-extern bool pgr_clone_by_command(const PgrMarker *marker);
+extern bool pgr_clone_by_command(const PgrJob *job);
 
 #endif /* PGR_CLONE_COMMAND_H */

@@ -60,7 +60,7 @@ pgr_common_wal_return(const PgrCommonWal *common)
 		name_segment(name, staged, aside, common, segment);
 		/* Of two names of one file rename() leaves both. */
 		if (rename(aside, staged) != 0 || (unlink(aside) != 0 && errno != ENOENT))
-			return pgr_work_failed_to("move", aside);
+			return pgr_progress_failed_to("move", aside);
 	}
 	return true;
 }

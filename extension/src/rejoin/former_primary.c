@@ -73,21 +73,21 @@ cut(TimeLineID timeline, XLogRecPtr fork)
 }
 
 bool
-pgr_former_primary_needs_rewind(PgrMarker *marker)
+pgr_former_primary_needs_rewind(PgrJob *job)
 {
 	PgrWorkShared *work = pgr_work;
 	char problem[512];
 
 	while (await_answer())
 	{
-		pgr_order_to_marker(marker);
-		if (marker->work != PGR_WORK_NONE)
+		pgr_order_to_job(job);
+		if (job->work != PGR_WORK_NONE)
 		{
-			if (!pgr_marker_write(marker, problem, sizeof(problem)))
+			if (!pgr_job_file_write(job, problem, sizeof(problem)))
 				ereport(FATAL, (errmsg("pg_replica cannot begin the work on its data: %s", problem)));
 			return true;
 		}
-		if (XLogRecPtrIsInvalid(marker->fork) || cut(marker->timeline, marker->fork))
+		if (XLogRecPtrIsInvalid(job->fork) || cut(job->timeline, job->fork))
 			return false;
 		/* The voter gives another answer to that. */
 		pg_atomic_write_u32(&work->cannot_cut, 1);

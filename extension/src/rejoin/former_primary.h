@@ -16,8 +16,8 @@ extern TimeLineID pgr_ended_as_primary(void);
 /*
  * In the helper: waits for what the voter child learns from the cluster, and
  * brings the data back to the fork if there is one.  True if it has to be
- * rewound; the marker says so, on disk, too.
+ * rewound; the job file says so, on disk, too.
  */
-extern bool pgr_former_primary_needs_rewind(PgrMarker *marker);
+extern bool pgr_former_primary_needs_rewind(PgrJob *job);
 
 #endif /* PGR_FORMER_PRIMARY_H */

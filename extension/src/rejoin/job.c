@@ -42,27 +42,27 @@ end_group(int signal_number)
 
 /* As long as nothing of a finished rewind or clone is in the data directory. */
 static bool
-can_still_be_cloned(const PgrMarker *marker)
+can_still_be_cloned(const PgrJob *job)
 {
-	return marker->work == PGR_WORK_REWIND &&
-		(marker->step <= PGR_STEP_STAGED || marker->step == PGR_STEP_REWINDING);
+	return job->work == PGR_WORK_REWIND &&
+		(job->step <= PGR_STEP_STAGED || job->step == PGR_STEP_REWINDING);
 }
 
 static void
-clone_instead(PgrMarker *marker, uint32 failures)
+clone_instead(PgrJob *job, uint32 failures)
 {
-	marker->work = PGR_WORK_CLONE;
-	marker->step = Min(marker->step, PGR_STEP_STAGED);
-	marker->failures = failures;
+	job->work = PGR_WORK_CLONE;
+	job->step = Min(job->step, PGR_STEP_STAGED);
+	job->failures = failures;
 }
 
 /* Where another one's history leaves this node's timeline is asked of that one. */
 static void
-take_source(PgrMarker *marker, const char *source)
+take_source(PgrJob *job, const char *source)
 {
-	strlcpy(marker->source, source, sizeof(marker->source));
-	marker->timeline = 0;
-	marker->fork = InvalidXLogRecPtr;
+	strlcpy(job->source, source, sizeof(job->source));
+	job->timeline = 0;
+	job->fork = InvalidXLogRecPtr;
 }
 
 /*
@@ -71,7 +71,7 @@ take_source(PgrMarker *marker, const char *source)
  * rewind: the data may be damaged already.
  */
 static void
-take_order(PgrMarker *marker)
+take_order(PgrJob *job)
 {
 	PgrWorkShared *work = pgr_work;
 	uint32		number;
@@ -81,70 +81,70 @@ take_order(PgrMarker *marker)
 		return;
 	SpinLockAcquire(&work->mutex);
 	number = work->order_number;
-	take_source(marker, work->order_source);
-	marker->standby[0] = '\0';
-	marker->identity_length = work->order_identity_length;
-	memcpy(marker->identity, work->order_identity, work->order_identity_length);
-	if (work->order_work == PGR_WORK_CLONE && can_still_be_cloned(marker))
-		clone_instead(marker, 0);
+	take_source(job, work->order_source);
+	job->standby[0] = '\0';
+	job->identity_length = work->order_identity_length;
+	memcpy(job->identity, work->order_identity, work->order_identity_length);
+	if (work->order_work == PGR_WORK_CLONE && can_still_be_cloned(job))
+		clone_instead(job, 0);
 	SpinLockRelease(&work->mutex);
 	pgr_order_taken(number);
-	if (!pgr_marker_write(marker, problem, sizeof(problem)))
+	if (!pgr_job_file_write(job, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
 }
 
 /* True when the pause is over, false at once when there is a new order. */
 static void
-pause_before_next(const PgrMarker *marker)
+pause_before_next(const PgrJob *job)
 {
 	bool		refused = pgr_source_refusal != PGR_REFUSAL_NONE;
 	/* Another source has refused nothing yet. */
-	uint32		attempts = refused ? Max(refusals, 1) : marker->failures;
+	uint32		attempts = refused ? Max(refusals, 1) : job->failures;
 	int64		until = pgr_now_ms() + Min(refused ? REFUSED_PAUSE_LIMIT_MS : PAUSE_LIMIT_MS,
 										   1000 << Min(attempts - 1, 6));
 
-	pgr_work_phase(PGR_PHASE_WAITING);
+	pgr_progress_phase(PGR_PHASE_WAITING);
 	while (pgr_now_ms() < until && !pgr_order_is_new())
 		pg_usleep(100000);
 }
 
 static void
-count_failure(PgrMarker *marker)
+count_failure(PgrJob *job)
 {
 	char		problem[512];
 
-	if (pgr_source_refusal != PGR_REFUSAL_NONE && marker->step != PGR_STEP_REWINDING)
+	if (pgr_source_refusal != PGR_REFUSAL_NONE && job->step != PGR_STEP_REWINDING)
 	{
 		refusals++;
 		return;
 	}
 	refusals = 0;
-	marker->failures++;
-	if (can_still_be_cloned(marker) &&
-		(marker->step == PGR_STEP_REWINDING || marker->failures >= REWIND_ATTEMPTS))
+	job->failures++;
+	if (can_still_be_cloned(job) &&
+		(job->step == PGR_STEP_REWINDING || job->failures >= REWIND_ATTEMPTS))
 	{
 		ereport(LOG,
 				(errmsg("pg_replica clones this node, because rewinding it failed %s",
-						marker->step == PGR_STEP_REWINDING ? "half-way" : "repeatedly")));
-		clone_instead(marker, 1);
+						job->step == PGR_STEP_REWINDING ? "half-way" : "repeatedly")));
+		clone_instead(job, 1);
 	}
-	if (!pgr_marker_write(marker, problem, sizeof(problem)))
+	if (!pgr_job_file_write(job, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
 }
 
 /* A standby that fails, restarts or is promoted while it is copied is not asked again; true if so. */
 static bool
-leave_standby(PgrMarker *marker)
+leave_standby(PgrJob *job)
 {
 	char		problem[512];
 
-	if (marker->standby[0] == '\0' || marker->step >= PGR_STEP_REMOVING)
+	if (job->standby[0] == '\0' || job->step >= PGR_STEP_REMOVING)
 		return false;
 	ereport(LOG,
 			(errmsg("pg_replica takes the copy from node \"%s\", because node \"%s\" did not give one",
-					marker->source, marker->standby)));
-	marker->standby[0] = '\0';
-	if (!pgr_marker_write(marker, problem, sizeof(problem)))
+					job->source, job->standby)));
+	job->standby[0] = '\0';
+	if (!pgr_job_file_write(job, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
 	return true;
 }
@@ -156,85 +156,85 @@ leave_standby(PgrMarker *marker)
  * moment is the one that admits us.
  */
 static bool
-leave_source(PgrMarker *marker)
+leave_source(PgrJob *job)
 {
-	int			node = pgr_node_number(marker->source);
+	int			node = pgr_node_number(job->source);
 	char		problem[512];
 
 	if (!(pgr_source_refusal == PGR_REFUSAL_LOST && refusals >= SOURCE_ATTEMPTS) &&
 		!(pgr_source_refusal == PGR_REFUSAL_DENIED && refusals >= DENIED_ATTEMPTS))
 		return false;
-	if (marker->step == PGR_STEP_ORDERED)
+	if (job->step == PGR_STEP_ORDERED)
 	{
 		ereport(LOG,
-				(errmsg("pg_replica gives up its work, because node \"%s\" takes no connection for it", marker->source),
+				(errmsg("pg_replica gives up its work, because node \"%s\" takes no connection for it", job->source),
 				 errdetail("The server starts with the data that it has, and is told by the cluster what to do.")));
 		/* Half a copy takes room that the server needs. */
-		(void) pgr_tree_remove(PGR_CLONE_DIRECTORY);
-		(void) pgr_tree_remove(XLOGDIR "/" PGR_CLONE_DIRECTORY);
-		return pgr_store_remove(PGR_STORE_WORK, problem, sizeof(problem));
+		(void) pgr_file_tree_remove(PGR_CLONE_DIRECTORY);
+		(void) pgr_file_tree_remove(XLOGDIR "/" PGR_CLONE_DIRECTORY);
+		return pgr_state_directory_remove(PGR_STORE_WORK, problem, sizeof(problem));
 	}
-	if (pgr_is_other_cluster(marker->source))
+	if (pgr_is_other_cluster(job->source))
 		return false;
 	refusals = 0;
 	do
 		node = (node + 1) % pgr_config.n_nodes;
 	while ((node == pgr_config.self || pgr_config.nodes[node].name[0] == '\0') && pgr_node_count() > 1);
-	take_source(marker, pgr_config.nodes[node].name);
-	if (!pgr_marker_write(marker, problem, sizeof(problem)))
+	take_source(job, pgr_config.nodes[node].name);
+	if (!pgr_job_file_write(job, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
 	return false;
 }
 
 static void
-finish(const PgrMarker *marker)
+finish(const PgrJob *job)
 {
 	char		problem[512];
 
-	pgr_work_phase(PGR_PHASE_FINISHING);
+	pgr_progress_phase(PGR_PHASE_FINISHING);
 	if (!pgr_label_accept())
 		ereport(FATAL, (errmsg("pg_replica could not write \"%s\": %m", PGR_LABEL_FILE)));
-	if (marker->identity_length > 0 &&
-		!pgr_identity_write(marker->identity, marker->identity_length, problem, sizeof(problem)))
+	if (job->identity_length > 0 &&
+		!pgr_identity_write(job->identity, job->identity_length, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica could not finish its work: %s", problem)));
-	if (!pgr_store_remove(PGR_STORE_WORK, problem, sizeof(problem)))
+	if (!pgr_state_directory_remove(PGR_STORE_WORK, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica could not finish its work: %s", problem)));
 }
 
 void
-pgr_helper_main(void)
+pgr_job_main(void)
 {
 	PgrWorkShared *work = pgr_work;
-	PgrMarker	marker;
+	PgrJob	job;
 	bool		found;
 	char		problem[512];
 
 	(void) signal(SIGTERM, end_group);
-	pgr_forget_client_environment();
-	if (!pgr_marker_read(&marker, &found, problem, sizeof(problem)))
+	pgr_conninfo_forget_environment();
+	if (!pgr_job_file_read(&job, &found, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
-	/* Ended after the marker was removed, and before this could be told; or there is none yet. */
-	if (!found && (pg_atomic_read_u32(&work->ended_on) == 0 || !pgr_former_primary_needs_rewind(&marker)))
+	/* Ended after the job file was removed, and before this could be told; or there is none yet. */
+	if (!found && (pg_atomic_read_u32(&work->ended_on) == 0 || !pgr_former_primary_needs_rewind(&job)))
 		_exit(0);
 	for (;;)
 	{
-		take_order(&marker);
-		pg_atomic_write_u32(&work->work, marker.work);
-		pg_atomic_write_u32(&work->attempt, marker.failures + refusals + 1);
+		take_order(&job);
+		pg_atomic_write_u32(&work->work, job.work);
+		pg_atomic_write_u32(&work->attempt, job.failures + refusals + 1);
 		pgr_source_refusal = PGR_REFUSAL_NONE;
-		if (marker.work == PGR_WORK_REWIND ? pgr_rewind_attempt(&marker) : pgr_clone_attempt(&marker))
+		if (job.work == PGR_WORK_REWIND ? pgr_rewind_attempt(&job) : pgr_clone_attempt(&job))
 			break;
 		/* Ended for a newer order: that is no failure. */
-		if (pgr_order_is_new() || leave_standby(&marker))
+		if (pgr_order_is_new() || leave_standby(&job))
 			continue;
 		/* Taken out of pg_replica.nodes since: it is as good as gone. */
-		if (pgr_node_number(marker.source) < 0 && pgr_config.n_nodes > 0 && !pgr_is_other_cluster(marker.source))
+		if (pgr_node_number(job.source) < 0 && pgr_config.n_nodes > 0 && !pgr_is_other_cluster(job.source))
 			pgr_source_refusal = PGR_REFUSAL_LOST;
-		count_failure(&marker);
-		if (leave_source(&marker))
+		count_failure(&job);
+		if (leave_source(&job))
 			_exit(0);
-		pause_before_next(&marker);
+		pause_before_next(&job);
 	}
-	finish(&marker);
+	finish(&job);
 	_exit(0);
 }

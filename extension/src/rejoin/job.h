@@ -7,7 +7,7 @@
 
 #include "base/compat.h"
 
-/* Never returns; ends with 0 when the work is done and the marker is gone. */
-extern void pgr_helper_main(void) pg_attribute_noreturn();
+/* Never returns; ends with 0 when the work is done and the job file is gone. */
+extern void pgr_job_main(void) pg_attribute_noreturn();
 
 #endif							/* PGR_HELPER_H */

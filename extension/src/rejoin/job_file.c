@@ -1,6 +1,6 @@
 /*
  * rejoin/job_file.c
- *		The work marker: what is to be done before the server may start, and
+ *		The work job: what is to be done before the server may start, and
  *		how far it has come.
  */
 #include "postgres.h"
@@ -11,7 +11,7 @@
 #include "state/state_directory.h"
 
 #define FORMAT 1
-#define MARKER_SIZE (4096 + 2 * PGR_IDENTITY_MAX)
+#define JOB_FILE_SIZE (4096 + 2 * PGR_IDENTITY_MAX)
 
 /* The rest of the line that begins with "name ", or false. */
 static bool
@@ -41,7 +41,7 @@ line_value(const char *text, const char *name, char *out, size_t size)
 
 /* Releases before 1.1 neither write this line nor look at it. */
 static bool
-parse_fork(const char *text, PgrMarker *marker)
+parse_fork(const char *text, PgrJob *job)
 {
 	char		line[64];
 	unsigned int timeline,
@@ -52,56 +52,56 @@ parse_fork(const char *text, PgrMarker *marker)
 		return true;
 	if (sscanf(line, "%u %X/%X", &timeline, &high, &low) != 3)
 		return false;
-	marker->timeline = timeline;
-	marker->fork = ((uint64) high << 32) | low;
+	job->timeline = timeline;
+	job->fork = ((uint64) high << 32) | low;
 	return true;
 }
 
 static bool
-parse(const char *text, PgrMarker *marker)
+parse(const char *text, PgrJob *job)
 {
 	char		number[16];
 	char		identity[2 * PGR_IDENTITY_MAX + 1];
 	int			length;
 
-	memset(marker, 0, sizeof(*marker));
-	if (pgr_format_of(text, "work") != FORMAT ||
+	memset(job, 0, sizeof(*job));
+	if (pgr_text_format_of(text, "work") != FORMAT ||
 		strstr(text, "\nend\n") == NULL ||
-		!line_value(text, "node", marker->node, sizeof(marker->node)) ||
-		!line_value(text, "source", marker->source, sizeof(marker->source)))
+		!line_value(text, "node", job->node, sizeof(job->node)) ||
+		!line_value(text, "source", job->source, sizeof(job->source)))
 		return false;
 	if (!line_value(text, "work", number, sizeof(number)))
 		return false;
-	marker->work = atoi(number);
+	job->work = atoi(number);
 	if (!line_value(text, "step", number, sizeof(number)))
 		return false;
-	marker->step = atoi(number);
+	job->step = atoi(number);
 	if (!line_value(text, "failures", number, sizeof(number)))
 		return false;
-	marker->failures = atoi(number);
-	(void) line_value(text, "why", marker->why, sizeof(marker->why));
+	job->failures = atoi(number);
+	(void) line_value(text, "why", job->why, sizeof(job->why));
 	/* Releases before 1.1 know nothing of it, and take the copy from the source. */
-	(void) line_value(text, "standby", marker->standby, sizeof(marker->standby));
+	(void) line_value(text, "standby", job->standby, sizeof(job->standby));
 	if (line_value(text, "identity", identity, sizeof(identity)))
 	{
-		length = pgr_hex_decode(identity, strlen(identity), marker->identity,
-								sizeof(marker->identity));
+		length = pgr_text_from_hex(identity, strlen(identity), job->identity,
+								sizeof(job->identity));
 		if (length < 0)
 			return false;
-		marker->identity_length = length;
+		job->identity_length = length;
 	}
-	return parse_fork(text, marker) &&
-		(marker->work == PGR_WORK_REWIND || marker->work == PGR_WORK_CLONE) &&
-		marker->step <= PGR_STEP_REWINDING;
+	return parse_fork(text, job) &&
+		(job->work == PGR_WORK_REWIND || job->work == PGR_WORK_CLONE) &&
+		job->step <= PGR_STEP_REWINDING;
 }
 
 bool
-pgr_marker_read(PgrMarker *marker, bool *found, char *problem, size_t size)
+pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size)
 {
 	int32		length;
 	bool		missing;
-	char	   *text = (char *) pgr_store_read(PGR_STORE_WORK, &length, &missing, problem, size);
-	char		copy[MARKER_SIZE];
+	char	   *text = (char *) pgr_state_directory_read(PGR_STORE_WORK, &length, &missing, problem, size);
+	char		copy[JOB_FILE_SIZE];
 	bool		good;
 
 	*found = false;
@@ -114,50 +114,50 @@ pgr_marker_read(PgrMarker *marker, bool *found, char *problem, size_t size)
 	{
 		memcpy(copy, text, length);
 		copy[length] = '\0';
-		good = parse(copy, marker);
-		if (pgr_format_of(copy, "work") > FORMAT)
+		good = parse(copy, job);
+		if (pgr_text_format_of(copy, "work") > FORMAT)
 			snprintf(problem, size,
 					 "the file \"%s/%s\" has format %d, this release of pg_replica reads %d: a newer release wrote it; install that release again",
-					 pgr_state_dir, PGR_STORE_WORK, pgr_format_of(copy, "work"), FORMAT);
+					 pgr_state_dir, PGR_STORE_WORK, pgr_text_format_of(copy, "work"), FORMAT);
 	}
 	free(text);
 	return good;
 }
 
 bool
-pgr_marker_write(const PgrMarker *marker, char *problem, size_t size)
+pgr_job_file_write(const PgrJob *job, char *problem, size_t size)
 {
-	char		text[MARKER_SIZE];
+	char		text[JOB_FILE_SIZE];
 	char		identity[2 * PGR_IDENTITY_MAX + 1];
 	char		why[PGR_WHY_SIZE];
 	char		fork[64] = "";
 	char		standby[PGR_NAME_SIZE + 16] = "";
 	int			length;
 
-	strlcpy(why, marker->why, sizeof(why));
+	strlcpy(why, job->why, sizeof(why));
 	for (char *at = why; *at != '\0'; at++)
 		if (*at == '\n' || *at == '\r')
 			*at = ' ';
-	(void) pgr_hex_encode(marker->identity, marker->identity_length, identity);
-	if (!XLogRecPtrIsInvalid(marker->fork))
-		snprintf(fork, sizeof(fork), "fork %u %X/%X\n", marker->timeline, LSN_FORMAT_ARGS(marker->fork));
-	if (marker->standby[0] != '\0')
-		snprintf(standby, sizeof(standby), "standby %s\n", marker->standby);
+	(void) pgr_text_to_hex(job->identity, job->identity_length, identity);
+	if (!XLogRecPtrIsInvalid(job->fork))
+		snprintf(fork, sizeof(fork), "fork %u %X/%X\n", job->timeline, LSN_FORMAT_ARGS(job->fork));
+	if (job->standby[0] != '\0')
+		snprintf(standby, sizeof(standby), "standby %s\n", job->standby);
 	length = snprintf(text, sizeof(text),
 					  "pg_replica work %d\nnode %s\nwork %d\nstep %d\nsource %s\nfailures %u\n"
 					  "identity %s\nwhy %s\n%s%send\n",
-					  FORMAT, marker->node, marker->work, marker->step, marker->source,
-					  marker->failures, identity, why, fork, standby);
-	return pgr_store_replace(PGR_STORE_WORK, text, length, problem, size);
+					  FORMAT, job->node, job->work, job->step, job->source,
+					  job->failures, identity, why, fork, standby);
+	return pgr_state_directory_replace(PGR_STORE_WORK, text, length, problem, size);
 }
 
 void
-pgr_marker_step(PgrMarker *marker, PgrStep step)
+pgr_job_file_step(PgrJob *job, PgrStep step)
 {
 	char		problem[512];
 
-	marker->step = step;
-	if (!pgr_marker_write(marker, problem, sizeof(problem)))
+	job->step = step;
+	if (!pgr_job_file_write(job, problem, sizeof(problem)))
 		ereport(FATAL,
 				(errmsg("pg_replica cannot go on with its work: %s", problem)));
 }

@@ -24,7 +24,7 @@ is_needed(const char *path)
 
 	strlcpy(top, path, Min(sizeof(top), strcspn(path, "/") + 1));
 	return strcmp(top, TABLESPACE_VERSION_DIRECTORY) == 0 ||
-		   (pgr_is_data_directory(top) && strcmp(top, "pg_stat") != 0);
+		   (pgr_own_files_is_data_directory(top) && strcmp(top, "pg_stat") != 0);
 }
 
 bool

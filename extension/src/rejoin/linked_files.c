@@ -73,8 +73,8 @@ remove_if_not_replicated(const char *directory, const char *name, void *argument
 	char path[MAXPGPATH];
 
 	copy_path(path, sizeof(path), name);
-	return pgr_is_data_directory(name) || is_of_copy(name) || !is_of_data(name) || pgr_tree_remove(path) ||
-		   pgr_work_failed_to("remove", path);
+	return pgr_own_files_is_data_directory(name) || is_of_copy(name) || !is_of_data(name) ||
+		   pgr_file_tree_remove(path) || pgr_progress_failed_to("remove", path);
 }
 
 /* Directories come before what is in them. */
@@ -105,7 +105,7 @@ write_piece(char *const *values, void *argument)
 	static uint8 bytes[PIECE];
 	Piece *piece = argument;
 
-	piece->length = pgr_hex_decode(values[0], strlen(values[0]), bytes, sizeof(bytes));
+	piece->length = pgr_text_from_hex(values[0], strlen(values[0]), bytes, sizeof(bytes));
 	if (piece->length > 0 && write(piece->fd, bytes, piece->length) != piece->length)
 		piece->length = -1;
 }
@@ -207,9 +207,9 @@ pgr_other_files_are_few(const char *primary)
 		return false;
 	pgr_query_close(&query);
 	return bytes <= MOST_OTHERS ||
-		   pgr_work_failed("node \"%s\" has %lld bytes in its data directory that are not replicated, "
-						   "and gives the whole copy",
-						   primary, (long long) bytes);
+		   pgr_progress_failed("node \"%s\" has %lld bytes in its data directory that are not replicated, "
+							   "and gives the whole copy",
+							   primary, (long long) bytes);
 }
 
 bool
@@ -220,7 +220,7 @@ pgr_linked_files_fetch(const char *source, bool all)
 	bool good;
 
 	pgr_own_files_find();
-	if (all && !pgr_directory_each(PGR_CLONE_DIRECTORY, remove_if_not_replicated, NULL))
+	if (all && !pgr_file_each_in(PGR_CLONE_DIRECTORY, remove_if_not_replicated, NULL))
 		return false;
 	good = pgr_source_connect(&query, source, PGR_SQL_IN_WAL_SENDER) &&
 		   ((pgr_query_ask(&query, list, take_entry, &missing) && fetch(&query, missing)) ||

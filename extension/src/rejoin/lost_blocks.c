@@ -100,7 +100,7 @@ take_database(const char *directory, const char *name, void *argument)
 	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return take_number(directory, name, argument) && pgr_directory_each(path, take_number, argument);
+	return take_number(directory, name, argument) && pgr_file_each_in(path, take_number, argument);
 }
 
 static bool
@@ -110,16 +110,16 @@ take_tablespace(const char *directory, const char *name, void *argument)
 
 	snprintf(path, sizeof(path), "%s/%s/%s", directory, name, TABLESPACE_VERSION_DIRECTORY);
 	return take_number(directory, name, argument) &&
-		   (!pgr_file_exists(path) || pgr_directory_each(path, take_database, argument));
+		   (!pgr_file_exists(path) || pgr_file_each_in(path, take_database, argument));
 }
 
 Oid
-pgr_highest_file(void)
+pgr_lost_blocks_highest_file(void)
 {
 	Oid highest = InvalidOid;
 
-	if (!pgr_directory_each("base", take_database, &highest) || !pgr_directory_each("global", take_number, &highest) ||
-		!pgr_directory_each("pg_tblspc", take_tablespace, &highest))
+	if (!pgr_file_each_in("base", take_database, &highest) || !pgr_file_each_in("global", take_number, &highest) ||
+		!pgr_file_each_in("pg_tblspc", take_tablespace, &highest))
 		return PG_UINT32_MAX;
 	return highest;
 }

@@ -174,7 +174,7 @@ pgr_lost_wal_read(TimeLineID timeline, XLogRecPtr fork, const ControlFileData *c
 		if (record.manager == RM_XACT_ID)
 			look_at_end(reader, lost, &record);
 		note_blocks(reader, lost);
-		lost->hindrance = pgr_lost_record_hinders(&record);
+		lost->hindrance = pgr_retract_record_hinders(&record);
 		lost->end = reader->EndRecPtr;
 	}
 	end(reader);

@@ -54,6 +54,6 @@ extern void pgr_lost_blocks_look(const ControlFileData *control, const PgrLostWa
 								 PgrLostBlocks *found);
 
 /* The highest number of a relation's file, or of a database. */
-extern Oid pgr_highest_file(void);
+extern Oid pgr_lost_blocks_highest_file(void);
 
 #endif /* PGR_LOST_WAL_H */

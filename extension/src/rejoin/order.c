@@ -2,7 +2,7 @@
  * rejoin/order.c
  *		The order to rewind or clone this node.
  *
- * While the server runs, the order is the work marker in the state directory,
+ * While the server runs, the order is the job file in the state directory,
  * and is carried out before the next start.  While work is going on, the
  * helper owns that file, and takes another order from shared memory.
  */
@@ -25,7 +25,7 @@ static int pending = -1;
 static uint32 order_taken = 0;
 
 void
-pgr_work_init(void)
+pgr_order_init(void)
 {
 	PgrWorkShared *work = pgr_work = pgr_shared_part(sizeof(PgrWorkShared));
 
@@ -46,9 +46,9 @@ pgr_work_init(void)
 	work->failure[0] = '\0';
 }
 
-/* The voter child cannot write the marker: the helper owns it. */
+/* The voter child cannot write the job file: the helper owns it. */
 static void
-order_in_prestart(PgrWork work, const char *source, const uint8 *identity, size_t length)
+order_before_start(PgrWork work, const char *source, const uint8 *identity, size_t length)
 {
 	PgrWorkShared *shared = pgr_work;
 
@@ -62,8 +62,8 @@ order_in_prestart(PgrWork work, const char *source, const uint8 *identity, size_
 }
 
 void
-pgr_prestart_answer(PgrWork work, const char *source, XLogRecPtr fork, const uint8 *identity, size_t identity_length,
-					const char *why)
+pgr_order_answer(PgrWork work, const char *source, XLogRecPtr fork, const uint8 *identity, size_t identity_length,
+				 const char *why)
 {
 	PgrWorkShared *shared = pgr_work;
 
@@ -71,34 +71,34 @@ pgr_prestart_answer(PgrWork work, const char *source, XLogRecPtr fork, const uin
 	shared->order_fork = fork;
 	strlcpy(shared->order_why, why, sizeof(shared->order_why));
 	SpinLockRelease(&shared->mutex);
-	order_in_prestart(work, source, identity, Min(identity_length, PGR_IDENTITY_MAX));
+	order_before_start(work, source, identity, Min(identity_length, PGR_IDENTITY_MAX));
 	pg_atomic_write_u32(&shared->answered, 1);
 }
 
 void
-pgr_order_to_marker(PgrMarker *marker)
+pgr_order_to_job(PgrJob *job)
 {
 	PgrWorkShared *shared = pgr_work;
 
-	memset(marker, 0, sizeof(*marker));
-	strlcpy(marker->node, pgr_node_name, sizeof(marker->node));
-	marker->timeline = pg_atomic_read_u32(&shared->ended_on);
+	memset(job, 0, sizeof(*job));
+	strlcpy(job->node, pgr_node_name, sizeof(job->node));
+	job->timeline = pg_atomic_read_u32(&shared->ended_on);
 	SpinLockAcquire(&shared->mutex);
-	marker->work = shared->order_work;
-	strlcpy(marker->source, shared->order_source, sizeof(marker->source));
-	marker->identity_length = shared->order_identity_length;
-	memcpy(marker->identity, shared->order_identity, shared->order_identity_length);
-	marker->fork = shared->order_fork;
-	strlcpy(marker->why, shared->order_why, sizeof(marker->why));
+	job->work = shared->order_work;
+	strlcpy(job->source, shared->order_source, sizeof(job->source));
+	job->identity_length = shared->order_identity_length;
+	memcpy(job->identity, shared->order_identity, shared->order_identity_length);
+	job->fork = shared->order_fork;
+	strlcpy(job->why, shared->order_why, sizeof(job->why));
 	order_taken = shared->order_number;
 	SpinLockRelease(&shared->mutex);
 }
 
 bool
-pgr_prestart_order(PgrWork work, const char *source, const char *standby, const uint8 *identity, size_t identity_length,
-				   const char *why, char *error, size_t error_size)
+pgr_order_give(PgrWork work, const char *source, const char *standby, const uint8 *identity, size_t identity_length,
+			   const char *why, char *error, size_t error_size)
 {
-	PgrMarker marker = {0};
+	PgrJob job = {0};
 
 	if (work == PGR_WORK_NONE)
 		return true;
@@ -112,43 +112,43 @@ pgr_prestart_order(PgrWork work, const char *source, const char *standby, const 
 		snprintf(error, error_size, "node \"%s\" is not in pg_replica.nodes", source);
 		return false;
 	}
-	if (pgr_in_prestart)
+	if (pgr_is_before_start)
 	{
-		order_in_prestart(work, source, identity, identity_length);
+		order_before_start(work, source, identity, identity_length);
 		return true;
 	}
-	strlcpy(marker.node, pgr_node_name, sizeof(marker.node));
-	marker.work = work;
-	marker.step = PGR_STEP_ORDERED;
-	strlcpy(marker.source, source, sizeof(marker.source));
-	strlcpy(marker.standby, standby, sizeof(marker.standby));
-	marker.identity_length = identity_length;
-	memcpy(marker.identity, identity, identity_length);
-	strlcpy(marker.why, why, sizeof(marker.why));
-	if (!pgr_marker_write(&marker, error, error_size))
+	strlcpy(job.node, pgr_node_name, sizeof(job.node));
+	job.work = work;
+	job.step = PGR_STEP_ORDERED;
+	strlcpy(job.source, source, sizeof(job.source));
+	strlcpy(job.standby, standby, sizeof(job.standby));
+	job.identity_length = identity_length;
+	memcpy(job.identity, identity, identity_length);
+	strlcpy(job.why, why, sizeof(job.why));
+	if (!pgr_job_file_write(&job, error, error_size))
 		return false;
 	pending = work;
 	return true;
 }
 
 PgrWork
-pgr_prestart_pending(void)
+pgr_order_pending(void)
 {
 	if (pending < 0)
 	{
-		PgrMarker marker;
+		PgrJob job;
 		bool found;
 		char problem[512];
 
-		if (!pgr_marker_read(&marker, &found, problem, sizeof(problem)))
+		if (!pgr_job_file_read(&job, &found, problem, sizeof(problem)))
 			return PGR_WORK_NONE;
-		pending = found ? marker.work : PGR_WORK_NONE;
+		pending = found ? job.work : PGR_WORK_NONE;
 	}
 	return pending;
 }
 
 void
-pgr_prestart_note_pending(PgrWork work)
+pgr_order_note_pending(PgrWork work)
 {
 	pending = work;
 }

@@ -57,7 +57,7 @@ typedef struct PgrWorkShared
 
 	/*
 	 * An order the voter child gave while work is going on.  The helper owns
-	 * the marker file, so it takes the order from here.
+	 * the job file, so it takes the order from here.
 	 */
 	slock_t mutex;				/* protects all below */
 	char failure[PGR_WHY_SIZE]; /* why the last attempt failed */
@@ -73,32 +73,32 @@ typedef struct PgrWorkShared
 extern PgrWorkShared *pgr_work;
 
 /* In _PG_init. */
-extern void pgr_work_init(void);
+extern void pgr_order_init(void);
 
 /*
- * Writes the work marker, durably.  The caller then asks for a restart.  The
+ * Writes the job file, durably.  The caller then asks for a restart.  The
  * identity is written into the data directory when the work is complete.  The
  * source is the primary, and a clone first asks the standby, if one is named.
- * False, with a text, if the marker could not be written.
+ * False, with a text, if the job file could not be written.
  */
-extern bool pgr_prestart_order(PgrWork work, const char *source, const char *standby, const uint8 *identity,
-							   size_t identity_length, const char *why, char *error, size_t error_size);
+extern bool pgr_order_give(PgrWork work, const char *source, const char *standby, const uint8 *identity,
+						   size_t identity_length, const char *why, char *error, size_t error_size);
 
 /* Is work ordered and not complete?  Each process reads the state directory once, then remembers. */
-extern PgrWork pgr_prestart_pending(void);
+extern PgrWork pgr_order_pending(void);
 
 /* In the postmaster, which begins with this work. */
-extern void pgr_prestart_note_pending(PgrWork work);
+extern void pgr_order_note_pending(PgrWork work);
 
 /* In the voter child: the server may start from the fork, if there is one, and after this work. */
-extern void pgr_prestart_answer(PgrWork work, const char *source, XLogRecPtr fork, const uint8 *identity,
-								size_t identity_length, const char *why);
+extern void pgr_order_answer(PgrWork work, const char *source, XLogRecPtr fork, const uint8 *identity,
+							 size_t identity_length, const char *why);
 
 /* For the helper: an order of the voter child that is newer than what it knows. */
 extern bool pgr_order_is_new(void);
 extern void pgr_order_taken(uint32 number);
 
 /* rejoin/progress.c: "copying", for WorkProgress; what is waited for after a failure comes with it. */
-extern const char *pgr_work_phase_name(PgrWorkPhase phase);
+extern const char *pgr_progress_phase_name(PgrWorkPhase phase);
 
 #endif /* PGR_ORDER_H */

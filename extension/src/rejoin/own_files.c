@@ -39,7 +39,7 @@ is_in(const char *name, const char *const *list, size_t n)
 }
 
 bool
-pgr_is_data_directory(const char *name)
+pgr_own_files_is_data_directory(const char *name)
 {
 	static const char *const directories[] = {
 		"base",		   "global",	  "pg_commit_ts", "pg_dynshmem",  "pg_logical", "pg_multixact",
@@ -50,7 +50,7 @@ pgr_is_data_directory(const char *name)
 }
 
 bool
-pgr_is_wal_entry(const char *name)
+pgr_own_files_is_wal_entry(const char *name)
 {
 	return IsXLogFileName(name) || IsPartialXLogFileName(name) || IsBackupHistoryFileName(name) ||
 		   IsTLHistoryFileName(name) || strcmp(name, "archive_status") == 0 || strcmp(name, "summaries") == 0 ||
@@ -78,8 +78,8 @@ take_path(const char *path, const char *data)
 		return;
 	memcpy(name, path, length);
 	name[length] = '\0';
-	if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || pgr_is_data_directory(name) || !pgr_file_exists(name) ||
-		is_in(name, (const char *const *) named, n_named) || n_named == NAMED_MAX)
+	if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || pgr_own_files_is_data_directory(name) ||
+		!pgr_file_exists(name) || is_in(name, (const char *const *) named, n_named) || n_named == NAMED_MAX)
 		return;
 	named[n_named++] = strdup(name);
 }
@@ -195,7 +195,7 @@ take_file(const char *path, int depth)
 		return;
 	text = rest = pgr_file_read(path, FILE_LIMIT, NULL);
 	if (text == NULL)
-		(void) pgr_directory_each(path, take_configuration, &depth);
+		(void) pgr_file_each_in(path, take_configuration, &depth);
 	for (char *line = NULL; rest != NULL && (line = strsep(&rest, "\r\n")) != NULL;)
 		take_line(path, line, depth);
 	free(text);
@@ -270,7 +270,7 @@ pgr_own_files_find(void)
 	if (pgr_settings_replaced(replaced, sizeof(replaced), reason, sizeof(reason)))
 		take_file(replaced, 0);
 	for (size_t i = 0; i < lengthof(links); i++)
-		(void) pgr_directory_each(links[i], take_tablespace, NULL);
+		(void) pgr_file_each_in(links[i], take_tablespace, NULL);
 	for (size_t i = 0; i < lengthof(others); i++)
 		take_setting(others[i], take_all_in);
 }

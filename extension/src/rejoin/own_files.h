@@ -15,9 +15,9 @@ extern void pgr_own_files_find(void);
 extern bool pgr_is_own_file(const char *name);
 
 /* Made and managed by Postgres: never a node's own. */
-extern bool pgr_is_data_directory(const char *name);
+extern bool pgr_own_files_is_data_directory(const char *name);
 
 /* In pg_wal, likewise; whatever else lies there is an operator's. */
-extern bool pgr_is_wal_entry(const char *name);
+extern bool pgr_own_files_is_wal_entry(const char *name);
 
 #endif /* PGR_OWN_FILES_H */

@@ -8,7 +8,7 @@
 #include "rejoin/work.h"
 
 bool
-pgr_work_failed(const char *format, ...)
+pgr_progress_failed(const char *format, ...)
 {
 	PgrWorkShared *work = pgr_work;
 	char text[1024];
@@ -31,9 +31,9 @@ pgr_work_failed(const char *format, ...)
 }
 
 bool
-pgr_work_failed_to(const char *what, const char *path)
+pgr_progress_failed_to(const char *what, const char *path)
 {
-	return pgr_work_failed("could not %s \"%s\": %s", what, path, strerror(errno));
+	return pgr_progress_failed("could not %s \"%s\": %s", what, path, strerror(errno));
 }
 
 static const char *
@@ -51,7 +51,7 @@ waiting_text(void)
 }
 
 const char *
-pgr_work_phase_name(PgrWorkPhase phase)
+pgr_progress_phase_name(PgrWorkPhase phase)
 {
 	switch (phase)
 	{
@@ -74,7 +74,7 @@ pgr_work_phase_name(PgrWorkPhase phase)
 }
 
 void
-pgr_work_phase(PgrWorkPhase phase)
+pgr_progress_phase(PgrWorkPhase phase)
 {
 	PgrWorkShared *work = pgr_work;
 

@@ -50,7 +50,7 @@ look(const ControlFileData *control, PgrLostWal *lost, PgrRetractFacts *facts)
 
 	pgr_common_wal_read(control, lost, facts);
 	pgr_lost_blocks_look(control, lost, pgr_machine_crashed(), &facts->blocks);
-	facts->highest_file = pgr_highest_file();
+	facts->highest_file = pgr_lost_blocks_highest_file();
 	return pgr_retract_hinders(facts);
 }
 
@@ -74,7 +74,7 @@ pgr_retract(TimeLineID timeline, XLogRecPtr fork, char *why, size_t why_size)
 	hindrance = look(&control, &lost, &facts);
 	if (hindrance != PGR_NOTHING_HINDERS)
 	{
-		strlcpy(why, pgr_hindrance_words(hindrance), why_size);
+		strlcpy(why, pgr_retract_hindrance_words(hindrance), why_size);
 		return false;
 	}
 	if (!facts.has_lost_wal)
@@ -88,6 +88,6 @@ pgr_retract(TimeLineID timeline, XLogRecPtr fork, char *why, size_t why_size)
 					  (unsigned long long) (lost.end - fork))));
 	if (!pgr_retract_repair(&control, &lost, timeline, fork))
 		return failed("taking back what lost transactions did", why, why_size);
-	pgr_abandoned_keep(XLOGDIR, timeline, fork, lost.end, control.xlog_seg_size);
+	pgr_abandoned_wal_keep(XLOGDIR, timeline, fork, lost.end, control.xlog_seg_size);
 	return pgr_retract_cut(timeline, fork) || failed("cutting its WAL", why, why_size);
 }

@@ -115,7 +115,7 @@ clear_behind(const Fork *fork)
 	if (at == 0)
 	{
 		XLogFileName(name, fork->timeline, fork->at / wal_segment_size, wal_segment_size);
-		return remove_segment(XLOGDIR, name, (void *) fork) && pgr_fsync_path(XLOGDIR);
+		return remove_segment(XLOGDIR, name, (void *) fork) && pgr_file_fsync(XLOGDIR);
 	}
 	file = open_forked(fork);
 	if (file < 0)
@@ -130,8 +130,8 @@ pgr_retract_cut(TimeLineID timeline, XLogRecPtr fork_at)
 {
 	Fork fork = {timeline, fork_at};
 
-	return clear_behind(&fork) && pgr_directory_each(XLOGDIR, remove_segment, &fork) &&
-		   pgr_fsync_path(XLOGDIR "/archive_status") && pgr_fsync_path(XLOGDIR);
+	return clear_behind(&fork) && pgr_file_each_in(XLOGDIR, remove_segment, &fork) &&
+		   pgr_file_fsync(XLOGDIR "/archive_status") && pgr_file_fsync(XLOGDIR);
 }
 
 bool

@@ -58,7 +58,7 @@ transaction_record_hinders(const PgrLostRecord *record)
 
 /* Pages are looked at on disk.  This is about everything else that a record changes. */
 PgrHindrance
-pgr_lost_record_hinders(const PgrLostRecord *record)
+pgr_retract_record_hinders(const PgrLostRecord *record)
 {
 	uint8 operation = record->info & ~XLR_INFO_MASK;
 
@@ -130,7 +130,7 @@ pgr_retract_hinders(const PgrRetractFacts *facts)
 }
 
 const char *
-pgr_hindrance_words(PgrHindrance hindrance)
+pgr_retract_hindrance_words(PgrHindrance hindrance)
 {
 	static const char *const words[PGR_HINDRANCES] = {
 		[PGR_NOTHING_HINDERS] = "nothing hinders it",

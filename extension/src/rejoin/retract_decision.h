@@ -72,12 +72,12 @@ typedef struct PgrRetractFacts
 	Oid highest_file; /* number of a relation's file, or of a database */
 } PgrRetractFacts;
 
-extern PgrHindrance pgr_lost_record_hinders(const PgrLostRecord *record);
+extern PgrHindrance pgr_retract_record_hinders(const PgrLostRecord *record);
 
 /* Without lost WAL the facts behind has_lost_wal need not be known. */
 extern PgrHindrance pgr_retract_hinders(const PgrRetractFacts *facts);
 
 /* As the end of a sentence: "..., because" */
-extern const char *pgr_hindrance_words(PgrHindrance hindrance);
+extern const char *pgr_retract_hindrance_words(PgrHindrance hindrance);
 
 #endif /* PGR_RETRACT_DECISION_H */

@@ -185,14 +185,14 @@ remove_entry(const char *directory, const char *name, void *argument)
 	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_tree_remove(path);
+	return pgr_file_tree_remove(path);
 }
 
 static bool
 empty_directory(const char *directory)
 {
 	return !pgr_file_exists(directory) ||
-		   (pgr_directory_each(directory, remove_entry, NULL) && pgr_fsync_path(directory));
+		   (pgr_file_each_in(directory, remove_entry, NULL) && pgr_file_fsync(directory));
 }
 
 typedef struct Fork
@@ -221,7 +221,7 @@ remove_summaries(TimeLineID timeline, XLogRecPtr at)
 	const char *directory = XLOGDIR "/summaries";
 
 	return !pgr_file_exists(directory) ||
-		   (pgr_directory_each(directory, remove_summary, &fork) && pgr_fsync_path(directory));
+		   (pgr_file_each_in(directory, remove_summary, &fork) && pgr_file_fsync(directory));
 }
 
 bool

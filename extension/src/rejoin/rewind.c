@@ -140,16 +140,16 @@ finish_recovery(const char *directory)
 {
 	ControlFileData control;
 	char	   *arguments[] = {"--single", "-D", unconstify(char *, directory), "template1", NULL};
-	PgrTool		tool = {"postgres", arguments, true, NULL, NULL, ""};
+	PgrProgram		tool = {"postgres", arguments, true, NULL, NULL, ""};
 
 	if (!pgr_control_read(STAGED_CONTROL, &control))
-		return pgr_work_failed("could not read \"%s\": %s", STAGED_CONTROL, strerror(errno));
+		return pgr_progress_failed("could not read \"%s\": %s", STAGED_CONTROL, strerror(errno));
 	if (control.state == DB_SHUTDOWNED || control.state == DB_SHUTDOWNED_IN_RECOVERY)
 		return true;
 	if (!write_settings(&control))
-		return pgr_work_failed("could not write settings into \"%s\": %s", PGR_REWIND_DIRECTORY, strerror(errno));
-	if (!pgr_work_run(&tool))
-		return pgr_work_failed("the recovery before a rewind failed: %s", tool.last_line);
+		return pgr_progress_failed("could not write settings into \"%s\": %s", PGR_REWIND_DIRECTORY, strerror(errno));
+	if (!pgr_tools_run(&tool))
+		return pgr_progress_failed("the recovery before a rewind failed: %s", tool.last_line);
 	return true;
 }
 
@@ -161,7 +161,7 @@ finish_recovery(const char *directory)
 static bool
 found_nothing(const char *source)
 {
-	return pgr_work_failed("pg_rewind from node \"%s\" finds nothing to rewind, which cannot be: "
+	return pgr_progress_failed("pg_rewind from node \"%s\" finds nothing to rewind, which cannot be: "
 						   "the source has had no checkpoint on its timeline yet", source);
 }
 
@@ -173,14 +173,14 @@ run_pg_rewind(const char *directory, const char *source, const char *has_wal, Di
 	char		server[PGR_CONNINFO_SIZE + 32];
 	char	   *arguments[] = {target, server, "--no-ensure-shutdown", "--progress", "--no-sync",
 		only_look ? "--dry-run" : NULL, NULL};
-	PgrTool		tool = {"pg_rewind", arguments, only_look, watch_for_divergence, divergence, ""};
+	PgrProgram		tool = {"pg_rewind", arguments, only_look, watch_for_divergence, divergence, ""};
 
 	strlcpy(server, "--source-server=", sizeof(server));
-	if (!pgr_conninfo_to(server + strlen(server), PGR_CONNINFO_SIZE, source, PGR_DATABASE, "pg_replica_rewind") ||
+	if (!pgr_other_cluster_conninfo(server + strlen(server), PGR_CONNINFO_SIZE, source, PGR_DATABASE, "pg_replica_rewind") ||
 		(!only_look && !pgr_conninfo_add_option(server, sizeof(server), PGR_HAS_WAL, has_wal)))
-		return pgr_work_failed("node \"%s\" is not in pg_replica.nodes", source);
+		return pgr_progress_failed("node \"%s\" is not in pg_replica.nodes", source);
 	snprintf(target, sizeof(target), "--target-pgdata=%s", directory);
-	if (pgr_work_run(&tool))
+	if (pgr_tools_run(&tool))
 		return true;
 	return pgr_source_tool_failed(&tool, source, PGR_SESSION);
 }
@@ -200,7 +200,7 @@ correct_control(const ControlFileData *before)
 	ControlFileData control;
 
 	if (!pgr_control_read(STAGED_CONTROL, &control))
-		return pgr_work_failed_to("read", STAGED_CONTROL);
+		return pgr_progress_failed_to("read", STAGED_CONTROL);
 	if (control.data_checksum_version == 0 && before->data_checksum_version != 0)
 		ereport(LOG, (errmsg("pg_replica: data checksums are off on this node from now on, as on its source")));
 	if (before->data_checksum_version == 0)
@@ -216,17 +216,17 @@ fsync_tablespace(const char *directory, const char *name, void *argument)
 	char		path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s/" TABLESPACE_VERSION_DIRECTORY, directory, name);
-	return !pgr_file_exists(path) || pgr_tree_fsync(path);
+	return !pgr_file_exists(path) || pgr_file_tree_fsync(path);
 }
 
 /* pg_rewind would sync all of it twice.  Tablespaces are behind links. */
 static bool
 is_on_disk(void)
 {
-	pgr_work_phase(PGR_PHASE_SWAPPING);
-	return (pgr_tree_fsync(PGR_REWIND_DIRECTORY) && pgr_tree_fsync(PGR_REWIND_DIRECTORY "/" XLOGDIR "/.") &&
-			pgr_directory_each(PGR_REWIND_DIRECTORY "/pg_tblspc", fsync_tablespace, NULL)) ||
-		pgr_work_failed_to("fsync", PGR_REWIND_DIRECTORY);
+	pgr_progress_phase(PGR_PHASE_SWAPPING);
+	return (pgr_file_tree_fsync(PGR_REWIND_DIRECTORY) && pgr_file_tree_fsync(PGR_REWIND_DIRECTORY "/" XLOGDIR "/.") &&
+			pgr_file_each_in(PGR_REWIND_DIRECTORY "/pg_tblspc", fsync_tablespace, NULL)) ||
+		pgr_progress_failed_to("fsync", PGR_REWIND_DIRECTORY);
 }
 
 /*
@@ -235,24 +235,24 @@ is_on_disk(void)
  * has brought, and the WAL that tells what to bring may be gone.
  */
 static bool
-rewind_for_good(PgrMarker *marker, const char *directory, Divergence *divergence)
+rewind_for_good(PgrJob *job, const char *directory, Divergence *divergence)
 {
 	ControlFileData control;
 	PgrCommonWal common = {.timeline = divergence->timeline};
 	char		has_wal[64];
 
 	if (!pgr_control_read(STAGED_CONTROL, &control))
-		return pgr_work_failed_to("read", STAGED_CONTROL);
+		return pgr_progress_failed_to("read", STAGED_CONTROL);
 	common.segment_size = control.xlog_seg_size;
 	pgr_common_wal_keep(&common, divergence->at, has_wal, sizeof(has_wal));
-	pgr_work_phase(PGR_PHASE_REWINDING);
-	pgr_marker_step(marker, PGR_STEP_REWINDING);
-	if (run_pg_rewind(directory, marker->source, has_wal, divergence) && divergence->copies)
+	pgr_progress_phase(PGR_PHASE_REWINDING);
+	pgr_job_file_step(job, PGR_STEP_REWINDING);
+	if (run_pg_rewind(directory, job->source, has_wal, divergence) && divergence->copies)
 		return pgr_common_wal_return(&common) && correct_control(&control) && is_on_disk();
 	/* It never came as far as to the data. */
 	if (pgr_source_refusal != PGR_REFUSAL_NONE || !divergence->copies)
-		pgr_marker_step(marker, PGR_STEP_STAGED);
-	return divergence->needless ? found_nothing(marker->source) : false;
+		pgr_job_file_step(job, PGR_STEP_STAGED);
+	return divergence->needless ? found_nothing(job->source) : false;
 }
 
 /* On which the WAL of the data ends, before and after it recovers from a crash. */
@@ -262,7 +262,7 @@ timeline_of(const char *control_path, TimeLineID *timeline)
 	ControlFileData control;
 
 	if (!pgr_control_read(control_path, &control))
-		return pgr_work_failed_to("read", control_path);
+		return pgr_progress_failed_to("read", control_path);
 	*timeline = Max(control.checkPointCopy.ThisTimeLineID, control.minRecoveryPointTLI);
 	return true;
 }
@@ -273,13 +273,13 @@ timeline_of(const char *control_path, TimeLineID *timeline)
  * number than any there.
  */
 static bool
-ask_for_fork(const PgrMarker *marker, const char *control_path, Divergence *divergence)
+ask_for_fork(const PgrJob *job, const char *control_path, Divergence *divergence)
 {
-	divergence->timeline = marker->timeline;
-	divergence->at = marker->fork;
-	if (XLogRecPtrIsInvalid(divergence->at) && !pgr_is_other_cluster(marker->source) &&
+	divergence->timeline = job->timeline;
+	divergence->at = job->fork;
+	if (XLogRecPtrIsInvalid(divergence->at) && !pgr_is_other_cluster(job->source) &&
 		!(timeline_of(control_path, &divergence->timeline) &&
-		  pgr_source_fork(marker->source, divergence->timeline, &divergence->at)))
+		  pgr_source_fork(job->source, divergence->timeline, &divergence->at)))
 		return false;
 	divergence->found = !XLogRecPtrIsInvalid(divergence->at);
 	return true;
@@ -287,15 +287,15 @@ ask_for_fork(const PgrMarker *marker, const char *control_path, Divergence *dive
 
 /* Only pg_rewind finds some, in data that was shut down. */
 static bool
-look_for_fork(const PgrMarker *marker, const char *directory, Divergence *divergence)
+look_for_fork(const PgrJob *job, const char *directory, Divergence *divergence)
 {
-	if (!ask_for_fork(marker, STAGED_CONTROL, divergence))
+	if (!ask_for_fork(job, STAGED_CONTROL, divergence))
 		return false;
 	if (divergence->found)
 		return true;
 	ereport(LOG, (errmsg("pg_replica has pg_rewind find out where the history of node \"%s\" parts from this one's",
-						 marker->source)));
-	return run_pg_rewind(directory, marker->source, NULL, divergence);
+						 job->source)));
+	return run_pg_rewind(directory, job->source, NULL, divergence);
 }
 
 /* Once is enough, however many attempts follow, unless another source left this history earlier. */
@@ -306,85 +306,85 @@ keep_lost_wal(const char *control_path, const char *wal, const Divergence *diver
 
 	if (!divergence->found || divergence->needless || divergence->at >= kept_from)
 		return;
-	pgr_rewound_keep(control_path, wal, divergence->timeline, divergence->at);
+	pgr_abandoned_wal_keep_rewound(control_path, wal, divergence->timeline, divergence->at);
 	kept_from = divergence->at;
 }
 
 /* Whatever fails from here on ends in a clone, which takes the WAL away. */
 static bool
-keep_before_rewind(const PgrMarker *marker)
+keep_before_rewind(const PgrJob *job)
 {
 	Divergence	divergence = {0};
 
-	pgr_work_phase(PGR_PHASE_SAVING);
-	if (!ask_for_fork(marker, XLOG_CONTROL_FILE, &divergence))
+	pgr_progress_phase(PGR_PHASE_SAVING);
+	if (!ask_for_fork(job, XLOG_CONTROL_FILE, &divergence))
 		return false;
 	keep_lost_wal(XLOG_CONTROL_FILE, XLOGDIR, &divergence);
 	return true;
 }
 
 static bool
-rewind_staged_data(PgrMarker *marker)
+rewind_staged_data(PgrJob *job)
 {
 	char		directory[MAXPGPATH];
 	Divergence	divergence = {0};
 	bool		looked;
 
 	snprintf(directory, sizeof(directory), "%s/%s", DataDir, PGR_REWIND_DIRECTORY);
-	pgr_work_phase(PGR_PHASE_SAVING);
+	pgr_progress_phase(PGR_PHASE_SAVING);
 	if (!finish_recovery(directory))
 		return false;
-	looked = look_for_fork(marker, directory, &divergence);
+	looked = look_for_fork(job, directory, &divergence);
 	/* Also before a clone: pg_rewind finds the fork first, and then that it cannot rewind. */
 	keep_lost_wal(STAGED_CONTROL, PGR_REWIND_DIRECTORY "/" XLOGDIR, &divergence);
 	/* Before it is taken for one that cannot be rewound, and before anything is changed. */
-	if (pgr_source_refusal != PGR_REFUSAL_NONE || !pgr_source_allows_rewind(marker->source) || !looked)
+	if (pgr_source_refusal != PGR_REFUSAL_NONE || !pgr_source_allows_rewind(job->source) || !looked)
 		return false;
 
 	if (divergence.needless)
-		return found_nothing(marker->source);
-	if (!XLogRecPtrIsInvalid(marker->fork) && !pgr_source_has_left(marker->source, marker->timeline))
+		return found_nothing(job->source);
+	if (!XLogRecPtrIsInvalid(job->fork) && !pgr_source_has_left(job->source, job->timeline))
 		return false;
-	return rewind_for_good(marker, directory, &divergence);
+	return rewind_for_good(job, directory, &divergence);
 }
 
 bool
-pgr_rewind_attempt(PgrMarker *marker)
+pgr_rewind_attempt(PgrJob *job)
 {
-	if (marker->step == PGR_STEP_REWINDING)
-		return pgr_work_failed("the rewind before was ended half-way");
-	if (marker->step == PGR_STEP_ORDERED)
+	if (job->step == PGR_STEP_REWINDING)
+		return pgr_progress_failed("the rewind before was ended half-way");
+	if (job->step == PGR_STEP_ORDERED)
 	{
-		if (!pgr_source_allows_rewind(marker->source) || !pgr_tablespaces_allow_rewind(marker->source) ||
-			!keep_before_rewind(marker))
+		if (!pgr_source_allows_rewind(job->source) || !pgr_tablespaces_allow_rewind(job->source) ||
+			!keep_before_rewind(job))
 			return false;
-		if (!pgr_tree_remove(PGR_REWIND_DIRECTORY))
+		if (!pgr_file_tree_remove(PGR_REWIND_DIRECTORY))
 			return false;
-		pgr_marker_step(marker, PGR_STEP_STAGING);
+		pgr_job_file_step(job, PGR_STEP_STAGING);
 	}
-	if (marker->step == PGR_STEP_STAGING)
+	if (job->step == PGR_STEP_STAGING)
 	{
 		/* From here on this is nobody's data (rule A9). */
 		if (!pgr_identity_remove() ||
-			!pgr_stage_out_of_data_directory(PGR_REWIND_DIRECTORY) ||
+			!pgr_swap_out_of_data_directory(PGR_REWIND_DIRECTORY) ||
 			!pgr_tablespaces_set_aside(PGR_REWIND_DIRECTORY))
 			return false;
-		pgr_marker_step(marker, PGR_STEP_STAGED);
+		pgr_job_file_step(job, PGR_STEP_STAGED);
 	}
-	if (marker->step == PGR_STEP_STAGED)
+	if (job->step == PGR_STEP_STAGED)
 	{
-		if (!rewind_staged_data(marker))
+		if (!rewind_staged_data(job))
 			return false;
-		pgr_archived_by_source(PGR_REWIND_DIRECTORY, false);
-		pgr_marker_step(marker, PGR_STEP_RETURNING);
+		pgr_archive_status_from_source(PGR_REWIND_DIRECTORY, false);
+		pgr_job_file_step(job, PGR_STEP_RETURNING);
 	}
-	pgr_work_phase(PGR_PHASE_SWAPPING);
-	if (marker->step == PGR_STEP_RETURNING)
+	pgr_progress_phase(PGR_PHASE_SWAPPING);
+	if (job->step == PGR_STEP_RETURNING)
 	{
 		if (!pgr_tablespaces_return(PGR_REWIND_DIRECTORY) ||
-			!pgr_stage_into_data_directory(PGR_REWIND_DIRECTORY))
+			!pgr_swap_into_data_directory(PGR_REWIND_DIRECTORY))
 			return false;
-		pgr_marker_step(marker, PGR_STEP_FINISHING);
+		pgr_job_file_step(job, PGR_STEP_FINISHING);
 	}
-	return pgr_tree_remove(PGR_REWIND_DIRECTORY);
+	return pgr_file_tree_remove(PGR_REWIND_DIRECTORY);
 }

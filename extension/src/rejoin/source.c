@@ -25,7 +25,7 @@ pgr_source_failed(PgrQuery *query, const char *source)
 {
 	pgr_source_refusal = query->refusal;
 	pgr_query_close(query);
-	return pgr_work_failed("node \"%s\" %s", source, query->problem);
+	return pgr_progress_failed("node \"%s\" %s", source, query->problem);
 }
 
 bool
@@ -40,15 +40,15 @@ pgr_source_connect(PgrQuery *query, const char *source, PgrConnectionKind kind)
 	memset(query, 0, sizeof(*query));
 	query->is_over = pgr_order_is_new;
 	query->keeps_password = pgr_is_other_cluster(source);
-	if (!pgr_conninfo_to(server, PGR_CONNINFO_SIZE, source, kind == PGR_WAL_SENDER ? NULL : PGR_DATABASE,
-						 kind == PGR_SESSION ? "pg_replica_rewind" : "pg_replica_clone"))
-		return pgr_work_failed("node \"%s\" is not in pg_replica.nodes", source);
+	if (!pgr_other_cluster_conninfo(server, PGR_CONNINFO_SIZE, source, kind == PGR_WAL_SENDER ? NULL : PGR_DATABASE,
+									kind == PGR_SESSION ? "pg_replica_rewind" : "pg_replica_clone"))
+		return pgr_progress_failed("node \"%s\" is not in pg_replica.nodes", source);
 	strlcat(server, more[kind], sizeof(server));
 	return pgr_query_connect(query, server) || pgr_source_failed(query, source);
 }
 
 bool
-pgr_source_tool_failed(const PgrTool *tool, const char *source, PgrConnectionKind kind)
+pgr_source_tool_failed(const PgrProgram *tool, const char *source, PgrConnectionKind kind)
 {
 	PgrQuery query;
 
@@ -60,7 +60,7 @@ pgr_source_tool_failed(const PgrTool *tool, const char *source, PgrConnectionKin
 		pgr_query_close(&query);
 		pgr_source_refusal = PGR_REFUSAL_DENIED;
 	}
-	return pgr_work_failed("%s from node \"%s\" failed: %s", tool->name, source, tool->last_line);
+	return pgr_progress_failed("%s from node \"%s\" failed: %s", tool->name, source, tool->last_line);
 }
 
 static void
@@ -86,7 +86,7 @@ pgr_source_has_left(const char *source, TimeLineID timeline)
 			if (last > timeline)
 				return true;
 			pgr_source_refusal = PGR_REFUSAL_DENIED;
-			return pgr_work_failed("node \"%s\" has had no checkpoint since it was promoted", source);
+			return pgr_progress_failed("node \"%s\" has had no checkpoint since it was promoted", source);
 		}
 		pg_usleep(CHECKPOINT_LOOK_MS * 1000L);
 	}
@@ -150,6 +150,6 @@ pgr_source_allows_rewind(const char *source)
 	if (missing[0] == '\0')
 		return true;
 	pgr_source_refusal = PGR_REFUSAL_DENIED;
-	return pgr_work_failed("on node \"%s\" GRANT EXECUTE ON FUNCTION %s TO \"%s\", in database " PGR_DATABASE, source,
-						   missing, pgr_replication_user);
+	return pgr_progress_failed("on node \"%s\" GRANT EXECUTE ON FUNCTION %s TO \"%s\", in database " PGR_DATABASE,
+							   source, missing, pgr_replication_user);
 }

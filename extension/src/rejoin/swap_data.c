@@ -55,7 +55,7 @@ remove_entry(const char *directory, const char *name, void *argument)
 	if (strcmp(name, "lost+found") == 0)
 		return true;
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_tree_remove(path) || pgr_work_failed_to("remove", path);
+	return pgr_file_tree_remove(path) || pgr_progress_failed_to("remove", path);
 }
 
 /* The directory stays, with what is mounted there, and "from" as well: so this can be repeated. */
@@ -66,10 +66,10 @@ copy_content(const char *from, const char *to)
 
 	snprintf(path, sizeof(path), "%s/.", to);
 	if (!pgr_file_exists(path) && mkdir(to, pg_dir_create_mode) != 0)
-		return pgr_work_failed_to("make directory", to);
-	if (!pgr_directory_each(path, remove_entry, NULL))
-		return pgr_work_failed_to("empty", to);
-	return (pgr_tree_copy(from, path) && pgr_tree_fsync(path)) || pgr_work_failed_to("copy", from);
+		return pgr_progress_failed_to("make directory", to);
+	if (!pgr_file_each_in(path, remove_entry, NULL))
+		return pgr_progress_failed_to("empty", to);
+	return (pgr_file_tree_copy(from, path) && pgr_file_tree_fsync(path)) || pgr_progress_failed_to("copy", from);
 }
 
 /* An absent source has moved already. */
@@ -83,7 +83,7 @@ move(const char *from, const char *to)
 	/* One of them is a file system of its own. */
 	if (errno == EBUSY || errno == EXDEV)
 		return copy_content(from, to);
-	return pgr_work_failed_to("move", from);
+	return pgr_progress_failed_to("move", from);
 }
 
 typedef struct Move
@@ -110,7 +110,7 @@ move_entry(const char *directory, const char *name, void *argument)
 	snprintf(from, sizeof(from), "%s/%s", directory, name);
 	snprintf(to, sizeof(to), "%s/%s", moving->to, name);
 	if (rename(from, to) != 0)
-		return pgr_work_failed_to("move", from);
+		return pgr_progress_failed_to("move", from);
 	return true;
 }
 
@@ -119,10 +119,10 @@ move_entries(const char *from, const char *to, bool (*is_wanted) (const char *))
 {
 	Move		moving = {to, is_wanted};
 
-	if (!pgr_directory_each(from, move_entry, &moving))
-		return pgr_work_failed_to("move what is in", from);
-	if (!pgr_fsync_path(to) || !pgr_fsync_path(from))
-		return pgr_work_failed_to("fsync", from);
+	if (!pgr_file_each_in(from, move_entry, &moving))
+		return pgr_progress_failed_to("move what is in", from);
+	if (!pgr_file_fsync(to) || !pgr_file_fsync(from))
+		return pgr_progress_failed_to("fsync", from);
 	return true;
 }
 
@@ -133,11 +133,11 @@ make_directory(const char *path)
 
 	/* pg_rewind and the server want the permissions of the data directory. */
 	if (stat(".", &status) != 0)
-		return pgr_work_failed_to("examine", ".");
+		return pgr_progress_failed_to("examine", ".");
 	if (mkdir(path, S_IRWXU) != 0 && errno != EEXIST)
-		return pgr_work_failed_to("make directory", path);
+		return pgr_progress_failed_to("make directory", path);
 	if (chmod(path, status.st_mode & 07777) != 0)
-		return pgr_work_failed_to("set permissions of", path);
+		return pgr_progress_failed_to("set permissions of", path);
 	return true;
 }
 
@@ -155,13 +155,13 @@ move_wal_aside(const char *directory)
 
 	snprintf(path, sizeof(path), "%s/%s", directory, XLOGDIR);
 	if (realpath(XLOGDIR, target) == NULL)
-		return pgr_work_failed_to("examine", XLOGDIR);
+		return pgr_progress_failed_to("examine", XLOGDIR);
 	snprintf(inner, sizeof(inner), "%s/%s", target, PGR_REWIND_DIRECTORY);
 	if (!make_directory(inner))
 		return false;
 	if (!pgr_file_exists(path) && symlink(inner, path) != 0)
-		return pgr_work_failed_to("link", path);
-	return move_entries(target, inner, pgr_is_wal_entry);
+		return pgr_progress_failed_to("link", path);
+	return move_entries(target, inner, pgr_own_files_is_wal_entry);
 }
 
 static bool
@@ -173,14 +173,14 @@ copy_into(const char *directory, const char *name)
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	snprintf(temporary, sizeof(temporary), "%s.new", path);
 	if (!pgr_file_copy(name, temporary) || rename(temporary, path) != 0)
-		return pgr_work_failed_to("copy", name);
+		return pgr_progress_failed_to("copy", name);
 	return true;
 }
 
 static bool
 is_moved_as_a_whole(const char *name)
 {
-	return pgr_is_data_directory(name) && strcmp(name, "global") != 0 && strcmp(name, XLOGDIR) != 0;
+	return pgr_own_files_is_data_directory(name) && strcmp(name, "global") != 0 && strcmp(name, XLOGDIR) != 0;
 }
 
 static bool
@@ -196,7 +196,7 @@ move_directory_out(const char *directory, const char *name, void *argument)
 }
 
 bool
-pgr_stage_out_of_data_directory(const char *to)
+pgr_swap_out_of_data_directory(const char *to)
 {
 	char		path[MAXPGPATH];
 
@@ -204,7 +204,7 @@ pgr_stage_out_of_data_directory(const char *to)
 	if (!make_directory(to) || !make_directory(path) ||
 		!copy_into(to, "PG_VERSION") || !copy_into(to, XLOG_CONTROL_FILE) ||
 		!move_entries("global", path, is_not_control) || !move_wal_aside(to) ||
-		!pgr_directory_each(".", move_directory_out, unconstify(char *, to)))
+		!pgr_file_each_in(".", move_directory_out, unconstify(char *, to)))
 		return false;
 	for (size_t i = 0; i < lengthof(data_files); i++)
 	{
@@ -212,8 +212,8 @@ pgr_stage_out_of_data_directory(const char *to)
 		if (!move(data_files[i], path))
 			return false;
 	}
-	if (!pgr_fsync_path(to) || !pgr_fsync_path("."))
-		return pgr_work_failed_to("fsync", to);
+	if (!pgr_file_fsync(to) || !pgr_file_fsync("."))
+		return pgr_progress_failed_to("fsync", to);
 	return true;
 }
 
@@ -234,17 +234,17 @@ return_wal(const char *from)
 	if (!pgr_file_exists(path))
 		return true;
 	if (realpath(XLOGDIR, outer) == NULL)
-		return pgr_work_failed_to("examine", XLOGDIR);
+		return pgr_progress_failed_to("examine", XLOGDIR);
 	if (realpath(path, inner) != NULL && strcmp(inner, outer) != 0)
 	{
 		/* What else the source has there is its operator's. */
-		if (!move_entries(inner, outer, pgr_is_wal_entry))
+		if (!move_entries(inner, outer, pgr_own_files_is_wal_entry))
 			return false;
-		if (!pgr_tree_remove(inner))
-			return pgr_work_failed_to("remove", inner);
+		if (!pgr_file_tree_remove(inner))
+			return pgr_progress_failed_to("remove", inner);
 	}
 	if (unlink(path) != 0 && errno != ENOENT)
-		return pgr_work_failed_to("remove", path);
+		return pgr_progress_failed_to("remove", path);
 	return true;
 }
 
@@ -260,10 +260,10 @@ replace(const char *from, const char *path, const char *name)
 	if (is_symlink(name) && is_directory(name) && is_directory(path))
 		return copy_content(path, name);
 	snprintf(old, sizeof(old), "%s/pg_replica.old", from);
-	if (!pgr_tree_remove(old))
-		return pgr_work_failed_to("remove", old);
+	if (!pgr_file_tree_remove(old))
+		return pgr_progress_failed_to("remove", old);
 	if (pgr_file_exists(name) && rename(name, old) != 0 && errno != EBUSY)
-		return pgr_work_failed_to("move", name);
+		return pgr_progress_failed_to("move", name);
 	return move(path, name);
 }
 
@@ -276,31 +276,31 @@ take_over(const char *from, const char *name, void *argument)
 	snprintf(path, sizeof(path), "%s/%s", from, name);
 	if (is_moved_as_a_whole(name))
 		return move(path, name);
-	return pgr_is_data_directory(name) || strcmp(name, "PG_VERSION") == 0 || pgr_is_own_file(name) ||
+	return pgr_own_files_is_data_directory(name) || strcmp(name, "PG_VERSION") == 0 || pgr_is_own_file(name) ||
 		replace(from, path, name);
 }
 
 bool
-pgr_stage_into_data_directory(const char *from)
+pgr_swap_into_data_directory(const char *from)
 {
 	char		path[MAXPGPATH];
 
 	pgr_own_files_find();
-	if (!return_wal(from) || !pgr_directory_each(from, take_over, NULL))
+	if (!return_wal(from) || !pgr_file_each_in(from, take_over, NULL))
 		return false;
 	snprintf(path, sizeof(path), "%s/global", from);
 	if (pgr_file_exists(path) && !move_entries(path, "global", is_not_control))
 		return false;
-	if (!pgr_fsync_path("."))
-		return pgr_work_failed_to("fsync", ".");
+	if (!pgr_file_fsync("."))
+		return pgr_progress_failed_to("fsync", ".");
 	snprintf(path, sizeof(path), "%s/PG_VERSION", from);
 	if (!move(path, "PG_VERSION"))
 		return false;
 	snprintf(path, sizeof(path), "%s/%s", from, XLOG_CONTROL_FILE);
 	if (!move(path, XLOG_CONTROL_FILE))
 		return false;
-	if (!pgr_fsync_path("global") || !pgr_fsync_path("."))
-		return pgr_work_failed_to("fsync", "global");
+	if (!pgr_file_fsync("global") || !pgr_file_fsync("."))
+		return pgr_progress_failed_to("fsync", "global");
 	return true;
 }
 
@@ -311,7 +311,7 @@ pgr_stage_into_data_directory(const char *from)
 static bool
 remove_old_wal(const char *directory, const char *name, void *argument)
 {
-	return (!pgr_is_wal_entry(name) && strcmp(name, PGR_REWIND_DIRECTORY) != 0) ||
+	return (!pgr_own_files_is_wal_entry(name) && strcmp(name, PGR_REWIND_DIRECTORY) != 0) ||
 		remove_entry(directory, name, argument);
 }
 
@@ -330,31 +330,31 @@ remove_old_directory(const char *directory, const char *name, void *argument)
 	if (!is_moved_as_a_whole(name))
 		return true;
 	snprintf(path, sizeof(path), "%s/.", name);
-	if (is_directory(name) && !pgr_directory_each(path, remove_entry, NULL))
-		return pgr_work_failed_to("empty", name);
+	if (is_directory(name) && !pgr_file_each_in(path, remove_entry, NULL))
+		return pgr_progress_failed_to("empty", name);
 	if ((is_symlink(name) ? unlink(name) : rmdir(name)) != 0 && errno != EBUSY)
-		return pgr_work_failed_to("remove", name);
+		return pgr_progress_failed_to("remove", name);
 	return strcmp(name, "base") != 0 || make_directory(name);
 }
 
 bool
-pgr_stage_remove_old_data(void)
+pgr_swap_remove_old_data(void)
 {
 	/* The links say where there is some. */
-	if (!pgr_tablespaces_remove_old_data() || !pgr_directory_each(".", remove_old_directory, NULL))
+	if (!pgr_tablespaces_remove_old_data() || !pgr_file_each_in(".", remove_old_directory, NULL))
 		return false;
 	for (size_t i = 0; i < lengthof(data_files); i++)
-		if (!pgr_tree_remove(data_files[i]))
-			return pgr_work_failed_to("remove", data_files[i]);
+		if (!pgr_file_tree_remove(data_files[i]))
+			return pgr_progress_failed_to("remove", data_files[i]);
 	/* What comes back after a power failure would be in the way of what moves in. */
 	if (pgr_file_exists(XLOGDIR "/.") &&
-		(!pgr_directory_each(XLOGDIR, remove_old_wal, NULL) || !pgr_fsync_path(XLOGDIR)))
-		return pgr_work_failed_to("empty", XLOGDIR);
-	if (!pgr_directory_each("global", remove_but_control, NULL) || !pgr_fsync_path("global"))
-		return pgr_work_failed_to("empty", "global");
-	if (!pgr_tree_remove(PGR_REWIND_DIRECTORY))
-		return pgr_work_failed_to("remove", PGR_REWIND_DIRECTORY);
-	if (!pgr_fsync_path("."))
-		return pgr_work_failed_to("fsync", ".");
+		(!pgr_file_each_in(XLOGDIR, remove_old_wal, NULL) || !pgr_file_fsync(XLOGDIR)))
+		return pgr_progress_failed_to("empty", XLOGDIR);
+	if (!pgr_file_each_in("global", remove_but_control, NULL) || !pgr_file_fsync("global"))
+		return pgr_progress_failed_to("empty", "global");
+	if (!pgr_file_tree_remove(PGR_REWIND_DIRECTORY))
+		return pgr_progress_failed_to("remove", PGR_REWIND_DIRECTORY);
+	if (!pgr_file_fsync("."))
+		return pgr_progress_failed_to("fsync", ".");
 	return true;
 }

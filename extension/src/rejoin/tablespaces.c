@@ -82,16 +82,16 @@ make_clone_directory(const char *oid, const char *place)
 	char		path[MAXPGPATH];
 
 	if (n_made == lengthof(made))
-		return pgr_work_failed("this node's data has more than %d tablespaces", PGR_TABLESPACES_MAX);
+		return pgr_progress_failed("this node's data has more than %d tablespaces", PGR_TABLESPACES_MAX);
 	clone_directory(path, sizeof(path), place);
-	if (pgr_tree_remove(path) && pg_mkdir_p(path, pg_dir_create_mode) == 0)
+	if (pgr_file_tree_remove(path) && pg_mkdir_p(path, pg_dir_create_mode) == 0)
 	{
 		strlcpy(made[n_made].oid, oid, sizeof(made[n_made].oid));
 		strlcpy(made[n_made].place, place, sizeof(made[n_made].place));
 		n_made++;
 		return true;
 	}
-	return pgr_work_failed("tablespace %s cannot be at \"%s\" on this node (%s): make that directory for the server's user, "
+	return pgr_progress_failed("tablespace %s cannot be at \"%s\" on this node (%s): make that directory for the server's user, "
 						   "or a link to another one at %s/%s", oid, place, strerror(errno), LINKS, oid);
 }
 
@@ -123,8 +123,8 @@ make_beside_old(const char *directory, const char *name, void *argument)
 static bool
 each_old_entry(PgrEntryVisit visit, void *argument)
 {
-	return (!pgr_file_exists(LINKS) || pgr_directory_each(LINKS, visit, argument)) &&
-		(!pgr_file_exists(STAGED_LINKS) || pgr_directory_each(STAGED_LINKS, visit, argument));
+	return (!pgr_file_exists(LINKS) || pgr_file_each_in(LINKS, visit, argument)) &&
+		(!pgr_file_exists(STAGED_LINKS) || pgr_file_each_in(STAGED_LINKS, visit, argument));
 }
 
 /* OID, whether the source sees a directory that this node has just made, location. */
@@ -169,7 +169,7 @@ ask_source(const char *source, bool look_for_shared, PgrTablespaces *found)
 	answered = pgr_source_connect(&query, source, PGR_SQL_IN_WAL_SENDER) &&
 		(pgr_query_ask(&query, sql, take_tablespace, found) || pgr_source_failed(&query, source));
 	if (found->too_many)
-		return pgr_work_failed("node \"%s\" has more than %d tablespaces", source, PGR_TABLESPACES_MAX);
+		return pgr_progress_failed("node \"%s\" has more than %d tablespaces", source, PGR_TABLESPACES_MAX);
 	if (answered)
 	{
 		pgr_query_close(&query);
@@ -233,11 +233,11 @@ choose_place(PgrTablespace *tablespace, const PgrTablespaces *found)
 		strlcpy(tablespace->place, made[i].place, sizeof(tablespace->place));
 	other = other_in_place(tablespace, found, true);
 	if (other != NULL)
-		return pgr_work_failed("tablespaces %s and %s cannot both be at \"%s\" on this node: link another directory at %s/%s",
+		return pgr_progress_failed("tablespaces %s and %s cannot both be at \"%s\" on this node: link another directory at %s/%s",
 							   other, tablespace->oid, tablespace->place, LINKS, tablespace->oid);
 	version_directory(path, sizeof(path), tablespace->place);
 	if (((!linked && other_in_place(tablespace, found, false) == NULL) || data_is_fresh()) && pgr_file_exists(path))
-		return pgr_work_failed("\"%s\" belongs to no tablespace of this node: remove it if no server uses it, "
+		return pgr_progress_failed("\"%s\" belongs to no tablespace of this node: remove it if no server uses it, "
 							   "or link another directory at %s/%s", path, LINKS, tablespace->oid);
 	return linked || make_clone_directory(tablespace->oid, tablespace->place);
 }
@@ -252,8 +252,8 @@ pgr_tablespaces_forget(void)
 		char		path[MAXPGPATH];
 
 		clone_directory(path, sizeof(path), made[--n_made].place);
-		if (!pgr_tree_remove(path))
-			removed = pgr_work_failed_to("remove", path);
+		if (!pgr_file_tree_remove(path))
+			removed = pgr_progress_failed_to("remove", path);
 	}
 	return removed;
 }
@@ -284,12 +284,12 @@ find_places(const char *source, const char *primary, PgrTablespaces *found)
 	memset(found, 0, sizeof(*found));
 	n_made = 0;
 	if (!each_old_entry(make_beside_old, &good))
-		return good ? pgr_work_failed_to("read", LINKS) : false;
+		return good ? pgr_progress_failed_to("read", LINKS) : false;
 	if (!ask_source(source, n_made > 0, found) ||
 		(strcmp(source, primary) != 0 && !take_places_of_primary(primary, found)))
 		return false;
 	if (found->shared[0] != '\0')
-		return pgr_work_failed("the directory of tablespace %s on node \"%s\" is linked in this node's %s, too: "
+		return pgr_progress_failed("the directory of tablespace %s on node \"%s\" is linked in this node's %s, too: "
 							   "link another directory there", found->shared, source, LINKS);
 	for (int i = 0; i < found->n; i++)
 		if (!choose_place(&found->all[i], found))
@@ -316,7 +316,7 @@ none_is_replaced(const PgrTablespaces *found)
 		const char *old = other_in_place(&found->all[i], found, false);
 
 		if (old != NULL)
-			return pgr_work_failed("only a clone can put tablespace %s in the place of tablespace %s, which the source does not have",
+			return pgr_progress_failed("only a clone can put tablespace %s in the place of tablespace %s, which the source does not have",
 								   found->all[i].oid, old);
 	}
 	return true;
@@ -369,7 +369,7 @@ pgr_tablespaces_set_modes(const PgrTablespaces *found)
 		char		path[MAXPGPATH];
 
 		clone_directory(path, sizeof(path), found->all[i].place);
-		good = good && pgr_tree_set_modes(path);
+		good = good && pgr_file_tree_set_modes(path);
 	}
 	return good;
 }
@@ -382,10 +382,10 @@ pgr_tablespaces_fsync(const PgrTablespaces *found)
 		char		path[MAXPGPATH];
 
 		clone_directory(path, sizeof(path), found->all[i].place);
-		if (!pgr_tree_fsync(path) || !pgr_fsync_parent(path))
-			return pgr_work_failed_to("fsync", path);
+		if (!pgr_file_tree_fsync(path) || !pgr_file_fsync_parent(path))
+			return pgr_progress_failed_to("fsync", path);
 		/* If the place itself is new; others may not be ours to open. */
-		(void) pgr_fsync_parent(found->all[i].place);
+		(void) pgr_file_fsync_parent(found->all[i].place);
 	}
 	return true;
 }
@@ -404,8 +404,8 @@ remove_old(const char *directory, const char *name, void *argument)
 	version_directory(path, sizeof(path), place);
 	if (data_is_fresh() || !pgr_file_exists(path))
 		return true;
-	if (!pgr_tree_remove(path) || !pgr_fsync_path(place))
-		return pgr_work_failed_to("remove", path);
+	if (!pgr_file_tree_remove(path) || !pgr_file_fsync(place))
+		return pgr_progress_failed_to("remove", path);
 	return true;
 }
 
@@ -423,9 +423,9 @@ exchange_link(const char *directory, const char *name, const char *target, const
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	snprintf(new_link, sizeof(new_link), "%s/tablespace", beside);
-	if (!pgr_tree_remove(new_link) || symlink(target, new_link) != 0 || rename(new_link, path) != 0)
-		return pgr_work_failed_to("link", path);
-	return pgr_fsync_path(directory);
+	if (!pgr_file_tree_remove(new_link) || symlink(target, new_link) != 0 || rename(new_link, path) != 0)
+		return pgr_progress_failed_to("link", path);
+	return pgr_file_fsync(directory);
 }
 
 /* Into the directory from which return_one() takes it.  Until the link leads there, this is repeated. */
@@ -445,10 +445,10 @@ set_aside(const char *directory, const char *name, void *argument)
 	version_directory(from, sizeof(from), place);
 	version_directory(to, sizeof(to), aside);
 	if (pgr_file_exists(from) &&
-		(!pgr_tree_remove(aside) || mkdir(aside, pg_dir_create_mode) != 0 || rename(from, to) != 0))
-		return pgr_work_failed_to("move", from);
+		(!pgr_file_tree_remove(aside) || mkdir(aside, pg_dir_create_mode) != 0 || rename(from, to) != 0))
+		return pgr_progress_failed_to("move", from);
 	return !pgr_file_exists(to) ||
-		(((pgr_fsync_path(aside) && pgr_fsync_path(place)) || pgr_work_failed_to("fsync", place)) &&
+		(((pgr_file_fsync(aside) && pgr_file_fsync(place)) || pgr_progress_failed_to("fsync", place)) &&
 		 exchange_link(directory, name, aside, argument));
 }
 
@@ -458,7 +458,7 @@ pgr_tablespaces_set_aside(const char *in)
 	char		directory[MAXPGPATH];
 
 	snprintf(directory, sizeof(directory), "%s/" LINKS, in);
-	return !pgr_file_exists(directory) || pgr_directory_each(directory, set_aside, unconstify(char *, in));
+	return !pgr_file_exists(directory) || pgr_file_each_in(directory, set_aside, unconstify(char *, in));
 }
 
 /* Until the link is exchanged for one to the place itself, this is repeated. */
@@ -483,9 +483,9 @@ return_one(const char *directory, const char *name, void *argument)
 	version_directory(from, sizeof(from), copy);
 	version_directory(to, sizeof(to), place);
 	if (pgr_file_exists(from) && rename(from, to) != 0)
-		return pgr_work_failed_to("move", from);
-	if (!pgr_tree_remove(copy) || !pgr_fsync_path(place))
-		return pgr_work_failed_to("remove", copy);
+		return pgr_progress_failed_to("move", from);
+	if (!pgr_file_tree_remove(copy) || !pgr_file_fsync(place))
+		return pgr_progress_failed_to("remove", copy);
 	return exchange_link(directory, name, place, argument);
 }
 
@@ -495,5 +495,5 @@ pgr_tablespaces_return(const char *from)
 	char		directory[MAXPGPATH];
 
 	snprintf(directory, sizeof(directory), "%s/" LINKS, from);
-	return !pgr_file_exists(directory) || pgr_directory_each(directory, return_one, unconstify(char *, from));
+	return !pgr_file_exists(directory) || pgr_file_each_in(directory, return_one, unconstify(char *, from));
 }

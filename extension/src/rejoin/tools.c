@@ -21,8 +21,7 @@ static bool
 is_progress(const char *line)
 {
 	PgrWorkShared *work = pgr_work;
-	unsigned long long done,
-				total;
+	unsigned long long done, total;
 
 	if (sscanf(line, " %llu/%llu kB", &done, &total) != 2)
 		return false;
@@ -32,11 +31,11 @@ is_progress(const char *line)
 }
 
 bool
-pgr_work_run(PgrTool *tool)
+pgr_tools_run(PgrProgram *tool)
 {
 	tool->progress = is_progress;
 	if (tool->reason_to_end == NULL)
 		tool->reason_to_end = reason_to_end;
 	tool->lock_fd = &pgr_data_lock_fd;
-	return pgr_tool_run(tool);
+	return pgr_program_run(tool);
 }

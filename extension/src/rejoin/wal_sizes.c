@@ -40,11 +40,11 @@ raise_to(const char *name, int least)
 	if (atoi(GetConfigOption(name, false, false)) >= least)
 		return true;
 	if (found->source > PGC_S_FILE)
-		return pgr_work_failed(
+		return pgr_progress_failed(
 			"%s on the server's command line must be at least %d MB, two WAL segments of the cluster", name, least);
 	snprintf(value, sizeof(value), "%dMB", least);
 	if (!pgr_guarded(write_setting, &setting, problem, sizeof(problem)))
-		return pgr_work_failed("could not set %s to %s, two WAL segments of the cluster: %s", name, value, problem);
+		return pgr_progress_failed("could not set %s to %s, two WAL segments of the cluster: %s", name, value, problem);
 	ereport(LOG, (errmsg("pg_replica set %s = %s in \"%s\", because no server starts with less than two WAL segments",
 						 name, value, PG_AUTOCONF_FILENAME)));
 	return true;
@@ -57,7 +57,7 @@ pgr_wal_sizes_fit(const char *control_path)
 	int least;
 
 	if (!pgr_control_read(control_path, &control))
-		return pgr_work_failed_to("read", control_path);
+		return pgr_progress_failed_to("read", control_path);
 	least = 2 * (int) (control.xlog_seg_size / MEGABYTE);
 	return raise_to("min_wal_size", least) && raise_to("max_wal_size", least);
 }

@@ -40,7 +40,7 @@ typedef enum PgrStep
 } PgrStep;
 
 /* The file "work" in the state directory. */
-typedef struct PgrMarker
+typedef struct PgrJob
 {
 	char		node[PGR_NAME_SIZE];	/* whose work this is */
 	PgrWork		work;
@@ -55,25 +55,25 @@ typedef struct PgrMarker
 	/* Of a rewind, if it is known: where the cluster's history left the timeline that this node is on. */
 	TimeLineID	timeline;
 	XLogRecPtr	fork;			/* 0: not known */
-} PgrMarker;
+} PgrJob;
 
 /* rejoin/job_file.c; *found is false if there is none. */
-extern bool pgr_marker_read(PgrMarker *marker, bool *found, char *problem, size_t size);
-extern bool pgr_marker_write(const PgrMarker *marker, char *problem, size_t size);
+extern bool pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size);
+extern bool pgr_job_file_write(const PgrJob *job, char *problem, size_t size);
 
 /* Writes the step; a failure ends the helper, which is started again. */
-extern void pgr_marker_step(PgrMarker *marker, PgrStep step);
+extern void pgr_job_file_step(PgrJob *job, PgrStep step);
 
 /* rejoin/order.c: what the voter child has answered to a server that ended as a primary. */
-extern void pgr_order_to_marker(PgrMarker *marker);
+extern void pgr_order_to_job(PgrJob *job);
 
 /*
  * rejoin/swap_data.c: all can be repeated after having been interrupted, and answer
  * false with a logged reason.
  */
-extern bool pgr_stage_out_of_data_directory(const char *to);
-extern bool pgr_stage_into_data_directory(const char *from);
-extern bool pgr_stage_remove_old_data(void);
+extern bool pgr_swap_out_of_data_directory(const char *to);
+extern bool pgr_swap_into_data_directory(const char *from);
+extern bool pgr_swap_remove_old_data(void);
 
 /* rejoin/backup_label.c: the backup_label in the data directory is of our own work. */
 extern bool pgr_label_accept(void);
@@ -85,7 +85,7 @@ extern bool pgr_label_is_accepted(const char *path);
 extern void pgr_label_look(void);
 
 /* rejoin/tools.c: runs a program for the work, which ends early if there is a newer order. */
-extern bool pgr_work_run(PgrTool *tool);
+extern bool pgr_tools_run(PgrProgram *tool);
 
 /* rejoin/source.c: why the source was not of use in this attempt. */
 extern PgrRefusal pgr_source_refusal;
@@ -101,7 +101,7 @@ typedef enum PgrConnectionKind
 extern bool pgr_source_connect(PgrQuery *query, const char *source, PgrConnectionKind kind);
 
 /* Logs why it failed.  If it got no connection, the source is asked for the reason.  Answers false. */
-extern bool pgr_source_tool_failed(const PgrTool *tool, const char *source, PgrConnectionKind kind);
+extern bool pgr_source_tool_failed(const PgrProgram *tool, const char *source, PgrConnectionKind kind);
 
 /* A query failed: logs why, sets pgr_source_refusal and closes the connection. */
 extern bool pgr_source_failed(PgrQuery *query, const char *source);
@@ -152,17 +152,17 @@ extern bool pgr_other_files_are_few(const char *primary);
 /* rejoin/wal_sizes.c: a server can start on data with these WAL segments; false with a logged reason. */
 extern bool pgr_wal_sizes_fit(const char *control_path);
 
-/* rejoin/rewind.c and rejoin/clone.c: one attempt, from whatever step the marker says. */
-extern bool pgr_rewind_attempt(PgrMarker *marker);
-extern bool pgr_clone_attempt(PgrMarker *marker);
+/* rejoin/rewind.c and rejoin/clone.c: one attempt, from whatever step the job file says. */
+extern bool pgr_rewind_attempt(PgrJob *job);
+extern bool pgr_clone_attempt(PgrJob *job);
 
 /* rejoin/progress.c */
-extern void pgr_work_phase(PgrWorkPhase phase);
+extern void pgr_progress_phase(PgrWorkPhase phase);
 
 /* Logs why an attempt failed, shows it to the cluster, and answers false. */
-extern bool pgr_work_failed(const char *format,...) pg_attribute_printf(1, 2);
+extern bool pgr_progress_failed(const char *format,...) pg_attribute_printf(1, 2);
 
 /* The same, of something to do with a path, with errno's reason. */
-extern bool pgr_work_failed_to(const char *what, const char *path);
+extern bool pgr_progress_failed_to(const char *what, const char *path);
 
 #endif							/* PGR_WORK_H */

@@ -118,7 +118,7 @@ try_access_file(void *path)
 static bool
 is_access_file(const char *path)
 {
-	return pgr_try_aside(try_access_file, unconstify(char *, path));
+	return pgr_process_try_aside(try_access_file, unconstify(char *, path));
 }
 
 static bool
@@ -132,7 +132,7 @@ try_name_map(void *path)
 static bool
 is_name_map(const char *path)
 {
-	return pgr_try_aside(try_name_map, unconstify(char *, path));
+	return pgr_process_try_aside(try_name_map, unconstify(char *, path));
 }
 
 /* A key without its certificate is of no use: all are those that were named, or all are copies. */
@@ -161,7 +161,7 @@ try_for_tls(void *path)
 static bool
 is_for_tls(const char *path)
 {
-	return EnableSSL && pgr_try_aside(try_for_tls, unconstify(char *, path));
+	return EnableSSL && pgr_process_try_aside(try_for_tls, unconstify(char *, path));
 }
 
 static bool
@@ -290,7 +290,8 @@ waits_for_reload(int number, const char *file, const char *copy)
 	char *content;
 	bool waits;
 
-	if (files[number].needs_no_reload || pgr_start_has_failed() || pg_atomic_read_u32(&pgr_restart->reads_files) != 0 ||
+	if (files[number].needs_no_reload || pgr_restart_has_failed() ||
+		pg_atomic_read_u32(&pgr_restart->reads_files) != 0 ||
 		(TimestampTz) pg_atomic_read_u64(&pgr_restart->files_kept) < PgReloadTime)
 		return false;
 	content = content_for_copy(number, file, &length);
@@ -372,7 +373,7 @@ pgr_file_replaced(int number, const char **setting, char *file, size_t size)
 	if (!uses_copy(number))
 		return true;
 	named_file(number, file, size);
-	if (pgr_try_aside(try_silently, &it))
+	if (pgr_process_try_aside(try_silently, &it))
 		file[0] = '\0';
 	return true;
 }

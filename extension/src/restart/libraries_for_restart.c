@@ -141,7 +141,7 @@ keep_library(const char *path)
 	/* A file that has taken the place of the one in memory was not seen to work. */
 	if (!is_loaded(original) || is_up_to_date(copy, path))
 		return;
-	if (!pgr_file_copy(path, draft) || !pgr_try_aside(try_to_load, draft) || rename(draft, copy) != 0)
+	if (!pgr_file_copy(path, draft) || !pgr_process_try_aside(try_to_load, draft) || rename(draft, copy) != 0)
 		(void) unlink(draft);
 }
 
@@ -172,7 +172,7 @@ pgr_libraries_keep(void)
 		place(directory, directories[i], "");
 		if (mkdir(directory, S_IRWXU) != 0 && errno != EEXIST)
 			return;
-		(void) pgr_directory_each(directory, remove_unless_loaded, &modules);
+		(void) pgr_file_each_in(directory, remove_unless_loaded, &modules);
 	}
 	for (int i = 0; i < modules.n; i++)
 		if (!is_offered(modules.paths[i]))
@@ -190,7 +190,7 @@ offer_if_lost(const char *directory, const char *name, void *argument)
 	place(original, ORIGINALS, name);
 	place(copy, COPIES, name);
 	place(offered, OFFERED, name);
-	if (is_loaded(original) || pgr_try_aside(try_to_load, original) || link(copy, offered) != 0)
+	if (is_loaded(original) || pgr_process_try_aside(try_to_load, original) || link(copy, offered) != 0)
 		return true;
 	*lost = true;
 	ereport(LOG,
@@ -219,9 +219,9 @@ pgr_libraries_replace(void (*use)(const char *setting, const char *value))
 
 	place(copies, COPIES, "");
 	place(offered, OFFERED, "");
-	if (!pgr_tree_remove(offered) || mkdir(offered, S_IRWXU) != 0)
+	if (!pgr_file_tree_remove(offered) || mkdir(offered, S_IRWXU) != 0)
 		return;
-	(void) pgr_directory_each(copies, offer_if_lost, &lost);
+	(void) pgr_file_each_in(copies, offer_if_lost, &lost);
 	snprintf(path, sizeof(path), "%s:%s", offered, usual_path(offered));
 	if (lost)
 		use("dynamic_library_path", path);

@@ -40,12 +40,12 @@ next_value(const char *setting, char *out, size_t size)
 	char file[MAXPGPATH + 16];
 	char directory[MAXPGPATH + 16];
 	char *arguments[] = {"-D", DataDir, "-c", file, "-c", directory, "-C", unconstify(char *, setting), NULL};
-	PgrTool tool = {.name = "postgres", .arguments = arguments, .silent = true};
+	PgrProgram tool = {.name = "postgres", .arguments = arguments, .silent = true};
 	bool read;
 
 	snprintf(file, sizeof(file), "config_file=%s", ConfigFileName);
 	snprintf(directory, sizeof(directory), "data_directory=%s", DataDir);
-	read = pgr_tool_run(&tool);
+	read = pgr_program_run(&tool);
 	strlcpy(out, tool.last_line, size);
 	return read;
 }
@@ -63,11 +63,11 @@ check_needs(const PgrNextStart *next, char *why, size_t size)
 		for (int k = 0; k < PGR_NEEDS; k++)
 			if (strcmp(next->settings[i], needs[k].setting) == 0 &&
 				next_value(needs[k].setting, value, sizeof(value)) &&
-				atoi(value) + pgr_number_on_top(needs[k].setting) < needs[k].least)
+				atoi(value) + pgr_raised_on_top(needs[k].setting) < needs[k].least)
 				snprintf(why, size,
 						 "%s = %s has no effect, because the data was written with %d; the manual of pg_replica says "
 						 "how to lower it",
-						 needs[k].setting, value, needs[k].least - pgr_number_on_top(needs[k].setting));
+						 needs[k].setting, value, needs[k].least - pgr_raised_on_top(needs[k].setting));
 }
 
 /* Where the kernel promises no more memory than there is, what this server has is free only when it has ended. */
@@ -192,7 +192,7 @@ check_libraries(char *why, size_t size)
 	if (libraries == MAP_FAILED)
 		return;
 	if (next_value("shared_preload_libraries", libraries->names, sizeof(libraries->names)) &&
-		!pgr_try_aside(try_libraries, libraries))
+		!pgr_process_try_aside(try_libraries, libraries))
 		snprintf(why, size, "shared_preload_libraries: %s",
 				 libraries->why[0] != '\0' ? libraries->why : "a library ends the process that loads it");
 	(void) munmap(libraries, sizeof(Libraries));

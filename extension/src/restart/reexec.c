@@ -48,7 +48,7 @@ data_directory_option(char **argv)
 	const char *value;
 	char		letter;
 
-	while ((letter = pgr_next_option(&options, &value)) != 0)
+	while ((letter = pgr_command_line_next_option(&options, &value)) != 0)
 		if (letter == 'D')
 			directory = value;
 	return directory;
@@ -153,7 +153,7 @@ save_arguments(void)
 	const char *directory;
 	bool		moves;
 
-	saved_argv = pgr_strings_of("/proc/self/cmdline", 2 * (PGR_KEPT_MAX + lengthof(places) + 2), &n_arguments);
+	saved_argv = pgr_command_line_strings("/proc/self/cmdline", 2 * (PGR_KEPT_MAX + lengthof(places) + 2), &n_arguments);
 	if (saved_argv == NULL || n_arguments == 0)
 		ereport(FATAL,
 				(errmsg("pg_replica could not read \"/proc/self/cmdline\": %m"),
@@ -215,7 +215,7 @@ read_former_starts(void)
 		(void) sscanf(starts, "%d %d", &pgr_failed_starts, &pauses);
 	pgr_start_pauses = pauses != 0;
 	if (failure != NULL && sscanf(failure, "%X/%X %n", &high, &low, &length) == 2)
-		pgr_failure_set((uint64) high << 32 | low, failure + length);
+		pgr_restart_failure_set((uint64) high << 32 | low, failure + length);
 }
 
 /* Postgres has changed its own environment by now: the locale is in it. */
@@ -224,7 +224,7 @@ save_environment(void)
 {
 	int			count = 0;
 
-	saved_environ = pgr_strings_of("/proc/self/environ", lengthof(variables), &count);
+	saved_environ = pgr_command_line_strings("/proc/self/environ", lengthof(variables), &count);
 	if (saved_environ == NULL)
 		saved_environ = malloc((lengthof(variables) + 1) * sizeof(char *));
 	for (int i = 0; i < count; i++)
@@ -253,7 +253,7 @@ add_to_environment(void)
 	struct stat status;
 	char		text[PGR_FAILURE_SIZE + 32];
 	char		failure[PGR_FAILURE_SIZE];
-	XLogRecPtr	position = pgr_failure_get(failure, sizeof(failure));
+	XLogRecPtr	position = pgr_restart_failure_get(failure, sizeof(failure));
 
 	if (pgr_data_lock_fd >= 0 && fstat(pgr_data_lock_fd, &status) == 0)
 	{

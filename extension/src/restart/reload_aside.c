@@ -112,7 +112,7 @@ find_pending(void *argument)
 }
 
 void
-pgr_pending_settings_note(void)
+pgr_reload_note_pending(void)
 {
 	Pending *pending;
 
@@ -121,7 +121,7 @@ pgr_pending_settings_note(void)
 	pending = mmap(NULL, sizeof(Pending), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (pending == MAP_FAILED)
 		return;
-	(void) pgr_try_aside(find_pending, pending);
+	(void) pgr_process_try_aside(find_pending, pending);
 	for (int i = 0; i < pending->n; i++)
 	{
 		struct config_generic *setting = pgr_find_setting(pending->names[i]);

@@ -29,6 +29,6 @@ extern void pgr_kept_settings_follow_reloads(void);
  * In the postmaster, once all libraries are loaded: pg_settings tells which settings
  * wait for a restart, as after a reload, which this server has not had yet.
  */
-extern void pgr_pending_settings_note(void);
+extern void pgr_reload_note_pending(void);
 
 #endif /* PGR_RELOAD_ASIDE_H */

@@ -156,7 +156,7 @@ judge_start(bool crashed)
 }
 
 bool
-pgr_start_has_failed(void)
+pgr_restart_has_failed(void)
 {
 	return pgr_failed_starts > 0 && pg_atomic_read_u64(&pgr_restart->ready_ms) == 0;
 }
@@ -241,7 +241,7 @@ pgr_restart_note_began(void)
 }
 
 void
-pgr_failure_set(XLogRecPtr position, const char *text)
+pgr_restart_failure_set(XLogRecPtr position, const char *text)
 {
 	PgrRestartShared *restart = pgr_restart;
 
@@ -252,7 +252,7 @@ pgr_failure_set(XLogRecPtr position, const char *text)
 }
 
 XLogRecPtr
-pgr_failure_get(char *text, size_t size)
+pgr_restart_failure_get(char *text, size_t size)
 {
 	PgrRestartShared *restart = pgr_restart;
 	XLogRecPtr	position;
@@ -265,7 +265,7 @@ pgr_failure_get(char *text, size_t size)
 }
 
 int64
-pgr_failure_pause_ms(void)
+pgr_restart_failure_pause_ms(void)
 {
 	int64		pause = 10000;
 
@@ -275,16 +275,16 @@ pgr_failure_pause_ms(void)
 }
 
 void
-pgr_failure_tend(bool recovering, XLogRecPtr replayed)
+pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed)
 {
 	char		text[PGR_FAILURE_SIZE];
-	XLogRecPtr	position = pgr_failure_get(text, sizeof(text));
+	XLogRecPtr	position = pgr_restart_failure_get(text, sizeof(text));
 	int64		ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
 
 	if (text[0] == '\0' || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
 		return;
-	if (!recovering || replayed > position || (ready != 0 && pgr_now_ms() - ready >= pgr_failure_pause_ms()))
-		pgr_failure_set(InvalidXLogRecPtr, "");
+	if (!recovering || replayed > position || (ready != 0 && pgr_now_ms() - ready >= pgr_restart_failure_pause_ms()))
+		pgr_restart_failure_set(InvalidXLogRecPtr, "");
 }
 
 void
@@ -304,7 +304,7 @@ pgr_restart_init(void)
 	pg_atomic_init_u32(&restart->startup_pid, 0);
 	pg_atomic_init_u64(&restart->failed_ms, 0);
 	pg_atomic_init_u32(&restart->failure_waited, 0);
-	pgr_failure_set(InvalidXLogRecPtr, "");
+	pgr_restart_failure_set(InvalidXLogRecPtr, "");
 	pg_atomic_init_u32(&restart->began, 0);
 	SetConfigOption("restart_after_crash", "off", PGC_POSTMASTER, PGC_S_ARGV);
 
@@ -328,7 +328,7 @@ pgr_restart_request(PgrRestartMode mode)
 	PgrRestartShared *restart = pgr_restart;
 
 	/* There the server is down already: the work begins with a new order. */
-	if (pgr_in_prestart)
+	if (pgr_is_before_start)
 		return true;
 	if (pg_atomic_read_u32(&restart->operator_stop) != 0)
 		return false;
@@ -350,7 +350,7 @@ pgr_restart_is_under_way(void)
 }
 
 bool
-pgr_server_is_stopping(void)
+pgr_restart_server_is_stopping(void)
 {
 	uint32		stop = pg_atomic_read_u32(&pgr_restart->operator_stop);
 

@@ -56,7 +56,7 @@ extern void pgr_restart_init(void);
 
 /*
  * In _PG_init: takes the lock on the data directory, which goes along through
- * re-execution and to the helper of pgr_prestart_run().  FATAL if somebody
+ * re-execution and to the helper of pgr_before_start_run().  FATAL if somebody
  * else has it.
  */
 extern void pgr_data_lock(void);
@@ -76,7 +76,7 @@ extern bool pgr_restart_request(PgrRestartMode mode);
 extern bool pgr_restart_is_under_way(void);
 
 /* The server is going down, for whatever reason, and takes no clients. */
-extern bool pgr_server_is_stopping(void);
+extern bool pgr_restart_server_is_stopping(void);
 
 /*
  * For the node worker, when the server shuts down (it was told to leave with
@@ -102,7 +102,7 @@ extern bool pgr_next_start_get(uint32 version, PgrNextStart *out);
 extern void pgr_restart_note_ready(void);
 
 /* In the postmaster, at its end: this start came to nothing, and what the files say by now may be the mending. */
-extern bool pgr_start_has_failed(void);
+extern bool pgr_restart_has_failed(void);
 
 /* How many starts have failed, one after the other, before this one; and whether that is a reason to wait with it. */
 extern int	pgr_failed_starts;
@@ -119,15 +119,15 @@ extern void pgr_restart_note_began(void);
  * before, and up to where WAL was replayed; empty if it can.  Any process may
  * ask and tell.
  */
-extern void pgr_failure_set(XLogRecPtr position, const char *text);
-extern XLogRecPtr pgr_failure_get(char *text, size_t size);
+extern void pgr_restart_failure_set(XLogRecPtr position, const char *text);
+extern XLogRecPtr pgr_restart_failure_get(char *text, size_t size);
 
 /* How long such a server waits before it tries again: longer each time, up to the limit. */
 #define PGR_FAILURE_PAUSE_MAX_MS 640000
-extern int64 pgr_failure_pause_ms(void);
+extern int64 pgr_restart_failure_pause_ms(void);
 
 /* In the assistant: what an earlier start failed with is forgotten when this one has got past it, or has lasted. */
-extern void pgr_failure_tend(bool recovering, XLogRecPtr replayed);
+extern void pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed);
 
 /* In pgr_restart_init: remembers how the server was started. */
 extern void pgr_restart_exec_prepare(void);

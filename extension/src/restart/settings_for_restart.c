@@ -178,13 +178,13 @@ can_be_read(const char *file, char *reason)
 	char		option[MAXPGPATH + sizeof(OPTION)];
 	char		directory[MAXPGPATH + 32];
 	char	   *arguments[] = {"-D", DataDir, "-c", option, "-c", directory, "-C", "data_directory", NULL};
-	PgrTool		tool = {.name = "postgres", .arguments = arguments, .silent = true,
+	PgrProgram		tool = {.name = "postgres", .arguments = arguments, .silent = true,
 	.line = take_reason, .argument = reason, .lock_fd = &pgr_data_lock_fd};
 
 	reason[0] = '\0';
 	snprintf(option, sizeof(option), OPTION "%s", file);
 	snprintf(directory, sizeof(directory), "data_directory=%s", DataDir);
-	if (pgr_tool_run(&tool))
+	if (pgr_program_run(&tool))
 		return true;
 	if (reason[0] == '\0')
 		strlcpy(reason, tool.last_line, PGR_SETTINGS_ERROR_SIZE);
@@ -354,7 +354,7 @@ find_waiting(void *file)
 			((stays && (pgr_waits_for_restart(all[i]) || pgr_restart_added(all[i]->name) != NULL)) ||
 			 is_place_that_moves(all[i])))
 			keep(all[i]->name, planned_value(all[i]->name));
-	if (stays && !pgr_start_has_failed())
+	if (stays && !pgr_restart_has_failed())
 		pgr_reload_changes(&before, keep);
 	return true;
 }
@@ -430,7 +430,7 @@ pgr_settings_for_restart(void)
 	if (kept == MAP_FAILED)
 		return settings;
 	/* whatever goes wrong there must not keep the server from starting */
-	if (!pgr_try_aside(find_waiting, unconstify(char *, file)))
+	if (!pgr_process_try_aside(find_waiting, unconstify(char *, file)))
 		ereport(LOG, (errmsg("pg_replica could not find out which settings wait for a restart: they come into force now")));
 	waiting = kept->n;
 	pgr_files_replace(use_copy);

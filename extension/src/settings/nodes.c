@@ -77,7 +77,7 @@ host_at(const char **text, char *host, size_t size)
 }
 
 bool
-pgr_is_host(const char *host)
+pgr_nodes_is_host(const char *host)
 {
 	char		text[PGR_HOST_SIZE + 4];
 	char		copy[PGR_HOST_SIZE];
@@ -184,7 +184,7 @@ check_pair(PgrProblems *problems, const PgrNode *one, const PgrNode *other)
 }
 
 bool
-pgr_is_loopback(const char *addresses)
+pgr_nodes_is_loopback(const char *addresses)
 {
 	static const char between[] = ", ";
 
@@ -247,7 +247,7 @@ check_self(PgrProblems *problems, PgrConfig *config)
 	bool		remote = false;
 
 	for (int i = 0; i < config->n_nodes; i++)
-		if (!pgr_is_loopback(config->nodes[i].host))
+		if (!pgr_nodes_is_loopback(config->nodes[i].host))
 			remote = true;
 
 	if (config->listen_port == 0)
@@ -257,14 +257,14 @@ check_self(PgrProblems *problems, PgrConfig *config)
 						"Ignore this if the port is translated on the way; otherwise correct the list or \"port\".",
 						"the list says Postgres port %d, this server listens on %d",
 						self->port, PostPortNumber);
-	if (remote && ListenAddresses != NULL && pgr_is_loopback(ListenAddresses))
+	if (remote && ListenAddresses != NULL && pgr_nodes_is_loopback(ListenAddresses))
 		pgr_problem_add(problems, false, "listen_addresses", ListenAddresses,
 						"Set listen_addresses to '*' or to this host's addresses.",
 						"other nodes cannot connect to this server, but pg_replica.nodes names other hosts");
 }
 
 void
-pgr_config_nodes(PgrProblems *problems, PgrConfig *config)
+pgr_nodes_configure(PgrProblems *problems, PgrConfig *config)
 {
 	parse_nodes(problems, config);
 	check_nodes(problems, config);

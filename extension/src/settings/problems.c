@@ -11,18 +11,18 @@
 /* Written by the postmaster before any child is forked. */
 static struct
 {
-	char		name[64];
-	char		value[64];
-	char		fix[64];
-}			rejected[MAX_REJECTED];
-static int	n_rejected = 0;
+	char name[64];
+	char value[64];
+	char fix[64];
+} rejected[MAX_REJECTED];
+static int n_rejected = 0;
 
 void
-pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const char *value,
-	const char *fix, const char *format,...)
+pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const char *value, const char *fix,
+				const char *format, ...)
 {
 	PgrProblem *problem;
-	va_list		arguments;
+	va_list arguments;
 
 	if (problems->n >= problems->max)
 		return;
@@ -37,7 +37,7 @@ pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const ch
 }
 
 void
-pgr_config_rejected(const char *name, const char *value, const char *fix)
+pgr_problem_rejected(const char *name, const char *value, const char *fix)
 {
 	if (n_rejected >= MAX_REJECTED)
 		return;
@@ -51,6 +51,6 @@ void
 pgr_problems_add_rejected(PgrProblems *problems)
 {
 	for (int i = 0; i < n_rejected; i++)
-		pgr_problem_add(problems, true, rejected[i].name, rejected[i].value,
-						rejected[i].fix, "the value is not allowed");
+		pgr_problem_add(problems, true, rejected[i].name, rejected[i].value, rejected[i].fix,
+						"the value is not allowed");
 }

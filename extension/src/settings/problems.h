@@ -15,31 +15,30 @@
  */
 typedef struct PgrProblem
 {
-	bool		fatal;
-	char		setting[64];
-	char		value[192];
-	char		problem[320];
-	char		fix[320];
+	bool fatal;
+	char setting[64];
+	char value[192];
+	char problem[320];
+	char fix[320];
 } PgrProblem;
 
 typedef struct PgrProblems
 {
 	PgrProblem *out;
-	int			n;
-	int			max;
+	int n;
+	int max;
 } PgrProblems;
 
-extern void pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting,
-							const char *value, const char *fix,
-							const char *format,...) pg_attribute_printf(6, 7);
+extern void pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const char *value, const char *fix,
+							const char *format, ...) pg_attribute_printf(6, 7);
 
 /* settings/nodes.c: parse and check the list of nodes. */
-extern void pgr_config_nodes(PgrProblems *problems, PgrConfig *config);
+extern void pgr_nodes_configure(PgrProblems *problems, PgrConfig *config);
 
 /* A value that Postgres did not accept, so that the default is in force. */
-extern void pgr_config_rejected(const char *name, const char *value, const char *fix);
+extern void pgr_problem_rejected(const char *name, const char *value, const char *fix);
 
 /* Adds those values to a list. */
 extern void pgr_problems_add_rejected(PgrProblems *problems);
 
-#endif							/* PGR_PROBLEMS_H */
+#endif /* PGR_PROBLEMS_H */

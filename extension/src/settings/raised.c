@@ -62,7 +62,7 @@ pgr_number_is_raised(const char *name, int planned, int more)
 }
 
 int
-pgr_number_on_top(const char *name)
+pgr_raised_on_top(const char *name)
 {
 	for (int i = 0; i < n_numbers; i++)
 		if (strcmp(numbers[i].name, name) == 0)
@@ -78,7 +78,7 @@ pgr_number_on_top(const char *name)
  * planned, and this server starts as a standby without pg_replica, too.
  */
 void
-pgr_numbers_to_report(void)
+pgr_raised_numbers_to_report(void)
 {
 	for (int i = 0; i < n_numbers; i++)
 	{

@@ -74,13 +74,13 @@ static const struct config_enum_entry sync_modes[] = {
 };
 
 int64
-pgr_max_failover_lag_bytes(void)
+pgr_settings_max_lag_bytes(void)
 {
 	return pgr_max_failover_lag < 0 ? -1 : (int64) pgr_max_failover_lag * 1024;
 }
 
 const char *
-pgr_sync_mode_name(void)
+pgr_settings_sync_mode_name(void)
 {
 	return sync_modes[pgr_sync_mode].name;
 }
@@ -116,7 +116,7 @@ settle(const char *name, char *given, const char *fix)
 	/* only asked about: a value that was set here could not be reloaded */
 	if (set_config_option(name, given, PGC_POSTMASTER, PGC_S_FILE,
 						  GUC_ACTION_SET, false, DEBUG5, false) == 0)
-		pgr_config_rejected(name, given, fix);
+		pgr_problem_rejected(name, given, fix);
 	pfree(given);
 }
 
@@ -192,7 +192,7 @@ define_commands(void)
 }
 
 void
-pgr_config_define(void)
+pgr_settings_define(void)
 {
 	define_text("pg_replica.node_name", &pgr_node_name, "", 0,
 				"Name of this server in pg_replica.nodes.");
@@ -256,7 +256,7 @@ pgr_config_define(void)
 }
 
 bool
-pgr_failover_slots_possible(void)
+pgr_settings_allow_failover_slots(void)
 {
 	return PG_VERSION_NUM >= 170000 && strcmp(GetConfigOption("wal_level", false, false), "logical") == 0;
 }
@@ -362,7 +362,7 @@ keep_wal_by_default(const char *name, uint64 megabytes, int part)
 }
 
 /*
- * pgr_config_force
+ * pgr_settings_force
  *		Settings of the server without which the promises do not hold.
  *
  * The upstream is decided by the cluster alone: primary_conninfo only makes
@@ -372,7 +372,7 @@ keep_wal_by_default(const char *name, uint64 megabytes, int part)
  * node from having replayed what it received when that is needed.
  */
 void
-pgr_config_force(void)
+pgr_settings_force(void)
 {
 	StringInfoData changes;
 	PgrNeed		needs[PGR_NEEDS];
@@ -380,7 +380,7 @@ pgr_config_force(void)
 
 	initStringInfo(&changes);
 
-	if (pgr_failover_slots_possible())
+	if (pgr_settings_allow_failover_slots())
 		force_for_failover_slots(&changes);
 	else
 	{
@@ -411,7 +411,7 @@ pgr_config_force(void)
 	/* Each node streams with one, and is cloned with two and a slot beside its own. */
 	force_number(&changes, "max_wal_senders", 2 * PGR_MAX_NODES, needs, n_needs);
 	force_number(&changes, "max_replication_slots", 2 * PGR_MAX_NODES, needs, n_needs);
-	force_number(&changes, "max_worker_processes", PGR_WORKERS + (pgr_failover_slots_possible() ? 1 : 0), needs, n_needs);
+	force_number(&changes, "max_worker_processes", PGR_WORKERS + (pgr_settings_allow_failover_slots() ? 1 : 0), needs, n_needs);
 	force_number(&changes, "max_connections", 0, needs, n_needs);
 	force_number(&changes, "max_prepared_transactions", 0, needs, n_needs);
 	force_number(&changes, "max_locks_per_transaction", 0, needs, n_needs);

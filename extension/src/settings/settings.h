@@ -86,8 +86,8 @@ extern char *pgr_clone_command; /* empty: none */
 extern char *pgr_trace_file;
 extern int	pgr_trace_size;	/* MB */
 
-extern void pgr_config_define(void);	/* in _PG_init: the settings */
-extern void pgr_config_force(void); /* in _PG_init: settings of the server */
+extern void pgr_settings_define(void);	/* in _PG_init: the settings */
+extern void pgr_settings_force(void); /* in _PG_init: settings of the server */
 
 /*
  * Every start is a standby's, and a standby does not start with less room
@@ -105,18 +105,18 @@ typedef struct PgrNeed
 extern bool pgr_settings_needed(PgrNeed *needs);
 
 /* Postgres from 17 on, with wal_level = logical, can have logical slots that survive a failover. */
-extern bool pgr_failover_slots_possible(void);
+extern bool pgr_settings_allow_failover_slots(void);
 
-extern const char *pgr_sync_mode_name(void);
+extern const char *pgr_settings_sync_mode_name(void);
 
 /* Whether a node may have this name. */
 extern bool pgr_is_node_name(const char *name);
 
 /* Whether this can be the host of a node; an IPv6 address without brackets. */
-extern bool pgr_is_host(const char *host);
+extern bool pgr_nodes_is_host(const char *host);
 
 /* Whether a host, or each address of a list, can be reached from its own server alone; so can an empty list. */
-extern bool pgr_is_loopback(const char *addresses);
+extern bool pgr_nodes_is_loopback(const char *addresses);
 
 /* A list as pg_replica.nodes has it; what cannot be understood is left out. */
 extern int	pgr_nodes_parse(const char *text, PgrNode *nodes, int max);
@@ -126,6 +126,6 @@ extern void pgr_collation_look(void);	/* in _PG_init */
 extern const char *pgr_collation_versions(void);
 
 /* Largest tolerated loss in bytes, -1: no limit. */
-extern int64 pgr_max_failover_lag_bytes(void);
+extern int64 pgr_settings_max_lag_bytes(void);
 
 #endif							/* PGR_CONFIG_H */

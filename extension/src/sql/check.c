@@ -33,7 +33,7 @@
 PG_FUNCTION_INFO_V1(pgr_sql_check);
 
 void
-pgr_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem, const char *fix)
+pgr_check_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem, const char *fix)
 {
 	char *values[5];
 
@@ -111,9 +111,9 @@ report_core(PgrReport *to)
 	if (!pgr_table_find("checks", &table))
 		return;
 	for (int i = 0; i < table.n_rows; i++)
-		pgr_report(to, pgr_table_value(&table, i, "setting"), pgr_table_value(&table, i, "value"),
-				   strcmp(pgr_table_value(&table, i, "ok"), "true") == 0, pgr_table_value(&table, i, "problem"),
-				   pgr_table_value(&table, i, "fix"));
+		pgr_check_report(to, pgr_table_value(&table, i, "setting"), pgr_table_value(&table, i, "value"),
+						 strcmp(pgr_table_value(&table, i, "ok"), "true") == 0, pgr_table_value(&table, i, "problem"),
+						 pgr_table_value(&table, i, "fix"));
 }
 
 static void
@@ -127,20 +127,20 @@ report_findings(PgrReport *to)
 
 		pgr_finding_get(findings[i].which, text, sizeof(text));
 		if (text[0] != '\0')
-			pgr_report(to, findings[i].setting, "", false, text, findings[i].fix);
+			pgr_check_report(to, findings[i].setting, "", false, text, findings[i].fix);
 	}
 	if (pgr_worker != NULL)
 	{
 		char why[256];
 
 		if (!pgr_assistant_disks_are_well(why, sizeof(why)))
-			pgr_report(to, "disk", "", false, why, "Look at the disks, their space and the kernel's log.");
+			pgr_check_report(to, "disk", "", false, why, "Look at the disks, their space and the kernel's log.");
 	}
 	if (missing != NULL)
-		pgr_report(to, "node worker", "", false, missing,
-				   "Look at the server log and at the other rows of this table.");
+		pgr_check_report(to, "node worker", "", false, missing,
+						 "Look at the server log and at the other rows of this table.");
 	else
-		pgr_report(to, "node worker", psprintf("PID %u", pg_atomic_read_u32(&pgr_worker->pid)), true, "", "");
+		pgr_check_report(to, "node worker", psprintf("PID %u", pg_atomic_read_u32(&pgr_worker->pid)), true, "", "");
 }
 
 /* A restore to a later moment needs every piece of WAL. */
@@ -148,17 +148,17 @@ static void
 report_unarchived(PgrReport *to)
 {
 	char directory[MAXPGPATH];
-	int files = pgr_unarchived_count();
+	int files = pgr_archive_backlog_count();
 
-	pgr_unarchived_directory(directory, sizeof(directory));
-	pgr_report(to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
-			   files == 0 ? ""
-						  : "this node had not archived it as primary, and it is missing in the archive until "
-							"archive_command takes it",
-			   files == 0 ? ""
-						  : psprintf("See the server log. With archive_library: bring them into the archive from "
-									 "pg_wal and from \"%s\", and remove those there.",
-									 directory));
+	pgr_archive_backlog_directory(directory, sizeof(directory));
+	pgr_check_report(to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
+					 files == 0 ? ""
+								: "this node had not archived it as primary, and it is missing in the archive until "
+								  "archive_command takes it",
+					 files == 0 ? ""
+								: psprintf("See the server log. With archive_library: bring them into the archive from "
+										   "pg_wal and from \"%s\", and remove those there.",
+										   directory));
 }
 
 /* What another part of this server judges, in its words. */
@@ -171,7 +171,7 @@ report_judgement(PgrReport *to, const char *what, Judgement is_well, const char 
 	char why[256];
 	bool well = is_well(value, sizeof(value), why, sizeof(why));
 
-	pgr_report(to, what, value, well, why, well ? "" : fix);
+	pgr_check_report(to, what, value, well, why, well ? "" : fix);
 }
 
 /* Postgres asks for WAL of another timeline only when it has replayed what it has. */
@@ -182,16 +182,16 @@ report_replay(PgrReport *to)
 	char failure[PGR_FAILURE_SIZE] = "";
 
 	if (pgr_restart != NULL)
-		(void) pgr_failure_get(failure, sizeof(failure));
+		(void) pgr_restart_failure_get(failure, sizeof(failure));
 	if (failure[0] != '\0')
 	{
-		pgr_report(to, "replay", "stopped", false, failure,
-				   "Mend what it names. The server goes on by itself, or when it is restarted.");
+		pgr_check_report(to, "replay", "stopped", false, failure,
+						 "Mend what it names. The server goes on by itself, or when it is restarted.");
 		return;
 	}
-	pgr_report(to, "replay", well ? "not paused" : "paused", well,
-			   well ? "" : "the server cannot follow another primary, and commits may wait for it",
-			   well ? "" : "SELECT pg_wal_replay_resume() here.");
+	pgr_check_report(to, "replay", well ? "not paused" : "paused", well,
+					 well ? "" : "the server cannot follow another primary, and commits may wait for it",
+					 well ? "" : "SELECT pg_wal_replay_resume() here.");
 }
 
 /* What a restart of this server would not find. */
@@ -205,7 +205,7 @@ report_loaded_files(PgrReport *to)
 		gone ? "the server has loaded this file, and it is gone from disk: the server cannot start again"
 			 : "the file was gone from disk: the server goes on with what it had, until an operator restarts it";
 
-	pgr_report(
+	pgr_check_report(
 		to, "loaded files", gone || copied ? path : "", !gone && !copied, gone || copied ? problem : "",
 		gone || copied
 			? "Install its package again, or take the library out of shared_preload_libraries; then restart the server."
@@ -219,9 +219,9 @@ report_next_start(PgrReport *to)
 	PgrNextStart next;
 	bool well = !pgr_next_start_get(0, &next) || next.obstacle[0] == '\0';
 
-	pgr_report(to, "next start", "", well, well ? "" : next.obstacle,
-			   well ? ""
-					: "Mend it before the server restarts. Add to shared_preload_libraries, and keep what it lists.");
+	pgr_check_report(
+		to, "next start", "", well, well ? "" : next.obstacle,
+		well ? "" : "Mend it before the server restarts. Add to shared_preload_libraries, and keep what it lists.");
 }
 
 /* A server keeps what it had as a primary, and as a standby it may keep WAL for nobody. */
@@ -231,7 +231,7 @@ report_slots(PgrReport *to)
 	char names[1024];
 	bool left = pgr_slots_of_others(names, sizeof(names)) > 0 && RecoveryInProgress();
 
-	pgr_report(
+	pgr_check_report(
 		to, "slots of others", names[0] == '\0' ? "none" : names, !left,
 		left ? "nobody reads from them, and WAL is kept for them, and with hot_standby_feedback the primary keeps "
 			   "dead rows of catalogs; slots stay on the server that was primary when they were made"
@@ -275,10 +275,10 @@ report_nodes(PgrReport *to)
 	for (int i = 0; i < n; i++)
 		if (node_among(listed[i].name, pgr_config.nodes, pgr_config.n_nodes) == NULL)
 			appendStringInfo(&other, "%s%s is not in the cluster", other.len == 0 ? "" : ", ", listed[i].name);
-	pgr_report(to, "nodes", known.data, true, "",
-			   other.len == 0
-				   ? ""
-				   : psprintf("Nothing has to be done. pg_replica.nodes says otherwise here, but %s.", other.data));
+	pgr_check_report(
+		to, "nodes", known.data, true, "",
+		other.len == 0 ? ""
+					   : psprintf("Nothing has to be done. pg_replica.nodes says otherwise here, but %s.", other.data));
 }
 
 /* Not a mistake, but somebody may want what is there, or the space. */
@@ -287,30 +287,30 @@ report_rewound(PgrReport *to)
 {
 	char directory[MAXPGPATH];
 	uint64 bytes;
-	int sets = pgr_rewound_count(&bytes);
+	int sets = pgr_abandoned_wal_count(&bytes);
 
-	pgr_rewound_directory(directory, sizeof(directory));
+	pgr_abandoned_wal_directory(directory, sizeof(directory));
 	if (sets == 0)
-		pgr_report(to, "rewound WAL", "none", true, "", "");
+		pgr_check_report(to, "rewound WAL", "none", true, "", "");
 	else
-		pgr_report(to, "rewound WAL", psprintf("%d kept in \"%s\", " UINT64_FORMAT " bytes", sets, directory, bytes),
-				   true, "",
-				   "It holds commits that this server had and no other, for pg_waldump. Remove what nobody needs.");
+		pgr_check_report(
+			to, "rewound WAL", psprintf("%d kept in \"%s\", " UINT64_FORMAT " bytes", sets, directory, bytes), true, "",
+			"It holds commits that this server had and no other, for pg_waldump. Remove what nobody needs.");
 }
 
 void
-pgr_report_all(PgrReport *to)
+pgr_check_report_all(PgrReport *to)
 {
 	PgrProblem *problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
 	int n = 0;
 
 	/* Without preloading, the settings do not exist. */
 	if (pgr_node_name != NULL)
-		n = pgr_config_problems(problems, PGR_MAX_PROBLEMS);
+		n = pgr_configuration_problems(problems, PGR_MAX_PROBLEMS);
 	if (pgr_config.valid)
 		n += pgr_rejoin_problems(problems + n, PGR_MAX_PROBLEMS - n);
 	for (int i = 0; i < n; i++)
-		pgr_report(to, problems[i].setting, problems[i].value, false, problems[i].problem, problems[i].fix);
+		pgr_check_report(to, problems[i].setting, problems[i].value, false, problems[i].problem, problems[i].fix);
 	report_findings(to);
 	report_core(to);
 	report_replay(to);
@@ -356,7 +356,7 @@ pgr_report_all(PgrReport *to)
 		const char *value = GetConfigOption(settings[i], true, false);
 
 		if (value != NULL && !is_among(settings[i], problems, n))
-			pgr_report(to, settings[i], value, true, "", "");
+			pgr_check_report(to, settings[i], value, true, "", "");
 	}
 }
 
@@ -374,6 +374,6 @@ pgr_sql_check(PG_FUNCTION_ARGS)
 	InitMaterializedSRF(fcinfo, 0);
 	to.result = (ReturnSetInfo *) fcinfo->resultinfo;
 	to.types = TupleDescGetAttInMetadata(to.result->setDesc);
-	pgr_report_all(&to);
+	pgr_check_report_all(&to);
 	return (Datum) 0;
 }

@@ -19,11 +19,11 @@ typedef struct PgrReport
 } PgrReport;
 
 /* Adds a row.  An empty text is SQL's null. */
-extern void pgr_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem,
-					   const char *fix);
+extern void pgr_check_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem,
+							 const char *fix);
 
 /* All that check() looks at, in a transaction. */
-extern void pgr_report_all(PgrReport *to);
+extern void pgr_check_report_all(PgrReport *to);
 
 /* sql/check_load.c: what the server's data and its clients ask of the cluster. */
 extern void pgr_report_load(PgrReport *to);
@@ -35,6 +35,6 @@ extern void pgr_report_connections(PgrReport *to);
 extern void pgr_report_held_rows(PgrReport *to);
 
 /* Somebody is about to restart the server: what that costs, if there are such tables in any database. */
-extern void pgr_warn_of_unlogged_tables(void);
+extern void pgr_check_warn_of_unlogged_tables(void);
 
 #endif /* PGR_CHECK_H */

@@ -63,14 +63,15 @@ report_waiting_commits(PgrReport *to)
 	int n = waiting_commits(&longest);
 	bool hang = longest >= HANGS_AFTER_S;
 
-	pgr_report(to, "waiting commits", n == 0 ? "none" : psprintf("%d", n), !hang,
-			   !hang ? ""
-					 : psprintf("a commit has waited for %d s for a standby that synchronous_standby_names lists: %s",
-								longest, pgr_sync_names()),
-			   !hang						   ? ""
-			   : pgr_sync_mode == PGR_SYNC_OFF ? "Remove synchronous_standby_names (ALTER SYSTEM RESET "
-												 "synchronous_standby_names) and reload, or start that standby."
-											   : "pg_replica.members() says why the standbys do not stream.");
+	pgr_check_report(
+		to, "waiting commits", n == 0 ? "none" : psprintf("%d", n), !hang,
+		!hang ? ""
+			  : psprintf("a commit has waited for %d s for a standby that synchronous_standby_names lists: %s", longest,
+						 pgr_sync_names()),
+		!hang							? ""
+		: pgr_sync_mode == PGR_SYNC_OFF ? "Remove synchronous_standby_names (ALTER SYSTEM RESET "
+										  "synchronous_standby_names) and reload, or start that standby."
+										: "pg_replica.members() says why the standbys do not stream.");
 }
 
 static int
@@ -165,7 +166,7 @@ unlogged_tables(void)
 }
 
 void
-pgr_warn_of_unlogged_tables(void)
+pgr_check_warn_of_unlogged_tables(void)
 {
 	char *found = unlogged_tables();
 
@@ -182,7 +183,7 @@ report_unlogged(PgrReport *to)
 	char *found = unlogged_tables();
 	bool any = found[0] != '\0' && !RecoveryInProgress();
 
-	pgr_report(
+	pgr_check_report(
 		to, "unlogged tables", found[0] == '\0' ? "none" : found, !any,
 		any ? "they are empty after every restart of this server, a planned one included, and after every failover"
 			: "",
@@ -226,8 +227,8 @@ report_locales(PgrReport *to)
 	}
 	systable_endscan(scan);
 	table_close(databases, AccessShareLock);
-	pgr_report(to, "locales", "", problem[0] == '\0', problem,
-			   problem[0] == '\0' ? "" : "Install the locale and restart the server.");
+	pgr_check_report(to, "locales", "", problem[0] == '\0', problem,
+					 problem[0] == '\0' ? "" : "Install the locale and restart the server.");
 }
 
 /* The nodes have room of their own, unless others take that, too. */
@@ -243,11 +244,12 @@ report_slot_room(PgrReport *to)
 			used++;
 	LWLockRelease(ReplicationSlotControlLock);
 	room = max_replication_slots - used;
-	pgr_report(to, "replication slots", psprintf("%d of %d", used, max_replication_slots), room >= pgr_node_count(),
-			   room >= pgr_node_count() ? "" : "there may be none left for a standby that comes back or is cloned",
-			   room >= pgr_node_count()
-				   ? ""
-				   : "Drop slots that nobody uses, or raise max_replication_slots and restart the server.");
+	pgr_check_report(
+		to, "replication slots", psprintf("%d of %d", used, max_replication_slots), room >= pgr_node_count(),
+		room >= pgr_node_count() ? "" : "there may be none left for a standby that comes back or is cloned",
+		room >= pgr_node_count()
+			? ""
+			: "Drop slots that nobody uses, or raise max_replication_slots and restart the server.");
 }
 
 void

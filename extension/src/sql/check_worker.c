@@ -45,12 +45,12 @@ pgr_check_main(Datum argument)
 
 	pgr_session_begin(PGR_DATABASE, InvalidOid);
 	pgr_server_files_tell(DatumGetBool(argument));
-	pgr_transaction_begin();
+	pgr_session_transaction_begin();
 	to.only_here = pgr_table_find("findings", &before) && !DatumGetBool(argument);
 	pgr_table_begin(&table, "findings", columns, lengthof(columns));
 	if (to.only_here)
 		repeat_others(&table, &before);
-	pgr_report_all(&to);
+	pgr_check_report_all(&to);
 	pgr_table_publish(&table, &pgr_published[PGR_PUBLISHED_FINDINGS]);
-	pgr_transaction_end();
+	pgr_session_transaction_end();
 }

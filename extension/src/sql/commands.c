@@ -34,7 +34,7 @@ PG_FUNCTION_INFO_V1(pgr_sql_follow_cluster);
 PG_FUNCTION_INFO_V1(pgr_sql_promote_cluster);
 
 static Datum
-order_within(int timeout_ms, const char *verb, int n_arguments, const char **arguments)
+request_within(int timeout_ms, const char *verb, int n_arguments, const char **arguments)
 {
 	char		reply[PGR_REPLY_SIZE];
 	char	   *missing = pgr_worker_is_missing();
@@ -53,9 +53,9 @@ order_within(int timeout_ms, const char *verb, int n_arguments, const char **arg
 }
 
 static Datum
-order(const char *verb, int n_arguments, const char **arguments)
+request(const char *verb, int n_arguments, const char **arguments)
 {
-	return order_within(PGR_MAIL_WITHIN_MS, verb, n_arguments, arguments);
+	return request_within(PGR_REQUEST_WITHIN_MS, verb, n_arguments, arguments);
 }
 
 /*
@@ -92,7 +92,7 @@ pgr_sql_failover(PG_FUNCTION_ARGS)
 {
 	const char *allow_loss = "allow_loss";
 
-	return order("failover", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
+	return request("failover", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
 }
 
 Datum
@@ -100,7 +100,7 @@ pgr_sql_follow_cluster(PG_FUNCTION_ARGS)
 {
 	const char *allow_loss = "allow_loss";
 
-	return order("follow_cluster", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
+	return request("follow_cluster", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
 }
 
 Datum
@@ -108,7 +108,7 @@ pgr_sql_promote_cluster(PG_FUNCTION_ARGS)
 {
 	const char *allow_loss = "allow_loss";
 
-	return order("promote_cluster", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
+	return request("promote_cluster", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
 }
 
 Datum
@@ -118,8 +118,8 @@ pgr_sql_switchover(PG_FUNCTION_ARGS)
 	bool		dry_run = PG_NARGS() > 2 && is_true(fcinfo, 2);	/* 1.0.0 has two arguments */
 
 	if (dry_run)
-		return order("can_take_over", 1, arguments);
-	return order("switchover", is_true(fcinfo, 1) ? 2 : 1, arguments);
+		return request("can_take_over", 1, arguments);
+	return request("switchover", is_true(fcinfo, 1) ? 2 : 1, arguments);
 }
 
 /* It waits for as long as servers need to start; the core gives up one that does not come back. */
@@ -133,61 +133,61 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 		options[n++] = "dry_run";
 	if (is_true(fcinfo, 1))
 		options[n++] = "all";
-	return order_within(RESTARTS_WITHIN_MS, "restart", n, options);
+	return request_within(RESTARTS_WITHIN_MS, "restart", n, options);
 }
 
 /* Whoever pauses is often about to restart the primary. */
 Datum
 pgr_sql_pause(PG_FUNCTION_ARGS)
 {
-	Datum		reply = order("pause", 0, NULL);
+	Datum		reply = request("pause", 0, NULL);
 
-	pgr_warn_of_unlogged_tables();
+	pgr_check_warn_of_unlogged_tables();
 	return reply;
 }
 
 Datum
 pgr_sql_resume(PG_FUNCTION_ARGS)
 {
-	return order("resume", 0, NULL);
+	return request("resume", 0, NULL);
 }
 
-/* An order about the node that is the function's only argument. */
+/* A request about the node that is the function's only argument. */
 static Datum
-order_about_node(const char *verb, FunctionCallInfo fcinfo)
+request_about_node(const char *verb, FunctionCallInfo fcinfo)
 {
 	const char *node = node_named(fcinfo, 0);
 
-	return order(verb, 1, &node);
+	return request(verb, 1, &node);
 }
 
 Datum
 pgr_sql_reinit(PG_FUNCTION_ARGS)
 {
-	return order_about_node("reinit", fcinfo);
+	return request_about_node("reinit", fcinfo);
 }
 
 /* The core knows also those that are on no list any more. */
 static Datum
-order_about_member(const char *verb, FunctionCallInfo fcinfo)
+request_about_member(const char *verb, FunctionCallInfo fcinfo)
 {
 	const char *node = PG_ARGISNULL(0) ? "" : text_to_cstring(PG_GETARG_TEXT_PP(0));
 
 	if (!pgr_is_node_name(node))
 		node = node_named(fcinfo, 0);
-	return order(verb, 1, &node);
+	return request(verb, 1, &node);
 }
 
 Datum
 pgr_sql_remove_node(PG_FUNCTION_ARGS)
 {
-	return order_about_member("remove_node", fcinfo);
+	return request_about_member("remove_node", fcinfo);
 }
 
 Datum
 pgr_sql_add_node(PG_FUNCTION_ARGS)
 {
-	return order_about_member("add_node", fcinfo);
+	return request_about_member("add_node", fcinfo);
 }
 
 Datum
@@ -195,5 +195,5 @@ pgr_sql_force_new_cluster(PG_FUNCTION_ARGS)
 {
 	const char *carry_out = "carry_out";
 
-	return order("force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, &carry_out);
+	return request("force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, &carry_out);
 }

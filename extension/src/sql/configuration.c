@@ -225,7 +225,7 @@ check_server(PgrProblems *problems)
 	char		reason[PGR_SETTINGS_ERROR_SIZE];
 
 	if (sync_slots != NULL && strcmp(sync_slots, "on") == 0 &&
-		!(pgr_failover_slots_possible() && strcmp(feedback, "on") == 0))
+		!(pgr_settings_allow_failover_slots() && strcmp(feedback, "on") == 0))
 		pgr_problem_add(problems, false, "sync_replication_slots", sync_slots,
 						"Set wal_level to logical and hot_standby_feedback to on, on every node.",
 						"it has no effect: wal_level is %s and hot_standby_feedback is %s",
@@ -315,7 +315,7 @@ fatal_first(PgrProblems *problems)
 }
 
 void
-pgr_config_check_files(PgrProblems *problems)
+pgr_configuration_check_files(PgrProblems *problems)
 {
 	check_secret(problems);
 	check_state_directory(problems);
@@ -332,8 +332,8 @@ examine(PgrConfig *config, PgrProblem *out, int max)
 	PgrProblems	problems = {.out = out, .n = 0, .max = max};
 
 	pgr_problems_add_rejected(&problems);
-	pgr_config_nodes(&problems, config);
-	pgr_config_check_files(&problems);
+	pgr_nodes_configure(&problems, config);
+	pgr_configuration_check_files(&problems);
 	check_encryption(&problems);
 	check_http(&problems);
 	check_server(&problems);
@@ -350,11 +350,11 @@ may_hold_secret(const char *setting)
 }
 
 /*
- * pgr_config_load
+ * pgr_configuration_load
  *		Read the settings into pgr_config and log what is wrong with them.
  */
 void
-pgr_config_load(void)
+pgr_configuration_load(void)
 {
 	PgrProblem *problems;
 	int			n;
@@ -368,7 +368,7 @@ pgr_config_load(void)
 		return;
 	}
 
-	/* before pgr_config_force() takes them away */
+	/* before pgr_settings_force() takes them away */
 	note_overridden();
 	problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
 	n = examine(&pgr_config, problems, PGR_MAX_PROBLEMS);
@@ -396,7 +396,7 @@ pgr_config_load(void)
 }
 
 int
-pgr_config_problems(PgrProblem *out, int max)
+pgr_configuration_problems(PgrProblem *out, int max)
 {
 	static PgrConfig scratch;
 	PgrProblems	problems = {.out = out, .n = 0, .max = max};

@@ -85,12 +85,13 @@ report_connection(PgrReport *to, const char *name, int node)
 	}
 	denied = query.refusal == PGR_REFUSAL_DENIED;
 	CHECK_FOR_INTERRUPTS();
-	pgr_report(to, psprintf("connection to %s", name),
-			   !connected			   ? "none"
-			   : encryption[0] == '\0' ? "not encrypted"
-									   : encryption,
-			   !denied, denied ? psprintf("%s %s", name, query.problem) : "",
-			   denied ? "Mend what it names: should that node be the primary, this one could not follow it." : "");
+	pgr_check_report(to, psprintf("connection to %s", name),
+					 !connected				 ? "none"
+					 : encryption[0] == '\0' ? "not encrypted"
+											 : encryption,
+					 !denied, denied ? psprintf("%s %s", name, query.problem) : "",
+					 denied ? "Mend what it names: should that node be the primary, this one could not follow it."
+							: "");
 	return facts;
 }
 

@@ -42,9 +42,9 @@ static void
 report(PgrReport *to, const char *name, const char *value, const char *problem, const char *fix)
 {
 	if (is_expected(name))
-		pgr_report(to, name, value, true, "", "");
+		pgr_check_report(to, name, value, true, "", "");
 	else
-		pgr_report(to, name, value, false, problem, fix);
+		pgr_check_report(to, name, value, false, problem, fix);
 }
 
 /*
@@ -237,7 +237,7 @@ pgr_report_differences(PgrReport *to, const PgrCompany *company)
 	initStringInfo(&compared);
 	for (int i = 0; i < company->n; i++)
 		appendStringInfo(&compared, "%s%s", i == 0 ? "" : ", ", company->nodes[i].node);
-	pgr_report(to, "differences between nodes",
-			   psprintf("%s; compared: %s", differ == 0 ? "none" : psprintf("%d", differ), compared.data), true, "",
-			   "");
+	pgr_check_report(to, "differences between nodes",
+					 psprintf("%s; compared: %s", differ == 0 ? "none" : psprintf("%d", differ), compared.data), true,
+					 "", "");
 }

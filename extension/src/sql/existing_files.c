@@ -48,7 +48,7 @@ state_to_rename(const PgrInstallation *it)
 }
 
 void
-pgr_install_refuse_former_cluster(const PgrInstallation *it)
+pgr_existing_files_refuse_former_cluster(const PgrInstallation *it)
 {
 	/* a node that lost its data comes back with its vote, which the others may need to have a primary */
 	bool has_state = !it->cluster_runs && pgr_file_exists(psprintf("%s/" LOG_FILE, it->state_dir));
@@ -75,7 +75,7 @@ is_to_be_made(const PgrInstallation *it, const char *setting)
 }
 
 void
-pgr_install_check_files(const PgrInstallation *it)
+pgr_existing_files_check(const PgrInstallation *it)
 {
 	PgrProblem *found = palloc0(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
 	PgrProblems problems = {.out = found, .n = 0, .max = PGR_MAX_PROBLEMS};
@@ -86,7 +86,7 @@ pgr_install_check_files(const PgrInstallation *it)
 	pgr_secret_file = it->secret_file;
 	pgr_state_dir = it->state_dir;
 	pgr_passfile = it->passfile;
-	pgr_config_check_files(&problems);
+	pgr_configuration_check_files(&problems);
 	pgr_secret_file = secret_file;
 	pgr_state_dir = state_dir;
 	pgr_passfile = passfile;

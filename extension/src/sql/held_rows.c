@@ -137,7 +137,7 @@ report_held(PgrReport *to, const Held *held)
 		fix = "See there the greatest age(backend_xmin) in pg_stat_activity and age(catalog_xmin) in "
 			  "pg_replication_slots.";
 	}
-	pgr_report(to, ROW, psprintf("%u transactions", held->age), false, problem, fix);
+	pgr_check_report(to, ROW, psprintf("%u transactions", held->age), false, problem, fix);
 }
 
 void
@@ -150,5 +150,5 @@ pgr_report_held_rows(PgrReport *to)
 	if (held.age >= OLD_TRANSACTIONS)
 		report_held(to, &held);
 	else
-		pgr_report(to, ROW, "", true, "", "");
+		pgr_check_report(to, ROW, "", true, "", "");
 }

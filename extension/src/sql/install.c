@@ -231,11 +231,11 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	pgr_install_compare(it);
 	if (pgr_worker == NULL)
 	{
-		pgr_install_refuse_former_cluster(it);
-		pgr_install_check_files(it);
+		pgr_existing_files_refuse_former_cluster(it);
+		pgr_existing_files_check(it);
 	}
 
-	pgr_net_list = 0; /* those who joined may have another list, and join again */
+	pgr_handshake_list = 0; /* those who joined may have another list, and join again */
 	if (!pgr_install_is_complete(it))
 	{
 		refuse_if_running(it);
@@ -247,7 +247,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 					 errmsg("\"%s\" founds a cluster, or belongs to one already", it->config.nodes[answering].name),
 					 errhint("To take this server into the same cluster, call join() here with the secret that found() "
 							 "answered with there.")));
-		pgr_warn_of_unlogged_tables();
+		pgr_check_warn_of_unlogged_tables();
 	}
 	if (role_now(it->user, it->password) == ROLE_MISSING)
 	{
@@ -278,7 +278,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 						 "The data of this server, %s, is the cluster's.\n\nOn %s, as the user postgres:\n\n%s\n"
 						 "Then, within a day, restart all of them; this one %s",
 						 it->config.nodes[it->config.self].name, others(&it->config), join_line(it),
-						 pgr_install_restart());
+						 pgr_restart_command());
 	return answer(next.data, &by_hand);
 }
 
@@ -340,7 +340,7 @@ check_data(PgrInstallation *it, bool discard)
 	bool known = pgr_secret_facts(it->secret, &major, &theirs);
 
 	if (it->cluster_runs)
-		pgr_install_ask(it, &major, &theirs);
+		pgr_running_cluster_ask(it, &major, &theirs);
 	if (major != PG_VERSION_NUM / 10000)
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 						errmsg("this server is PostgreSQL %d, and the cluster is PostgreSQL %d", PG_VERSION_NUM / 10000,
@@ -405,7 +405,7 @@ answer_of_node(const PgrInstallation *it, bool discard, bool write)
 		refuse_users_data(it);
 	return psprintf("This server is a node already, and waits for its cluster. Its data may be replaced until %s.\n\n"
 					"Restart it once more by then, %s",
-					permit(), pgr_install_restart());
+					permit(), pgr_restart_command());
 }
 
 static char *
@@ -449,8 +449,8 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 		return answer(answer_of_node(it, flag_argument(fcinfo, 2), write), &by_hand);
 	}
 
-	pgr_install_check_files(it);
-	pgr_net_list = pgr_install_list_number(&it->config);
+	pgr_existing_files_check(it);
+	pgr_handshake_list = pgr_install_list_number(&it->config);
 	if (pgr_install_reach(it, true) < 0 && write)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONNECTION_FAILURE),
@@ -459,7 +459,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 				 errhint("Call found() first, on the server whose data is kept. If that was done, open this port "
 						 "between all servers, in both directions.")));
 	keeps_data = check_data(it, flag_argument(fcinfo, 2));
-	pgr_install_refuse_former_cluster(it);
+	pgr_existing_files_refuse_former_cluster(it);
 	if (!write)
 		pgr_install_describe(it, &by_hand);
 	else
@@ -483,6 +483,6 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 						it->witness || keeps_data ? "" : until,
 						it->cluster_runs ? "The cluster runs already. Restart this server alone,"
 										 : "When all servers of the list are this far, restart them; this one",
-						pgr_install_restart());
+						pgr_restart_command());
 	return answer(next, &by_hand);
 }

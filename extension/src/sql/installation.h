@@ -66,7 +66,7 @@ extern uint32 pgr_install_list_number(const PgrConfig *config);
 extern int pgr_install_reach(PgrInstallation *it, bool prove_secret);
 
 /* sql/running_cluster.c: what a server with the cluster's data says of itself. */
-extern void pgr_install_ask(PgrInstallation *it, int *major, uint64 *system_identifier);
+extern void pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifier);
 
 /* sql/reception.c: from now to the restart this server answers those who join; the founder demands its own list. */
 extern void pgr_reception_begin(const PgrInstallation *it, bool founds);
@@ -84,7 +84,7 @@ extern bool pgr_secret_facts(const char *secret, int *major, uint64 *system_iden
 extern void pgr_secret_password(const char *secret, char password[PGR_PASSWORD_SIZE]);
 
 /* Nothing beside it is kept. */
-extern bool pgr_is_volume_of_container(const char *directory);
+extern bool pgr_install_is_volume(const char *directory);
 
 /* Paths and user: as asked for (or NULL), as set already, or the defaults. */
 extern void pgr_install_places(PgrInstallation *it, const char *directory, const char *user);
@@ -96,8 +96,8 @@ extern char *pgr_install_text_of(const char *path);
  * sql/existing_files.c: errors that name what to put aside, or to mend, before
  * this server can become a node of a new cluster.
  */
-extern void pgr_install_refuse_former_cluster(const PgrInstallation *it);
-extern void pgr_install_check_files(const PgrInstallation *it);
+extern void pgr_existing_files_refuse_former_cluster(const PgrInstallation *it);
+extern void pgr_existing_files_check(const PgrInstallation *it);
 
 /* With the secret known: what has to be written? */
 extern void pgr_install_compare(PgrInstallation *it);
@@ -113,9 +113,9 @@ extern void pgr_install_write(PgrInstallation *it, StringInfo by_hand);
 extern void pgr_install_describe(const PgrInstallation *it, StringInfo by_hand);
 
 /* sql/restart_command.c: behind "restart this server, ". */
-extern char *pgr_install_restart(void);
+extern char *pgr_restart_command(void);
 
 /* The service of systemd that a line of /proc/PID/cgroup names, if it can be restarted for its server; or NULL. */
-extern char *pgr_service_of(const char *cgroup);
+extern char *pgr_restart_command_service(const char *cgroup);
 
 #endif /* PGR_INSTALLATION_H */

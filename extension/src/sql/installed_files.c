@@ -92,7 +92,7 @@ pgr_install_text_of(const char *path)
 
 /* There the server is the first process. */
 bool
-pgr_is_volume_of_container(const char *directory)
+pgr_install_is_volume(const char *directory)
 {
 	struct stat status;
 	struct stat parent;
@@ -109,8 +109,7 @@ usual_directory(void)
 {
 	char *directory = psprintf("%s.pg_replica", DataDir);
 
-	if (pgr_is_volume_of_container(DataDir) && !pgr_file_exists(directory) &&
-		file_setting("pg_replica.state_dir") == NULL)
+	if (pgr_install_is_volume(DataDir) && !pgr_file_exists(directory) && file_setting("pg_replica.state_dir") == NULL)
 		ereport(
 			ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -195,8 +194,8 @@ want_addresses(PgrInstallation *it)
 	bool remote = false;
 
 	for (int i = 0; i < it->config.n_nodes; i++)
-		remote = remote || !pgr_is_loopback(it->config.nodes[i].host);
-	if (remote && (present == NULL || pgr_is_loopback(present)))
+		remote = remote || !pgr_nodes_is_loopback(it->config.nodes[i].host);
+	if (remote && (present == NULL || pgr_nodes_is_loopback(present)))
 		want(it, ADDRESSES, "*");
 }
 

@@ -259,7 +259,7 @@ examine(PgrInstallation *it, const char *name)
 
 	pgr_nodes = it->nodes;
 	pgr_node_name = unconstify(char *, name);
-	pgr_config_nodes(&problems, &it->config);
+	pgr_nodes_configure(&problems, &it->config);
 	pgr_nodes = nodes;
 	pgr_node_name = node_name;
 	for (int i = 0; i < problems.n; i++)

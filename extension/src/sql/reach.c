@@ -170,7 +170,7 @@ shake_hands(const Attempt *to, bool *is_node)
 		CHECK_FOR_INTERRUPTS();
 		if (poll(&fd, 1, STEP_MS) <= 0)
 			continue;
-		pgr_net_read(c);
+		pgr_buffer_read(c);
 		if (!pgr_handshake_advance(c, &problem))
 			break;
 		if (c->ended && c->state == PGR_CONNECTION_PROVED)
@@ -179,7 +179,7 @@ shake_hands(const Attempt *to, bool *is_node)
 	if (c->state == PGR_CONNECTION_ESTABLISHED)
 		problem = NULL;
 	*is_node = c->in_at >= PGR_NET_CHALLENGE_SIZE && memcmp(c->in, "PGR", 3) == 0;
-	pgr_net_drop(c);
+	pgr_connections_drop(c);
 	return problem;
 }
 

@@ -90,7 +90,7 @@ prepare(void)
 	char problem[512];
 
 	pgr_config = reception->config;
-	pgr_net_list = reception->founds ? pgr_install_list_number(&pgr_config) : 0;
+	pgr_handshake_list = reception->founds ? pgr_install_list_number(&pgr_config) : 0;
 	strlcpy(secret_file, reception->secret_file, sizeof(secret_file));
 	LWLockRelease(AddinShmemInitLock);
 	if (!pgr_auth_load(secret_file, problem, sizeof(problem)))
@@ -103,7 +103,7 @@ prepare(void)
 		pgr_findings_init();
 		pgr_addresses_init();
 	}
-	pgr_net_init(0);
+	pgr_connections_init(0);
 	return true;
 }
 
@@ -127,18 +127,18 @@ pgr_reception_main(Datum argument)
 		if (ConfigReloadPending)
 		{
 			ConfigReloadPending = false;
-			pgr_net_close();
+			pgr_connections_close();
 			if (!prepare())
 				return;
 		}
-		pgr_net_tick(now);
-		n = pgr_net_poll_set(fds, PGR_NET_POLL_MAX, false, -1);
-		if (poll(fds, n, (int) Max(0, Min(pgr_net_next_tick() - now, LOOK_MS))) > 0)
-			pgr_net_handle(fds, n, pgr_now_ms());
-		while (pgr_net_next(&event))
+		pgr_connections_tick(now);
+		n = pgr_connections_poll_set(fds, PGR_NET_POLL_MAX, false, -1);
+		if (poll(fds, n, (int) Max(0, Min(pgr_connections_next_tick() - now, LOOK_MS))) > 0)
+			pgr_connections_handle(fds, n, pgr_now_ms());
+		while (pgr_connections_next(&event))
 			;
 	}
-	pgr_net_close();
+	pgr_connections_close();
 }
 
 /* True: there is a worker, and it has been told. */

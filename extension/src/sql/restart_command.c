@@ -15,7 +15,7 @@
 #define SERVICE ".service"
 
 char *
-pgr_service_of(const char *cgroup)
+pgr_restart_command_service(const char *cgroup)
 {
 	const char *name = strrchr(cgroup, '/');
 	size_t length = name == NULL ? 0 : strcspn(++name, "\n");
@@ -36,14 +36,14 @@ own_service(void)
 	char *service = NULL;
 
 	while (file != NULL && service == NULL && fgets(line, sizeof(line), file) != NULL)
-		service = pgr_service_of(line);
+		service = pgr_restart_command_service(line);
 	if (file != NULL)
 		fclose(file);
 	return service;
 }
 
 char *
-pgr_install_restart(void)
+pgr_restart_command(void)
 {
 	char *service = own_service();
 	char version[8];

@@ -107,7 +107,7 @@ ask_all(const PgrInstallation *it)
 }
 
 void
-pgr_install_ask(PgrInstallation *it, int *major, uint64 *system_identifier)
+pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifier)
 {
 	PgrConfig config = pgr_config;
 	char *user = pgr_replication_user;

@@ -40,7 +40,7 @@ pgr_secret_new(void)
 
 	if (!pg_strong_random(random, sizeof(random)))
 		ereport(ERROR, (errcode(ERRCODE_INTERNAL_ERROR), errmsg("could not generate random values for the secret")));
-	(void) pgr_hex_encode(random, sizeof(random), hex);
+	(void) pgr_text_to_hex(random, sizeof(random), hex);
 	text = psprintf("%d-" UINT64_FORMAT "-%s-", PG_VERSION_NUM / 10000, GetSystemIdentifier(), hex);
 	return psprintf("%s%08x", text, checksum(text, strlen(text)));
 }

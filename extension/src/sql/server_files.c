@@ -23,7 +23,7 @@
 #include "state/facts.h"
 #include "state/mailbox.h"
 
-extern PGDLLEXPORT void pgr_extensions_main(Datum argument);
+extern PGDLLEXPORT void pgr_server_files_main(Datum argument);
 
 /* However often this server is reloaded, many databases are looked into less often. */
 #define PAUSE_PER_DATABASE_MS 500
@@ -68,12 +68,12 @@ add_rules(StringInfo facts)
 
 /* In a worker for one database. */
 void
-pgr_extensions_main(Datum argument)
+pgr_server_files_main(Datum argument)
 {
 	StringInfoData facts;
 
 	pgr_session_begin(NULL, DatumGetObjectId(argument));
-	pgr_transaction_begin();
+	pgr_session_transaction_begin();
 	initStringInfo(&facts);
 	(void) SPI_execute(EXTENSIONS, true, 0);
 	for (uint64 row = 0; row < SPI_processed; row++)
@@ -83,7 +83,7 @@ pgr_extensions_main(Datum argument)
 		pgr_fact_add(&facts, psprintf(PGR_FACT_EXTENSION "%s", value_at(row, 1)), libraries != NULL ? libraries : "");
 	}
 	pgr_facts_publish(PGR_PUBLISHED_EXTENSIONS, &facts);
-	pgr_transaction_end();
+	pgr_session_transaction_end();
 }
 
 /* False: no worker can be had, or it failed. */
@@ -95,7 +95,7 @@ look_into(Oid database)
 	pg_atomic_uint64 *told_ms = &pgr_published[PGR_PUBLISHED_EXTENSIONS].at_ms;
 
 	pg_atomic_write_u64(told_ms, 0);
-	pgr_describe_worker(&worker, "pg_replica check", "pgr_extensions_main");
+	pgr_process_describe_worker(&worker, "pg_replica check", "pgr_server_files_main");
 	worker.bgw_flags |= BGWORKER_BACKEND_DATABASE_CONNECTION;
 	worker.bgw_start_time = BgWorkerStart_ConsistentState;
 	worker.bgw_main_arg = ObjectIdGetDatum(database);
@@ -136,14 +136,14 @@ pgr_server_files_tell(bool look_into_databases)
 
 	MemoryContextSwitchTo(context);
 	initStringInfo(&facts);
-	pgr_transaction_begin();
+	pgr_session_transaction_begin();
 	add_rules(&facts);
 	(void) SPI_execute(DATABASES, true, 0);
 	n = SPI_processed;
 	databases = MemoryContextAlloc(context, sizeof(Oid) * (n + 1));
 	for (uint64 row = 0; row < n; row++)
 		databases[row] = (Oid) strtoul(value_at(row, 1), NULL, 10);
-	pgr_transaction_end();
+	pgr_session_transaction_end();
 	MemoryContextSwitchTo(context);
 	if (look_into_databases && is_time_to_look(n))
 	{

@@ -11,8 +11,8 @@
 
 typedef struct Findings
 {
-	slock_t		lock;
-	char		text[PGR_FINDING_COUNT][PGR_FINDING_SIZE];
+	slock_t lock;
+	char text[PGR_FINDING_COUNT][PGR_FINDING_SIZE];
 } Findings;
 
 static Findings *findings = NULL;

@@ -73,10 +73,10 @@ pgr_identity_read(uint8 *out, size_t capacity)
 	if (text == NULL)
 		return 0;
 	/* Whoever took it for no identity would have the data cloned away. */
-	if (pgr_format_of(text, "identity") > FORMAT && is_bound_here(text))
+	if (pgr_text_format_of(text, "identity") > FORMAT && is_bound_here(text))
 		ereport(FATAL,
 				(errmsg("the file \"%s/%s\" has format %d, this release of pg_replica reads %d",
-						DataDir, PGR_IDENTITY_FILE, pgr_format_of(text, "identity"), FORMAT),
+						DataDir, PGR_IDENTITY_FILE, pgr_text_format_of(text, "identity"), FORMAT),
 				 errhint("A newer release of pg_replica wrote it; install that release again.")));
 	end = strstr(text, "\nchecksum ");
 	if (end != NULL && binding(expected, sizeof(expected)) &&
@@ -85,7 +85,7 @@ pgr_identity_read(uint8 *out, size_t capacity)
 	{
 		prefix = strlen(expected);
 		if ((size_t) (end - text) >= prefix && memcmp(text, expected, prefix) == 0)
-			content = pgr_hex_decode(text + prefix, end - text - prefix, out, capacity);
+			content = pgr_text_from_hex(text + prefix, end - text - prefix, out, capacity);
 	}
 	free(text);
 	return content > 0 ? content : 0;
@@ -109,7 +109,7 @@ pgr_identity_write(const uint8 *content, size_t length, char *error, size_t erro
 		return false;
 	}
 	used = strlen(text);
-	used += pgr_hex_encode(content, length, text + used);
+	used += pgr_text_to_hex(content, length, text + used);
 	snprintf(text + used, sizeof(text) - used, "\nchecksum %08x\n", checksum(text, used));
 	if (!pgr_file_write(PGR_IDENTITY_FILE, text, strlen(text)))
 	{
@@ -125,5 +125,5 @@ pgr_identity_remove(void)
 {
 	if (unlink(PGR_IDENTITY_FILE) != 0 && errno != ENOENT)
 		return false;
-	return pgr_fsync_path(".");
+	return pgr_file_fsync(".");
 }

@@ -40,7 +40,7 @@ is_same_boot(char *current)
 }
 
 void
-pgr_boot_note(void)
+pgr_machine_note_boot(void)
 {
 	char current[IDENTIFIER_SIZE];
 

@@ -6,7 +6,7 @@
 #define PGR_MACHINE_CRASH_H
 
 /* When recovery has ended or can be read from: until then a start may fail, and the next one has to know. */
-extern void pgr_boot_note(void);
+extern void pgr_machine_note_boot(void);
 
 /*
  * After a crash, before the next start.  True also if it is not known.  Then what

@@ -35,7 +35,7 @@ pgr_mailbox_init(void)
 	pg_atomic_init_u64(&box->asked, 0);
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
-		pg_atomic_init_u32(&box->slots[i].state, PGR_MAIL_FREE);
+		pg_atomic_init_u32(&box->slots[i].state, PGR_REQUEST_FREE);
 		pg_atomic_init_u64(&box->slots[i].expires_ms, 0);
 	}
 	pgr_published = pgr_shared_part(PGR_PUBLISHED_ALL * sizeof(PgrPublished));
@@ -47,7 +47,7 @@ pgr_mailbox_init(void)
 }
 
 static bool
-move(PgrMailSlot *slot, PgrMailState from, PgrMailState to)
+move(PgrRequest *slot, PgrRequestState from, PgrRequestState to)
 {
 	uint32		expected = from;
 
@@ -55,19 +55,19 @@ move(PgrMailSlot *slot, PgrMailState from, PgrMailState to)
 }
 
 /* A free slot, or one whose session died without freeing it. */
-static PgrMailSlot *
+static PgrRequest *
 claim(int64 expires_ms)
 {
 	int64		now = pgr_now_ms();
 
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
-		PgrMailSlot *slot = &pgr_mailbox->slots[i];
+		PgrRequest *slot = &pgr_mailbox->slots[i];
 		uint32		state = pg_atomic_read_u32(&slot->state);
 
-		if (state != PGR_MAIL_FREE && now < (int64) pg_atomic_read_u64(&slot->expires_ms))
+		if (state != PGR_REQUEST_FREE && now < (int64) pg_atomic_read_u64(&slot->expires_ms))
 			continue;
-		if (!move(slot, (PgrMailState) state, PGR_MAIL_WRITING))
+		if (!move(slot, (PgrRequestState) state, PGR_REQUEST_WRITING))
 			continue;
 		pg_atomic_write_u64(&slot->expires_ms, (uint64) expires_ms);
 		return slot;
@@ -76,7 +76,7 @@ claim(int64 expires_ms)
 }
 
 static bool
-fill(PgrMailSlot *slot, const char *verb, int n_arguments, const char **arguments)
+fill(PgrRequest *slot, const char *verb, int n_arguments, const char **arguments)
 {
 	size_t		at = 0;
 
@@ -102,9 +102,9 @@ fill(PgrMailSlot *slot, const char *verb, int n_arguments, const char **argument
 }
 
 static void
-wait_for_answer(PgrMailSlot *slot, int64 until)
+wait_for_answer(PgrRequest *slot, int64 until)
 {
-	while (pg_atomic_read_u32(&slot->state) != PGR_MAIL_ANSWERED)
+	while (pg_atomic_read_u32(&slot->state) != PGR_REQUEST_ANSWERED)
 	{
 		int64		now = pgr_now_ms();
 
@@ -118,17 +118,17 @@ wait_for_answer(PgrMailSlot *slot, int64 until)
 }
 
 static void
-withdraw(PgrMailSlot *slot)
+withdraw(PgrRequest *slot)
 {
-	pg_atomic_write_u32(&slot->state, PGR_MAIL_FREE);
+	pg_atomic_write_u32(&slot->state, PGR_REQUEST_FREE);
 }
 
 /* NULL: "refusal" says why it could not be posted. */
-static PgrMailSlot *
+static PgrRequest *
 post(const char *verb, int n_arguments, const char **arguments,
 	 int64 until_ms, char *refusal, size_t size)
 {
-	PgrMailSlot *slot = claim(until_ms + EXPIRES_AFTER_MS);
+	PgrRequest *slot = claim(until_ms + EXPIRES_AFTER_MS);
 
 	if (slot == NULL)
 	{
@@ -142,7 +142,7 @@ post(const char *verb, int n_arguments, const char **arguments,
 		return NULL;
 	}
 	pg_write_barrier();
-	pg_atomic_write_u32(&slot->state, PGR_MAIL_ASKED);
+	pg_atomic_write_u32(&slot->state, PGR_REQUEST_ASKED);
 	pg_atomic_fetch_add_u64(&pgr_mailbox->asked, 1);
 	pgr_worker_wake();
 	return slot;
@@ -150,9 +150,9 @@ post(const char *verb, int n_arguments, const char **arguments,
 
 /* False: there is no answer yet. */
 static bool
-collect(PgrMailSlot *slot, bool *ok, char *reply, size_t size)
+collect(PgrRequest *slot, bool *ok, char *reply, size_t size)
 {
-	if (pg_atomic_read_u32(&slot->state) != PGR_MAIL_ANSWERED)
+	if (pg_atomic_read_u32(&slot->state) != PGR_REQUEST_ANSWERED)
 		return false;
 	pg_read_barrier();
 	*ok = slot->ok;
@@ -166,7 +166,7 @@ pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments,
 				int timeout_ms, char *reply, size_t size)
 {
 	int64		until = pgr_now_ms() + timeout_ms;
-	PgrMailSlot *slot = post(verb, n_arguments, arguments, until, reply, size);
+	PgrRequest *slot = post(verb, n_arguments, arguments, until, reply, size);
 	bool		ok = false;
 
 	if (slot == NULL)
@@ -190,7 +190,7 @@ pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments,
 	return false;
 }
 
-PgrMailSlot *
+PgrRequest *
 pgr_mailbox_take(void)
 {
 	static uint64 seen = 0;
@@ -202,10 +202,10 @@ pgr_mailbox_take(void)
 	pg_read_barrier();
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
-		PgrMailSlot *slot = &pgr_mailbox->slots[i];
+		PgrRequest *slot = &pgr_mailbox->slots[i];
 
-		if (pg_atomic_read_u32(&slot->state) == PGR_MAIL_ASKED &&
-			move(slot, PGR_MAIL_ASKED, PGR_MAIL_TAKEN))
+		if (pg_atomic_read_u32(&slot->state) == PGR_REQUEST_ASKED &&
+			move(slot, PGR_REQUEST_ASKED, PGR_REQUEST_TAKEN))
 		{
 			pg_read_barrier();
 			return slot;
@@ -216,7 +216,7 @@ pgr_mailbox_take(void)
 }
 
 static void
-answer_slot(PgrMailSlot *slot, bool ok, const char *text, int32 length)
+answer_slot(PgrRequest *slot, bool ok, const char *text, int32 length)
 {
 	length = Min(length, PGR_REPLY_SIZE - 1);
 	memcpy(slot->reply, text, length);
@@ -224,7 +224,7 @@ answer_slot(PgrMailSlot *slot, bool ok, const char *text, int32 length)
 	slot->ok = ok;
 	pg_write_barrier();
 	/* A session that left meanwhile has freed the slot: then nobody reads it. */
-	if (move(slot, PGR_MAIL_TAKEN, PGR_MAIL_ANSWERED))
+	if (move(slot, PGR_REQUEST_TAKEN, PGR_REQUEST_ANSWERED))
 		SetLatch(&ProcGlobal->allProcs[slot->asker].procLatch);
 }
 
@@ -233,9 +233,9 @@ pgr_mailbox_answer(uint64 id, bool ok, const char *text, int32 length)
 {
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
-		PgrMailSlot *slot = &pgr_mailbox->slots[i];
+		PgrRequest *slot = &pgr_mailbox->slots[i];
 
-		if (pg_atomic_read_u32(&slot->state) == PGR_MAIL_TAKEN && slot->id == id)
+		if (pg_atomic_read_u32(&slot->state) == PGR_REQUEST_TAKEN && slot->id == id)
 		{
 			answer_slot(slot, ok, text, length);
 			return;
@@ -250,13 +250,13 @@ pgr_mailbox_owes_answer(void)
 
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
-		PgrMailSlot *slot = &pgr_mailbox->slots[i];
+		PgrRequest *slot = &pgr_mailbox->slots[i];
 		PGPROC	   *asker = &ProcGlobal->allProcs[slot->asker];
 
 		/* The answer is sent when the session waits for what its client says next. */
 		if (now < (int64) pg_atomic_read_u64(&slot->expires_ms) &&
 			asker->databaseId != InvalidOid && kill(slot->asker_pid, 0) == 0 &&
-			(pg_atomic_read_u32(&slot->state) != PGR_MAIL_FREE ||
+			(pg_atomic_read_u32(&slot->state) != PGR_REQUEST_FREE ||
 			 asker->wait_event_info != WAIT_EVENT_CLIENT_READ))
 			return true;
 	}
@@ -270,9 +270,9 @@ pgr_mailbox_disown(void)
 
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
-		PgrMailSlot *slot = &pgr_mailbox->slots[i];
+		PgrRequest *slot = &pgr_mailbox->slots[i];
 
-		if (pg_atomic_read_u32(&slot->state) == PGR_MAIL_TAKEN)
+		if (pg_atomic_read_u32(&slot->state) == PGR_REQUEST_TAKEN)
 			answer_slot(slot, false, text, (int32) strlen(text));
 	}
 }

@@ -10,7 +10,7 @@
 #include "settings/settings.h"
 
 #define PGR_MAILBOX_SLOTS 16
-#define PGR_MAIL_WITHIN_MS Max(10000, 10 * pgr_election_timeout)	/* the core answers earlier */
+#define PGR_REQUEST_WITHIN_MS Max(10000, 10 * pgr_election_timeout)	/* the core answers earlier */
 #define PGR_VERB_SIZE 32
 #define PGR_ARGUMENTS_MAX 8
 #define PGR_ARGUMENTS_SIZE 1024
@@ -26,18 +26,18 @@
 #define PGR_PUBLISHED_EXTENSIONS 5
 #define PGR_PUBLISHED_ALL 6
 
-typedef enum PgrMailState
+typedef enum PgrRequestState
 {
-	PGR_MAIL_FREE = 0,
-	PGR_MAIL_WRITING,			/* a session fills it */
-	PGR_MAIL_ASKED,				/* the worker has not seen it yet */
-	PGR_MAIL_TAKEN,				/* the core has it */
-	PGR_MAIL_ANSWERED			/* the session reads it */
-} PgrMailState;
+	PGR_REQUEST_FREE = 0,
+	PGR_REQUEST_WRITING,			/* a session fills it */
+	PGR_REQUEST_ASKED,				/* the worker has not seen it yet */
+	PGR_REQUEST_TAKEN,				/* the core has it */
+	PGR_REQUEST_ANSWERED			/* the session reads it */
+} PgrRequestState;
 
-typedef struct PgrMailSlot
+typedef struct PgrRequest
 {
-	pg_atomic_uint32 state;		/* PgrMailState */
+	pg_atomic_uint32 state;		/* PgrRequestState */
 	pg_atomic_uint64 expires_ms;	/* later, anybody may free the slot */
 	uint64		id;
 	int			asker;			/* index of the session's PGPROC */
@@ -47,13 +47,13 @@ typedef struct PgrMailSlot
 	char		arguments[PGR_ARGUMENTS_SIZE];	/* each ended by a zero byte */
 	bool		ok;
 	char		reply[PGR_REPLY_SIZE];
-} PgrMailSlot;
+} PgrRequest;
 
 typedef struct PgrMailbox
 {
 	pg_atomic_uint64 next_id;
 	pg_atomic_uint64 asked;		/* how many requests were put into slots */
-	PgrMailSlot slots[PGR_MAILBOX_SLOTS];
+	PgrRequest slots[PGR_MAILBOX_SLOTS];
 } PgrMailbox;
 
 /*
@@ -79,7 +79,7 @@ extern bool pgr_mailbox_ask(const char *verb, int n_arguments, const char **argu
 							int timeout_ms, char *reply, size_t size);
 
 /* Worker side: the next unseen request, or NULL. */
-extern PgrMailSlot *pgr_mailbox_take(void);
+extern PgrRequest *pgr_mailbox_take(void);
 extern void pgr_mailbox_answer(uint64 id, bool ok, const char *text, int32 length);
 
 /*

@@ -28,11 +28,11 @@ static uint32 seen = 0;
 static void
 publish(bool is_of_core)
 {
-	pgr_text_begin(&table->version);
+	pgr_shared_text_begin(&table->version);
 	table->is_of_core = is_of_core;
 	table->n_nodes = pgr_config.n_nodes;
 	memcpy(table->nodes, pgr_config.nodes, sizeof(table->nodes));
-	pgr_text_end(&table->version);
+	pgr_shared_text_end(&table->version);
 	seen = pg_atomic_read_u32(&table->version);
 }
 
@@ -50,7 +50,7 @@ pgr_nodes_refresh(void)
 	uint32 version;
 
 	if (table == NULL || (version = pg_atomic_read_u32(&table->version)) == seen ||
-		!pgr_text_copy(&table->version, &copy, table, sizeof(copy)))
+		!pgr_shared_text_copy(&table->version, &copy, table, sizeof(copy)))
 		return;
 	/* A change right after the copy is taken over the next time. */
 	seen = version;
@@ -147,7 +147,7 @@ read_file(void)
 	bool missing;
 	int32 length;
 
-	return (char *) pgr_store_read(PGR_STORE_NODES, &length, &missing, problem, sizeof(problem));
+	return (char *) pgr_state_directory_read(PGR_STORE_NODES, &length, &missing, problem, sizeof(problem));
 }
 
 void
@@ -167,7 +167,8 @@ pgr_nodes_keep(void)
 		strlcpy(kept, content, sizeof(kept));
 		free(content);
 	}
-	if (strcmp(text, kept) != 0 && pgr_store_replace(PGR_STORE_NODES, text, strlen(text), problem, sizeof(problem)))
+	if (strcmp(text, kept) != 0 &&
+		pgr_state_directory_replace(PGR_STORE_NODES, text, strlen(text), problem, sizeof(problem)))
 		strlcpy(kept, text, sizeof(kept));
 }
 

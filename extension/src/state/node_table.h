@@ -27,9 +27,9 @@ extern void pgr_nodes_set(const PgrNode *nodes, int n);
 extern void pgr_nodes_refresh(void);
 
 /* In pgr_config.nodes, which is refreshed; -1: none of this name. */
-extern int	pgr_node_number(const char *name);
+extern int pgr_node_number(const char *name);
 
 /* How many there are. */
-extern int	pgr_node_count(void);
+extern int pgr_node_count(void);
 
-#endif							/* PGR_NODE_TABLE_H */
+#endif /* PGR_NODE_TABLE_H */

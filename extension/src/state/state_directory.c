@@ -37,7 +37,7 @@ failed(char *problem, size_t size, const char *what, const char *name)
 }
 
 bool
-pgr_store_name_is_valid(const char *name)
+pgr_state_directory_name_is_valid(const char *name)
 {
 	size_t		length = strlen(name);
 
@@ -60,7 +60,7 @@ is_of_host(const char *name)
 static bool
 refuse_name(const char *name, char *problem, size_t size)
 {
-	if (pgr_store_name_is_valid(name))
+	if (pgr_state_directory_name_is_valid(name))
 		return false;
 	snprintf(problem, size, "\"%.64s\" is not a valid name of a state file", name);
 	return true;
@@ -93,7 +93,7 @@ make_directory(const char *directory, char *problem, size_t size)
 }
 
 bool
-pgr_store_open(const char *directory, char *problem, size_t size)
+pgr_state_directory_open(const char *directory, char *problem, size_t size)
 {
 	struct stat status;
 	int			fd;
@@ -156,7 +156,7 @@ remove_leftovers(void)
 }
 
 bool
-pgr_store_lock(char *problem, size_t size)
+pgr_state_directory_lock(char *problem, size_t size)
 {
 	int			fd;
 
@@ -264,7 +264,7 @@ replace_file(const char *name, const void *content, int32 length,
 }
 
 bool
-pgr_store_replace(const char *name, const void *content, int32 length,
+pgr_state_directory_replace(const char *name, const void *content, int32 length,
 				  char *problem, size_t size)
 {
 	do
@@ -329,7 +329,7 @@ append_to_file(const char *name, int64 offset, const void *content,
 }
 
 bool
-pgr_store_append(const char *name, int64 offset, const void *content,
+pgr_state_directory_append(const char *name, int64 offset, const void *content,
 				 int32 length, char *problem, size_t size)
 {
 	do
@@ -342,7 +342,7 @@ pgr_store_append(const char *name, int64 offset, const void *content,
 }
 
 bool
-pgr_store_remove(const char *name, char *problem, size_t size)
+pgr_state_directory_remove(const char *name, char *problem, size_t size)
 {
 	if (refuse_name(name, problem, size))
 		return false;
@@ -376,7 +376,7 @@ read_all(int fd, uint8 *content, int32 length)
 }
 
 uint8 *
-pgr_store_read(const char *name, int32 *length, bool *missing,
+pgr_state_directory_read(const char *name, int32 *length, bool *missing,
 			   char *problem, size_t size)
 {
 	struct stat status;
@@ -418,7 +418,7 @@ pgr_store_read(const char *name, int32 *length, bool *missing,
 }
 
 int64
-pgr_store_next_start(char *problem, size_t size)
+pgr_state_directory_next_start(char *problem, size_t size)
 {
 	char		text[32];
 	int64		number = 0;
@@ -426,7 +426,7 @@ pgr_store_next_start(char *problem, size_t size)
 	bool		missing;
 	uint8	   *content;
 
-	content = pgr_store_read(PGR_STORE_START_NUMBER, &length, &missing, problem, size);
+	content = pgr_state_directory_read(PGR_STORE_START_NUMBER, &length, &missing, problem, size);
 	if (content == NULL && !missing)
 		return 0;
 	if (content != NULL)
@@ -447,7 +447,7 @@ pgr_store_next_start(char *problem, size_t size)
 	}
 	number++;
 	length = snprintf(text, sizeof(text), "%lld\n", (long long) number);
-	if (!pgr_store_replace(PGR_STORE_START_NUMBER, text, length, problem, size))
+	if (!pgr_state_directory_replace(PGR_STORE_START_NUMBER, text, length, problem, size))
 		return 0;
 	return number;
 }
@@ -476,7 +476,7 @@ list_names(char names[][PGR_STORE_NAME_MAX], char *problem, size_t size)
 	}
 	while (errno = 0, (entry = readdir(listing)) != NULL)
 	{
-		if (!pgr_store_name_is_valid(entry->d_name) || is_of_host(entry->d_name))
+		if (!pgr_state_directory_name_is_valid(entry->d_name) || is_of_host(entry->d_name))
 			continue;
 		if (entry->d_type == DT_DIR)
 			continue;
@@ -517,7 +517,7 @@ sync_file(const char *name, char *problem, size_t size)
 }
 
 bool
-pgr_store_each(PgrStoreVisit visit, void *argument, char *problem, size_t size)
+pgr_state_directory_each(PgrStateFileVisit visit, void *argument, char *problem, size_t size)
 {
 	char		names[PGR_STORE_FILES_MAX][PGR_STORE_NAME_MAX];
 	int			count = list_names(names, problem, size);
@@ -534,7 +534,7 @@ pgr_store_each(PgrStoreVisit visit, void *argument, char *problem, size_t size)
 
 		if (!sync_file(names[i], problem, size))
 			return false;
-		content = pgr_store_read(names[i], &length, &missing, problem, size);
+		content = pgr_state_directory_read(names[i], &length, &missing, problem, size);
 		if (content == NULL)
 			return false;
 		go_on = visit(names[i], content, length, argument);

@@ -9,7 +9,7 @@
 
 #include "state/wake.h"
 
-int			pgr_wake_fd = -1;
+int pgr_wake_fd = -1;
 
 void
 pgr_wake_init(void)
@@ -17,16 +17,14 @@ pgr_wake_init(void)
 	/* All children inherit it, so any of them can wake the loop. */
 	pgr_wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	if (pgr_wake_fd < 0)
-		ereport(FATAL,
-				(errcode_for_file_access(),
-				 errmsg("pg_replica could not create its wake-up descriptor: %m")));
+		ereport(FATAL, (errcode_for_file_access(), errmsg("pg_replica could not create its wake-up descriptor: %m")));
 }
 
 void
 pgr_worker_wake(void)
 {
 	const uint64 one = 1;
-	int			saved = errno;
+	int saved = errno;
 
 	/* A counter that is full has woken the loop already. */
 	if (pgr_wake_fd >= 0 && write(pgr_wake_fd, &one, sizeof(one)) < 0)

@@ -6,7 +6,7 @@
 #define PGR_WAKE_H
 
 /* The loop waits for it. */
-extern int	pgr_wake_fd;
+extern int pgr_wake_fd;
 
 /* In _PG_init. */
 extern void pgr_wake_init(void);
@@ -14,4 +14,4 @@ extern void pgr_wake_init(void);
 /* The loop turns at once; async-signal-safe. */
 extern void pgr_worker_wake(void);
 
-#endif							/* PGR_WAKE_H */
+#endif /* PGR_WAKE_H */

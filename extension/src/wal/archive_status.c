@@ -77,7 +77,7 @@ call_segment_archived(const char *directory, const char *name, void *argument)
  * archived before it removes them.
  */
 void
-pgr_archived_by_source(const char *data_directory, bool is_base_backup)
+pgr_archive_status_from_source(const char *data_directory, bool is_base_backup)
 {
 	ControlFileData control;
 	char		path[MAXPGPATH],
@@ -94,9 +94,9 @@ pgr_archived_by_source(const char *data_directory, bool is_base_backup)
 		XLByteToSeg(control.minRecoveryPoint, received.end, received.segment_size);
 	snprintf(wal, sizeof(wal), "%s/" XLOGDIR, data_directory);
 	snprintf(status, sizeof(status), "%s/archive_status", wal);
-	(void) pgr_directory_each(status, call_tried_archived, NULL);
-	(void) pgr_directory_each(wal, call_segment_archived, &received);
-	(void) pgr_fsync_path(status);
+	(void) pgr_file_each_in(status, call_tried_archived, NULL);
+	(void) pgr_file_each_in(wal, call_segment_archived, &received);
+	(void) pgr_file_fsync(status);
 }
 
 static bool
@@ -109,7 +109,7 @@ has_status(const char *name, const char *ending)
 }
 
 bool
-pgr_archived_lacks_number(bool tried, char *name)
+pgr_archive_status_lacks_number(bool tried, char *name)
 {
 	const TimeLineID *number;
 	int			n = pgr_histories(&number);
@@ -129,11 +129,11 @@ pgr_archived_lacks_number(bool tried, char *name)
 
 /* The archive may have a real history by such a number; the primary knows when to give up. */
 void
-pgr_archived_numbers_are_others(void)
+pgr_archive_status_numbers_are_others(void)
 {
 	char		name[MAXFNAMELEN];
 
-	for (int i = 0; i < MOST_NUMBERS && pgr_archived_lacks_number(true, name); i++)
+	for (int i = 0; i < MOST_NUMBERS && pgr_archive_status_lacks_number(true, name); i++)
 		XLogArchiveForceDone(name);
 }
 
@@ -170,11 +170,11 @@ remove_if_older(const char *directory, const char *name, void *argument)
 }
 
 int
-pgr_archived_remove(XLogRecPtr first, const char *copies)
+pgr_archive_status_remove_archived(XLogRecPtr first, const char *copies)
 {
 	Removal		removal = {.copies = copies};
 
 	XLogFileName(removal.first_kept, 1, first / wal_segment_size, wal_segment_size);
-	(void) pgr_directory_each(XLOGDIR, remove_if_older, &removal);
+	(void) pgr_file_each_in(XLOGDIR, remove_if_older, &removal);
 	return removal.files;
 }

@@ -11,22 +11,22 @@
  * After a rewind or a clone: all WAL that came with this data is the source's to
  * archive.  A base backup has no room for later WAL, as a rewound directory may.
  */
-extern void pgr_archived_by_source(const char *data_directory, bool is_base_backup);
+extern void pgr_archive_status_from_source(const char *data_directory, bool is_base_backup);
 
 /*
  * The next timeline number that the cluster left out, and whose placeholder is
  * not archived: its name, of MAXFNAMELEN.  "tried": of those that this node's
  * archiver tries to hand in, otherwise of the others.  False: there is none.
  */
-extern bool pgr_archived_lacks_number(bool tried, char *name);
+extern bool pgr_archive_status_lacks_number(bool tried, char *name);
 
 /* For a standby whose archiver runs: the primary hands these in. */
-extern void pgr_archived_numbers_are_others(void);
+extern void pgr_archive_status_numbers_are_others(void);
 
 /*
  * Removes the segments before this position that nobody has to archive any more,
  * or that are in the directory "copies" (NULL: there is none); how many.
  */
-extern int	pgr_archived_remove(XLogRecPtr first, const char *copies);
+extern int	pgr_archive_status_remove_archived(XLogRecPtr first, const char *copies);
 
 #endif							/* PGR_ARCHIVED_H */

@@ -48,19 +48,19 @@
  */
 typedef struct Holders
 {
-	XLogRecPtr	start;
-	int			n;
-	char		names[FILES_MAX][MAXFNAMELEN];
+	XLogRecPtr start;
+	int n;
+	char names[FILES_MAX][MAXFNAMELEN];
 } Holders;
 
 static bool
 note_holder(const char *directory, const char *name, void *argument)
 {
-	Holders    *holders = argument;
+	Holders *holders = argument;
 	XLogLongPageHeaderData header;
-	char		path[MAXPGPATH];
-	int			fd;
-	bool		read_whole;
+	char path[MAXPGPATH];
+	int fd;
+	bool read_whole;
 
 	if (!IsXLogFileName(name))
 		return true;
@@ -70,10 +70,8 @@ note_holder(const char *directory, const char *name, void *argument)
 		return true;
 	read_whole = pread(fd, &header, sizeof(header), 0) == (ssize_t) sizeof(header);
 	close(fd);
-	if (read_whole && header.std.xlp_magic == XLOG_PAGE_MAGIC &&
-		(header.std.xlp_info & XLP_LONG_HEADER) != 0 &&
-		header.std.xlp_pageaddr == holders->start &&
-		header.xlp_sysid == GetSystemIdentifier())
+	if (read_whole && header.std.xlp_magic == XLOG_PAGE_MAGIC && (header.std.xlp_info & XLP_LONG_HEADER) != 0 &&
+		header.std.xlp_pageaddr == holders->start && header.xlp_sysid == GetSystemIdentifier())
 		strlcpy(holders->names[holders->n++], name, MAXFNAMELEN);
 	return holders->n < FILES_MAX;
 }
@@ -83,7 +81,7 @@ find_holders(XLogRecPtr at, Holders *holders)
 {
 	holders->start = at - XLogSegmentOffset(at, wal_segment_size);
 	holders->n = 0;
-	(void) pgr_directory_each(XLOGDIR, note_holder, holders);
+	(void) pgr_file_each_in(XLOGDIR, note_holder, holders);
 }
 
 /* Its own name tells the file that is in use; of several timelines the latest goes on from the others. */
@@ -91,13 +89,13 @@ static const char *
 file_in_use(const Holders *holders)
 {
 	const char *found = NULL;
-	TimeLineID	latest = 0;
+	TimeLineID latest = 0;
 
 	for (int i = 0; i < holders->n; i++)
 	{
-		TimeLineID	timeline;
-		XLogSegNo	segment;
-		XLogRecPtr	start;
+		TimeLineID timeline;
+		XLogSegNo segment;
+		XLogRecPtr start;
 
 		XLogFromFileName(holders->names[i], &timeline, &segment, wal_segment_size);
 		XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, start);
@@ -132,11 +130,11 @@ static bool
 digest_piece(const char *name, XLogRecPtr from, XLogRecPtr to, char *out)
 {
 	static uint8 buffer[BUFFER_SIZE];
-	uint8		digest[PG_SHA256_DIGEST_LENGTH];
-	char		path[MAXPGPATH];
+	uint8 digest[PG_SHA256_DIGEST_LENGTH];
+	char path[MAXPGPATH];
 	pg_cryptohash_ctx *context = new_digest();
-	bool		good = context != NULL;
-	int			fd;
+	bool good = context != NULL;
+	int fd;
 
 	snprintf(path, sizeof(path), XLOGDIR "/%s", name);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -144,10 +142,10 @@ digest_piece(const char *name, XLogRecPtr from, XLogRecPtr to, char *out)
 		return false;
 	while (good && from < to)
 	{
-		size_t		length = Min(to - from, BUFFER_SIZE);
+		size_t length = Min(to - from, BUFFER_SIZE);
 
 		good = pread(fd, buffer, length, XLogSegmentOffset(from, wal_segment_size)) == (ssize_t) length &&
-			pg_cryptohash_update(context, buffer, length) == 0;
+			   pg_cryptohash_update(context, buffer, length) == 0;
 		from += length;
 	}
 	close(fd);
@@ -169,8 +167,8 @@ static void
 last_checkpoint(char *out, size_t size)
 {
 	ControlFileData control;
-	time_t		seconds = 0;
-	struct tm	parts;
+	time_t seconds = 0;
+	struct tm parts;
 
 	if (pgr_control_read(XLOG_CONTROL_FILE, &control))
 		seconds = (time_t) control.checkPointCopy.time;
@@ -187,21 +185,21 @@ end_of_wal(TimeLineID *timeline)
 bool
 pgr_wal_sum_up(char *words, size_t size)
 {
-	TimeLineID	timeline = 0;
-	XLogRecPtr	end = end_of_wal(&timeline);
-	XLogRecPtr	to = end;
-	char		time_text[TIME_SIZE];
-	int			n = 0;
+	TimeLineID timeline = 0;
+	XLogRecPtr end = end_of_wal(&timeline);
+	XLogRecPtr to = end;
+	char time_text[TIME_SIZE];
+	int n = 0;
 
 	last_checkpoint(time_text, sizeof(time_text));
 	snprintf(words, size, "%u %X/%X %s %s", timeline, LSN_FORMAT_ARGS(end), time_text,
 			 pgr_standby_signal_is_of_a_primary() ? "primary" : "standby");
 	for (; n < PIECES && !XLogRecPtrIsInvalid(to); n++)
 	{
-		XLogRecPtr	from = piece_before(to);
-		char		digest[DIGEST_SIZE];
+		XLogRecPtr from = piece_before(to);
+		char digest[DIGEST_SIZE];
 		const char *name;
-		Holders		holders;
+		Holders holders;
 
 		find_holders(from, &holders);
 		name = file_in_use(&holders);
@@ -218,17 +216,17 @@ pgr_wal_sum_up(char *words, size_t size)
 
 typedef struct Line
 {
-	TimeLineID	own;			/* whose history is asked */
-	TimeLineID	timeline;
-	bool		is_ancestor;	/* or the same */
-	XLogRecPtr	left_at;		/* 0: never */
+	TimeLineID own; /* whose history is asked */
+	TimeLineID timeline;
+	bool is_ancestor;	/* or the same */
+	XLogRecPtr left_at; /* 0: never */
 } Line;
 
 static void
 look_at_line(void *argument)
 {
-	Line	   *line = argument;
-	List	   *history = readTimeLineHistory(line->own);
+	Line *line = argument;
+	List *history = readTimeLineHistory(line->own);
 
 	line->is_ancestor = tliInHistory(line->timeline, history);
 	line->left_at = line->is_ancestor ? tliSwitchPoint(line->timeline, history, NULL) : InvalidXLogRecPtr;
@@ -237,20 +235,20 @@ look_at_line(void *argument)
 static bool
 is_in_history(TimeLineID timeline, XLogRecPtr end, char *words, size_t size)
 {
-	Line		line = {.timeline = timeline};
-	XLogRecPtr	own_end = end_of_wal(&line.own);
-	char		error[256];
+	Line line = {.timeline = timeline};
+	XLogRecPtr own_end = end_of_wal(&line.own);
+	char error[256];
 
 	if (!pgr_guarded(look_at_line, &line, error, sizeof(error)))
 		snprintf(words, size, "cannot read its history: %s", error);
 	else if (!line.is_ancestor)
 		snprintf(words, size, "was never on timeline %u", timeline);
 	else if (!XLogRecPtrIsInvalid(line.left_at) && end > line.left_at)
-		snprintf(words, size, "left timeline %u at %X/%X, before %X/%X",
-				 timeline, LSN_FORMAT_ARGS(line.left_at), LSN_FORMAT_ARGS(end));
+		snprintf(words, size, "left timeline %u at %X/%X, before %X/%X", timeline, LSN_FORMAT_ARGS(line.left_at),
+				 LSN_FORMAT_ARGS(end));
 	else if (end > own_end)
-		snprintf(words, size, "has WAL up to %X/%X only, not up to %X/%X",
-				 LSN_FORMAT_ARGS(own_end), LSN_FORMAT_ARGS(end));
+		snprintf(words, size, "has WAL up to %X/%X only, not up to %X/%X", LSN_FORMAT_ARGS(own_end),
+				 LSN_FORMAT_ARGS(end));
 	else
 		return true;
 	return false;
@@ -266,13 +264,13 @@ typedef enum Finding
 static Finding
 compare_piece(XLogRecPtr from, XLogRecPtr to, const char *expected)
 {
-	Holders		holders;
-	Finding		finding = ABSENT;
+	Holders holders;
+	Finding finding = ABSENT;
 
 	find_holders(from, &holders);
 	for (int i = 0; i < holders.n; i++)
 	{
-		char		digest[DIGEST_SIZE];
+		char digest[DIGEST_SIZE];
 
 		if (!digest_piece(holders.names[i], from, to, digest))
 			continue;
@@ -286,14 +284,12 @@ compare_piece(XLogRecPtr from, XLogRecPtr to, const char *expected)
 bool
 pgr_wal_has_all(const char *summary, char *words, size_t size)
 {
-	char		copy[PGR_WAL_SUMMARY_SIZE];
-	char	   *rest = NULL,
-			   *expected;
-	TimeLineID	timeline;
-	uint32		high,
-				low;
-	int			digests = 0;
-	XLogRecPtr	to;
+	char copy[PGR_WAL_SUMMARY_SIZE];
+	char *rest = NULL, *expected;
+	TimeLineID timeline;
+	uint32 high, low;
+	int digests = 0;
+	XLogRecPtr to;
 
 	/* until the newest piece was found to be the same */
 	strlcpy(words, "was told of no WAL", size);
@@ -309,13 +305,12 @@ pgr_wal_has_all(const char *summary, char *words, size_t size)
 	expected = strtok_r(copy + digests, " ", &rest);
 	for (int i = 0; i < PIECES && expected != NULL && !XLogRecPtrIsInvalid(to); i++)
 	{
-		XLogRecPtr	from = piece_before(to);
-		Finding		finding = compare_piece(from, to, expected);
+		XLogRecPtr from = piece_before(to);
+		Finding finding = compare_piece(from, to, expected);
 
 		if (finding == OTHER)
 		{
-			snprintf(words, size, "has other WAL between %X/%X and %X/%X",
-					 LSN_FORMAT_ARGS(from), LSN_FORMAT_ARGS(to));
+			snprintf(words, size, "has other WAL between %X/%X and %X/%X", LSN_FORMAT_ARGS(from), LSN_FORMAT_ARGS(to));
 			return false;
 		}
 		if (finding == ABSENT && i > 0)

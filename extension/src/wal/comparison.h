@@ -19,4 +19,4 @@ extern bool pgr_wal_sum_up(char *words, size_t size);
 /* Whether all that was summed up is here; otherwise "words" say what is not. */
 extern bool pgr_wal_has_all(const char *summary, char *words, size_t size);
 
-#endif							/* PGR_COMPARISON_H */
+#endif /* PGR_COMPARISON_H */

@@ -13,4 +13,4 @@
  */
 extern bool pgr_minimal_level_leave(void);
 
-#endif							/* PGR_MINIMAL_LEVEL_H */
+#endif /* PGR_MINIMAL_LEVEL_H */

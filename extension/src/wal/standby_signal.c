@@ -33,7 +33,7 @@ static bool
 make_signal(bool of_a_primary)
 {
 	if (of_a_primary && mknod(STANDBY_SIGNAL_FILE, S_IFSOCK | S_IRUSR | S_IWUSR, 0) == 0)
-		return pgr_fsync_path(".");
+		return pgr_file_fsync(".");
 	return pgr_file_write(STANDBY_SIGNAL_FILE, OF_A_PRIMARY, of_a_primary ? strlen(OF_A_PRIMARY) : 0);
 }
 

@@ -17,9 +17,7 @@
 static bool
 history_line(const char *line, TimeLineID *timeline, XLogRecPtr *end)
 {
-	unsigned int tli,
-				high,
-				low;
+	unsigned int tli, high, low;
 
 	if (sscanf(line, " %u %X/%X", &tli, &high, &low) != 3)
 		return false;
@@ -31,11 +29,9 @@ history_line(const char *line, TimeLineID *timeline, XLogRecPtr *end)
 PgrHistory
 pgr_history_read(TimeLineID timeline, TimeLineID *parent, XLogRecPtr *fork)
 {
-	char		path[MAXPGPATH];
-	char	   *text,
-			   *line,
-			   *rest;
-	size_t		length;
+	char path[MAXPGPATH];
+	char *text, *line, *rest;
+	size_t length;
 
 	*parent = 0;
 	*fork = InvalidXLogRecPtr;
@@ -57,24 +53,26 @@ pgr_history_read(TimeLineID timeline, TimeLineID *parent, XLogRecPtr *fork)
 }
 
 void
-pgr_placeholder_text(char *out, size_t size, TimeLineID timeline)
+pgr_history_placeholder_text(char *out, size_t size, TimeLineID timeline)
 {
-	snprintf(out, size, PGR_PLACEHOLDER_MARK ": timeline %u was never used; it only keeps the number.\n"
-			 "%u\t0/1\tplaceholder of pg_replica\n", timeline, timeline > 1 ? timeline - 1 : 1);
+	snprintf(out, size,
+			 PGR_PLACEHOLDER_MARK ": timeline %u was never used; it only keeps the number.\n"
+								  "%u\t0/1\tplaceholder of pg_replica\n",
+			 timeline, timeline > 1 ? timeline - 1 : 1);
 }
 
 bool
 pgr_history_of_ancestor(const char *history, size_t length, TimeLineID timeline, size_t *cut)
 {
-	size_t		at = 0;
+	size_t at = 0;
 
 	while (at < length)
 	{
 		const char *end = memchr(history + at, '\n', length - at);
-		size_t		size = end ? (size_t) (end - (history + at)) : length - at;
-		char		line[128];
-		TimeLineID	found;
-		XLogRecPtr	position;
+		size_t size = end ? (size_t) (end - (history + at)) : length - at;
+		char line[128];
+		TimeLineID found;
+		XLogRecPtr position;
 
 		strlcpy(line, history + at, Min(size + 1, sizeof(line)));
 		if (line[0] != '#' && history_line(line, &found, &position) && found == timeline)
@@ -89,18 +87,18 @@ pgr_history_of_ancestor(const char *history, size_t length, TimeLineID timeline,
 
 typedef struct Numbers
 {
-	int			n;
-	TimeLineID	number[PGR_HISTORIES_MAX];
+	int n;
+	TimeLineID number[PGR_HISTORIES_MAX];
 } Numbers;
 
 static bool
 collect_number(const char *directory, const char *name, void *argument)
 {
-	Numbers    *numbers = argument;
+	Numbers *numbers = argument;
 	unsigned int number;
 
-	if (strlen(name) == strlen("00000000.history") && IsTLHistoryFileName(name) &&
-		sscanf(name, "%08X", &number) == 1 && numbers->n < PGR_HISTORIES_MAX)
+	if (strlen(name) == strlen("00000000.history") && IsTLHistoryFileName(name) && sscanf(name, "%08X", &number) == 1 &&
+		numbers->n < PGR_HISTORIES_MAX)
 		numbers->number[numbers->n++] = number;
 	return true;
 }
@@ -108,8 +106,7 @@ collect_number(const char *directory, const char *name, void *argument)
 static int
 compare_numbers(const void *a, const void *b)
 {
-	TimeLineID	left = *(const TimeLineID *) a,
-				right = *(const TimeLineID *) b;
+	TimeLineID left = *(const TimeLineID *) a, right = *(const TimeLineID *) b;
 
 	return left < right ? -1 : left > right;
 }
@@ -120,7 +117,7 @@ pgr_histories(const TimeLineID **number)
 	static Numbers found;
 
 	found.n = 0;
-	if (!pgr_directory_each(XLOGDIR, collect_number, &found))
+	if (!pgr_file_each_in(XLOGDIR, collect_number, &found))
 		return -1;
 	qsort(found.number, found.n, sizeof(TimeLineID), compare_numbers);
 	*number = found.number;
@@ -131,15 +128,15 @@ int
 pgr_strange_histories_remove(TimeLineID above, const TimeLineID *line, int n)
 {
 	const TimeLineID *number;
-	int			found = pgr_histories(&number);
-	int			removed = 0;
+	int found = pgr_histories(&number);
+	int removed = 0;
 
 	for (int i = 0; i < found; i++)
 	{
-		TimeLineID	parent;
-		XLogRecPtr	fork;
-		char		path[MAXPGPATH];
-		bool		known = number[i] <= above;
+		TimeLineID parent;
+		XLogRecPtr fork;
+		char path[MAXPGPATH];
+		bool known = number[i] <= above;
 
 		for (int k = 0; k < n; k++)
 			known = known || line[k] == number[i];
@@ -148,7 +145,7 @@ pgr_strange_histories_remove(TimeLineID above, const TimeLineID *line, int n)
 			removed++;
 	}
 	if (removed > 0)
-		(void) pgr_fsync_path(XLOGDIR);
+		(void) pgr_file_fsync(XLOGDIR);
 	return removed;
 }
 
@@ -156,12 +153,10 @@ pgr_strange_histories_remove(TimeLineID above, const TimeLineID *line, int n)
 static bool
 has_byte(TimeLineID newest, TimeLineID timeline, XLogRecPtr position)
 {
-	char		path[MAXPGPATH];
-	char	   *text,
-			   *line,
-			   *rest;
-	size_t		length;
-	bool		found = false;
+	char path[MAXPGPATH];
+	char *text, *line, *rest;
+	size_t length;
+	bool found = false;
 
 	TLHistoryFilePath(path, newest);
 	text = pgr_file_read(path, HISTORY_LIMIT, &length);
@@ -169,8 +164,8 @@ has_byte(TimeLineID newest, TimeLineID timeline, XLogRecPtr position)
 		return true;
 	for (line = strtok_r(text, "\n", &rest); line != NULL && !found; line = strtok_r(NULL, "\n", &rest))
 	{
-		TimeLineID	ancestor;
-		XLogRecPtr	end;
+		TimeLineID ancestor;
+		XLogRecPtr end;
 
 		found = history_line(line, &ancestor, &end) && ancestor == timeline && position < end;
 	}
@@ -182,15 +177,15 @@ int
 pgr_unreachable_histories_remove(const ControlFileData *control)
 {
 	const TimeLineID *number;
-	int			found = pgr_histories(&number);
-	TimeLineID	own = Max(control->checkPointCopy.ThisTimeLineID, control->minRecoveryPointTLI);
-	int			removed = 0;
+	int found = pgr_histories(&number);
+	TimeLineID own = Max(control->checkPointCopy.ThisTimeLineID, control->minRecoveryPointTLI);
+	int removed = 0;
 
 	for (int i = found - 1; i >= 0 && number[i] > own; i--)
 	{
-		TimeLineID	parent;
-		XLogRecPtr	fork;
-		char		path[MAXPGPATH];
+		TimeLineID parent;
+		XLogRecPtr fork;
+		char path[MAXPGPATH];
 
 		if (pgr_history_read(number[i], &parent, &fork) != PGR_HISTORY_REAL)
 			continue;
@@ -202,29 +197,28 @@ pgr_unreachable_histories_remove(const ControlFileData *control)
 		removed += unlink(path) == 0;
 	}
 	if (removed > 0)
-		(void) pgr_fsync_path(XLOGDIR);
+		(void) pgr_file_fsync(XLOGDIR);
 	return removed;
 }
 
 int
-pgr_placeholders_remove(void)
+pgr_history_remove_placeholders(void)
 {
 	const TimeLineID *number;
-	int			n = pgr_histories(&number);
-	bool		kept = false;
-	int			removed = 0;
+	int n = pgr_histories(&number);
+	bool kept = false;
+	int removed = 0;
 
 	if (n < 0)
 		return -1;
 	for (int i = n - 1; i >= 0; i--)
 	{
-		TimeLineID	parent;
-		XLogRecPtr	fork;
-		char		path[MAXPGPATH];
-		bool		joined = i + 1 < n && number[i + 1] == number[i] + 1;
+		TimeLineID parent;
+		XLogRecPtr fork;
+		char path[MAXPGPATH];
+		bool joined = i + 1 < n && number[i + 1] == number[i] + 1;
 
-		if (pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_REAL ||
-			(joined && kept))
+		if (pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_REAL || (joined && kept))
 		{
 			kept = true;
 			continue;
@@ -235,6 +229,6 @@ pgr_placeholders_remove(void)
 			removed++;
 	}
 	if (removed > 0)
-		(void) pgr_fsync_path(XLOGDIR);
+		(void) pgr_file_fsync(XLOGDIR);
 	return removed;
 }

@@ -13,7 +13,7 @@
 #define PGR_HISTORIES_MAX 4096
 
 /* The first line of a placeholder history file. */
-#define PGR_PLACEHOLDER_MARK	"# pg_replica placeholder"
+#define PGR_PLACEHOLDER_MARK "# pg_replica placeholder"
 
 typedef enum PgrHistory
 {
@@ -32,23 +32,22 @@ extern PgrHistory pgr_history_read(TimeLineID timeline, TimeLineID *parent, XLog
  * The timelines that have a history file in pg_wal, in their order, until the
  * next call.  Returns their count, -1 if pg_wal could not be read.
  */
-extern int	pgr_histories(const TimeLineID **number);
+extern int pgr_histories(const TimeLineID **number);
 
 /*
  * Content of a placeholder for this number, and of the history that an
  * ancestor "timeline" must have had, given the history of a descendant (cut
  * from it; false if "timeline" is not among the ancestors).
  */
-extern void pgr_placeholder_text(char *out, size_t size, TimeLineID timeline);
-extern bool pgr_history_of_ancestor(const char *history, size_t length,
-									TimeLineID timeline, size_t *cut);
+extern void pgr_history_placeholder_text(char *out, size_t size, TimeLineID timeline);
+extern bool pgr_history_of_ancestor(const char *history, size_t length, TimeLineID timeline, size_t *cut);
 
 /*
  * Removes the histories of timelines behind "above" that are not among "line":
  * Postgres takes the last that it has for the one to reach, and would wait for
  * it for ever.  It looks for them when it starts.  Returns how many were removed.
  */
-extern int	pgr_strange_histories_remove(TimeLineID above, const TimeLineID *line, int n);
+extern int pgr_strange_histories_remove(TimeLineID above, const TimeLineID *line, int n);
 
 /*
  * Removes the placeholders that nothing real comes after: Postgres would take
@@ -57,13 +56,13 @@ extern int	pgr_strange_histories_remove(TimeLineID above, const TimeLineID *line
  * in between.  Needs no shared memory.  Returns how many were removed, -1 if
  * pg_wal could not be read.
  */
-extern int	pgr_placeholders_remove(void);
+extern int pgr_history_remove_placeholders(void);
 
 /*
  * Removes the histories of the newest timelines that this data is not on: it
  * went on behind their fork, or on another timeline.  Postgres would want to
  * reach them, and not start.  Returns how many were removed.
  */
-extern int	pgr_unreachable_histories_remove(const ControlFileData *control);
+extern int pgr_unreachable_histories_remove(const ControlFileData *control);
 
-#endif							/* PGR_TIMELINE_HISTORY_H */
+#endif /* PGR_TIMELINE_HISTORY_H */

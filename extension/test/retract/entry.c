@@ -137,7 +137,7 @@ _PG_init(void)
 
 	if (!process_shared_preload_libraries_in_progress)
 		return;
-	pgr_config_define();
+	pgr_settings_define();
 	lost_records_init();
 	if (IsUnderPostmaster || !IsPostmasterEnvironment)
 		return;
@@ -153,5 +153,5 @@ _PG_init(void)
 		ereport(LOG, (errmsg("the server starts without a rewind")));
 		(void) __real_unlink(ORDER);
 	}
-	pgr_boot_note();
+	pgr_machine_note_boot();
 }

@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P2;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P2;
 
 import java.io.IOException;
 import java.net.ServerSocket;
@@ -21,7 +21,7 @@ class AddedServerTest {
     private static final String NAMES = "select string_agg(node, ' ' order by node) from pg_replica.members()";
 
     @Test
-    @Promise({P2, P11})
+    @Guards({P2, P11})
     void theOthersLearnOfIt() throws IOException {
         try (var cluster = Cluster.of(4).create()) {
             var added = cluster.nodes().getLast();

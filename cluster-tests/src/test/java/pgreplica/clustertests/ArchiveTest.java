@@ -1,9 +1,9 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
-import static pgreplica.clustertests.P.P5;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
+import static pgreplica.clustertests.Guarantee.P5;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -34,7 +34,7 @@ class ArchiveTest {
     private static final int SEGMENT_BYTES = 16 * 1024 * 1024;
 
     /** As a standby it removes WAL that is older than needed, archived or not, unless it is kept. */
-    @Test @Promise({P4, P11})
+    @Test @Guards({P4, P11})
     void aFormerPrimaryThatFollowsArchivesWhatItHadNot() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").set("wal_keep_size", "0")
                 .set("min_wal_size", "32MB").start()) {
@@ -64,7 +64,7 @@ class ArchiveTest {
     }
 
     /** It had one more commit than the others, so the segments are taken away from it. */
-    @Test @Promise({P4, P11})
+    @Test @Guards({P4, P11})
     void aFormerPrimaryThatIsRewoundArchivesWhatItHadNot() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
             var former = cluster.awaitPrimary();
@@ -84,7 +84,7 @@ class ArchiveTest {
      * A new primary removes old WAL, and hands in before what it does not know to be archived. The others archived all that came
      * with the copy of the data, and a command that replaces nothing would refuse it for ever.
      */
-    @Test @Promise({P4, P11})
+    @Test @Guards({P4, P11})
     void aNewPrimaryArchivesNothingTwice() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").set("wal_keep_size", "0")
                 .set("min_wal_size", "32MB").start()) {
@@ -108,7 +108,7 @@ class ArchiveTest {
      * A restore finds the latest timeline number by number. Here ten are left out, and one of them was used by a node that
      * nobody heard of: its history stays, and keeps nobody from handing in the others.
      */
-    @Test @Promise({P4, P5})
+    @Test @Guards({P4, P5})
     void noTimelineNumberIsMissing() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
             var survivor = cluster.others(cluster.awaitPrimary()).getFirst();

@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -33,7 +33,7 @@ class BackupToolsTest {
     private static final String CRON = "0 2 * * * ";
 
     @Test
-    @Promise({P4, P11})
+    @Guards({P4, P11})
     @Tag("long")
     void pgBackRestGoesOnWithTheNewPrimary() throws IOException {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v pgbackrest")).ok(), "no pgBackRest");

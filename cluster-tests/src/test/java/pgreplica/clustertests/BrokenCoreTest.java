@@ -1,10 +1,10 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P14;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P14;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -31,12 +31,12 @@ class BrokenCoreTest {
     private static final Duration LIMIT = Duration.ofSeconds(15);
 
     /** A signal is the way of most deaths. */
-    @Test @Promise({P14, P11}) @Timeout(180)
+    @Test @Guards({P14, P11}) @Timeout(180)
     void itDiesOfASignalAndTheServerAndItsClientsGoOn() throws Exception {
         die(Map.of("endless recursion", "SIGSEGV"));
     }
 
-    @Test @Promise({P14, P11}) @Timeout(300) @Tag("long")
+    @Test @Guards({P14, P11}) @Timeout(300) @Tag("long")
     void whateverItDiesOfTheServerAndItsClientsGoOn() throws Exception {
         var ways = new LinkedHashMap<String, String>();
         ways.put("division by zero", "SIGFPE");
@@ -82,7 +82,7 @@ class BrokenCoreTest {
     }
 
     /** It had ordered new data, and did not come to the restart. At a later one the source may be gone, or no primary any more. */
-    @Test @Promise({P7, P11}) @Timeout(180)
+    @Test @Guards({P7, P11}) @Timeout(180)
     void itsSuccessorCarriesOutWhatItHadOrdered() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var primary = cluster.awaitPrimary();
@@ -117,7 +117,7 @@ class BrokenCoreTest {
     }
 
     /** Nothing of it renews the lease, and nobody has to do anything about that. */
-    @Test @Promise({P14, P2}) @Timeout(180) @Tag("long")
+    @Test @Guards({P14, P2}) @Timeout(180) @Tag("long")
     void aCoreThatNeverReturnsLosesItsLease() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var former = cluster.awaitPrimary();
@@ -142,7 +142,7 @@ class BrokenCoreTest {
     }
 
     /** A postmaster with a crash waits five seconds for its children before it kills them, and serves nobody meanwhile. */
-    @Test @Promise({P14, P11}) @Timeout(180)
+    @Test @Guards({P14, P11}) @Timeout(180)
     void aCrashDoesNotWaitForACoreThatNeverReturns() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var node = cluster.awaitPrimary();

@@ -2,9 +2,9 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P5;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P5;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.util.List;
 
@@ -22,7 +22,7 @@ import pgreplica.harness.run.Exec;
 @Timeout(200)
 class ByHandTest {
     /** Safety rule A3: no appointment explains its timeline, so it takes no writes, and is cloned instead of rewound. */
-    @Test @Promise({P2, P5, P7})
+    @Test @Guards({P2, P5, P7})
     void whoIsPromotedByHandTakesNoWritesAndIsCloned() throws Exception {
         SharedCluster.use(cluster -> {
             cluster.prepareLedger();

@@ -2,7 +2,7 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -44,7 +44,7 @@ class ClientsTest {
         cluster.close();
     }
 
-    @Test @Promise(P11) @Tag("long")
+    @Test @Guards(P11) @Tag("long")
     void psqlFollows() {
         assertThat(psql("before")).isTrue();
         var former = cluster.awaitPrimary();
@@ -62,7 +62,7 @@ class ClientsTest {
                 cluster.uri(), "-c", "insert into followed values ('psql', " + number + ")")).ok();
     }
 
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void pgjdbcFollows() throws SQLException {
         var connection = jdbc();
         insert(connection, 0);
@@ -94,7 +94,7 @@ class ClientsTest {
                 cluster.blueprint().passwords().application());
     }
 
-    @Test @Promise(P11) @Tag("long")
+    @Test @Guards(P11) @Tag("long")
     void nodesPostgresPackageFollows(@TempDir Path directory) throws IOException {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v node && command -v npm")).ok(), "Node.js is not installed");
         Exec.run(List.of("npm", "install", "--prefix", directory.toString(), "--no-audit", "--no-fund", "postgres@3"));

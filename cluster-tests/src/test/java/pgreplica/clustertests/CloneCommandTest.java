@@ -1,9 +1,9 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -32,7 +32,7 @@ class CloneCommandTest {
     private static final String COMMAND = "pg_replica.clone_command";
 
     @Test
-    @Promise({P7, P8, P11})
+    @Guards({P7, P8, P11})
     void bringsABackupOnceAndIsNotTrustedBlindly() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false")
                 .set("wal_keep_size", "0").set("min_wal_size", "32MB").start()) {

@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P12;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P12;
 
 import java.time.Duration;
 import java.util.List;
@@ -53,7 +53,7 @@ class ClusterPageTest {
             """;
 
     @Test
-    @Promise({P11, P12})
+    @Guards({P11, P12})
     void thePageShowsAFailoverByItselfAndTextsAsTexts() throws Exception {
         assumeTrue(Browser.isInstalled(), "Chromium and its ChromeDriver are not installed");
         SharedCluster.use(cluster -> {

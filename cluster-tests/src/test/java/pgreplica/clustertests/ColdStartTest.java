@@ -1,9 +1,9 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P5;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P5;
 
 import java.time.Duration;
 import java.util.HashSet;
@@ -21,12 +21,12 @@ import pgreplica.harness.NodeStatus;
 @Tag("cluster")
 class ColdStartTest {
     /** A power cut, and a shutdown that is asked for. */
-    @Test @Promise({P2, P5, P11}) @Timeout(200)
+    @Test @Guards({P2, P5, P11}) @Timeout(200)
     void nodesThatAreEqualAgreeOnOnePrimary() {
         startTogether(2);
     }
 
-    @Test @Promise({P2, P5, P11}) @Timeout(900) @Tag("long")
+    @Test @Guards({P2, P5, P11}) @Timeout(900) @Tag("long")
     void nodesThatAreEqualAgreeOnOnePrimaryEachTime() {
         startTogether(20);
     }

@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P15;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P15;
 
 import java.time.Duration;
 import java.util.Map;
@@ -27,7 +27,7 @@ class CollationTest {
      * It would be preferred for its priority, and is passed over; members() and check() say why. Allowed by a reload, it
      * is promoted, and says what is to be done; then it is the other two that sort otherwise.
      */
-    @Test @Promise({P11, P15})
+    @Test @Guards({P11, P15})
     void whoSortsOtherwiseIsPromotedOnlyWhenThatIsAllowed() {
         try (var cluster = Cluster.of(3).create()) {
             var later = PgInstall.systemWithLaterLibc(cluster.blueprint().version());

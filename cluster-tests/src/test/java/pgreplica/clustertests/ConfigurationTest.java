@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P12;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P12;
 
 import java.io.IOException;
 import java.net.ServerSocket;
@@ -80,7 +80,7 @@ class ConfigurationTest {
                 new Mistake("recovery_min_apply_delay", "1h", "it is not used", false));
     }
 
-    @Test @Promise(P12) @Timeout(400)
+    @Test @Guards(P12) @Timeout(400)
     void everyMistakeIsNamedInTheLogAndInCheck() throws IOException {
         try (var cluster = Cluster.of(1).start()) {
             var node = cluster.nodes().getFirst();
@@ -125,7 +125,7 @@ class ConfigurationTest {
     }
 
     /** Where it is to listen is taken, or is no address: it says so, goes on trying, and needs no other help than that. */
-    @Test @Promise(P12) @Timeout(180)
+    @Test @Guards(P12) @Timeout(180)
     void aPortThatCannotBeListenedOnIsNamed() throws IOException {
         try (var cluster = Cluster.of(1).start(); var taken = new ServerSocket(0)) {
             var node = cluster.nodes().getFirst();
@@ -145,7 +145,7 @@ class ConfigurationTest {
     }
 
     /** Nothing else ails a standby that the primary does not let in, and it only stays behind. */
-    @Test @Promise(P12) @Timeout(180)
+    @Test @Guards(P12) @Timeout(180)
     void aPasswordThatThePrimaryRefusesIsNamed() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var standby = cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst();
@@ -166,7 +166,7 @@ class ConfigurationTest {
     }
 
     /** Only a start reads the files in earnest, and no operator chooses when a node restarts itself. */
-    @Test @Promise({P11, P12}) @Timeout(180) @Tag("essential")
+    @Test @Guards({P11, P12}) @Timeout(180) @Tag("essential")
     void aMistakeMadeUnderARunningServerStopsNoRestartInPlace() throws IOException {
         try (var cluster = Cluster.of(3).set("work_mem", "5MB").configInside().create()) {
             cluster.nodes().forEach(started -> started.launchedBy(Habits.pgCtl(started)));
@@ -198,7 +198,7 @@ class ConfigurationTest {
     }
 
     /** A reload only says that it cannot read a new key; a start fails. */
-    @Test @Promise(P11) @Timeout(180)
+    @Test @Guards(P11) @Timeout(180)
     void whatKeepsARestartedServerFromStartingCostsNoVote() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();

@@ -1,7 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.nio.file.Files;
 import java.util.Optional;
@@ -17,7 +17,7 @@ import pgreplica.harness.Node;
 @Timeout(180)
 class ConnectionCheckTest {
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void aPasswordThatNoOtherServerTakesIsNamed() throws Exception {
         SharedCluster.use(cluster -> {
             var standbys = cluster.others(cluster.awaitPrimary());

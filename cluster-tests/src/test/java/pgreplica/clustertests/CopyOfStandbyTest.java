@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,7 +24,7 @@ class CopyOfStandbyTest {
     private static final String NOT_REPLICATED = "extension";
 
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     void sparesThePrimary() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
@@ -55,7 +55,7 @@ class CopyOfStandbyTest {
 
     /** What the standby has of them is old. */
     @Test
-    @Promise(P7)
+    @Guards(P7)
     void isNoneWhereThePrimaryDoesNotShowItsFiles() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();

@@ -1,7 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.util.regex.Pattern;
@@ -22,7 +22,7 @@ class CrashAfterPromotionTest {
     private static final Pattern CONSISTENT = Pattern.compile("consistent recovery state reached at (\\S+)");
 
     @Test
-    @Promise(P7)
+    @Guards(P7)
     @Timeout(300)
     void nobodyReadsFromItBeforeItsDataIsConsistent() throws IOException {
         try (var cluster = Cluster.of(3).create()) {

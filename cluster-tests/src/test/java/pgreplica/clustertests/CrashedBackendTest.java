@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
 
 import java.time.Duration;
 import java.util.List;
@@ -24,7 +24,7 @@ import pgreplica.harness.wire.Session;
 class CrashedBackendTest {
     private static final Duration LIMIT = Duration.ofSeconds(10);
 
-    @Test @Promise({P4, P11}) @Timeout(180) @Tag("essential")
+    @Test @Guards({P4, P11}) @Timeout(180) @Tag("essential")
     void inAsyncModeThePrimaryComesBackWithEveryAcknowledgedCommit() throws Exception {
         // It is frozen for an election, which takes several rounds on a busy machine.
         try (var cluster = Cluster.of(3).set("pg_replica.crash_restart_grace", "20s").start()) {

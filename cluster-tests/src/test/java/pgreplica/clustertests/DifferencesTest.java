@@ -1,7 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -25,7 +25,7 @@ class DifferencesTest {
     private static final String NONE = "none; compared: n1, n2, n3";
 
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void settingsAndAccessThatDifferAreNamedOnce() throws Exception {
         SharedCluster.use(cluster -> {
             // Names, ports and paths differ, as they have to.
@@ -51,7 +51,7 @@ class DifferencesTest {
 
     /** A function that was made on the primary needs its library on each server. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void anExtensionWithoutItsFilesIsNamed() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

@@ -2,7 +2,7 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.util.List;
 import org.junit.jupiter.api.Tag;
@@ -16,7 +16,7 @@ import pgreplica.harness.Cluster;
 @Timeout(180)
 class DryRunTest {
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void operatorsSeeWhoCouldTakeOver() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

@@ -3,8 +3,8 @@ package pgreplica.clustertests;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
 
 import java.util.List;
 import java.util.Set;
@@ -29,7 +29,7 @@ class FailoverSlotsTest {
     /** On the primary: a session of the slot sync worker of a standby. */
     private static final String SYNCS_SLOTS = "application_name like '%slotsync worker'";
 
-    @Test @Promise({P3, P11})
+    @Test @Guards({P3, P11})
     void aSubscriberHasAllThatThePrimaryHasAfterEachFailover() {
         try (var cluster = publisher("quorum").start(); var subscriber = Cluster.of(1).plain().start()) {
             var replica = subscribe(subscriber, cluster);
@@ -64,7 +64,7 @@ class FailoverSlotsTest {
      * The primary has a commit that no standby has. Had the subscriber got it, it would not only have a row too much: it
      * would leave out what the next primary writes at the same place.
      */
-    @Test @Promise(P3)
+    @Test @Guards(P3)
     void aSubscriberGetsNothingThatAFailoverLoses() {
         try (var cluster = publisher("off").start(); var subscriber = Cluster.of(1).plain().start()) {
             var replica = subscribe(subscriber, cluster);
@@ -87,7 +87,7 @@ class FailoverSlotsTest {
     }
 
     /** Who waits for an answer of the frozen primary neither holds up the promotion nor stays there. */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void aFrozenPrimaryHoldsUpNobody() {
         try (var cluster = publisher("quorum").start(); var subscriber = Cluster.of(1).plain().start()) {
             var replica = subscribe(subscriber, cluster);

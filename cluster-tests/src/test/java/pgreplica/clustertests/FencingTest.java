@@ -3,10 +3,10 @@ package pgreplica.clustertests;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P13;
-import static pgreplica.clustertests.P.P14;
-import static pgreplica.clustertests.P.P2;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
+import static pgreplica.clustertests.Guarantee.P14;
+import static pgreplica.clustertests.Guarantee.P2;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -42,7 +42,7 @@ class FencingTest {
      * Its clients still reach it, and one of them writes the whole time (lesson 10). Another one only listens: it would
      * never be told, so its session is ended.
      */
-    @Test @Promise({P2, P11})
+    @Test @Guards({P2, P11})
     void aPrimaryInTheMinorityRefusesWritesWithinItsLease() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).namespaces().start()) {
@@ -71,7 +71,7 @@ class FencingTest {
     }
 
     /** What it hears from the others is lost, what it says arrives: their timers alone would keep it for ever. */
-    @Test @Promise({P2, P11}) @Tag("long")
+    @Test @Guards({P2, P11}) @Tag("long")
     void aPrimaryThatOnlyHearsNothingIsReplaced() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).namespaces().start()) {
@@ -89,7 +89,7 @@ class FencingTest {
         }
     }
 
-    @Test @Promise({P2, P11, P13}) @Tag("essential")
+    @Test @Guards({P2, P11, P13}) @Tag("essential")
     void aFrozenPrimaryAcknowledgesNothingWhenItThaws() throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -124,7 +124,7 @@ class FencingTest {
      * freezes there has passed every check of the commit; when it thaws alone, nobody stops it but itself. It leaves the
      * buffer at the end, or with what does not fit in beside it.
      */
-    @ParameterizedTest @ValueSource(ints = {1, 20_000}) @Promise(P2)
+    @ParameterizedTest @ValueSource(ints = {1, 20_000}) @Guards(P2)
     void anAnswerStillInTheBufferIsNotSentAfterTheThaw(int bytes) throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -170,7 +170,7 @@ class FencingTest {
     }
 
     /** A worker that was stopped by accident needs no more than to be told to go on. */
-    @Test @Promise({P2, P11, P14})
+    @Test @Guards({P2, P11, P14})
     void aStoppedWorkerIsContinuedByTheWatchdog() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -189,7 +189,7 @@ class FencingTest {
      * With the watchdog stopped as well, nothing continues the worker. Nobody tells the backends either: their lease is
      * over, that is all. As soon as the watchdog runs, it brings the worker back, and that brings the node back.
      */
-    @Test @Promise({P2, P11, P14})
+    @Test @Guards({P2, P11, P14})
     void aHungWorkerLosesTheLeaseAndIsBroughtBackByTheWatchdog() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();

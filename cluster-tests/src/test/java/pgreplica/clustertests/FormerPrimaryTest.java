@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.time.Duration;
 import java.util.Random;
@@ -24,7 +24,7 @@ class FormerPrimaryTest {
 
     /** Deposed while it was frozen, and then killed at any moment of its way back. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     void aFormerPrimaryIsBackAfterOneStart() {
         try (var cluster = cluster()) {
             var former = cluster.awaitPrimary();
@@ -48,7 +48,7 @@ class FormerPrimaryTest {
 
     /** Nobody knows of a later timeline, and the others wait for this one. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void afterAnOutageOfAllNobodyWaitsForAnAnswer() {
         try (var cluster = cluster()) {
             var former = cluster.awaitPrimary();

@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
 
 import java.io.IOException;
 import java.nio.file.Path;
@@ -27,7 +27,7 @@ class FormerReleaseTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     @Test
-    @Promise({P3, P11})
+    @Guards({P3, P11})
     @Timeout(300)
     void itIsUpgradedNodeByNodeAndFailsOverMeanwhile() throws IOException {
         var former = System.getenv("PGREPLICA_FORMER");

@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.util.List;
 import java.util.Map;
@@ -26,7 +26,7 @@ import pgreplica.harness.run.Exec;
 class FoundingWithDataTest {
     /** A primary with two standbys, of which one was stopped earlier. */
     @Test
-    @Promise({P8, P11})
+    @Guards({P8, P11})
     @Tag("essential")
     void standbysFromBeforeAreKeptAndTakeOver() {
         try (var cluster = Cluster.of(3).create()) {
@@ -61,7 +61,7 @@ class FoundingWithDataTest {
 
     /** A server that ran with wal_level = minimal, and a copy of it in which somebody tried something; both went on. */
     @Test
-    @Promise(P8)
+    @Guards(P8)
     @Tag("essential")
     void anOperatorDecidesBetweenTwoCopies() {
         try (var cluster = Cluster.of(3).create()) {

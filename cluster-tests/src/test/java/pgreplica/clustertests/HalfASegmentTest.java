@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P2;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P2;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -31,7 +31,7 @@ class HalfASegmentTest {
         cluster.close();
     }
 
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void whoHasNoMoreStarts() {
         var primary = primaryOfHalfASegment();
         var standby = cluster.others(primary).getLast();
@@ -40,7 +40,7 @@ class HalfASegmentTest {
         connectAndCompare(primary);
     }
 
-    @Test @Promise({P2, P11}) @Tag("essential")
+    @Test @Guards({P2, P11}) @Tag("essential")
     void whoHasNoMoreIsPromoted() {
         var primary = primaryOfHalfASegment();
         primary.kill();

@@ -1,9 +1,9 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P13;
-import static pgreplica.clustertests.P.P4;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
+import static pgreplica.clustertests.Guarantee.P4;
 
 import java.time.Duration;
 import java.util.List;
@@ -36,7 +36,7 @@ class HealthCheckTest {
               end if;
             end $$""";
 
-    @Test @Promise({P4, P11, P13})
+    @Test @Guards({P4, P11, P13})
     void aPrimaryThatDoesNotServeWellHandsOverAndLosesNothing() {
         try (var cluster = cluster()) {
             var former = awaitPassing(cluster.awaitPrimary());
@@ -62,7 +62,7 @@ class HealthCheckTest {
     }
 
     /** A check that asks for what is nowhere must not send the cluster round in circles. */
-    @Test @Promise({P11, P13})
+    @Test @Guards({P11, P13})
     void aCheckThatPassesNowhereCostsOneFailover() {
         try (var cluster = cluster()) {
             var former = awaitPassing(cluster.awaitPrimary());
@@ -89,7 +89,7 @@ class HealthCheckTest {
     }
 
     /** Nor is a command waited for that does not end. */
-    @Test @Promise({P11, P13})
+    @Test @Guards({P11, P13})
     void aPrimaryThatNobodyCanReplaceGoesOn() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();

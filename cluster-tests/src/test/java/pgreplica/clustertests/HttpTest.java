@@ -2,10 +2,10 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P12;
-import static pgreplica.clustertests.P.P13;
-import static pgreplica.clustertests.P.P14;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P12;
+import static pgreplica.clustertests.Guarantee.P13;
+import static pgreplica.clustertests.Guarantee.P14;
 
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -77,7 +77,7 @@ class HttpTest {
         cluster.close();
     }
 
-    @Test @Promise({P11, P13})
+    @Test @Guards({P11, P13})
     void exactlyThePrimarySaysThatItIs() throws Exception {
         var former = cluster.awaitPrimary();
         for (var node : cluster.nodes()) {
@@ -138,7 +138,7 @@ class HttpTest {
                 "pg_replica_member_last_heard_seconds{member=\"n2\"}");
     }
 
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void whatCheckFindsIsInTheMetrics() throws IOException, SqlFailure {
         var node = cluster.awaitPrimary();
         awaitMetric(node, "pg_replica_problems 0");
@@ -163,7 +163,7 @@ class HttpTest {
     }
 
     /** An alert that waits for a metric of another name never comes. */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void theAlertsAskForMetricsThatThereAre() throws IOException {
         var node = cluster.awaitPrimary();
         var alerts = Files.readString(Path.of("../packaging/prometheus/alerts.yml"));
@@ -180,7 +180,7 @@ class HttpTest {
     }
 
     /** What the worker published last says otherwise for ever: it is the lease that counts (lesson 31). */
-    @Test @Promise({P13, P14})
+    @Test @Guards({P13, P14})
     void aHungWorkersPrimaryIsNoneWhenItsLeaseIsOver() {
         var former = cluster.awaitPrimary();
         former.freezeTitled("pg_replica watchdog");
@@ -196,7 +196,7 @@ class HttpTest {
                 () -> status(former, "/liveness") == 200 && status(former, "/replica") == 200, cluster::describe);
     }
 
-    @Test @Promise({P12, P14})
+    @Test @Guards({P12, P14})
     void noiseAndSlowClientsStopNobody() throws IOException {
         var primary = cluster.awaitPrimary();
         var processes = primary.processesTitled("pg_replica http");
@@ -245,7 +245,7 @@ class HttpTest {
     }
 
     /** As people have it for Patroni, but for the pace. */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void haproxyFollowsThePrimary(@TempDir Path directory) throws Exception {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v haproxy")).ok(), "HAProxy is not installed");
         int port = ports.getLast();

@@ -2,10 +2,10 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P13;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P3;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -37,12 +37,12 @@ class HungDiskTest {
     }
 
     /** First the primary's, then, as it is a standby, the same disk again. */
-    @Test @Promise({P2, P3, P11, P13}) @Tag("long")
+    @Test @Guards({P2, P3, P11, P13}) @Tag("long")
     void aDataDirectoryWhoseDiskHangs() throws IOException {
         hangTwice("quorum");
     }
 
-    @Test @Promise({P2, P11, P13}) @Tag("long")
+    @Test @Guards({P2, P11, P13}) @Tag("long")
     void aDataDirectoryWhoseDiskHangsInAsyncMode() throws IOException {
         hangTwice("off");
     }
@@ -85,7 +85,7 @@ class HungDiskTest {
      * Its worker waits for the disk with the first vote that it must remember. As a follower it holds up nobody, not
      * even an election.
      */
-    @Test @Promise({P2, P3, P11, P13})
+    @Test @Guards({P2, P3, P11, P13})
     void aStateDirectoryWhoseDiskHangs() throws IOException {
         try (var cluster = Quorums.of(3).create()) {
             var former = cluster.nodes().getFirst();
@@ -126,7 +126,7 @@ class HungDiskTest {
      * What is found first, the trial write or a commit that ends the server, depends on the moment. In both cases the
      * server ends, and it is the operator's to repair the disk and to start it.
      */
-    @Test @Promise({P3, P11, P13}) @Tag("long")
+    @Test @Guards({P3, P11, P13}) @Tag("long")
     void aDataDirectoryThatTurnsReadOnly() throws IOException {
         try (var cluster = Quorums.of(3).create()) {
             var former = cluster.nodes().getFirst();

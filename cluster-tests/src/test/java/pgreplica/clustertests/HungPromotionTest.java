@@ -1,6 +1,6 @@
 package pgreplica.clustertests;
 
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.util.Map;
 
@@ -15,7 +15,7 @@ import pgreplica.harness.Cluster;
 @Tag("cluster")
 @Timeout(180)
 class HungPromotionTest {
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void anotherNodeTakesOverAndItComesBack() {
         try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "600ms").start()) {
             var primary = cluster.awaitPrimary();

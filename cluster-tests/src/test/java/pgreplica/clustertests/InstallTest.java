@@ -1,7 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.io.IOException;
 import java.util.List;
@@ -16,7 +16,7 @@ import pgreplica.harness.Await;
 @Tag("cluster")
 class InstallTest extends OnMachines {
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Timeout(500)
     @Tag("long")
     void asTheManualSays() throws IOException {
@@ -51,7 +51,7 @@ class InstallTest extends OnMachines {
      * nothing.
      */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Timeout(400)
     void inThreeCommands() throws IOException {
         assumeThisIsADebianWithItsServer();
@@ -94,7 +94,7 @@ class InstallTest extends OnMachines {
 
     /** The smallest cluster: the server that is left goes on, because the witness votes for it. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Timeout(400)
     @Tag("long")
     void twoServersAndAWitness() throws IOException {
@@ -127,7 +127,7 @@ class InstallTest extends OnMachines {
 
     /** Commands for the witness do not hit the other cluster of its server. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Timeout(400)
     @Tag("long")
     void aWitnessBesideAnotherCluster() throws IOException {

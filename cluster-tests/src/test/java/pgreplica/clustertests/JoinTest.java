@@ -3,7 +3,7 @@ package pgreplica.clustertests;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -36,7 +36,7 @@ import pgreplica.harness.run.Exec;
 class JoinTest {
     /** Whom the new server asks about the cluster's data demands certificates, admits no backups, or is a witness. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void aServerJoinsAClusterThatRuns() throws IOException {
         try (var cluster = ordinaryServers(4)) {
             for (var node : cluster.nodes()) demandCertificates(cluster, node);
@@ -80,7 +80,7 @@ class JoinTest {
 
     /** Where another program writes the files, found() and join() say what into which. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void othersWriteTheConfiguration() throws IOException {
         try (var cluster = ordinaryServers(3)) {
             cluster.startAll();
@@ -128,7 +128,7 @@ class JoinTest {
      * Where ALTER SYSTEM is forbidden, found() writes the rest, and others can join before its settings are written.
      */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Tag("essential")
     void settingsAreWrittenByHand() throws IOException {
         assumeTrue(Cluster.of(3).majorVersion() >= 17, "allow_alter_system is new in 17");

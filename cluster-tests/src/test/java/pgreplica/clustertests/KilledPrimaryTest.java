@@ -1,12 +1,12 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P14;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P3;
-import static pgreplica.clustertests.P.P4;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P14;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P4;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.time.Duration;
 import java.util.List;
@@ -29,7 +29,7 @@ class KilledPrimaryTest {
     /** Asynchronous standbys follow within this time, also on a machine that does other things. */
     private static final long LAST_MOMENTS_NANOS = Duration.ofSeconds(1).toNanos();
 
-    @Test @Promise({P2, P4, P7, P11}) @Tag("essential")
+    @Test @Guards({P2, P4, P7, P11}) @Tag("essential")
     void allProcessesKilled() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -51,7 +51,7 @@ class KilledPrimaryTest {
     }
 
     /** What the standbys have received and not replayed is half a gigabyte: whoever takes over replays it first. */
-    @Test @Promise({P3, P4, P11}) @Tag("long")
+    @Test @Guards({P3, P4, P11}) @Tag("long")
     void theStandbysHaveMuchToReplay() {
         try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
             var primary = cluster.awaitPrimary();
@@ -85,7 +85,7 @@ class KilledPrimaryTest {
         assertThat(standby.sql(said).values()).containsExactly(List.of("paused", "f"));
     }
 
-    @Test @Promise({P2, P4, P11})
+    @Test @Guards({P2, P4, P11})
     void onlyThePostmasterKilledWhileABackendGoesOn() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -110,7 +110,7 @@ class KilledPrimaryTest {
     }
 
     /** Postgres answers the death of any process that has shared memory with a crash restart. */
-    @Test @Promise({P2, P11, P14}) @Tag("essential")
+    @Test @Guards({P2, P11, P14}) @Tag("essential")
     void onlyTheWorkerKilled() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -130,7 +130,7 @@ class KilledPrimaryTest {
     }
 
     /** One survivor was down while the other received rows: the one with more WAL takes over, whichever it is. */
-    @ParameterizedTest @ValueSource(ints = {0, 1}) @Promise({P4, P11})
+    @ParameterizedTest @ValueSource(ints = {0, 1}) @Guards({P4, P11})
     void theSurvivorWithTheMostWalIsPromoted(int which) {
         try (var cluster = Cluster.of(3).create()) {
             // What is behind has the higher priority, which must not count against data.

@@ -2,9 +2,9 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.util.HashSet;
 import java.util.List;
@@ -32,7 +32,7 @@ class LateFlushTest {
      * n2's WAL receiver waits for its disk, n3 takes over without those bytes, and n2 gets past the fork. Nobody has it
      * rewound yet, because its worker hangs; n4 follows, and n5, whose WAL receiver hangs, would be the second.
      */
-    @Test @Promise({P3, P7, P11})
+    @Test @Guards({P3, P7, P11})
     void whatIsFlushedAfterTheReportConfirmsNothing() throws Exception {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Quorums.of(5).create()) {

@@ -2,10 +2,10 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P13;
-import static pgreplica.clustertests.P.P7;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -44,7 +44,7 @@ class LayoutsTest {
 
     /** By hand with a relative path, by pg_ctl, by Debian's tools; log files, pid files, an archive; no checksums. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Tag("long")
     void startedInEveryWay() throws IOException {
         try (var cluster = Cluster.of(3).configInside().superuser("boss").checksums(false).create()) {
@@ -110,7 +110,7 @@ class LayoutsTest {
      * others alone, as behind a published port (lesson 47).
      */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Tag("long")
     void inContainers() throws IOException {
         assumeTrue(Account.isRoot(), "namespaces need root");
@@ -170,7 +170,7 @@ class LayoutsTest {
      * same.
      */
     @Test
-    @Promise({P7, P11, P13})
+    @Guards({P7, P11, P13})
     @Tag("long")
     void fullAndOverTlsOnly() throws IOException {
         try (var cluster = Cluster.of(3).set("ssl", "on").set("max_connections", "12").create()) {
@@ -218,7 +218,7 @@ class LayoutsTest {
 
     /** The workers talk to each other over it, and WAL is streamed over it. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     void overIpv6() throws IOException {
         assumeTrue(Files.exists(Path.of("/proc/net/if_inet6")), "this machine has no IPv6");
         try (var cluster = Cluster.of(3).create()) {
@@ -246,7 +246,7 @@ class LayoutsTest {
      * postmaster.pid.
      */
     @Test
-    @Promise({P8, P11})
+    @Guards({P8, P11})
     void aStartWaitsForTheEndOfTheServerBefore() throws IOException {
         try (var cluster = Cluster.of(1).create()) {
             var node = cluster.node("n1").start();
@@ -287,7 +287,7 @@ class LayoutsTest {
 
     /** A server with data becomes a cluster's first node, and an ordinary server again. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Tag("long")
     void inAndOutAgain() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").set("max_wal_senders", "20").create()) {

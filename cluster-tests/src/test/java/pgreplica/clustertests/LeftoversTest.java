@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
 
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
@@ -25,7 +25,7 @@ class LeftoversTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     @Test
-    @Promise(P3)
+    @Guards(P3)
     void neitherASwitchoverNorAResetOfAllSettingsLeavesAnythingBehind() throws Exception {
         try (var cluster = Quorums.of(3).set("hot_standby_feedback", "on").set("wal_receiver_status_interval", "1s")
                 .start()) {
@@ -69,7 +69,7 @@ class LeftoversTest {
 
     /** Nobody reads from it any more, and through feedback it keeps rows on the new primary, which has no such slot. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Tag("long")
     void checkOnTheNewPrimaryNamesALogicalSlotThatTheFormerOneHas() {
         try (var cluster = Cluster.of(3).set("wal_level", "logical").set("hot_standby_feedback", "on")
@@ -103,7 +103,7 @@ class LeftoversTest {
 
     /** The operator's ten slots, and as many as Postgres has by default. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void aStandbyIsClonedBesideTheSlotsOfOthers() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
@@ -138,7 +138,7 @@ class LeftoversTest {
     }
 
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void checkNamesWhatCommitsWaitForAndTablesThatARestartEmpties() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
@@ -173,7 +173,7 @@ class LeftoversTest {
     }
 
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void checkNamesWhatWillKeepNodesAndClientsOut() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

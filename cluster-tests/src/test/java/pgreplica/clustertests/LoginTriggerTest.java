@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P2;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P2;
 
 import java.time.Duration;
 
@@ -23,7 +23,7 @@ class LoginTriggerTest {
 
     /** It is no standby, so the trigger would write. Clients have to get in to learn that they are to go on. */
     @Test
-    @Promise({P2, P11})
+    @Guards({P2, P11})
     @Timeout(180)
     void keepsNobodyOutOfAPrimaryThatIsCutOff() throws Exception {
         var builder = Cluster.of(3).namespaces();

@@ -1,9 +1,9 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -31,7 +31,7 @@ class LongWorkTest {
     private static final Duration FIRST_PAUSE = Duration.ofSeconds(1);
 
     /** A node that lost its state directory does not know its data any more, and is cloned. */
-    @Test @Promise({P7, P8, P11})
+    @Test @Guards({P7, P8, P11})
     void aCloningNodeObeysVotesAndTellsItsProgress() {
         try (var cluster = Cluster.of(3).set("pg_replica.clone_max_rate", "900MB").start()) {
             var source = cluster.awaitPrimary();
@@ -65,7 +65,7 @@ class LongWorkTest {
         }
     }
 
-    @Test @Promise({P7, P8, P11})
+    @Test @Guards({P7, P8, P11})
     void aRewindingNodeObeysVotesAndTellsItsProgress() {
         try (var cluster = Cluster.of(3).start()) {
             var rewinding = cluster.awaitPrimary();
@@ -103,7 +103,7 @@ class LongWorkTest {
     }
 
     /** The streams of standbys need one line of pg_hba.conf, a rewind another. Its data is not given up for that. */
-    @Test @Promise({P7, P11})
+    @Test @Guards({P7, P11})
     void aRewindThatIsDeniedWaitsForTheOperator() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();

@@ -1,9 +1,9 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P5;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P5;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -36,7 +36,7 @@ class LostTimelineTest {
     }
 
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Tag("essential")
     void whoWaitsForItFollowsTheFormerPrimary() {
         cluster = Cluster.of(3).syncMode("quorum").create();
@@ -73,7 +73,7 @@ class LostTimelineTest {
      * primary from before is rewound to where this node's WAL ended.
      */
     @Test
-    @Promise({P5, P7})
+    @Guards({P5, P7})
     @Tag("essential")
     void whoWaitsForItIsPromotedWhereItsOwnWalEnds() {
         cluster = Cluster.of(3).syncMode("off").create();
@@ -116,7 +116,7 @@ class LostTimelineTest {
 
     /** Its WAL went on behind the fork before it heard of the new timeline, and then it crashed once more. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Tag("essential")
     void whoCannotReachItStartsOnItsOwnTimeline() throws IOException {
         cluster = Cluster.of(3).start();

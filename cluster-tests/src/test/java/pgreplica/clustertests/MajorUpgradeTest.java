@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,7 +24,7 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 @Timeout(300)
 class MajorUpgradeTest {
-    @Test @Promise({P7, P11}) @Tag("long")
+    @Test @Guards({P7, P11}) @Tag("long")
     void aClusterIsFoundedFromUpgradedData() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", intoArchive("archive")).create()) {
             for (var archive : List.of("archive", "another")) {

@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -40,7 +40,7 @@ class MigrationTest extends OnMachines {
             """;
 
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     void fromPlainReplicationAndBack() throws IOException {
         bootMachines();
         for (var machine : machines) asDistributionsLeaveIt(machine);
@@ -62,7 +62,7 @@ class MigrationTest extends OnMachines {
     }
 
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     void fromPatroni() throws IOException {
         bootMachines();
         installManagers();
@@ -94,7 +94,7 @@ class MigrationTest extends OnMachines {
     }
 
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     void fromRepmgr() throws IOException {
         bootMachines();
         installManagers();

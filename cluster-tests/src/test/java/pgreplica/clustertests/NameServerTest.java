@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P2;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P2;
 
 import java.io.Closeable;
 import java.io.IOException;
@@ -34,7 +34,7 @@ class NameServerTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
 
     /** As long as the name server is silent, everything that was known goes on to be, also to whoever starts anew. */
-    @Test @Promise({P2, P11})
+    @Test @Guards({P2, P11})
     void aSilentNameServerIsNotMissed() throws IOException, SqlFailure {
         assumeTrue(Account.isRoot(), "mount namespaces need root");
         // Servers that look up who connects would keep the nodes waiting.
@@ -73,7 +73,7 @@ class NameServerTest {
     }
 
     /** It comes back at another address. The others find it there, as a standby and as the primary. */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void aNodeThatMovedIsFound() throws IOException {
         assumeTrue(Account.isRoot(), "mount namespaces need root");
         try (var cluster = Cluster.of(3).create(); var names = new SilentNameServer(cluster, Launch.PLAIN)) {
@@ -91,7 +91,7 @@ class NameServerTest {
     }
 
     /** As a host's IPv6 address behind a firewall that knows IPv4 only: it is listed first, and nothing comes back from it. */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void anAddressThatSwallowsEverythingIsNotInsistedOn() throws IOException {
         assumeTrue(Account.isRoot(), "mount namespaces need root");
         try (var cluster = Quorums.of(3).create(); var names = new SilentNameServer(cluster, Launch.PLAIN);

@@ -2,12 +2,12 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P12;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P3;
-import static pgreplica.clustertests.P.P4;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P12;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P4;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.net.ServerSocket;
@@ -31,7 +31,7 @@ import pgreplica.harness.run.Exec;
 @Timeout(240)
 class OperatorsTest {
     /** Asked on a node that is neither the old nor the new primary, while clients write. */
-    @Test @Promise({P2, P4})
+    @Test @Guards({P2, P4})
     void theNamedNodeBecomesPrimaryAndNothingIsLost() throws Exception {
         SharedCluster.use(cluster -> {
             var first = cluster.awaitPrimary();
@@ -55,7 +55,7 @@ class OperatorsTest {
     }
 
     /** PostgreSQL stops the replay of a standby that has less than its primary reports, also outside of the cluster. */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void aStandbyOfTheOperatorsNeedsWhatTheOperatorPlanned() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
@@ -67,7 +67,7 @@ class OperatorsTest {
     }
 
     /** B16: an operator works on the primary's machine, and nobody takes its place meanwhile. */
-    @Test @Promise({P2, P4})
+    @Test @Guards({P2, P4})
     void whilePausedTheLostPrimaryIsWaitedFor() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -93,7 +93,7 @@ class OperatorsTest {
         }
     }
 
-    @Test @Promise({P8, P12})
+    @Test @Guards({P8, P12})
     void aStandbyTakesANewCopyOfTheData() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
@@ -112,7 +112,7 @@ class OperatorsTest {
     }
 
     /** While clients write a server goes for good, and a new one of its name comes. Here the lists of the others change, too. */
-    @Test @Promise({P2, P11})
+    @Test @Guards({P2, P11})
     void aServerIsTakenOutAndAnotherTakenIn() {
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole();
@@ -142,7 +142,7 @@ class OperatorsTest {
     }
 
     /** While clients write, with new lists everywhere, as release 1.0.0 needs them. Here its port is another one. */
-    @Test @Promise({P2, P11}) @Tag("long")
+    @Test @Guards({P2, P11}) @Tag("long")
     void aServerMovesToAnotherAddress() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
@@ -173,7 +173,7 @@ class OperatorsTest {
     }
 
     /** It was taken off the lists first, and counts for every majority until it is taken out. */
-    @Test @Promise(P11) @Tag("long")
+    @Test @Guards(P11) @Tag("long")
     void aServerThatIsOnNoListAnyMoreCanBeTakenOut() {
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole();
@@ -190,7 +190,7 @@ class OperatorsTest {
     }
 
     /** As docs/troubleshooting.md says it: one of three is left, and the other two come back although they were given up. */
-    @Test @Promise({P2, P3, P8})
+    @Test @Guards({P2, P3, P8})
     void aSurvivorGoesOnAlone() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").start()) {
             cluster.awaitWhole();

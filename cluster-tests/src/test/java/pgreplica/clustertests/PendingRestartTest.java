@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -26,7 +26,7 @@ class PendingRestartTest {
     private static final double LONGEST_HANDOVER_MILLIS = 3_000;
 
     @Test
-    @Promise({P4, P11})
+    @Guards({P4, P11})
     void oneCommandRestartsAllServersWhileClientsWrite() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

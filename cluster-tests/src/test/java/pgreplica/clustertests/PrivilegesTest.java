@@ -3,7 +3,7 @@ package pgreplica.clustertests;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
-import static pgreplica.clustertests.P.P12;
+import static pgreplica.clustertests.Guarantee.P12;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -29,7 +29,7 @@ class PrivilegesTest {
             "reinit('n1')", "remove_node('n1')", "add_node('n1')", "force_new_cluster()", "restart()",
             "follow_cluster()", "promote_cluster()");
 
-    @Test @Promise(P12) @Timeout(120)
+    @Test @Guards(P12) @Timeout(120)
     void monitorsReadAndNobodyActsWhoWasNotGrantedIt() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(1).start()) {
             cluster.prepareLedger();

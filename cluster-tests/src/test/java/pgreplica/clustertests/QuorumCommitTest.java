@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -35,7 +35,7 @@ class QuorumCommitTest {
     private static final String TERMINATE = "select pg_terminate_backend(%d)";
 
     /** Postgres itself would answer "COMMIT" with a warning (lesson 2). */
-    @Test @Promise(P3)
+    @Test @Guards(P3)
     void aWaitThatIsCutShortIsNeverAcknowledged() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();
@@ -62,7 +62,7 @@ class QuorumCommitTest {
     }
 
     /** Senders of a NOTIFY commit one after the other. Who waits for its turn has nothing yet that could not be undone. */
-    @Test @Promise(P3)
+    @Test @Guards(P3)
     void aCommitBehindOneThatWaitsCanBeCancelled() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();
@@ -80,7 +80,7 @@ class QuorumCommitTest {
     }
 
     /** A session may want less. It gets what the cluster promises, and its own setting back. */
-    @Test @Promise(P3)
+    @Test @Guards(P3)
     void aWeakerCommitIsRaisedForItsTransactionOnly() throws Exception {
         try (var cluster = quorum(); var session = Session.open(cluster.awaitPrimary().superuser("app"), LIMIT)) {
             var primary = cluster.awaitPrimary();
@@ -106,7 +106,7 @@ class QuorumCommitTest {
     }
 
     /** A standby that has started alone may hold what no quorum has. */
-    @Test @Promise(P3)
+    @Test @Guards(P3)
     void nobodyReadsWhatTheClusterHasNotConfirmed() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();
@@ -130,7 +130,7 @@ class QuorumCommitTest {
     }
 
     /** Whoever gave up and tries again would take one session after the other, until nobody can read. */
-    @Test @Promise({P3, P11})
+    @Test @Guards({P3, P11})
     void commitsThatWaitLeaveSessionsForReaders() throws Exception {
         try (var cluster = quorum(Map.of("wal_receiver_status_interval", "0"))) {
             var primary = cluster.awaitPrimary();
@@ -165,7 +165,7 @@ class QuorumCommitTest {
     }
 
     /** Changed while the cluster runs, and brought back when somebody changes what is the cluster's. */
-    @Test @Promise(P3)
+    @Test @Guards(P3)
     void theSettingFollowsTheMode() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();

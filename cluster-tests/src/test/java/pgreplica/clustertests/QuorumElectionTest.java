@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
 import static pgreplica.clustertests.SentStatement.Outcome.ACKNOWLEDGED;
 
 import java.util.Map;
@@ -27,13 +27,13 @@ import pgreplica.harness.run.ProcessTable;
 class QuorumElectionTest {
 
     /** One standby alone confirmed: it is promoted, also as the slowest, the lowest in priority, or after a restart. */
-    @ParameterizedTest @Promise({P3, P11})
+    @ParameterizedTest @Guards({P3, P11})
     @CsvSource({"0, lowest", "1, restarted"})
     void theStandbyThatConfirmedIsPromoted(int which, String how) {
         loseAllBut(which, how);
     }
 
-    @ParameterizedTest @Promise({P3, P11}) @Tag("long")
+    @ParameterizedTest @Guards({P3, P11}) @Tag("long")
     @CsvSource({"0, plain", "1, plain", "1, lowest", "0, slowest"})
     void theStandbyThatConfirmedIsPromotedWhicheverItIs(int which, String how) {
         loseAllBut(which, how);
@@ -83,7 +83,7 @@ class QuorumElectionTest {
     }
 
     /** The primary and one of the two that confirmed are lost at once. */
-    @Test @Promise({P3, P11}) @Tag("long")
+    @Test @Guards({P3, P11}) @Tag("long")
     void fiveNodesLoseTwo() {
         try (var cluster = Quorums.of(5).start()) {
             var primary = cluster.awaitPrimary();
@@ -109,7 +109,7 @@ class QuorumElectionTest {
      * A timeline that was begun, and served nobody, is no history: the node that was left with the commit is chosen, not
      * the one that never had it (A2).
      */
-    @Test @Promise({P3, P11}) @Tag("long")
+    @Test @Guards({P3, P11}) @Tag("long")
     void aPromotionThatReachedNobodyDoesNotOutrankTheCommit() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {
@@ -146,7 +146,7 @@ class QuorumElectionTest {
      * The standby that has most was given up by an operator's word, and comes back with WAL that is past everything the
      * new primary has: its position is a larger number, and confirms nothing (A1).
      */
-    @Test @Promise({P3, P11}) @Tag("long")
+    @Test @Guards({P3, P11}) @Tag("long")
     void aDivergedStandbyConfirmsNothing() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();

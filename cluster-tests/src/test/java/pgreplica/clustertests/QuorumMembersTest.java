@@ -2,9 +2,9 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.util.List;
 import java.util.Map;
@@ -25,7 +25,7 @@ import pgreplica.harness.run.Account;
 @Timeout(300)
 class QuorumMembersTest {
 
-    @Test @Promise({P3, P7})
+    @Test @Guards({P3, P7})
     void bothQuorumsNameTheSameNodesAfterEveryStep() {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -69,7 +69,7 @@ class QuorumMembersTest {
     }
 
     /** One forgot its cluster and is admitted anew, the other confirms nothing: two voters wait for one all the same. */
-    @Test @Promise({P3, P11}) @Tag("long")
+    @Test @Guards({P3, P11}) @Tag("long")
     void whoIsAdmittedAnewIsNoReasonToWaitForNobody() {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -98,7 +98,7 @@ class QuorumMembersTest {
     }
 
     /** In every order, while clients write; and what was promised in a synchronous mode is kept. */
-    @Test @Promise({P3, P11}) @Tag("long")
+    @Test @Guards({P3, P11}) @Tag("long")
     void theModeIsChangedUnderLoad() {
         try (var cluster = Cluster.of(3).start()) {
             var writer = cluster.startWriter(Writer.Options.following(cluster.nodes()).connections(4)).awaitRows(50);
@@ -130,7 +130,7 @@ class QuorumMembersTest {
     }
 
     /** How many standbys a commit waits for, up and down under load; two of five nodes may be lost after any of it. */
-    @Test @Promise({P3, P11}) @Tag("long")
+    @Test @Guards({P3, P11}) @Tag("long")
     void theNumberOfStandbysIsChangedUnderLoad() {
         try (var cluster = Quorums.of(5).start()) {
             var primary = cluster.awaitPrimary();
@@ -156,7 +156,7 @@ class QuorumMembersTest {
     }
 
     /** One streams and cannot vote, the other votes and cannot stream: together they are enough. */
-    @Test @Promise({P3, P11}) @Tag("long")
+    @Test @Guards({P3, P11}) @Tag("long")
     void dataLinkAndControlLinkMayFailSeparately() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).set("wal_receiver_timeout", "3s").namespaces().start()) {
@@ -182,7 +182,7 @@ class QuorumMembersTest {
     }
 
     /** Nobody can stream from the primary, everybody hears it: another node takes over that the others can stream from. */
-    @Test @Promise({P3, P11})
+    @Test @Guards({P3, P11})
     void aPrimaryThatNobodyCanStreamFromHandsOver() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {
@@ -203,7 +203,7 @@ class QuorumMembersTest {
     }
 
     /** Without standbys quorum waits for them; quorum_available says so and goes on, and waits again when they are back. */
-    @Test @Promise({P3, P11})
+    @Test @Guards({P3, P11})
     void onlyTheAvailableModeGoesOnWithoutStandbys() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).syncMode("quorum_available").namespaces().start()) {
@@ -228,7 +228,7 @@ class QuorumMembersTest {
     }
 
     /** Two nodes with data and a witness: the survivor with the data is elected, and serves when it has a standby again. */
-    @Test @Promise({P3, P11})
+    @Test @Guards({P3, P11})
     void aWitnessVotesAndHoldsNoData() {
         try (var cluster = Quorums.of(3).create()) {
             var witness = cluster.node("n3");

@@ -2,9 +2,9 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -30,7 +30,7 @@ class QuorumVisibilityTest {
     private static final Duration WATCH = Duration.ofSeconds(4);
 
     /** The primary alone has it, restarts, and is elected again: still nobody sees it until a standby has it. */
-    @Test @Promise(P3)
+    @Test @Guards(P3)
     void aRestartedPrimaryShowsNothingUnconfirmed() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {
@@ -60,7 +60,7 @@ class QuorumVisibilityTest {
     }
 
     /** Its client is gone, the primary lives on: what is not confirmed stays out of sight. */
-    @Test @Promise(P3)
+    @Test @Guards(P3)
     void aWaitThatWasGivenUpShowsNothingUnconfirmed() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -82,7 +82,7 @@ class QuorumVisibilityTest {
     }
 
     /** A time limit inside of a DO block is the only one that meets a commit; what it gives up is in doubt like the rest. */
-    @Test @Promise(P3) @Tag("long")
+    @Test @Guards(P3) @Tag("long")
     void aWaitThatRanOutOfTimeShowsNothingUnconfirmed() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -100,7 +100,7 @@ class QuorumVisibilityTest {
     }
 
     /** An operator's stop is not held up for ever by a commit that nobody confirms, and does not show it either. */
-    @Test @Promise({P3, P11}) @Tag("long")
+    @Test @Guards({P3, P11}) @Tag("long")
     void aFastStopLeavesWhatWaitsInDoubt() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -119,7 +119,7 @@ class QuorumVisibilityTest {
     }
 
     /** A deposed primary stops at once, so that nothing that waits is let go. */
-    @Test @Promise({P3, P7})
+    @Test @Guards({P3, P7})
     void aDeposedPrimaryReleasesNothing() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {

@@ -1,12 +1,12 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P3;
-import static pgreplica.clustertests.P.P4;
-import static pgreplica.clustertests.P.P5;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P4;
+import static pgreplica.clustertests.Guarantee.P5;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Path;
@@ -27,17 +27,17 @@ class RandomFaultsTest {
     private static final String VERSION = System.getenv().getOrDefault("PGREPLICA_PG", "15");
 
     /** What is lost had not reached the survivors, by the positions that history() shows; all else holds as ever. */
-    @Test @Promise({P2, P4, P5, P7, P11}) @Timeout(300) @Tag("long")
+    @Test @Guards({P2, P4, P5, P7, P11}) @Timeout(300) @Tag("long")
     void inAsyncModeTheLossIsWithinWhatHistoryShows(@TempDir Path directory) throws IOException {
         run(3, "off", Duration.ofSeconds(45), directory);
     }
 
-    @Test @Tag("quorum") @Promise({P2, P3, P5, P7, P11}) @Timeout(400) @Tag("long")
+    @Test @Tag("quorum") @Guards({P2, P3, P5, P7, P11}) @Timeout(400) @Tag("long")
     void inQuorumModeNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
         run(3, "quorum", Duration.ofSeconds(100), directory);
     }
 
-    @Test @Tag("quorum") @Promise({P2, P3, P5, P7, P11}) @Timeout(400) @Tag("long")
+    @Test @Tag("quorum") @Guards({P2, P3, P5, P7, P11}) @Timeout(400) @Tag("long")
     void inQuorumModeOnFiveNodesNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
         run(5, "quorum", Duration.ofSeconds(50), directory);
     }

@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -26,7 +26,7 @@ class RecoveryConflictTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     /** One of the standbys is promoted, the other one is needed by it, and both wait for reports that have no end. */
-    @Test @Promise({P3, P11})
+    @Test @Guards({P3, P11})
     void reportsDoNotHoldUpAFailover() throws IOException, SqlFailure {
         try (var cluster = waiting(Quorums.of(3)).set("recovery_min_apply_delay", "1h").start()) {
             cluster.prepareLedger();
@@ -42,7 +42,7 @@ class RecoveryConflictTest {
         }
     }
 
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void theOperatorsDelayIsInForceAgainAfterAFailover() throws IOException, SqlFailure {
         try (var cluster = waiting(Cluster.of(3)).start()) {
             var former = cluster.awaitWhole().awaitPrimary();

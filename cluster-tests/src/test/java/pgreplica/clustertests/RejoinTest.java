@@ -2,11 +2,11 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P10;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
-import static pgreplica.clustertests.P.P7;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P10;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -44,7 +44,7 @@ class RejoinTest {
     private static final long RUNNING_TRANSACTIONS = 56;
 
     /** Three failovers later, and what is taken away from it can be looked for. */
-    @Test @Promise({P4, P7, P10, P11}) @Tag("essential")
+    @Test @Guards({P4, P7, P10, P11}) @Tag("essential")
     void aDivergedPrimaryIsRewound() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -122,7 +122,7 @@ class RejoinTest {
      * The WAL before its last checkpoint is gone, and pg_rewind needs it back to the checkpoint before the fork. What is
      * there of the WAL behind the fork is kept, as before a rewind.
      */
-    @Test @Promise({P4, P7, P11})
+    @Test @Guards({P4, P7, P11})
     void withoutTheWalForARewindItIsCloned() throws IOException {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").start()) {
             var former = cluster.awaitPrimary();
@@ -139,7 +139,7 @@ class RejoinTest {
     }
 
     /** A rewind begins with the recovery from the crash, and here a file stands in its way. */
-    @Test @Promise({P4, P7, P11})
+    @Test @Guards({P4, P7, P11})
     void whatDoesNotRecoverForARewindIsClonedAndItsCommitsAreKept() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -176,7 +176,7 @@ class RejoinTest {
      * pg_wal is a file system of its own, mounted there, which cannot be renamed; another directory is a symbolic link,
      * and the copy has a directory there.
      */
-    @Test @Promise({P7, P8, P11})
+    @Test @Guards({P7, P8, P11})
     void withPartsOfItsDataElsewhereItIsRewoundAndCloned() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").create()) {
@@ -207,7 +207,7 @@ class RejoinTest {
     }
 
     /** What a rewind takes away is more than the state directory has room for, and the node's vote is there as well. */
-    @Test @Promise({P4, P10, P11})
+    @Test @Guards({P4, P10, P11})
     void rewoundWalLeavesRoomForTheVote() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {
@@ -233,7 +233,7 @@ class RejoinTest {
     }
 
     /** Whose last record ended with a page: the next one will begin behind a header that is written with it. */
-    @Test @Promise({P7, P11})
+    @Test @Guards({P7, P11})
     void anIdlePrimaryHasAllThatARewoundNodeNeeds() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -273,7 +273,7 @@ class RejoinTest {
      * Its server was ended in the middle of its work, so a rewind finishes the recovery first; neither a slot nor many
      * subscriptions must prevent that.
      */
-    @Test @Promise({P4, P7, P11})
+    @Test @Guards({P4, P7, P11})
     void aNodeWithALogicalSlotIsRewound() {
         var settings = Cluster.of(3).set("wal_level", "logical").set("max_replication_slots", "20");
         if (settings.majorVersion() >= 18) settings.set("max_active_replication_origins", "20");
@@ -300,7 +300,7 @@ class RejoinTest {
     }
 
     /** The server that its data was to come from was taken out of the cluster while this one was down. */
-    @Test @Promise({P8, P11})
+    @Test @Guards({P8, P11})
     void aCloneWhoseSourceIsNoNodeAnyMoreHasAnother() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var source = cluster.awaitPrimary();
@@ -319,7 +319,7 @@ class RejoinTest {
     }
 
     /** A node whose data directory was replaced by a fresh one clones the cluster's data. */
-    @Test @Promise({P7, P11}) @Tag("essential")
+    @Test @Guards({P7, P11}) @Tag("essential")
     void aWipedNodeClones() throws Exception {
         SharedCluster.use(cluster -> {
             var standby = cluster.others(cluster.awaitPrimary()).getFirst();
@@ -336,7 +336,7 @@ class RejoinTest {
     }
 
     /** Its vote is the second of three: without it the last standby could not take over. Mended, it starts by itself. */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void aNodeWhoseServerDoesNotStartVotes() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -357,7 +357,7 @@ class RejoinTest {
     }
 
     /** First only its slot is gone, then the WAL that it needs as well. */
-    @Test @Promise({P7, P10, P11}) @Tag("long")
+    @Test @Guards({P7, P10, P11}) @Tag("long")
     void aNodeThatWasAwayForLongIsClonedOnlyIfItMust() {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").set("max_slot_wal_keep_size", "32MB").start()) {
             var primary = cluster.awaitPrimary();
@@ -404,7 +404,7 @@ class RejoinTest {
     }
 
     /** It says so elsewhere, tries again less and less often, and needs nobody when there is space. */
-    @Test @Promise({P8, P10, P11})
+    @Test @Guards({P8, P10, P11})
     void aCloneThatFindsTheDiskFullWaitsForSpace() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {
@@ -452,7 +452,7 @@ class RejoinTest {
         }
     }
 
-    @Test @Promise({P7, P8, P11}) @Tag("long")
+    @Test @Guards({P7, P8, P11}) @Tag("long")
     void aCloneThatIsKilledAtAnyMomentIsTriedAgainAndTheOldDataIsThereMeanwhile() throws IOException {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").start()) {
             var former = cluster.awaitPrimary();

@@ -1,10 +1,10 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
-import static pgreplica.clustertests.P.P7;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -36,7 +36,7 @@ class RejoinedDataTest {
     private static final String OF_THE_OPERATOR = "pg_wal/archive/dump.sql";
 
     @Test
-    @Promise({P4, P7, P8, P11})
+    @Guards({P4, P7, P8, P11})
     void holdsWhatTheSourceHoldsAndTheNodesOwnFiles() throws IOException {
         try (var cluster = Cluster.of(3).create()) {
             for (var node : cluster.nodes()) {
@@ -91,7 +91,7 @@ class RejoinedDataTest {
 
     /** It is the same on both servers, and there may be much of it. Archives may refuse what they have already. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void aRewindFetchesNoWalThatIsHere() throws IOException {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "1GB").set("archive_mode", "on")
                 .set("archive_command", "true").start()) {
@@ -123,7 +123,7 @@ class RejoinedDataTest {
 
     /** Checksums are switched on server by server. One diverges before its turn, and most of its pages have none. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     void aNodeWithoutChecksumsCanBeReadAfterARewind() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.others(cluster.awaitPrimary()).getFirst();

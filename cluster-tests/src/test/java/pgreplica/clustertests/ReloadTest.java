@@ -1,7 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.io.IOException;
 import java.net.HttpURLConnection;
@@ -30,7 +30,7 @@ class ReloadTest {
             "pg_replica.expected_differences", "pg_replica.http_listen");
 
     @Test
-    @Promise(P11)
+    @Guards(P11)
     void changedSettingsNeedNoRestart() throws Exception {
         SharedCluster.use(cluster -> {
             var node = cluster.others(cluster.awaitWhole().awaitPrimary()).getLast();

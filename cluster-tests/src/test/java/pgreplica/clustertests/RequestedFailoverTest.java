@@ -2,9 +2,9 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P10;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
+import static pgreplica.clustertests.Guarantee.P10;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -39,7 +39,7 @@ class RequestedFailoverTest {
             end $$""";
 
     /** Asynchronous: what the standbys have not received would be lost, and the primary has no fault. */
-    @Test @Promise(P4)
+    @Test @Guards(P4)
     void aPrimaryIsNotGivenUpForStandbysThatLackItsLastCommits() {
         try (var cluster = Cluster.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -65,7 +65,7 @@ class RequestedFailoverTest {
      * What no session waits for is flushed when the WAL writer comes to it, here in ten seconds. The image that a reader
      * leaves (a hint bit) would have to be rewound if it were flushed later.
      */
-    @Test @Promise(P4)
+    @Test @Guards(P4)
     void whatNobodyWaitsForIsHandedOverAsWell() {
         try (var cluster = Cluster.of(3).set("wal_writer_delay", "10s").start()) {
             var former = cluster.awaitPrimary();
@@ -87,7 +87,7 @@ class RequestedFailoverTest {
     }
 
     /** The next record will begin behind the header of a page that nobody has: nothing to wait for. */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void walThatEndsWithAPageIsHandedOver() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -100,7 +100,7 @@ class RequestedFailoverTest {
     }
 
     /** It has less for a moment, and everything when it takes over. */
-    @ParameterizedTest @ValueSource(strings = {"off", "quorum"}) @Promise(P11) @Tag("long")
+    @ParameterizedTest @ValueSource(strings = {"off", "quorum"}) @Guards(P11) @Tag("long")
     void thePreferredStandbyTakesOver(String mode) {
         try (var cluster = Cluster.of(3).syncMode(mode).start()) {
             var n1 = cluster.awaitPrimary();
@@ -122,7 +122,7 @@ class RequestedFailoverTest {
      * Lessons 35, 37: a logical slot keeps WAL for nobody on the former primary, and nobody would know. A physical one is a copy
      * there from now on.
      */
-    @Test @Promise(P10)
+    @Test @Guards(P10)
     void slotsOfOthersThatStayBehindAreNamed() throws IOException {
         try (var cluster = Cluster.of(3).set("wal_level", "logical").start()) {
             var former = cluster.awaitPrimary();

@@ -1,7 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P10;
+import static pgreplica.clustertests.Guarantee.P10;
 
 import java.util.TreeMap;
 
@@ -21,7 +21,7 @@ class RestartInPlaceTest {
     /** A log file, an inherited pipe: some descriptors differ between a first start and a restart, none with each. */
     private static final long SPARE_DESCRIPTORS = 4;
 
-    @Test @Promise(P10) @Timeout(900)
+    @Test @Guards(P10) @Timeout(900)
     void thirtyRestartsLeakNothing() {
         try (var cluster = Cluster.of(3).start()) {
             restart(cluster);

@@ -1,9 +1,9 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P5;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P5;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -26,7 +26,7 @@ import pgreplica.harness.run.Exec;
 class RestoreTest {
     private static final String ARCHIVE = "../../archive";
 
-    @Test @Promise({P5, P7, P11}) @Tag("long")
+    @Test @Guards({P5, P7, P11}) @Tag("long")
     void aClusterIsFoundedFromAPointInTime() throws IOException {
         try (var cluster = Quorums.of(3).configInside().set("archive_mode", "on")
                 .set("archive_command", "test ! -e " + ARCHIVE + "/%f && cp %p " + ARCHIVE + "/%f").create()) {

@@ -1,7 +1,7 @@
 package pgreplica.clustertests;
 
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.time.Duration;
 import java.util.HashMap;
@@ -29,7 +29,7 @@ class RetractRecordsTest {
     private static final String FILES = "files were created, truncated or removed behind the fork";
 
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(300)
     void whatChangesFilesIsLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, """
@@ -172,7 +172,7 @@ class RetractRecordsTest {
 
     /** Each table of transactions loses its first file. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(300)
     void forgottenTransactionsAreLeftToARewind() throws Exception {
         var reason = "the status of old transactions was removed behind the fork";

@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -46,7 +46,7 @@ class RetractRoundsTest {
     private final Map<Node, Map<String, String>> settings = new HashMap<>();
 
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(36000)
     @Tag("long")
     void whoeverCutsItsWalIsTheSameAsTheNewPrimary() throws Exception {

@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.nio.file.Files;
 import java.time.Duration;
@@ -42,7 +42,7 @@ class RetractStateTest {
             insert into wide select i, repeat('w', 900) from generate_series(1, 3000) i;""";
 
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(300)
     void whatReplayCannotRestoreIsLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(false, SCHEMA)) {
@@ -126,7 +126,7 @@ class RetractStateTest {
 
     /** The fork is where a segment begins, so that the whole cut is to remove files. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(300)
     void whatLostWalLeftBesideTheTablesIsGone() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
@@ -245,7 +245,7 @@ class RetractStateTest {
 
     /** Or the server takes WAL of its new life for summarized, as far as it had come in the old one. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(300)
     void anIncrementalBackupFollowsOneFromBeforeTheCrash() throws Exception {
         assumeTrue(Cluster.of(2).majorVersion() >= 17, "summaries of WAL came with 17");

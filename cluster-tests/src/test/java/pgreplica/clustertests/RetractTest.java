@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -43,7 +43,7 @@ class RetractTest {
             create table unused as select * from lost;""";
 
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(300)
     void whatReplayCannotRestoreIsLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
@@ -69,7 +69,7 @@ class RetractTest {
 
     /** Settings, a crash of the machine, files that no WAL tells of. */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(300)
     void whatWalDoesNotTellIsLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
@@ -127,7 +127,7 @@ class RetractTest {
      * was cut short. The machine loses power again and again while the WAL is cut.
      */
     @Test
-    @Promise({P7, P11})
+    @Guards({P7, P11})
     @Timeout(300)
     void whatLostTransactionsDidIsTakenBack() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA);

@@ -1,8 +1,8 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -29,7 +29,7 @@ class RollingRestartTest {
     private static final double LONGEST_HANDOVER_MILLIS = 3_000;
 
     /** Each comes back with a setting that all others get later. */
-    @Test @Promise({P4, P11}) @Timeout(300)
+    @Test @Guards({P4, P11}) @Timeout(300)
     void everyNodeRestartedUnderLoadLosesNothing() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -52,7 +52,7 @@ class RollingRestartTest {
     }
 
     /** Only one server has the higher setting when it becomes primary. Postgres stops replay on the others until they have it, too. */
-    @Test @Promise(P11) @Timeout(200)
+    @Test @Guards(P11) @Timeout(200)
     void standbysWithLessRoomThanTheirPrimaryGoOnReplaying() {
         try (var cluster = Cluster.of(3).start()) {
             var raised = cluster.others(cluster.awaitPrimary()).getFirst();
@@ -71,7 +71,7 @@ class RollingRestartTest {
     }
 
     /** As docs/operations.md says it: only who starts as no standby notes in the WAL that less is needed. */
-    @Test @Promise(P11) @Timeout(200) @Tag("long")
+    @Test @Guards(P11) @Timeout(200) @Tag("long")
     void aSettingThatStandbysNeedCanBeLowered() {
         try (var cluster = Cluster.of(3).set("max_connections", "150").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
@@ -103,7 +103,7 @@ class RollingRestartTest {
     }
 
     /** The recipe of docs/upgrades.md. Each server ends as one of the new programs, and none of them did before its turn. */
-    @Test @Promise({P4, P11}) @Timeout(300) @Tag("long")
+    @Test @Guards({P4, P11}) @Timeout(300) @Tag("long")
     void aMinorUpgradeUnderLoadLosesNothing() throws IOException {
         try (var cluster = Cluster.of(3).configInside().create()) {
             cluster.nodes().forEach(node -> node.launchedBy(Habits.pgCtl(node)));

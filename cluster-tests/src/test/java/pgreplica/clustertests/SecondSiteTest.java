@@ -2,9 +2,9 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P4;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P4;
 
 import java.io.IOException;
 import java.net.URI;
@@ -29,7 +29,7 @@ class SecondSiteTest {
 
     /** One server each: the whole story is in the other test. */
     @Test
-    @Promise({P2, P4})
+    @Guards({P2, P4})
     void theSecondSiteTakesOver() throws IOException {
         try (var first = Cluster.of(1).start(); var second = found(1)) {
             name(second, "host=a1,a2,a3", first);
@@ -63,7 +63,7 @@ class SecondSiteTest {
 
     @Test
     @Tag("long")
-    @Promise({P2, P4, P11})
+    @Guards({P2, P4, P11})
     void theSitesChangePlaces() throws IOException {
         try (var first = Cluster.of(3).start(); var second = found(3)) {
             name(second, "host=a1,a2,a3", first);

@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P12;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P12;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -33,7 +33,7 @@ class SecretTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     /** Each node is one that has both secrets at some time, while workers of the others start anew and have to prove themselves. */
-    @Test @Promise({P11, P12})
+    @Test @Guards({P11, P12})
     void aNewSecretComesWithoutAFailover() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -73,7 +73,7 @@ class SecretTest {
     }
 
     /** A worker that took the defaults of the database would change no password, and nobody would know. */
-    @Test @Promise(P12)
+    @Test @Guards(P12)
     void whatIsSetForClientsKeepsNoPassword() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

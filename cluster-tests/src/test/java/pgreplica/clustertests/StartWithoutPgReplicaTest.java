@@ -2,7 +2,7 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P2;
+import static pgreplica.clustertests.Guarantee.P2;
 
 import java.time.Duration;
 import java.util.List;
@@ -20,7 +20,7 @@ class StartWithoutPgReplicaTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     @Test
-    @Promise(P2)
+    @Guards(P2)
     @Tag("essential")
     void aFormerPrimaryTakesNoWrites() throws Exception {
         SharedCluster.use(cluster -> {

@@ -2,10 +2,10 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P10;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P13;
-import static pgreplica.clustertests.P.P14;
+import static pgreplica.clustertests.Guarantee.P10;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
+import static pgreplica.clustertests.Guarantee.P14;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -37,7 +37,7 @@ class StartsTest {
 
     /** What waits for a restart waits for an operator's: no crash puts it into force, nor what is wrong with it. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Timeout(300)
     @Tag("essential")
     void aCrashChangesNoSettingAndAnOperatorsStartDoes() throws IOException {
@@ -111,7 +111,7 @@ class StartsTest {
 
     /** Files that are prepared for tonight, without a mistake, stay as they are when a backend crashes at noon. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Timeout(180)
     @Tag("essential")
     void whatWasNotReloadedComesIntoForceWithAReloadAndWithNoCrash() throws IOException {
@@ -202,7 +202,7 @@ class StartsTest {
 
     /** As an ordinary server's: nobody waits for a start that cannot succeed. */
     @Test
-    @Promise(P11)
+    @Guards(P11)
     @Timeout(120)
     void anOperatorsStartThatFailsSaysSoAtOnce() throws IOException {
         try (var cluster = Cluster.of(1).configInside().start()) {
@@ -244,7 +244,7 @@ class StartsTest {
      * goes on, and follow as soon as the directory is there.
      */
     @Test
-    @Promise({P11, P13})
+    @Guards({P11, P13})
     @Timeout(240)
     @Tag("essential")
     void standbysThatCannotReplayARecordCostThePrimaryNothing() throws IOException {
@@ -287,7 +287,7 @@ class StartsTest {
      * its program it waits, and votes.
      */
     @Test
-    @Promise({P11, P14})
+    @Guards({P11, P14})
     @Timeout(240)
     void aServerWhoseFilesAreGoneStartsAnewOrVotesUntilTheyAreBack() throws IOException {
         try (var cluster = Cluster.of(3).set("shared_preload_libraries", "pg_replica, pg_stat_statements").start()) {
@@ -332,7 +332,7 @@ class StartsTest {
 
     /** By default slots may keep 10 GB: more than the whole disk. */
     @Test
-    @Promise({P10, P11})
+    @Guards({P10, P11})
     @Timeout(300)
     void aStandbyThatIsAwayFillsNoDisk() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");

@@ -1,10 +1,10 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P10;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P2;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P10;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P3;
 
 import java.time.Duration;
 import java.util.Map;
@@ -27,7 +27,7 @@ class SubscriptionTest {
     private static final Duration WATCH = Duration.ofSeconds(2);
 
     /** Of COMMIT PREPARED, which the worker runs without a statement and without a transaction of its own. */
-    @Test @Promise({P2, P3})
+    @Test @Guards({P2, P3})
     void nothingIsReportedThatAFailoverLoses() {
         try (var cluster = Cluster.of(3).set("max_prepared_transactions", "10").start();
                 var outside = Cluster.of(1).plain().set("wal_level", "logical").set("max_prepared_transactions", "10").start()) {
@@ -68,7 +68,7 @@ class SubscriptionTest {
      * With disable_on_error Postgres ends a subscription at the first error, until somebody enables it. That the publisher
      * lost patience with a worker that was held is none.
      */
-    @Test @Promise(P11)
+    @Test @Guards(P11)
     void anOutageEndsNoSubscription() {
         try (var cluster = Cluster.of(3).start();
                 var outside = Cluster.of(1).plain().set("wal_level", "logical").set("wal_sender_timeout", "3s").start()) {
@@ -88,7 +88,7 @@ class SubscriptionTest {
     }
 
     /** Each attempt fills the logs of both, and the publisher reads its WAL anew for it. */
-    @Test @Promise(P10)
+    @Test @Guards(P10)
     void whatFailsIsTriedAsOftenAsPostgresDoes() {
         try (var cluster = Cluster.of(1).start(); var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
             var primary = cluster.awaitPrimary();

@@ -2,7 +2,7 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
+import static pgreplica.clustertests.Guarantee.P11;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -29,7 +29,8 @@ class SupervisorTest {
     private static final String READY = "READY=1";
     private static final String STOPPING = "STOPPING=1";
 
-    @Test @Promise(P11)
+    @Test
+    @Guards(P11)
     void aRestartInPlaceIsNoEndOfTheService() throws IOException {
         try (var cluster = Cluster.of(3).create(); var manager = new Manager(cluster.node("n1").files().home())) {
             assumeTrue(reportsToSystemd(cluster.blueprint().install()), "this server does not report to systemd");
@@ -98,7 +99,8 @@ class SupervisorTest {
             forgotten += told().size();
         }
 
-        @Override public void close() {
+        @Override
+        public void close() {
             process.destroy();
         }
     }

@@ -1,10 +1,10 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P4;
-import static pgreplica.clustertests.P.P7;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -67,7 +67,7 @@ class TablespacesTest {
         cluster.close();
     }
 
-    @Test @Promise({P7, P8, P11}) @Tag("long")
+    @Test @Guards({P7, P8, P11}) @Tag("long")
     void eachNodeKeepsItsPlacesThroughCloneAndRewind() throws IOException {
         cluster.startAll();
         linked.awaitStreaming(Cluster.WHOLE_LIMIT);
@@ -98,7 +98,7 @@ class TablespacesTest {
     }
 
     /** A rewind needs a session of the source: one that is kept for superusers will do. */
-    @Test @Promise({P4, P7, P8, P11})
+    @Test @Guards({P4, P7, P8, P11})
     void clientsHoldAllSessionsOfTheSource() throws IOException {
         link(unlinked, place(unlinked));
         cluster.startAll();
@@ -117,7 +117,7 @@ class TablespacesTest {
     }
 
     /** It takes away what a rewind would have, and that never began. */
-    @Test @Promise({P4, P8, P11})
+    @Test @Guards({P4, P8, P11})
     void aCloneKeepsTheCommitsOfAFormerPrimaryWithoutAPlaceForARewind() throws IOException {
         link(unlinked, place(unlinked));
         cluster.startAll();
@@ -137,7 +137,7 @@ class TablespacesTest {
     }
 
     /** Nobody may read before there is a quorum, except who asks for tablespaces to become part of it. */
-    @Test @Promise({P8, P11})
+    @Test @Guards({P8, P11})
     void clonesMakeTheQuorumThatReadsWaitFor() throws IOException {
         cluster.nodes().forEach(node -> node.reconfigure(Map.of("pg_replica.sync_mode", "quorum")));
         link(unlinked, place(unlinked));
@@ -146,7 +146,7 @@ class TablespacesTest {
     }
 
     /** Another server's tablespace is not this node's to replace, whatever link says so; be it the source's or a third one's. */
-    @Test @Promise({P8, P11})
+    @Test @Guards({P8, P11})
     void aPlaceThatIsAnotherServersIsNotTouched() throws IOException, InterruptedException {
         link(unlinked, place(founder));
         cluster.startAll();

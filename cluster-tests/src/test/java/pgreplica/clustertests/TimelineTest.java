@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P5;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P5;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -23,7 +23,7 @@ import pgreplica.harness.run.Account;
 /** Each promotion has a timeline of its own, and all nodes tell the same story of it. */
 @Tag("cluster")
 class TimelineTest {
-    @Test @Promise({P5, P7}) @Timeout(300) @Tag("long")
+    @Test @Guards({P5, P7}) @Timeout(300) @Tag("long")
     void noTwoPromotionsShareATimeline() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var timelines = new ArrayList<Integer>();
@@ -48,7 +48,7 @@ class TimelineTest {
      * Whoever is promoted first disappears with its timeline before anyone learns that it was promoted. Whoever comes
      * next takes another number, and the first one's WAL, which is on no other node, is rewound.
      */
-    @Test @Promise({P5, P7}) @Timeout(300) @Tag("essential")
+    @Test @Guards({P5, P7}) @Timeout(300) @Tag("essential")
     void aPromotionNobodyHeardOfKeepsItsTimelineForItself() throws IOException {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).namespaces().start()) {

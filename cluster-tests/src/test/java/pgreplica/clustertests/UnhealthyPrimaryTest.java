@@ -2,10 +2,10 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P10;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P13;
-import static pgreplica.clustertests.P.P9;
+import static pgreplica.clustertests.Guarantee.P10;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
+import static pgreplica.clustertests.Guarantee.P9;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -29,7 +29,7 @@ class UnhealthyPrimaryTest {
     private static final String RULE = "rule 27: ";
 
     /** Its sessions go on and its standbys stream, but nobody can connect any more. */
-    @Test @Promise({P11, P13})
+    @Test @Guards({P11, P13})
     void aPrimaryWhosePostmasterIsStoppedHandsOver() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -58,7 +58,7 @@ class UnhealthyPrimaryTest {
     }
 
     /** The postmaster answers, and each session ends before it begins. On the standbys they do not. */
-    @Test @Promise({P11, P13})
+    @Test @Guards({P11, P13})
     void aPrimaryWhoseSessionsAllFailHandsOver() {
         try (var cluster = Cluster.of(3).set("log_connections", "on").start()) {
             var former = cluster.awaitPrimary();
@@ -83,7 +83,7 @@ class UnhealthyPrimaryTest {
      * What commits wait for names the primary's timeline, so it is written anew for each. A mistake anywhere in its files
      * keeps a server from reading them. It would never accept writes, and nobody else would be asked.
      */
-    @Test @Promise({P10, P11})
+    @Test @Guards({P10, P11})
     void aPrimaryThatCannotReadItsFilesIsReplaced() throws IOException {
         try (var cluster = Quorums.of(3).start()) {
             var former = cluster.awaitWhole().awaitPrimary();
@@ -100,7 +100,7 @@ class UnhealthyPrimaryTest {
     }
 
     /** Commits still fit into the segments that are there, and the server would end with the first that does not. */
-    @Test @Promise({P11, P13})
+    @Test @Guards({P11, P13})
     void aPrimaryWhoseWalDiskIsFullHandsOverBeforeItEnds() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {
@@ -132,7 +132,7 @@ class UnhealthyPrimaryTest {
     }
 
     /** A node writes its vote down before it gives it, and what fills one disk fills all, such as a log. */
-    @Test @Promise({P9, P11, P13})
+    @Test @Guards({P9, P11, P13})
     void votesHaveRoomWhereEveryStateDirectoryIsFull() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {

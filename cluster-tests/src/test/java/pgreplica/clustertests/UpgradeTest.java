@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -36,7 +36,7 @@ class UpgradeTest {
      * The recipe of docs/upgrades.md. Nodes of both releases agree at every moment on a version of the protocol that both speak, and
      * the functions of the old one's SQL answer everywhere; the new one's SQL comes last.
      */
-    @Test @Promise({P3, P11}) @Timeout(300)
+    @Test @Guards({P3, P11}) @Timeout(300)
     void aLaterReleaseComesNodeByNodeUnderLoad() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").set("log_min_messages", "debug1").create()) {
             cluster.nodes().forEach(node -> node.launchedBy(Habits.pgCtl(node)));

@@ -2,8 +2,8 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P13;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -29,7 +29,7 @@ class VirtualAddressTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     @Test
-    @Promise({P11, P13})
+    @Guards({P11, P13})
     void theAddressMovesWithThePrimary() throws IOException {
         assumeTrue(Account.isRoot(), "namespaces need root");
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v arping && command -v setcap")).ok(),

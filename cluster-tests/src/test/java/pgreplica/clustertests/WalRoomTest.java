@@ -2,9 +2,9 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P10;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P13;
+import static pgreplica.clustertests.Guarantee.P10;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -28,7 +28,7 @@ class WalRoomTest {
 
     /** The primary has a directory that a standby lacks, and writes more than that standby's disk holds. */
     @Test
-    @Promise({P11, P13})
+    @Guards({P11, P13})
     void aStandbyThatCannotReplayFillsNoDisk() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("max_slot_wal_keep_size", "10GB").create()) {
@@ -66,7 +66,7 @@ class WalRoomTest {
 
     /** It is connected all the while, and its slot may keep more than there is room for. */
     @Test
-    @Promise({P10, P11})
+    @Guards({P10, P11})
     void aStandbyThatFallsBehindFillsNoDisk() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("max_wal_size", "64MB").set("min_wal_size", "32MB")
@@ -96,7 +96,7 @@ class WalRoomTest {
      * remove WAL. Here somebody kept it until the last one.
      */
     @Test
-    @Promise({P10, P11})
+    @Guards({P10, P11})
     void aStandbyWithoutRoomWaitsForNoCheckpoint() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").set("min_wal_size", "32MB")

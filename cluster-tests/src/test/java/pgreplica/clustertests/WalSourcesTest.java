@@ -1,10 +1,10 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
-import static pgreplica.clustertests.P.P6;
-import static pgreplica.clustertests.P.P7;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P6;
+import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -33,7 +33,7 @@ class WalSourcesTest {
     private static final String SENDERS = "select application_name from pg_stat_replication";
 
     /** Safety rule A7: nothing ends the former primary's side of the streams, its worker and its watchdog hang. */
-    @Test @Promise(P6)
+    @Test @Guards(P6)
     void whoVotedReceivesNothingMoreFromTheFormerPrimary() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -47,7 +47,7 @@ class WalSourcesTest {
     }
 
     /** Safety rule B18. Whoever names itself after a node is let in by exactly that name, and only by the primary. */
-    @Test @Promise({P3, P6})
+    @Test @Guards({P3, P6})
     void onlyNamesOfTheClusterAreAdmitted() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
@@ -86,7 +86,7 @@ class WalSourcesTest {
     }
 
     /** Safety rule B2: an archive can hold what the cluster abandoned. */
-    @Test @Promise({P6, P7})
+    @Test @Guards({P6, P7})
     void anArchiveIsNeverAsked() throws IOException {
         try (var cluster = Cluster.of(3).create()) {
             var asked = directory(cluster.nodes().getFirst());
@@ -103,7 +103,7 @@ class WalSourcesTest {
     }
 
     /** Safety rule B2: of a promotion that did not happen the next start finds a history that leads nowhere. */
-    @Test @Promise({P7, P11})
+    @Test @Guards({P7, P11})
     void aPromotionThatDidNotHappenLeavesNothing() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var standby = cluster.others(cluster.awaitPrimary()).getFirst();

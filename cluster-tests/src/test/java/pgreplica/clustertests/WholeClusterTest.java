@@ -1,10 +1,10 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P5;
-import static pgreplica.clustertests.P.P7;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P5;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.nio.file.Files;
 
@@ -56,7 +56,7 @@ class WholeClusterTest {
             create table dropped_later (i int);
             drop table dropped_later""";
 
-    @Test @Promise({P7, P11})
+    @Test @Guards({P7, P11})
     void everythingIsOnEveryNodeAfterFailoverAndRejoin() throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -92,7 +92,7 @@ class WholeClusterTest {
      * Configuration files in the data directory are overwritten by rewind and clone with those of another node, which
      * has another name, other ports and other directories.
      */
-    @Test @Promise({P7, P11})
+    @Test @Guards({P7, P11})
     void aNodeKeepsItsOwnSettings() {
         try (var cluster = Cluster.of(3).configInside().start()) {
             var former = cluster.awaitPrimary();
@@ -118,7 +118,7 @@ class WholeClusterTest {
     }
 
     /** Terms and timelines that were used are not used again, and nobody takes data that is somebody's without being told (B13). */
-    @Test @Promise({P5, P8, P11})
+    @Test @Guards({P5, P8, P11})
     void aClusterWhoseNodesAllForgotItIsFoundedAnewOnlyByAnOperator() throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var owner = cluster.awaitPrimary();

@@ -2,10 +2,10 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.P.P11;
-import static pgreplica.clustertests.P.P3;
-import static pgreplica.clustertests.P.P7;
-import static pgreplica.clustertests.P.P8;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -64,7 +64,7 @@ class WorstSiteTest {
             Map.of("max_wal_senders", "3", "max_worker_processes", "2", "max_locks_per_transaction", "20"));
 
     @Test
-    @Promise({P3, P7, P8, P11})
+    @Guards({P3, P7, P8, P11})
     void foundsAClusterIsLostAndComesBack() throws IOException, SqlFailure {
         assumeTrue(Account.isRoot(), "mount namespaces need root");
         assumeTrue(Files.exists(Path.of("/usr/share/i18n/locales/de_DE")), "Debian's package locales is not installed");

@@ -51,20 +51,20 @@ public final class EnvelopeCodec {
                 out.u8(2);
                 writeStatus(out, status);
             }
-            case PeerMessage.Order(var term, var directive) -> {
+            case PeerMessage.StandbyInstruction(var term, var directive) -> {
                 out.u8(3);
                 Words.writeTerm(out, term);
                 writeDirective(out, directive);
             }
-            case PeerMessage.Forward(var ticket, var verb, var arguments) -> {
+            case PeerMessage.ForwardedRequest(var requestId, var verb, var arguments) -> {
                 out.u8(4);
-                out.i64(ticket);
+                out.i64(requestId);
                 out.str(verb);
                 out.list(arguments, ByteWriter::str);
             }
-            case PeerMessage.ForwardReply(var ticket, var ok, var text) -> {
+            case PeerMessage.RequestReply(var requestId, var ok, var text) -> {
                 out.u8(5);
-                out.i64(ticket);
+                out.i64(requestId);
                 out.bool(ok);
                 out.str(text);
             }
@@ -76,9 +76,9 @@ public final class EnvelopeCodec {
         return switch (tag) {
             case 1 -> new PeerMessage.Raft(RaftCodec.readMessage(in));
             case 2 -> new PeerMessage.Status(readStatus(in));
-            case 3 -> new PeerMessage.Order(Words.readTerm(in), readDirective(in));
-            case 4 -> new PeerMessage.Forward(in.i64(), in.str(), in.list(MOST_ARGUMENTS, ByteReader::str));
-            case 5 -> new PeerMessage.ForwardReply(in.i64(), in.bool(), in.str());
+            case 3 -> new PeerMessage.StandbyInstruction(Words.readTerm(in), readDirective(in));
+            case 4 -> new PeerMessage.ForwardedRequest(in.i64(), in.str(), in.list(MOST_ARGUMENTS, ByteReader::str));
+            case 5 -> new PeerMessage.RequestReply(in.i64(), in.bool(), in.str());
             default -> throw new Malformed("unknown peer message " + tag);
         };
     }

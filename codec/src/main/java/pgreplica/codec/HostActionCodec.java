@@ -116,9 +116,9 @@ public final class HostActionCodec {
                 out.bool(allowed);
             }
             case Action.FlushWal() -> out.u8(20);
-            case Action.CompareWal(var ticket, var summary) -> {
+            case Action.CompareWal(var questionId, var summary) -> {
                 out.u8(21);
-                out.i64(ticket);
+                out.i64(questionId);
                 out.str(summary);
             }
             case Action.StartAfter start -> writeStartAfter(out, start);

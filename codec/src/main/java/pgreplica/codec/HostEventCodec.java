@@ -211,7 +211,7 @@ public final class HostEventCodec {
         var settings = start.settings();
         Words.writeNode(out, settings.self());
         out.i64(start.seed());
-        out.u8(settings.preStart() ? 2 : 1);
+        out.u8(settings.beforeStart() ? 2 : 1);
         out.list(settings.listed(), HostEventCodec::writeListed);
         out.u32(settings.electionTimeoutMillis());
         out.u32(settings.priority());
@@ -280,9 +280,9 @@ public final class HostEventCodec {
                 out.i64(doneBytes);
                 out.i64(totalBytes);
             }
-            case Event.WalCompared(var ticket, var yes, var words) -> {
+            case Event.WalCompared(var questionId, var yes, var words) -> {
                 begin(out, 12, now);
-                out.i64(ticket);
+                out.i64(questionId);
                 out.bool(yes);
                 out.str(words);
             }

@@ -1,13 +1,13 @@
 package pgreplica.codec;
 
 import pgreplica.instance.Gate;
-import pgreplica.node.Errand;
+import pgreplica.node.PendingOperation;
 import pgreplica.node.NodeState;
 import pgreplica.node.NodeState.Leadership;
 import pgreplica.node.NodeState.Leaving;
 import pgreplica.node.NodeState.Request;
 import pgreplica.node.NodeState.Syncing;
-import pgreplica.node.NodeState.Told;
+import pgreplica.node.NodeState.LastSent;
 import pgreplica.node.Peer;
 import pgreplica.node.Restarts;
 import pgreplica.node.Settings;
@@ -34,13 +34,13 @@ final class StateCodec {
         out.bool(state.endSeen());
         writeSyncUse(out, state.sync());
         writeGate(out, state.gate());
-        writeErrand(out, state.errand());
+        writeOperation(out, state.operation());
         out.str(state.hold());
         out.map(state.peers(), Words::writeNode, StateCodec::writePeer);
         writeLeadership(out, state.leadership());
-        writeTold(out, state.told());
+        writeLastSent(out, state.lastSent());
         out.map(state.requests(), ByteWriter::i64, StateCodec::writeRequest);
-        out.i64(state.nextTicket());
+        out.i64(state.nextRequestId());
         out.map(state.questions(), ByteWriter::i64, StateCodec::writeQuestion);
         writeHealth(out, state.health());
         out.map(state.restarts().servers(), Words::writeNode, HostEventCodec::writeServer);
@@ -77,7 +77,7 @@ final class StateCodec {
         out.bool(settings.witness());
         out.str(settings.version());
         HostEventCodec.writeCollation(out, settings.collation());
-        out.bool(settings.preStart());
+        out.bool(settings.beforeStart());
         out.i64(settings.wallClockOffsetMillis());
     }
 
@@ -112,13 +112,13 @@ final class StateCodec {
         out.optional(gate.upstream(), Words::writeNode);
     }
 
-    private static void writeErrand(ByteWriter out, Errand errand) {
-        Words.writeTimeline(out, errand.promotingTo());
-        out.i64(errand.sinceMillis());
-        out.i64(errand.movedMillis());
-        out.bool(errand.restarting());
-        out.u8(HostEventCodec.workNumber(errand.work()));
-        out.str(errand.progress());
+    private static void writeOperation(ByteWriter out, PendingOperation operation) {
+        Words.writeTimeline(out, operation.promotingTo());
+        out.i64(operation.sinceMillis());
+        out.i64(operation.movedMillis());
+        out.bool(operation.restarting());
+        out.u8(HostEventCodec.workNumber(operation.work()));
+        out.str(operation.progress());
     }
 
     private static void writePeer(ByteWriter out, Peer peer) {
@@ -138,7 +138,7 @@ final class StateCodec {
     private static void writeLeadership(ByteWriter out, Leadership leadership) {
         Words.writeTerm(out, leadership.term());
         out.i64(leadership.sinceMillis());
-        out.bool(leadership.summoned());
+        out.bool(leadership.toldToLead());
         out.i64(leadership.vacancy());
         out.list(leadership.tried(), Words::writeNode);
         out.i64(leadership.triedAtMillis());
@@ -170,7 +170,7 @@ final class StateCodec {
         out.i64(syncing.reliefSinceMillis());
     }
 
-    private static void writeTold(ByteWriter out, Told told) {
+    private static void writeLastSent(ByteWriter out, LastSent told) {
         out.i64(told.leaseUntilMillis());
         out.str(told.leaseWhy());
         out.bool(told.leaseQuorum());
@@ -180,8 +180,8 @@ final class StateCodec {
         out.i64(told.publishAtMillis());
         out.str(told.publishedKey());
         out.str(told.settledKey());
-        out.i64(told.ordersAtMillis());
-        out.str(told.ordersKey());
+        out.i64(told.instructedAtMillis());
+        out.str(told.instructionsKey());
         out.str(told.slots());
         out.i64(told.slotsAtMillis());
         out.list(told.admitted(), ByteWriter::str);
@@ -199,7 +199,7 @@ final class StateCodec {
     private static void writeQuestion(ByteWriter out, WalQuestion question) {
         Words.writeNode(out, question.node());
         out.str(question.text());
-        out.i64(question.ticket());
+        out.i64(question.questionId());
         out.i64(question.firstAskedMillis());
         out.i64(question.askedMillis());
         out.str(question.answer());

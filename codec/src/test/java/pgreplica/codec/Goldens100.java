@@ -67,11 +67,11 @@ final class Goldens100 {
         all.add(new Golden("file-log", log(), logFile(), bytes -> LogFile.read(bytes).log()));
         for (var message : messages()) all.add(message("raft-" + nameOf(message), new PeerMessage.Raft(message)));
         for (var directive : directives()) {
-            all.add(message("order-" + nameOf(directive), new PeerMessage.Order(TERM, directive)));
+            all.add(message("order-" + nameOf(directive), new PeerMessage.StandbyInstruction(TERM, directive)));
         }
         all.add(message("status", new PeerMessage.Status(status())));
-        all.add(message("forward", new PeerMessage.Forward(12, "failover", List.of("allow_loss"))));
-        all.add(message("forward-reply", new PeerMessage.ForwardReply(12, false, "no primary serves on the leader")));
+        all.add(message("forward", new PeerMessage.ForwardedRequest(12, "failover", List.of("allow_loss"))));
+        all.add(message("forward-reply", new PeerMessage.RequestReply(12, false, "no primary serves on the leader")));
         return all;
     }
 

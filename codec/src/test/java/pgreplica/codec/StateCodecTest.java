@@ -46,10 +46,10 @@ class StateCodecTest {
         Object state = Node.start(settings, files, 1, 1000).state();
         // Each walk draws other values, so that lists which happen to be empty in one are not in another.
         for (int i = 0; i < 5; i++) walk(state, bytesWith(StateCodec::writeNode));
-        assertThat(changed).contains("NodeState.settings", "NodeState.nextTicket", "RaftState.random",
-                "Gate.upstream", "Peer.status", "NodeStatus.reason", "Told.floor",
+        assertThat(changed).contains("NodeState.settings", "NodeState.nextRequestId", "RaftState.random",
+                "Gate.upstream", "Peer.status", "NodeStatus.reason", "LastSent.floor",
                 "Leadership.leaving", "Request.refusal", "InstanceRecord.former", "DataRecord.floor", "Observation.oldest",
-                "Errand.progress", "ListedNode.raftPort", "Appointment.why");
+                "PendingOperation.progress", "ListedNode.raftPort", "Appointment.why");
         assertThat(changed.stream().filter(name -> name.startsWith("NodeState.")))
                 .hasSize(pgreplica.node.NodeState.class.getRecordComponents().length);
     }

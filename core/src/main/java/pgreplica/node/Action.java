@@ -137,7 +137,7 @@ public sealed interface Action {
      * Sum up the end of the WAL here, or say whether all WAL that another server has summed up is here, too; answered by
      * {@link Event.WalCompared}.
      */
-    record CompareWal(long ticket, String summary) implements Plain {}
+    record CompareWal(long questionId, String summary) implements Plain {}
 
     /** Whether ordinary users may read here: not before what is here is known to be on a quorum (B19). */
     record AllowReads(boolean allowed) implements ForUsers {}

@@ -28,7 +28,7 @@ final class Attention {
      */
     private static long restsUntilMillis(Turn turn) {
         var settings = turn.settings;
-        long lease = turn.told.leaseUntilMillis;
+        long lease = turn.lastSent.leaseUntilMillis;
         if (lease > 0) return lease - Division.quotient(settings.electionTimeoutMillis(), 2);
         boolean follows = turn.raft.role() instanceof Role.Follower && turn.raft.leader().isPresent();
         if (!follows) return 0;
@@ -51,12 +51,12 @@ final class Attention {
     private static boolean isRoutine(Turn turn, NodeId from, PeerMessage message) {
         return switch (message) {
             case PeerMessage.Raft(var said) ->
-                    said instanceof Message.AppendRequest || said instanceof Message.AppendReply;
+                said instanceof Message.AppendRequest || said instanceof Message.AppendReply;
             case PeerMessage.Status(var status) -> turn.statusBefore(from)
                     .filter(before -> before.state().equals(status.state()) && before.reason().equals(status.reason()))
                     .isPresent();
-            case PeerMessage.Forward(_, var verb, _) -> SlotsOfOthers.isAbout(verb);
-            case PeerMessage.Order _, PeerMessage.ForwardReply _ -> false;
+            case PeerMessage.ForwardedRequest(_, var verb, _) -> SlotsOfOthers.isAbout(verb);
+            case PeerMessage.StandbyInstruction _, PeerMessage.RequestReply _ -> false;
         };
     }
 

@@ -11,14 +11,14 @@ import pgreplica.base.Timeline;
 import pgreplica.node.NodeState.Leadership;
 import pgreplica.node.NodeState.Leaving;
 import pgreplica.node.NodeState.Syncing;
-import pgreplica.node.NodeState.Told;
+import pgreplica.node.NodeState.LastSent;
 
 /** The records with many independent facts, open to change while a step is being made. */
 final class Draft {
     private Draft() {}
 
-    /** {@link Told} in the making. */
-    static final class Telling {
+    /** {@link LastSent} in the making. */
+    static final class Sending {
         long leaseUntilMillis;
         String leaseWhy;
         boolean leaseQuorum;
@@ -28,8 +28,8 @@ final class Draft {
         long publishAtMillis;
         String publishedKey;
         String settledKey;
-        long ordersAtMillis;
-        String ordersKey;
+        long instructedAtMillis;
+        String instructionsKey;
         String slots;
         long slotsAtMillis;
         List<String> admitted;
@@ -43,7 +43,7 @@ final class Draft {
         String collation;
         long looksOftenUntilMillis;
 
-        Telling(Told before) {
+        Sending(LastSent before) {
             leaseUntilMillis = before.leaseUntilMillis();
             leaseWhy = before.leaseWhy();
             leaseQuorum = before.leaseQuorum();
@@ -53,8 +53,8 @@ final class Draft {
             publishAtMillis = before.publishAtMillis();
             publishedKey = before.publishedKey();
             settledKey = before.settledKey();
-            ordersAtMillis = before.ordersAtMillis();
-            ordersKey = before.ordersKey();
+            instructedAtMillis = before.instructedAtMillis();
+            instructionsKey = before.instructionsKey();
             slots = before.slots();
             slotsAtMillis = before.slotsAtMillis();
             admitted = before.admitted();
@@ -69,9 +69,9 @@ final class Draft {
             looksOftenUntilMillis = before.looksOftenUntilMillis();
         }
 
-        Told done() {
-            return new Told(leaseUntilMillis, leaseWhy, leaseQuorum, closedSeen, statusAtMillis, statusKey, publishAtMillis,
-                    publishedKey, settledKey, ordersAtMillis, ordersKey, slots, slotsAtMillis, admitted, checkpointed,
+        LastSent done() {
+            return new LastSent(leaseUntilMillis, leaseWhy, leaseQuorum, closedSeen, statusAtMillis, statusKey, publishAtMillis,
+                    publishedKey, settledKey, instructedAtMillis, instructionsKey, slots, slotsAtMillis, admitted, checkpointed,
                     identityToldAtMillis, floorAtMillis, floor, sync, syncAtMillis, reads, collation, looksOftenUntilMillis);
         }
     }
@@ -80,7 +80,7 @@ final class Draft {
     static final class Leading {
         Term term;
         long sinceMillis;
-        boolean summoned;
+        boolean toldToLead;
         long vacancy;
         SortedSet<NodeId> tried;
         long triedAtMillis;
@@ -97,7 +97,7 @@ final class Draft {
         Leading(Leadership before) {
             term = before.term();
             sinceMillis = before.sinceMillis();
-            summoned = before.summoned();
+            toldToLead = before.toldToLead();
             vacancy = before.vacancy();
             tried = before.tried();
             triedAtMillis = before.triedAtMillis();
@@ -116,7 +116,7 @@ final class Draft {
         void begin(Term begun) {
             term = begun;
             sinceMillis = 0;
-            summoned = false;
+            toldToLead = false;
             rule = 0;
             ruleText = "";
             appointing = false;
@@ -127,13 +127,13 @@ final class Draft {
         }
 
         /** The leader of the term before asked this node to take over. */
-        void summon(Term next) {
+        void tellToLead(Term next) {
             begin(next);
-            summoned = true;
+            toldToLead = true;
         }
 
         Leadership done() {
-            return new Leadership(term, sinceMillis, summoned, vacancy,
+            return new Leadership(term, sinceMillis, toldToLead, vacancy,
                     FrozenSet.of(tried), triedAtMillis, graceSinceMillis, rule, ruleText,
                     appointing, recordingFork, leaving, lossAllowed, syncing,
                     ailingSinceMillis);

@@ -31,7 +31,7 @@ public sealed interface Event {
     record TaskDone(Task task, boolean ok, String detail) implements Event {}
 
     /** The answer to {@link Action.CompareWal}: a summary of the WAL here, or whether all that was summed up is here; else why not. */
-    record WalCompared(long ticket, boolean yes, String words) implements Event {}
+    record WalCompared(long questionId, boolean yes, String words) implements Event {}
 
     record Requested(long requestId, String verb, List<String> arguments) implements Event {}
 
@@ -50,7 +50,7 @@ public sealed interface Event {
     record ServerWaits(Restarts.Server server) implements Event {}
 
     /**
-     * Only in the pre-start child: the server here ended as a primary on this timeline, and is to start. Repeated until it is
+     * Only in the voter child: the server here ended as a primary on this timeline, and is to start. Repeated until it is
      * answered by {@link Action.StartAfter}.
      *
      * @param cannotCut that answer named a fork, and its WAL cannot be cut off there

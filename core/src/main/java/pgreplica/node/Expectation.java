@@ -17,18 +17,18 @@ final class Expectation {
 
     static void tell(Turn turn) {
         long within = withinMillis(turn);
-        long before = turn.told.looksOftenUntilMillis;
+        long before = turn.lastSent.looksOftenUntilMillis;
         long until = within == 0 ? 0 : Math.min(asks(turn) ? Long.MAX_VALUE : before, turn.now + within);
         if (until == before) return;
-        turn.told.looksOftenUntilMillis = until;
+        turn.lastSent.looksOftenUntilMillis = until;
         turn.act(new Action.LookOften(until));
     }
 
     /** How soon after it was asked for it should show; 0 if nothing is awaited. */
     private static long withinMillis(Turn turn) {
         var seen = turn.observed;
-        if (turn.errand.isPromotion()) return PROMOTED_WITHIN_MILLIS;
-        if (turn.errand.restarting()) return seen.phase() == Phase.STOPPING ? 0 : STOPPING_WITHIN_MILLIS;
+        if (turn.operation.isPromotion()) return PROMOTED_WITHIN_MILLIS;
+        if (turn.operation.restarting()) return seen.phase() == Phase.STOPPING ? 0 : STOPPING_WITHIN_MILLIS;
         boolean connects = turn.gate.following().isAfter(Timeline.NONE) && !seen.streaming();
         if (connects || !turn.sync.isKnown()) return READY_WITHIN_MILLIS;
         boolean flushes = turn.leadership.leaving.isPresent() || !turn.leadership.syncing.reached();

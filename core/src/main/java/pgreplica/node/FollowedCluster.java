@@ -96,7 +96,7 @@ final class FollowedCluster {
         boolean looks = turn.other.seenAtMillis() == 0 && !turn.other.equals(NodeState.Other.UNKNOWN);
         // Two servers that say nothing are given up in this time, and a third one has answered.
         long patience = Math.max(12_000, turn.settings.electionTimeoutMillis() * 5L);
-        return looks && turn.told.leaseUntilMillis == 0 && turn.now - turn.leadership.sinceMillis < patience;
+        return looks && turn.lastSent.leaseUntilMillis == 0 && turn.now - turn.leadership.sinceMillis < patience;
     }
 
     /** The furthest position that a server of a cluster that follows this one has confirmed to the primary here. */

@@ -24,9 +24,10 @@ final class Follower {
     }
 
     static void tend(Turn turn) {
-        boolean concerned = FollowedCluster.isFollowed(turn) && !turn.settings.witness() && !turn.settings.preStart()
+        boolean concerned = FollowedCluster.isFollowed(turn) && !turn.settings.witness() && !turn.settings.beforeStart()
                 && turn.seen;
-        boolean free = turn.errand.equals(Errand.NONE) && !turn.observed.isPrimary() && turn.gate.sealed().isPresent();
+        boolean free = turn.operation.equals(PendingOperation.NONE) && !turn.observed.isPrimary()
+                && turn.gate.sealed().isPresent();
         // The leader's first entry of its term comes behind all that was decided before, such as that this ends.
         boolean knows = turn.raft.leader().isPresent() && turn.applied.term().equals(turn.term());
         if (concerned && free && knows && FollowedCluster.isReached(turn) && FollowedCluster.obstacle(turn).isEmpty())

@@ -20,7 +20,7 @@ final class FormerPrimary {
 
     /** Asked again and again until it is answered. */
     static void waitsToStart(Turn turn, Timeline timeline, long waitedMillis, boolean cannotCut) {
-        if (!turn.seen || turn.errand.restarting()) return;
+        if (!turn.seen || turn.operation.restarting()) return;
         long patience = switch (judge(turn, timeline)) {
             case STARTS -> 0;
             case WAITS_BRIEFLY -> turn.settings.electionTimeoutMillis();
@@ -119,7 +119,7 @@ final class FormerPrimary {
         var renewed = new DataIdentity(turn.clusterId(), turn.drawn());
         // The old incarnation is gone from the state directory before anything of its data is (A9).
         turn.remember(record(turn).replacedBy(renewed, ancestry.timelines()));
-        turn.errand = Errand.restart(Event.Work.REWIND, turn.now);
+        turn.operation = PendingOperation.restart(Event.Work.REWIND, turn.now);
         turn.act(new Action.StartAfter(Event.Work.REWIND, latest.node().name(), timeline, fork, renewed, why));
     }
 }

@@ -124,7 +124,8 @@ final class FoundingData {
             var data = facts(turn, listed.node()).data();
             boolean isFormer = data == DataCondition.STRANGER;
             if (data == DataCondition.UNKNOWN
-                    || isFormer && WalComparison.lastCheckpoint(turn, listed.node()).isEmpty()) return "";
+                    || isFormer && WalComparison.lastCheckpoint(turn, listed.node()).isEmpty())
+                return "";
             if (isFormer) found.add(listed.node());
         }
         return found.size() < 2 ? "" : "; such data is on " + described(turn, found);

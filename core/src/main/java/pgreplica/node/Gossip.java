@@ -11,14 +11,14 @@ final class Gossip {
     static void tend(Turn turn) {
         // Early with a heartbeat or the answer to one: together they wake the others once.
         long interval = turn.settings.statusMillis();
-        boolean due = turn.now - turn.told.statusAtMillis >= (turn.speaks() ? Division.quotient(interval, 2) : interval);
+        boolean due = turn.now - turn.lastSent.statusAtMillis >= (turn.speaks() ? Division.quotient(interval, 2) : interval);
         if (!due && !turn.factsChanged()) return;
         var status = OwnStatus.status(turn);
         // Nothing new: it still is the last one.
-        String key = turn.factsChanged() || turn.peersChanged() ? key(status) : turn.told.statusKey;
-        if (!due && turn.told.statusKey.equals(key)) return;
-        turn.told.statusAtMillis = turn.now;
-        turn.told.statusKey = key;
+        String key = turn.factsChanged() || turn.peersChanged() ? key(status) : turn.lastSent.statusKey;
+        if (!due && turn.lastSent.statusKey.equals(key)) return;
+        turn.lastSent.statusAtMillis = turn.now;
+        turn.lastSent.statusKey = key;
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
             if (!node.equals(turn.self()) && turn.peer(node).connected()) {
@@ -29,7 +29,7 @@ final class Gossip {
 
     /** When the next one is due at the latest. */
     static long dueMillis(Turn turn) {
-        return turn.told.statusAtMillis + turn.settings.statusMillis();
+        return turn.lastSent.statusAtMillis + turn.settings.statusMillis();
     }
 
     static void tellStatus(Turn turn, NodeId node) {

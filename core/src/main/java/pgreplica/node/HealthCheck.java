@@ -29,8 +29,8 @@ final class HealthCheck {
     }
 
     /**
-     * It must have passed here before its failure counts: a command that passes nowhere costs one failover, not many.
-     * A failover that does not succeed holds up writes for a moment, so it is asked for less and less often (P10).
+     * It must have passed here before its failure counts: a command that passes nowhere costs one failover, not many. A
+     * failover that does not succeed holds up writes for a moment, so it is asked for less and less often (P10).
      */
     static long dueMillis(Turn turn) {
         var health = turn.health;

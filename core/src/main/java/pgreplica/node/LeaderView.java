@@ -79,7 +79,7 @@ final class LeaderView implements View {
     }
 
     @Override public boolean promotionOverdue() {
-        long since = Math.max(turn.leadership.sinceMillis, turn.errand.movedMillis());
+        long since = Math.max(turn.leadership.sinceMillis, turn.operation.movedMillis());
         return isAppointedHere(turn) && (!turn.observed.failure().isEmpty() || turn.now - since > promotionPatience(turn));
     }
 
@@ -97,7 +97,7 @@ final class LeaderView implements View {
 
     /** Who was told to take over, or asked to at any price, was so by an operator. */
     @Override public boolean standsIn() {
-        if (!turn.cluster.paused() || turn.leadership.summoned || turn.leadership.lossAllowed) return false;
+        if (!turn.cluster.paused() || turn.leadership.toldToLead || turn.leadership.lossAllowed) return false;
         var last = turn.cluster.latest();
         return last.isPresent() && !(last.get().node().equals(turn.self()) && selfObstacle().isEmpty() && !ahead());
     }
@@ -188,7 +188,7 @@ final class LeaderView implements View {
      */
     @Override public boolean lossAllowed() {
         long most = turn.settings.maxFailoverLagBytes();
-        boolean judged = turn.cluster.following() == Following.ENDS || turn.leadership.lossAllowed || turn.leadership.summoned && turn.leadership.tried.isEmpty();
+        boolean judged = turn.cluster.following() == Following.ENDS || turn.leadership.lossAllowed || turn.leadership.toldToLead && turn.leadership.tried.isEmpty();
         return most < 0 || turn.cluster.sync().waits() || judged || isLossKnown() && lossBytes() <= most;
     }
 
@@ -243,7 +243,7 @@ final class LeaderView implements View {
         if (turn.observed.isPrimaryOrRecoveringPrimary()) return false;
         // What was asked for in a former term may still come about. If it does not, it takes another appointment.
         return turn.leadership.appointing && latest.get().term().equals(turn.term())
-                || turn.errand.promotingTo().equals(latest.get().timeline()) && !OwnStatus.isErrandOverdue(turn);
+                || turn.operation.promotingTo().equals(latest.get().timeline()) && !OwnStatus.isOperationOverdue(turn);
     }
 
     private static long promotionPatience(Turn turn) {
@@ -268,7 +268,7 @@ final class LeaderView implements View {
     private static Optional<NodeId> recovering(Turn turn) {
         // With synchronous standbys nothing that was acknowledged is on the last primary alone. Who was told to take
         // over was told so by a leader that has waited.
-        if (turn.cluster.sync().waits() || cameBackBefore(turn) || turn.leadership.summoned) return Optional.empty();
+        if (turn.cluster.sync().waits() || cameBackBefore(turn) || turn.leadership.toldToLead) return Optional.empty();
         var appointments = turn.cluster.appointments();
         for (int i = appointments.size() - 1; i >= 0; i--) {
             var appointment = appointments.get(i);
@@ -329,9 +329,9 @@ final class LeaderView implements View {
     }
 
     private static String selfObstacle(Turn turn, WalReport own) {
-        if (turn.settings.preStart()) return "Postgres is down here for a rewind or clone";
+        if (turn.settings.beforeStart()) return "Postgres is down here for a rewind or clone";
         if (turn.settings.priority() == 0) return "its priority is 0: it is never primary";
-        if (turn.errand.restarting()) return "its Postgres is being restarted";
+        if (turn.operation.restarting()) return "its Postgres is being restarted";
         if (!turn.observed.isPrimary() && !turn.observed.failure().isEmpty()) return turn.observed.failure();
         if (!own.isValid()) return own.voidReason();
         String collation = Collations.obstacle(turn);
@@ -380,7 +380,7 @@ final class LeaderView implements View {
         if (!own.isValid()) return false;
         int progress = report.compareProgress(own);
         // Who gave leadership away keeps what it wrote to the end; a standby with more could not lead for a moment.
-        if (turn.leadership.summoned) return progress > 0 && !report.primary();
+        if (turn.leadership.toldToLead) return progress > 0 && !report.primary();
         if (progress != 0) return progress > 0;
         if (turn.cluster.paused()) return false; // What is as good as the last primary does not take its place.
         if (report.primary() != own.primary()) return report.primary();

@@ -40,8 +40,8 @@ final class Leading {
     }
 
     /** The leader of the term before asks this node to take over. */
-    static void summoned(Turn turn, NodeId by, Term next) {
-        turn.leadership.summon(next);
+    static void toldToLead(Turn turn, NodeId by, Term next) {
+        turn.leadership.tellToLead(next);
         // Whatever WAL it has, it is not asked again at once.
         boolean inVain = Primary.isPromotedInVain(turn, by);
         forgetFormerVacancy(turn);
@@ -80,12 +80,12 @@ final class Leading {
                 if (rule.id() == Rule.PROMOTION_RUNS) promoteIfAppointed(turn);
             }
             case SERVE -> {
-                turn.leadership.summoned = false; // It has taken over. What happens from now on is its own.
+                turn.leadership.toldToLead = false; // It has taken over. What happens from now on is its own.
                 if (Quorum.reached(turn)) recordFork(turn, turn.cluster.latest().get());
             }
             case LEAVE -> leave(turn, view.heir().get());
             case RESTART -> {
-                if (!turn.errand.restarting()) OwnServer.restart(turn, true, rule.why());
+                if (!turn.operation.restarting()) OwnServer.restart(turn, true, rule.why());
             }
             case HAND_OVER_TO_RELIEF -> handOver(turn, view.relief().get());
             case HAND_OVER_TO_BETTER -> handOver(turn, view.better().get());
@@ -111,7 +111,7 @@ final class Leading {
         noteTried(turn, target);
         turn.log("handing leadership to " + target);
         // Whoever has opened nothing in this term gives its lease up too: the next leader need not sit it out.
-        Consensus.feed(turn, new Input.Transfer(voter.get(), turn.told.leaseUntilMillis == 0));
+        Consensus.feed(turn, new Input.Transfer(voter.get(), turn.lastSent.leaseUntilMillis == 0));
     }
 
     /** As an operator's failover(): writes are refused from now on, and the target gets what it misses. */
@@ -164,7 +164,7 @@ final class Leading {
         var latest = turn.cluster.latest();
         boolean mine = latest.isPresent() && latest.get().node().equals(turn.self())
                 && latest.get().term().equals(turn.term());
-        boolean free = turn.errand.equals(Errand.NONE) || turn.errand.isPromotion() && OwnStatus.isErrandOverdue(turn);
+        boolean free = turn.operation.equals(PendingOperation.NONE) || turn.operation.isPromotion() && OwnStatus.isOperationOverdue(turn);
         boolean ready = turn.observed.isStandby() && free && turn.observed.failure().isEmpty();
         if (mine && ready) OwnServer.promote(turn, latest.get().timeline());
     }

@@ -17,7 +17,7 @@ import pgreplica.node.NodeState.Health;
 import pgreplica.node.NodeState.Leadership;
 import pgreplica.node.NodeState.Other;
 import pgreplica.node.NodeState.Syncing;
-import pgreplica.node.NodeState.Told;
+import pgreplica.node.NodeState.LastSent;
 import pgreplica.raft.Input;
 import pgreplica.raft.Raft;
 import pgreplica.raft.RaftSettings;
@@ -35,9 +35,9 @@ public final class Node {
         var raft = Raft.start(self, files.ballot(), files.log(), timing(settings), nowMillis, random.next().state());
         var cluster = (ClusterState) files.log().base().snapshot();
         var state = new NodeState(settings, random.next().next(), raft, cluster, files.log().base().last(),
-                files.instance(), Observation.NOTHING, false, false, SyncUse.NONE, Gate.CLOSED, Errand.NONE, "", new TreeMap<>(),
+                files.instance(), Observation.NOTHING, false, false, SyncUse.NONE, Gate.CLOSED, PendingOperation.NONE, "", new TreeMap<>(),
                 noLeadership(Term.ZERO, nowMillis),
-                new Told(0, "", false, false, 0, "", 0, "", "", 0, "", "", 0, List.of(), Timeline.NONE, 0, 0, Lsn.ZERO,
+                new LastSent(0, "", false, false, 0, "", 0, "", "", 0, "", "", 0, List.of(), Timeline.NONE, 0, 0, Lsn.ZERO,
                         SyncUse.UNKNOWN, 0, false, "", 0),
                 new TreeMap<>(), 1, new TreeMap<>(), Health.UNKNOWN, Restarts.NONE, Other.UNKNOWN);
         var turn = new Turn(state, nowMillis);
@@ -54,7 +54,7 @@ public final class Node {
         var turn = new Turn(before, nowMillis);
         switch (event) {
             case Event.TimePassed() -> {}
-            case Event.MessageReceived(var from, var envelope) -> Post.receive(turn, from, envelope);
+            case Event.MessageReceived(var from, var envelope) -> Inbox.receive(turn, from, envelope);
             case Event.PeerConnected(var node) -> {
                 turn.putPeer(node, turn.peer(node).withConnected(true));
                 WalComparison.forget(turn, node);
@@ -67,8 +67,8 @@ public final class Node {
             case Event.Sealed(var term, var closed, var observation) ->
                     OwnServer.sealed(turn, term, closed, observation);
             case Event.TaskDone(var task, var ok, var detail) -> OwnServer.taskDone(turn, task, ok, detail);
-            case Event.WalCompared(var ticket, var yes, var words) ->
-                    WalComparison.answered(turn, turn.self(), ticket, WalComparison.answer(yes, words));
+            case Event.WalCompared(var questionId, var yes, var words) ->
+                    WalComparison.answered(turn, turn.self(), questionId, WalComparison.answer(yes, words));
             case Event.Requested(var id, var verb, var arguments) -> Requests.ask(turn, id, verb, arguments);
             case Event.WorkProgress(var work, var phase, var done, var total) ->
                     OwnServer.workProgress(turn, work, phase, done, total);

@@ -24,7 +24,7 @@ import pgreplica.raft.RaftState;
  * @param applied the last entry whose effect {@code cluster} contains
  * @param seen whether {@code observed} was ever filled since the start of the voting core
  * @param endSeen the end of local WAL was proven once since the server started (B1)
- * @param questions about the WAL of servers that are to become nodes, by ticket
+ * @param questions about the WAL of servers that are to become nodes, by their numbers
  * @param sync which {@code synchronous_standby_names} is in force here
  * @param hold why the leader wants this node to stay as it is; empty if it does not
  * @param restarts that operators want
@@ -32,8 +32,8 @@ import pgreplica.raft.RaftState;
  */
 public record NodeState(Settings settings, Xorshift random, RaftState raft, ClusterState cluster,
                         LogPosition applied, InstanceRecord instance, Observation observed, boolean seen,
-                        boolean endSeen, SyncUse sync, Gate gate, Errand errand, String hold, SortedMap<NodeId, Peer> peers,
-                        Leadership leadership, Told told, SortedMap<Long, Request> requests, long nextTicket,
+                        boolean endSeen, SyncUse sync, Gate gate, PendingOperation operation, String hold, SortedMap<NodeId, Peer> peers,
+                        Leadership leadership, LastSent lastSent, SortedMap<Long, Request> requests, long nextRequestId,
                         SortedMap<Long, WalQuestion> questions, Health health, Restarts restarts, Other other) {
 
     /**
@@ -60,7 +60,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
      *
      * @param term the term it belongs to
      * @param sinceMillis since when this node leads in it; 0 while it does not
-     * @param summoned this node was told to take over
+     * @param toldToLead this node was told to take over
      * @param vacancy the index of the appointment that {@code tried} and the grace belong to
      * @param tried nodes that leadership was handed to since, the last of them at {@code triedAtMillis}
      * @param graceSinceMillis when the crashed primary was first seen recovering; 0 if it was not (B10)
@@ -70,7 +70,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
      * @param lossAllowed an operator accepts that acknowledged commits may be lost, and waits for the answer
      * @param ailingSinceMillis since when the server here has been found unhealthy; 0 while it is not
      */
-    public record Leadership(Term term, long sinceMillis, boolean summoned, long vacancy, SortedSet<NodeId> tried,
+    public record Leadership(Term term, long sinceMillis, boolean toldToLead, long vacancy, SortedSet<NodeId> tried,
                              long triedAtMillis,
                              long graceSinceMillis, int rule, String ruleText, boolean appointing,
                              boolean recordingFork, Optional<Leaving> leaving,
@@ -132,8 +132,8 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
      * @param closedSeen the fence is closed, and what {@code observed} shows was looked at since: nothing is acknowledged
      *     that is not in it
      */
-    public record Told(long leaseUntilMillis, String leaseWhy, boolean leaseQuorum, boolean closedSeen, long statusAtMillis,
-                       String statusKey, long publishAtMillis, String publishedKey, String settledKey, long ordersAtMillis, String ordersKey,
+    public record LastSent(long leaseUntilMillis, String leaseWhy, boolean leaseQuorum, boolean closedSeen, long statusAtMillis,
+                       String statusKey, long publishAtMillis, String publishedKey, String settledKey, long instructedAtMillis, String instructionsKey,
                        String slots, long slotsAtMillis, List<String> admitted, Timeline checkpointed,
                        long identityToldAtMillis, long floorAtMillis, Lsn floor, String sync, long syncAtMillis, boolean reads,
                        String collation, long looksOftenUntilMillis) {}

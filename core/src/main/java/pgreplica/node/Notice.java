@@ -7,11 +7,11 @@ import java.util.List;
  * one refuses what it does not know, and nobody waits for an answer.
  */
 final class Notice {
-    private static final long NO_TICKET = Long.MIN_VALUE;
+    private static final long NO_REQUEST_ID = Long.MIN_VALUE;
 
     private Notice() {}
 
     static PeerMessage of(String verb, List<String> words) {
-        return new PeerMessage.Forward(NO_TICKET, verb, List.copyOf(words));
+        return new PeerMessage.ForwardedRequest(NO_REQUEST_ID, verb, List.copyOf(words));
     }
 }

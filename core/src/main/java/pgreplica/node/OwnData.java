@@ -78,7 +78,7 @@ final class OwnData {
         if (!turn.seen) return "Postgres was not looked at yet";
         if (turn.gate.stuck()) return "the WAL receiver could not be stopped in time";
         String byPhase = switch (observed.phase()) {
-            case DOWN -> "Postgres is down" + (turn.errand.progress().isEmpty() ? "" : ": " + turn.errand.progress());
+            case DOWN -> "Postgres is down" + (turn.operation.progress().isEmpty() ? "" : ": " + turn.operation.progress());
             case STARTING -> "Postgres is starting";
             case STOPPING -> "Postgres is stopping";
             case CRASH_RECOVERY -> "Postgres is in crash recovery";

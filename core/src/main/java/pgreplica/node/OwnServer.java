@@ -24,17 +24,17 @@ final class OwnServer {
         turn.observed = observation;
         SyncSetting.learn(turn, sync, before.isPrimary());
         turn.seen = true;
-        turn.told.closedSeen = turn.told.leaseUntilMillis == 0;
+        turn.lastSent.closedSeen = turn.lastSent.leaseUntilMillis == 0;
         SyncSetChange.noteConfirmed(turn, before);
         if (observation.flags().ailment().isEmpty()) turn.leadership.ailingSinceMillis = 0;
         else if (turn.leadership.ailingSinceMillis == 0) turn.leadership.ailingSinceMillis = turn.now;
         turn.endSeen = turn.endSeen || observation.endOfWalProven() || observation.isPrimary();
-        boolean getsOn = turn.errand.isPromotion() && observation.replayed().isAfter(before.replayed());
-        if (getsOn) turn.errand = turn.errand.movedAt(turn.now);
-        if (turn.errand.isPromotion() && observation.isPrimary()) {
+        boolean getsOn = turn.operation.isPromotion() && observation.replayed().isAfter(before.replayed());
+        if (getsOn) turn.operation = turn.operation.movedAt(turn.now);
+        if (turn.operation.isPromotion() && observation.isPrimary()) {
             turn.log("promoted to timeline " + observation.timeline() + " in "
-                    + (turn.now - turn.errand.sinceMillis()) + " ms");
-            turn.errand = Errand.NONE;
+                    + (turn.now - turn.operation.sinceMillis()) + " ms");
+            turn.operation = PendingOperation.NONE;
         }
         // A worker that died over a running primary comes back and stands at once, so that it does not cost the
         // primary its place (B3).
@@ -76,13 +76,13 @@ final class OwnServer {
         switch (task) {
             case PROMOTE -> {} // Tried again when it is overdue, so that a lasting failure does not flood the log.
             case RESTART -> {
-                if (!ok) turn.errand = Errand.NONE;
+                if (!ok) turn.operation = PendingOperation.NONE;
             }
             case CHECKPOINT -> {
-                if (!ok) turn.told.checkpointed = Timeline.NONE;
+                if (!ok) turn.lastSent.checkpointed = Timeline.NONE;
             }
             case SLOTS -> {
-                if (!ok) turn.told.slots = "";
+                if (!ok) turn.lastSent.slots = "";
             }
             case IDENTITY, SYNC -> {} // Asked again after a while, as long as it is not seen to be so.
         }
@@ -103,7 +103,7 @@ final class OwnServer {
         String text = (work == Event.Work.REWIND ? "rewind: " : "clone: ") + phase
                 + (totalBytes > 0 ? ", " + doneBytes + " of " + totalBytes + " bytes ("
                         + Division.quotient(doneBytes * 100, totalBytes) + " %)" : "");
-        turn.errand = Errand.work(work, text, turn.now);
+        turn.operation = PendingOperation.work(work, text, turn.now);
     }
 
     static void tend(Turn turn) {
@@ -112,8 +112,8 @@ final class OwnServer {
         boolean left = turn.gate.following().isAfter(Timeline.NONE) && turn.cluster.removed().contains(turn.self())
                 || FollowedCluster.hasWrongUpstream(turn);
         if (!turn.raft.sealsLast() && (!asked || turn.gate.stuck() || left)) seal(turn);
-        if (!turn.seen || turn.settings.preStart()) return;
-        tendOverdueErrand(turn);
+        if (!turn.seen || turn.settings.beforeStart()) return;
+        giveUpOverdueOperation(turn);
         adoptFoundingData(turn);
         finishWork(turn);
         giveUpIfDeposed(turn);
@@ -122,29 +122,29 @@ final class OwnServer {
 
     /** Once a second: data that later ends before this position was exchanged for older data (A9). */
     private static void noteFloor(Turn turn) {
-        if (turn.now - turn.told.floorAtMillis < turn.settings.electionTimeoutMillis()) return;
+        if (turn.now - turn.lastSent.floorAtMillis < turn.settings.electionTimeoutMillis()) return;
         var position = turn.observed.isPrimary() ? turn.observed.flushed() : turn.observed.replayed();
-        if (position.equals(turn.told.floor) || OwnData.condition(turn) != DataCondition.OURS) return;
-        turn.told.floorAtMillis = turn.now;
-        turn.told.floor = position;
+        if (position.equals(turn.lastSent.floor) || OwnData.condition(turn) != DataCondition.OURS) return;
+        turn.lastSent.floorAtMillis = turn.now;
+        turn.lastSent.floor = position;
         turn.act(new Action.NoteFloor(turn.instance.identity(), turn.observed.timeline(), position));
     }
 
     /** It is asked again. But where another leads by now, a server that is stuck in its promotion could not follow anybody. */
-    private static void tendOverdueErrand(Turn turn) {
-        if (!OwnStatus.isErrandOverdue(turn)) return;
+    private static void giveUpOverdueOperation(Turn turn) {
+        if (!OwnStatus.isOperationOverdue(turn)) return;
         boolean another = turn.raft.leader().isPresent() && !turn.raft.isLeader();
-        if (turn.errand.restarting()) {
-            turn.errand = Errand.NONE;
-        } else if (turn.errand.isPromotion() && turn.observed.isStandby() && another && !isVoteAwaited(turn)) {
-            restart(turn, true, "its promotion to timeline " + turn.errand.promotingTo() + " did not end");
+        if (turn.operation.restarting()) {
+            turn.operation = PendingOperation.NONE;
+        } else if (turn.operation.isPromotion() && turn.observed.isStandby() && another && !isVoteAwaited(turn)) {
+            restart(turn, true, "its promotion to timeline " + turn.operation.promotingTo() + " did not end");
         }
     }
 
     /** The new leader cannot be appointed without it, and a server that hangs takes seconds to end. */
     private static boolean isVoteAwaited(Turn turn) {
         return OwnStatus.isPromotionWanted(turn)
-                && turn.now - turn.errand.sinceMillis() <= turn.settings.electionTimeoutMillis() * 10L;
+                && turn.now - turn.operation.sinceMillis() <= turn.settings.electionTimeoutMillis() * 10L;
     }
 
     /** The founding primary's data becomes the cluster's; every other node's is cloned from it. */
@@ -160,16 +160,16 @@ final class OwnServer {
             turn.remember(turn.instance.withIdentity(new DataIdentity(founding.clusterId(), turn.drawn()))
                     .explaining(only(founding.timeline())));
             turn.act(new Action.WriteIdentity(turn.instance.identity()));
-        } else if (!turn.observed.identity().clusterId().equals(founding.clusterId()) && turn.told.identityToldAtMillis == 0) {
+        } else if (!turn.observed.identity().clusterId().equals(founding.clusterId()) && turn.lastSent.identityToldAtMillis == 0) {
             // The state directory was written and the data directory was not: a crash came between the two.
-            turn.told.identityToldAtMillis = turn.now;
+            turn.lastSent.identityToldAtMillis = turn.now;
             turn.act(new Action.WriteIdentity(turn.instance.identity()));
         }
     }
 
     private static void finishWork(Turn turn) {
-        if (!turn.instance.working() || turn.errand.restarting() || !OwnData.isReadable(turn)) return;
-        // Without an unfinished marker the work is done, or was never begun.
+        if (!turn.instance.working() || turn.operation.restarting() || !OwnData.isReadable(turn)) return;
+        // Without an unfinished job the work is done, or was never begun.
         if (turn.observed.flags().workUnfinished()) return;
         var timeline = turn.observed.timeline();
         var settled = turn.instance.settled(turn.observed.identity());
@@ -191,7 +191,7 @@ final class OwnServer {
 
     /** A running primary whose place was given to another, or which nobody appointed, stops at once. */
     private static void giveUpIfDeposed(Turn turn) {
-        if (!turn.observed.isPrimary() || turn.errand.restarting() || !turn.isMember()) return;
+        if (!turn.observed.isPrimary() || turn.operation.restarting() || !turn.isMember()) return;
         var timeline = turn.observed.timeline();
         var latest = turn.cluster.latest();
         boolean superseded = latest.isPresent() && latest.get().timeline().isAfter(timeline);
@@ -212,14 +212,14 @@ final class OwnServer {
     static void restart(Turn turn, boolean immediate, String why) {
         turn.log("restarting Postgres as a standby: " + why);
         Lease.close(turn, why);
-        turn.errand = Errand.restart(Event.Work.NONE, turn.now);
+        turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
         if (RollingRestart.isOwnTurn(turn)) turn.act(new Action.ReadSettings());
         turn.act(Action.Restart.of(immediate, why));
     }
 
     static void promote(Turn turn, Timeline timeline) {
         turn.remember(turn.instance.explaining(only(timeline)));
-        turn.errand = Errand.promotion(timeline, turn.now).movedAt(turn.errand.movedMillis());
+        turn.operation = PendingOperation.promotion(timeline, turn.now).movedAt(turn.operation.movedMillis());
         turn.act(new Action.Promote(timeline));
     }
 
@@ -227,8 +227,8 @@ final class OwnServer {
     static void obey(Turn turn, NodeId leader, Term term, Directive directive) {
         boolean current = term.equals(turn.term()) && turn.leaderNode().isPresent()
                 && turn.leaderNode().get().equals(leader);
-        boolean free = turn.seen && !turn.settings.preStart() && !turn.errand.restarting()
-                && !turn.errand.isPromotion();
+        boolean free = turn.seen && !turn.settings.beforeStart() && !turn.operation.restarting()
+                && !turn.operation.isPromotion();
         if (!current || !free || turn.gate.sealed().isEmpty()) return;
         switch (directive) {
             case Directive.Hold(var why) -> turn.hold = why;
@@ -297,7 +297,7 @@ final class OwnServer {
         // The old incarnation is gone from the state directory before anything of its data is (A9).
         turn.remember(turn.instance.replacedBy(renewed, ancestry.timelines()));
         Lease.close(turn, why);
-        turn.errand = Errand.restart(work, turn.now);
+        turn.operation = PendingOperation.restart(work, turn.now);
         if (RollingRestart.isOwnTurn(turn)) turn.act(new Action.ReadSettings());
         turn.act(new Action.Restart(turn.observed.isPrimary(), work, source.name(),
                 standby.map(NodeId::name).orElse(""), renewed, why));
@@ -308,8 +308,8 @@ final class OwnServer {
         // A node that starts goes through what was decided long ago before it hears of a leader.
         if (turn.raft.leader().isEmpty()) return;
         String obstacle = Collations.obstacle(turn);
-        if (turn.told.collation.equals(obstacle)) return;
-        turn.told.collation = obstacle;
+        if (turn.lastSent.collation.equals(obstacle)) return;
+        turn.lastSent.collation = obstacle;
         if (!obstacle.isEmpty()) turn.log(Action.Level.WARNING, "this node is not promoted: " + obstacle);
     }
 }

@@ -34,10 +34,10 @@ final class OwnStatus {
 
     /** One word for people. */
     static String state(Turn turn) {
-        if (turn.errand.work() == Event.Work.REWIND) return "rewinding";
-        if (turn.errand.work() == Event.Work.CLONE) return "cloning";
-        if (turn.errand.restarting()) return "restarting";
-        if (turn.errand.isPromotion()) return "promoting";
+        if (turn.operation.work() == Event.Work.REWIND) return "rewinding";
+        if (turn.operation.work() == Event.Work.CLONE) return "cloning";
+        if (turn.operation.restarting()) return "restarting";
+        if (turn.operation.isPromotion()) return "promoting";
         return switch (turn.observed.phase()) {
             case DOWN -> "down";
             case STARTING -> "starting";
@@ -63,7 +63,7 @@ final class OwnStatus {
     }
 
     private static String ownReason(Turn turn) {
-        if (!turn.errand.progress().isEmpty()) return turn.errand.progress();
+        if (!turn.operation.progress().isEmpty()) return turn.operation.progress();
         if (!turn.hold.isEmpty()) return turn.hold;
         // Before what follows from it: others shall see why this node is no primary any more, or never will be.
         if (!turn.observed.failure().isEmpty()) return turn.observed.failure();
@@ -108,15 +108,15 @@ final class OwnStatus {
      * What was asked of Postgres and never came about. A standby has to replay all that it received before its
      * promotion ends: while it gets on, and nobody was appointed since, it is waited for.
      */
-    static boolean isErrandOverdue(Turn turn) {
-        long patience = turn.settings.electionTimeoutMillis() * (turn.errand.isPromotion() ? 5L : 60L);
-        long asked = turn.errand.sinceMillis();
-        long since = isPromotionWanted(turn) ? Math.max(asked, turn.errand.movedMillis()) : asked;
-        return turn.now - since > patience || turn.errand.isPromotion() && !turn.observed.failure().isEmpty();
+    static boolean isOperationOverdue(Turn turn) {
+        long patience = turn.settings.electionTimeoutMillis() * (turn.operation.isPromotion() ? 5L : 60L);
+        long asked = turn.operation.sinceMillis();
+        long since = isPromotionWanted(turn) ? Math.max(asked, turn.operation.movedMillis()) : asked;
+        return turn.now - since > patience || turn.operation.isPromotion() && !turn.observed.failure().isEmpty();
     }
 
     /** Nobody was appointed since. */
     static boolean isPromotionWanted(Turn turn) {
-        return turn.cluster.latest().map(Appointment::timeline).equals(Optional.of(turn.errand.promotingTo()));
+        return turn.cluster.latest().map(Appointment::timeline).equals(Optional.of(turn.operation.promotingTo()));
     }
 }

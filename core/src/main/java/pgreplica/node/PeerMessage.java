@@ -20,12 +20,12 @@ public sealed interface PeerMessage {
     record Status(NodeStatus status) implements PeerMessage {}
 
     /** What the leader of {@code term} wants a node's data to be. Repeated until the status shows that it is so. */
-    record Order(Term term, Directive directive) implements PeerMessage {}
+    record StandbyInstruction(Term term, Directive directive) implements PeerMessage {}
 
-    /** An operator's request, on its way to the leader; {@code ticket} is the sender's. */
-    record Forward(long ticket, String verb, List<String> arguments) implements PeerMessage {}
+    /** An operator's request, on its way to the leader; {@code requestId} is the sender's. */
+    record ForwardedRequest(long requestId, String verb, List<String> arguments) implements PeerMessage {}
 
-    record ForwardReply(long ticket, boolean ok, String text) implements PeerMessage {}
+    record RequestReply(long requestId, boolean ok, String text) implements PeerMessage {}
 
     sealed interface Directive {
         /** Stream from {@code upstream}: the node's WAL was found to be a prefix of this history (A1). */

@@ -15,7 +15,7 @@ final class PendingRestarts {
     static void learn(Turn turn, NodeId node, Server server) {
         if (turn.restarts.server(node).equals(server)) return;
         turn.restarts = turn.restarts.with(node, server);
-        turn.told.publishAtMillis = turn.now;
+        turn.lastSent.publishAtMillis = turn.now;
         if (!node.equals(turn.self())) return;
         for (var peer : turn.peers.keySet()) tell(turn, peer);
     }

@@ -18,7 +18,7 @@ final class Primary {
         if (!turn.raft.isLeader() || !turn.raft.committedOwnTerm() || !turn.cluster.foundingComplete()) return false;
         if (turn.cluster.following() != Following.NO) return false;
         var latest = turn.cluster.latest();
-        return latest.isPresent() && turn.observed.isPrimary() && !turn.errand.restarting()
+        return latest.isPresent() && turn.observed.isPrimary() && !turn.operation.restarting()
                 && latest.get().node().equals(turn.self())
                 && latest.get().timeline().equals(turn.observed.timeline());
     }

@@ -27,26 +27,26 @@ final class Publisher {
     private static void tendMoving(Turn turn) {
         long timeout = turn.settings.electionTimeoutMillis();
         boolean changed = turn.factsChanged() || turn.peersChanged();
-        if (changed) turn.told.publishAtMillis = Math.min(turn.told.publishAtMillis, turn.now + timeout);
-        boolean due = turn.now >= turn.told.publishAtMillis;
+        if (changed) turn.lastSent.publishAtMillis = Math.min(turn.lastSent.publishAtMillis, turn.now + timeout);
+        boolean due = turn.now >= turn.lastSent.publishAtMillis;
         if (!due && !changed) return;
-        String key = turn.told.statusKey + " " + turn.raft.isLeader() + " " + Primary.name(turn) + " "
-                + turn.told.leaseWhy + " " + Quorum.state(turn) + " " + Quorum.mode(turn) + " " + turn.raft.leader().isPresent();
-        if (!due && turn.told.publishedKey.equals(key)) return;
-        turn.told.publishedKey = key;
-        turn.told.publishAtMillis = turn.now + timeout * 3;
+        String key = turn.lastSent.statusKey + " " + turn.raft.isLeader() + " " + Primary.name(turn) + " "
+                + turn.lastSent.leaseWhy + " " + Quorum.state(turn) + " " + Quorum.mode(turn) + " " + turn.raft.leader().isPresent();
+        if (!due && turn.lastSent.publishedKey.equals(key)) return;
+        turn.lastSent.publishedKey = key;
+        turn.lastSent.publishAtMillis = turn.now + timeout * 3;
         turn.act(new Action.Publish(Action.Page.MOVING, List.of(status(turn), members(turn))));
     }
 
     private static void tendSettled(Turn turn) {
         boolean changed = turn.factsChanged() || turn.peersChanged() && Membership.isBlank(turn);
-        if (!changed && !turn.told.settledKey.isEmpty()) return;
+        if (!changed && !turn.lastSent.settledKey.isEmpty()) return;
         var latest = turn.cluster.latest();
         String key = turn.raft.isLeader() + " " + turn.leadership.rule + " " + turn.leadership.ruleText + " "
                 + latest.map(Appointment::timeline).orElse(Timeline.NONE) + " " + latest.flatMap(Appointment::fork).isPresent() + " "
                 + turn.settings.collation().mismatchAllowed() + " " + OwnStatus.foundingProblem(turn);
-        if (turn.told.settledKey.equals(key)) return;
-        turn.told.settledKey = key;
+        if (turn.lastSent.settledKey.equals(key)) return;
+        turn.lastSent.settledKey = key;
         turn.act(new Action.Publish(Action.Page.SETTLED, List.of(history(turn), rules(turn), checks(turn))));
     }
 

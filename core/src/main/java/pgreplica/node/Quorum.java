@@ -30,7 +30,7 @@ final class Quorum {
     /** Why this primary may not accept writes yet; empty if it may. */
     static String obstacle(Turn turn) {
         var sync = turn.cluster.sync();
-        if (turn.told.leaseUntilMillis > 0) return ""; // What is open stays so while one valid setting replaces another.
+        if (turn.lastSent.leaseUntilMillis > 0) return ""; // What is open stays so while one valid setting replaces another.
         if (!sync.waits()) {
             boolean strict = turn.settings.sync().mode() == SyncWish.Mode.QUORUM && wanted(turn) > 0;
             return strict ? "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet" : "";

@@ -24,7 +24,7 @@ final class Requests {
         if (!refusal.isEmpty()) {
             reply(turn, requestId, false, refusal);
         } else if (Verb.of(verb).get() == Verb.FORCE_NEW_CLUSTER) {
-            GoingOnAlone.ask(turn, requestId, arguments);
+            ForceNewCluster.ask(turn, requestId, arguments);
         } else if (turn.raft.isLeader()) {
             accept(turn, requestId, request(turn, requestId, Optional.empty(), verb, arguments));
         } else if (turn.leaderNode().isEmpty()) {
@@ -32,27 +32,27 @@ final class Requests {
                     "no leader is known, so nobody can " + verb + "; see pg_replica.status() for the reason");
         } else {
             turn.requests.put(requestId, request(turn, requestId, Optional.empty(), verb, arguments).passedOn());
-            turn.send(turn.leaderNode().get(), new PeerMessage.Forward(requestId, verb, arguments));
+            turn.send(turn.leaderNode().get(), new PeerMessage.ForwardedRequest(requestId, verb, arguments));
         }
     }
 
-    static void forwarded(Turn turn, NodeId from, long ticket, String verb, List<String> arguments) {
+    static void forwarded(Turn turn, NodeId from, long requestId, String verb, List<String> arguments) {
         String refusal = turn.raft.isLeader() ? obstacle(turn, verb, arguments) : doesNotLead(turn);
         if (!refusal.isEmpty()) {
-            turn.send(from, new PeerMessage.ForwardReply(ticket, false, refusal));
+            turn.send(from, new PeerMessage.RequestReply(requestId, false, refusal));
             return;
         }
         // Negative numbers are this node's own, so they never meet a client's.
-        turn.nextTicket = turn.nextTicket + 1;
-        accept(turn, -turn.nextTicket, request(turn, ticket, Optional.of(from), verb, arguments));
+        turn.nextRequestId = turn.nextRequestId + 1;
+        accept(turn, -turn.nextRequestId, request(turn, requestId, Optional.of(from), verb, arguments));
     }
 
     private static Request request(Turn turn, long id, Optional<NodeId> origin, String verb, List<String> arguments) {
         return new Request(id, origin, Verb.of(verb).get(), List.copyOf(arguments), 0, "", turn.now);
     }
 
-    static void answered(Turn turn, long ticket, boolean ok, String text) {
-        if (turn.requests.remove(ticket) != null) reply(turn, ticket, ok, text);
+    static void answered(Turn turn, long requestId, boolean ok, String text) {
+        if (turn.requests.remove(requestId) != null) reply(turn, requestId, ok, text);
     }
 
     static void tend(Turn turn) {
@@ -105,8 +105,8 @@ final class Requests {
             case CAN_TAKE_OVER -> request.refused(isPrimaryHere(turn, request) ? "" : Switchover.obstacle(turn, request));
             case RESTART -> request.refused(RollingRestart.begin(turn, request));
             case PAUSE, RESUME -> request.refused(pause(turn, request.verb() == Verb.PAUSE));
-            case REINIT -> Renewal.begun(turn, request);
-            case REMOVE_NODE, ADD_NODE -> request.refused(Departure.begin(turn, request));
+            case REINIT -> Reinit.begun(turn, request);
+            case REMOVE_NODE, ADD_NODE -> request.refused(NodeRemoval.begin(turn, request));
             case FORCE_NEW_CLUSTER -> request.refused("only the server that is asked can go on alone");
             case FOLLOW_CLUSTER -> request.refused(SiteChange.beginToFollow(turn, request));
             case PROMOTE_CLUSTER -> request.refused(SiteChange.beginToStandAlone(turn, request));
@@ -157,11 +157,11 @@ final class Requests {
             case RESTART -> RollingRestart.outcome(turn, request);
             case PAUSE -> turn.cluster.paused() ? "automatic failover is paused" : "";
             case RESUME -> turn.cluster.paused() ? "" : "automatic failover is on";
-            case REMOVE_NODE -> Departure.isDone(turn, request) ? request.target().get() + " is not of the cluster any more" : "";
-            case ADD_NODE -> Departure.isDone(turn, request) ? request.target().get() + " may join the cluster" : "";
+            case REMOVE_NODE -> NodeRemoval.isDone(turn, request) ? request.target().get() + " is not of the cluster any more" : "";
+            case ADD_NODE -> NodeRemoval.isDone(turn, request) ? request.target().get() + " may join the cluster" : "";
             case FOLLOW_CLUSTER -> FollowedCluster.isFollowed(turn) ? "this cluster follows the other one" : "";
             case PROMOTE_CLUSTER -> SiteChange.outcomeOfPromotion(turn);
-            case REINIT -> Renewal.hasBegun(turn, request) ? request.target().get() + " takes a new copy of the data" : "";
+            case REINIT -> Reinit.hasBegun(turn, request) ? request.target().get() + " takes a new copy of the data" : "";
         };
     }
 
@@ -189,7 +189,7 @@ final class Requests {
     static void answer(Turn turn, Long key, boolean ok, String text) {
         var request = turn.requests.remove(key);
         if (request.origin().isPresent()) {
-            turn.send(request.origin().get(), new PeerMessage.ForwardReply(request.id(), ok, text));
+            turn.send(request.origin().get(), new PeerMessage.RequestReply(request.id(), ok, text));
         } else {
             reply(turn, request.id(), ok, text);
         }

@@ -18,20 +18,20 @@ final class RollingRestart {
     private static final String ALL = "all";
     /** The argument by which an operator only wants to know. */
     private static final String DRY_RUN = "dry_run";
-    private static final String ORDER = "restart_server";
+    private static final String INSTRUCTION = "restart_server";
 
     private RollingRestart() {}
 
-    static boolean isOrdered(String verb) {
-        return verb.equals(ORDER);
+    static boolean isInstruction(String verb) {
+        return verb.equals(INSTRUCTION);
     }
 
-    /** An order that comes late is about a start that is over. */
+    /** An instruction that comes late is about a start that is over. */
     static void obey(Turn turn, NodeId from, List<String> words) {
-        boolean free = turn.observed.isStandby() && !turn.errand.restarting() && !turn.errand.isPromotion();
+        boolean free = turn.observed.isStandby() && !turn.operation.restarting() && !turn.operation.isPromotion();
         boolean meant = turn.leaderNode().equals(Optional.of(from))
                 && words.equals(List.of(Long.toString(turn.restarts.server(turn.self()).startedMillis())));
-        if (!free || !meant || turn.settings.preStart()) return;
+        if (!free || !meant || turn.settings.beforeStart()) return;
         turn.act(new Action.ReadSettings());
         OwnServer.restart(turn, false, "an operator wants its settings in force");
     }
@@ -133,7 +133,7 @@ final class RollingRestart {
             end(turn, false, round.current() + (round.toldMillis() == 0 ? " " + obstacle(turn, round.current())
                     : " was told to restart and has not come back; see its log"));
         } else if (turn.now - round.toldMillis() >= turn.settings.electionTimeoutMillis()) {
-            order(turn, round);
+            instruct(turn, round);
         }
     }
 
@@ -151,13 +151,13 @@ final class RollingRestart {
         return turn.now - round.sinceMillis() > timeout * patience;
     }
 
-    private static void order(Turn turn, Round round) {
+    private static void instruct(Turn turn, Round round) {
         var node = round.current();
         boolean free = round.toldMillis() > 0 ? turn.peer(node).connected() : obstacle(turn, node).isEmpty();
         if (!free) return;
         var told = round.told(turn.now, turn.restarts.server(node).startedMillis());
         turn.restarts = turn.restarts.with(Optional.of(told));
-        turn.send(node, Notice.of(ORDER, List.of(Long.toString(told.startedMillis()))));
+        turn.send(node, Notice.of(INSTRUCTION, List.of(Long.toString(told.startedMillis()))));
     }
 
     private static void next(Turn turn, Round round) {

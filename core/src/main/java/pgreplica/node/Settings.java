@@ -15,7 +15,7 @@ import pgreplica.base.NodeId;
 public record Settings(NodeId self, List<ListedNode> listed, int electionTimeoutMillis, int priority,
                        int crashRestartGraceMillis, long maxFailoverLagBytes, SyncWish sync, boolean witness,
                        String version, Collation collation,
-                       boolean preStart, long wallClockOffsetMillis) {
+                       boolean beforeStart, long wallClockOffsetMillis) {
 
     public record ListedNode(NodeId node, String host, int port, int raftPort) {
         public String address() {
@@ -59,18 +59,18 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
     /** What a reload can change. */
     Settings with(SyncWish wish, boolean collationMismatchAllowed) {
         return new Settings(self, listed, electionTimeoutMillis, priority, crashRestartGraceMillis, maxFailoverLagBytes,
-                wish, witness, version, new Collation(collation.versions(), collationMismatchAllowed), preStart,
+                wish, witness, version, new Collation(collation.versions(), collationMismatchAllowed), beforeStart,
                 wallClockOffsetMillis);
     }
 
     Settings with(int newPriority, int graceMillis, long maxLagBytes) {
         return new Settings(self, listed, electionTimeoutMillis, newPriority, graceMillis, maxLagBytes, sync, witness, version,
-                collation, preStart, wallClockOffsetMillis);
+                collation, beforeStart, wallClockOffsetMillis);
     }
 
     Settings listing(List<ListedNode> nodes) {
         return new Settings(self, List.copyOf(nodes), electionTimeoutMillis, priority, crashRestartGraceMillis, maxFailoverLagBytes,
-                sync, witness, version, collation, preStart, wallClockOffsetMillis);
+                sync, witness, version, collation, beforeStart, wallClockOffsetMillis);
     }
 
     public Optional<ListedNode> listedNode(NodeId node) {

@@ -21,13 +21,13 @@ final class Standbys {
             dismiss(turn);
             return;
         }
-        boolean due = turn.now - turn.told.ordersAtMillis >= turn.settings.statusMillis();
+        boolean due = turn.now - turn.lastSent.instructedAtMillis >= turn.settings.statusMillis();
         if (!due && !turn.factsChanged() && !turn.peersChanged()) return;
         checkpoint(turn);
         var admitted = new ArrayList<String>();
         // The primary itself is on the list, so that it is never empty while others may rewind or clone from here.
         admitted.add(Names.replication(turn.self(), turn.instance.identity().incarnation(), turn.observed.timeline()));
-        var orders = new ArrayList<PeerMessage.Order>();
+        var instructions = new ArrayList<PeerMessage.StandbyInstruction>();
         var targets = new ArrayList<NodeId>();
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
@@ -42,12 +42,12 @@ final class Standbys {
                 admitted.add(Names.replication(node, status.incarnation(), turn.observed.timeline()));
             }
             if (isObeyed(turn, status, directive)) continue;
-            orders.add(new PeerMessage.Order(turn.term(), directive));
+            instructions.add(new PeerMessage.StandbyInstruction(turn.term(), directive));
             targets.add(node);
         }
-        // Admission comes before the order that makes a standby knock.
+        // Admission comes before the instruction that makes a standby knock.
         admit(turn, admitted);
-        tell(turn, targets, orders);
+        tell(turn, targets, instructions);
     }
 
     /** This node has no standbys. */
@@ -59,9 +59,9 @@ final class Standbys {
     static void keepSlots(Turn turn) {
         boolean hasData = turn.isMember() && (turn.observed.isPrimary() || turn.observed.isStandby())
                 && turn.instance.explained().contains(turn.observed.timeline());
-        if (!hasData || turn.errand.restarting()) return;
+        if (!hasData || turn.operation.restarting()) return;
         long interval = turn.settings.electionTimeoutMillis() * 10L;
-        boolean due = turn.now - turn.told.slotsAtMillis >= interval;
+        boolean due = turn.now - turn.lastSent.slotsAtMillis >= interval;
         if (!due && !turn.factsChanged()) return;
         var slots = new ArrayList<Action.Slot>();
         int majority = (int) Division.quotient(turn.raft.configuration().voters().size(), 2) + 1;
@@ -74,17 +74,17 @@ final class Standbys {
             slots.add(new Action.Slot(Names.slot(node), turn.observed.isPrimary() ? Lsn.ZERO : flushed, votes));
             names.append(' ').append(Names.slot(node));
         }
-        if (!due && turn.told.slots.equals(names.toString())) return;
-        turn.told.slots = names.toString();
-        turn.told.slotsAtMillis = turn.now;
+        if (!due && turn.lastSent.slots.equals(names.toString())) return;
+        turn.lastSent.slots = names.toString();
+        turn.lastSent.slotsAtMillis = turn.now;
         turn.act(new Action.EnsureSlots(List.copyOf(slots), majority));
     }
 
     /** Nobody may rewind from a fresh primary before its checkpoint: pg_rewind would see the old timeline. */
     private static void checkpoint(Turn turn) {
-        boolean asked = turn.told.checkpointed.equals(turn.observed.timeline());
+        boolean asked = turn.lastSent.checkpointed.equals(turn.observed.timeline());
         if (turn.observed.checkpointOnTimeline() || asked) return;
-        turn.told.checkpointed = turn.observed.timeline();
+        turn.lastSent.checkpointed = turn.observed.timeline();
         turn.act(new Action.Checkpoint());
     }
 
@@ -107,7 +107,7 @@ final class Standbys {
                     : new Directive.Clone(turn.self(), timeline, ancestry, "its data directory is fresh");
             case UNEXPLAINED -> new Directive.Clone(turn.self(), timeline, ancestry,
                     "its data is not known to be on the cluster's history");
-            case OURS -> Renewal.isAskedFor(turn, peer.voter().get().node(), status.incarnation())
+            case OURS -> Reinit.isAskedFor(turn, peer.voter().get().node(), status.incarnation())
                     ? new Directive.Clone(turn.self(), timeline, ancestry, "an operator wants a new copy")
                     : judgePosition(turn, peer, status, ancestry);
         };
@@ -193,21 +193,21 @@ final class Standbys {
     }
 
     private static void admit(Turn turn, List<String> names) {
-        if (turn.told.admitted.equals(names)) return;
-        turn.told.admitted = List.copyOf(names);
-        turn.act(new Action.AllowReplication(turn.told.admitted));
+        if (turn.lastSent.admitted.equals(names)) return;
+        turn.lastSent.admitted = List.copyOf(names);
+        turn.act(new Action.AllowReplication(turn.lastSent.admitted));
     }
 
-    private static void tell(Turn turn, List<NodeId> targets, List<PeerMessage.Order> orders) {
+    private static void tell(Turn turn, List<NodeId> targets, List<PeerMessage.StandbyInstruction> instructions) {
         var key = new StringBuilder();
-        for (int i = 0; i < orders.size(); i++) {
-            key.append(targets.get(i)).append(' ').append(kind(orders.get(i).directive())).append(' ');
+        for (int i = 0; i < instructions.size(); i++) {
+            key.append(targets.get(i)).append(' ').append(kind(instructions.get(i).directive())).append(' ');
         }
-        boolean due = turn.now - turn.told.ordersAtMillis >= turn.settings.statusMillis();
-        if (!due && turn.told.ordersKey.equals(key.toString())) return;
-        turn.told.ordersKey = key.toString();
-        turn.told.ordersAtMillis = turn.now;
-        for (int i = 0; i < orders.size(); i++) turn.send(targets.get(i), orders.get(i));
+        boolean due = turn.now - turn.lastSent.instructedAtMillis >= turn.settings.statusMillis();
+        if (!due && turn.lastSent.instructionsKey.equals(key.toString())) return;
+        turn.lastSent.instructionsKey = key.toString();
+        turn.lastSent.instructedAtMillis = turn.now;
+        for (int i = 0; i < instructions.size(); i++) turn.send(targets.get(i), instructions.get(i));
     }
 
     private static String kind(Directive directive) {

@@ -175,7 +175,7 @@ final class Switchover {
      * session waits for ({@code synchronous_commit = off}).
      */
     private static Leaving noteWritten(Turn turn, Leaving leaving) {
-        if (!turn.told.closedSeen || leaving.written().isAfter(Lsn.ZERO)) return leaving;
+        if (!turn.lastSent.closedSeen || leaving.written().isAfter(Lsn.ZERO)) return leaving;
         var noted = new Leaving(leaving.target(), leaving.sinceMillis(), turn.observed.replayed());
         turn.leadership.leaving = Optional.of(noted);
         return noted;
@@ -193,7 +193,7 @@ final class Switchover {
     /** Up to where the target has everything; empty while nobody can say. */
     private static Optional<Lsn> confirmed(Turn turn, NodeId target) {
         var status = turn.peer(target).status();
-        if (!turn.told.closedSeen || status.isEmpty()) return Optional.empty();
+        if (!turn.lastSent.closedSeen || status.isEmpty()) return Optional.empty();
         var name = Names.replication(target, status.get().incarnation(), turn.observed.timeline());
         for (var receiver : turn.observed.receivers()) {
             if (receiver.applicationName().equals(name)) return Optional.of(receiver.flushed());

@@ -18,7 +18,7 @@ final class SyncSetChange {
     private SyncSetChange() {}
 
     static void tend(Turn turn) {
-        if (turn.settings.preStart() || !turn.isMember()) return;
+        if (turn.settings.beforeStart() || !turn.isMember()) return;
         if (Primary.servesHere(turn)) {
             noteStarved(turn);
             // What is proposed during a handover does not get into the log.
@@ -95,7 +95,7 @@ final class SyncSetChange {
         var syncing = turn.leadership.syncing.withDemanded();
         turn.leadership.syncing = syncing;
         // A commit that did not wait is acknowledged until the backends know; only what is seen after that bounds it.
-        boolean known = turn.told.leaseQuorum && (turn.observedAnew() || syncing.appliedAt().isAfter(Lsn.ZERO));
+        boolean known = turn.lastSent.leaseQuorum && (turn.observedAnew() || syncing.appliedAt().isAfter(Lsn.ZERO));
         if (!known) return;
         var mark = syncing.appliedAt().equals(Lsn.ZERO) ? turn.observed.flushed() : syncing.appliedAt();
         turn.leadership.syncing = syncing.withAppliedAt(mark);
@@ -135,12 +135,12 @@ final class SyncSetChange {
      * read from it when the cluster has confirmed what it holds (A2b, B19).
      */
     private static void allowReads(Turn turn) {
-        boolean known = turn.observed.isPrimary() ? turn.told.reads || Primary.obstacleToWrites(turn).isEmpty()
-                : turn.observed.isStandby() && (turn.told.reads || turn.gate.following().isAfter(Timeline.NONE));
-        boolean leaving = turn.errand.isPromotion() || turn.errand.restarting();
+        boolean known = turn.observed.isPrimary() ? turn.lastSent.reads || Primary.obstacleToWrites(turn).isEmpty()
+                : turn.observed.isStandby() && (turn.lastSent.reads || turn.gate.following().isAfter(Timeline.NONE));
+        boolean leaving = turn.operation.isPromotion() || turn.operation.restarting();
         boolean allowed = turn.settings.sync().mode() == SyncWish.Mode.OFF || known && !leaving;
-        if (turn.told.reads == allowed) return;
-        turn.told.reads = allowed;
+        if (turn.lastSent.reads == allowed) return;
+        turn.lastSent.reads = allowed;
         turn.act(new Action.AllowReads(allowed));
     }
 }

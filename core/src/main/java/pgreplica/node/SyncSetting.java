@@ -21,12 +21,12 @@ final class SyncSetting {
     }
 
     static void want(Turn turn, String text) {
-        boolean another = !turn.told.sync.equals(text);
+        boolean another = !turn.lastSent.sync.equals(text);
         long patience = Math.max(turn.settings.electionTimeoutMillis() * 5L, turn.sync.patienceMillis());
-        boolean lost = !turn.sync.inForce().equals(text) && turn.now - turn.told.syncAtMillis >= patience;
+        boolean lost = !turn.sync.inForce().equals(text) && turn.now - turn.lastSent.syncAtMillis >= patience;
         if (!another && !lost) return;
-        turn.told.sync = text;
-        turn.told.syncAtMillis = turn.now;
+        turn.lastSent.sync = text;
+        turn.lastSent.syncAtMillis = turn.now;
         turn.act(new Action.SetSync(text, lost && !another));
         if (another) turn.sync = turn.sync.wanting(text);
     }
@@ -38,7 +38,7 @@ final class SyncSetting {
             turn.act(new Action.ReadFiles());
             turn.sync = turn.sync.asked(turn.now);
         }
-        boolean warns = turn.now - turn.told.syncAtMillis >= WARN_AFTER_MILLIS
+        boolean warns = turn.now - turn.lastSent.syncAtMillis >= WARN_AFTER_MILLIS
                 && turn.now - turn.sync.warnedAtMillis() >= WARN_EVERY_MILLIS;
         if (!warns) return;
         turn.act(new Action.WarnOfSync(turn.sync.laggard(turn.observed.isPrimary())));

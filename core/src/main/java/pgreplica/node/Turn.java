@@ -39,14 +39,14 @@ final class Turn {
     boolean endSeen;
     SyncUse sync;
     Gate gate;
-    Errand errand;
+    PendingOperation operation;
     String hold;
     SortedMap<NodeId, Peer> peers;
     private boolean peersChanged;
     final Draft.Leading leadership;
-    final Draft.Telling told;
+    final Draft.Sending lastSent;
     final SortedMap<Long, Request> requests;
-    long nextTicket;
+    long nextRequestId;
     SortedMap<Long, WalQuestion> questions;
     NodeState.Health health;
     Restarts restarts;
@@ -66,13 +66,13 @@ final class Turn {
         endSeen = before.endSeen();
         sync = before.sync();
         gate = before.gate();
-        errand = before.errand();
+        operation = before.operation();
         hold = before.hold();
         peers = before.peers();
         leadership = new Draft.Leading(before.leadership());
-        told = new Draft.Telling(before.told());
+        lastSent = new Draft.Sending(before.lastSent());
         requests = new TreeMap<>(before.requests());
-        nextTicket = before.nextTicket();
+        nextRequestId = before.nextRequestId();
         questions = before.questions();
         health = before.health();
         restarts = before.restarts();
@@ -81,8 +81,8 @@ final class Turn {
 
     NodeStep done() {
         return new NodeStep(new NodeState(settings, random, raft, cluster, applied, instance, observed, seen, endSeen,
-                sync, gate, errand, hold, FrozenMap.of(peers), leadership.done(), told.done(),
-                FrozenMap.of(requests), nextTicket, FrozenMap.of(questions), health, restarts, other),
+                sync, gate, operation, hold, FrozenMap.of(peers), leadership.done(), lastSent.done(),
+                FrozenMap.of(requests), nextRequestId, FrozenMap.of(questions), health, restarts, other),
                 List.copyOf(actions));
     }
 
@@ -98,7 +98,7 @@ final class Turn {
 
     /** Whether a promotion had been asked for before this step, and was not seen yet. */
     boolean wasPromoting() {
-        return before.errand().isPromotion();
+        return before.operation().isPromotion();
     }
 
     /** What the node had said before this step. */
@@ -114,12 +114,12 @@ final class Turn {
     /** Whether what is told of this node may have become another: everything but the passing of time. */
     boolean factsChanged() {
         return settings != before.settings() || observed != before.observed() || gate != before.gate()
-                || errand != before.errand()
+                || operation != before.operation()
                 || cluster != before.cluster() || instance != before.instance() || !hold.equals(before.hold())
                 || !raft.term().equals(before.raft().term()) || !raft.leader().equals(before.raft().leader())
                 || leadership.rule != before.leadership().rule()
                 || !leadership.ruleText.equals(before.leadership().ruleText())
-                || !told.leaseWhy.equals(before.told().leaseWhy());
+                || !lastSent.leaseWhy.equals(before.lastSent().leaseWhy());
     }
 
     /** Whether the host has to be told where the nodes are: there is another list, or this node is one of a cluster now. */

@@ -16,7 +16,7 @@ final class VoterAdmission {
 
     static void tend(Turn turn) {
         if (Membership.isBlank(turn)) {
-            if (turn.settings.isFounder() && !turn.settings.preStart()) ClusterFounding.found(turn);
+            if (turn.settings.isFounder() && !turn.settings.beforeStart()) ClusterFounding.found(turn);
             return;
         }
         if (!turn.raft.isLeader() || !turn.raft.committedOwnTerm()) return;

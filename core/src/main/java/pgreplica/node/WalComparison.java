@@ -106,14 +106,14 @@ final class WalComparison {
         if (known.isPresent() && !known.get().answer().isEmpty()) return Optional.of(known.get().answer());
         boolean due = known.isEmpty() || turn.now - known.get().askedMillis() >= turn.settings.electionTimeoutMillis();
         if (!due) return Optional.empty();
-        if (known.isEmpty()) turn.nextTicket = turn.nextTicket + 1;
+        if (known.isEmpty()) turn.nextRequestId = turn.nextRequestId + 1;
         var question = known.isPresent() ? known.get().askedAt(turn.now)
-                : new WalQuestion(node, text, -turn.nextTicket, turn.now, turn.now, "");
+                : new WalQuestion(node, text, -turn.nextRequestId, turn.now, turn.now, "");
         put(turn, question);
         if (node.equals(turn.self())) {
-            turn.act(new Action.CompareWal(question.ticket(), text));
+            turn.act(new Action.CompareWal(question.questionId(), text));
         } else {
-            turn.send(node, new PeerMessage.Forward(question.ticket(), VERB, List.of(text)));
+            turn.send(node, new PeerMessage.ForwardedRequest(question.questionId(), VERB, List.of(text)));
         }
         return Optional.empty();
     }
@@ -123,16 +123,16 @@ final class WalComparison {
     }
 
     /** Another node wants to know; it asks again until this one's host has answered. */
-    static void asked(Turn turn, NodeId from, long ticket, List<String> arguments) {
-        if (arguments.size() != 1 || !turn.seen || turn.settings.preStart()) return;
+    static void asked(Turn turn, NodeId from, long questionId, List<String> arguments) {
+        if (arguments.size() != 1 || !turn.seen || turn.settings.beforeStart()) return;
         String text = arguments.getFirst();
         var answer = text.equals(SUM_UP) ? summary(turn, turn.self()) : ask(turn, turn.self(), text);
-        if (answer.isPresent()) turn.send(from, new PeerMessage.ForwardReply(ticket, true, answer.get()));
+        if (answer.isPresent()) turn.send(from, new PeerMessage.RequestReply(questionId, true, answer.get()));
     }
 
     /** By another node, or by the host here. */
-    static void answered(Turn turn, NodeId node, long ticket, String answer) {
-        var question = turn.questions.get(ticket);
+    static void answered(Turn turn, NodeId node, long questionId, String answer) {
+        var question = turn.questions.get(questionId);
         if (question != null && question.node().equals(node)) put(turn, question.answered(answer));
     }
 
@@ -155,8 +155,8 @@ final class WalComparison {
 
     private static void put(Turn turn, WalQuestion question) {
         SortedMap<Long, WalQuestion> changed = new TreeMap<>(turn.questions);
-        changed.put(question.ticket(), question);
-        // The latest has the lowest ticket.
+        changed.put(question.questionId(), question);
+        // The latest has the lowest number.
         while (changed.size() > MOST) changed.remove(changed.lastKey());
         turn.questions = changed;
     }

@@ -36,7 +36,8 @@ class AttentionTest {
     }
 
     /** Or every heartbeat would wake the leader once for each answer. */
-    @Test void nothingGoesOnInACalmCluster() {
+    @Test
+    void nothingGoesOnInACalmCluster() {
         for (int i = 0; i < 100; i++) {
             cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 100);
             cluster.run(200);
@@ -45,13 +46,15 @@ class AttentionTest {
         assertThat(all(wake -> !wake.routine())).as("though clients write").isEmpty();
     }
 
-    @Test void aPrimaryRestsWhileItsLeaseHasLongToRun() {
+    @Test
+    void aPrimaryRestsWhileItsLeaseHasLongToRun() {
         var lease = cluster.member("n1").lease;
         assertThat(last("n1").restsUntilMillis()).isEqualTo(lease - TIMEOUT / 2);
         assertThat(last("n1").leader()).as("nobody has to be answered").isEmpty();
     }
 
-    @Test void aFollowerHearsItsLeaderAndMissesItAfterOneHeartbeat() {
+    @Test
+    void aFollowerHearsItsLeaderAndMissesItAfterOneHeartbeat() {
         cluster.loses = (from, sent) -> from.equals(N1);
         long heard = cluster.now;
         assertThat(last("n2").leader()).isEqualTo(Optional.of(N1));
@@ -60,29 +63,34 @@ class AttentionTest {
         assertThat(last("n2").restsUntilMillis()).as("over, long before it may vote").isLessThanOrEqualTo(cluster.now);
     }
 
-    @Test void aCandidateListensToEverybody() {
+    @Test
+    void aCandidateListensToEverybody() {
         cluster.kill("n1");
         cluster.kill("n2");
         cluster.run(3000);
         assertThat(last("n3").restsUntilMillis()).isZero();
     }
 
-    @Test void whatIsNotOfEveryDayIsHeardByEverybody() {
+    @Test
+    void whatIsNotOfEveryDayIsHeardByEverybody() {
         cluster.give("n2", new Event.PeerLost(new NodeId("n3"), 0));
         assertThat(last("n2").routine()).as("a lost connection").isFalse();
         cluster.give("n1", new Event.Requested(7, "pause", List.of()));
         assertThat(last("n1").routine()).as("a request").isFalse();
     }
 
-    @Test void thatAnotherNodeIsNotWellIsNotRoutine() {
+    @Test
+    void thatAnotherNodeIsNotWellIsNotRoutine() {
         cluster.member("n2").failure = "it cannot replay";
         cluster.run(1000);
         assertThat(all(wake -> !wake.routine())).as("two nodes hear that a third is not well").hasSize(2);
     }
 
     /** Before the leader's word shows anywhere else. */
-    @Test void anOrderOfTheLeaderIsNotRoutine() {
-        var order = new PeerMessage.Order(cluster.member("n2").state.raft().term(), new PeerMessage.Directive.Hold(""));
+    @Test
+    void anOrderOfTheLeaderIsNotRoutine() {
+        var order = new PeerMessage.StandbyInstruction(cluster.member("n2").state.raft().term(),
+                new PeerMessage.Directive.Hold(""));
         var from = cluster.member("n1").state.raft().self();
         var to = cluster.member("n2").state.raft().self();
         var id = cluster.member("n1").state.cluster().founding().orElseThrow().clusterId();

@@ -35,7 +35,7 @@ class CopySourceTest {
     @Test
     void aStandbySparesThePrimary() {
         cluster.run(1000);
-        cluster.inside("n2", turn -> assertThat(turn.told.admitted).containsExactly("pg_replica_clone"));
+        cluster.inside("n2", turn -> assertThat(turn.lastSent.admitted).containsExactly("pg_replica_clone"));
         assertThat(sourceOfNewCopy()).isEqualTo("n2");
     }
 
@@ -50,7 +50,7 @@ class CopySourceTest {
         cluster.run(1000);
         loseStream("n2");
         assertThat(sourceOfNewCopy()).isEqualTo("n3");
-        cluster.inside("n2", turn -> assertThat(turn.told.admitted).isEmpty());
+        cluster.inside("n2", turn -> assertThat(turn.lastSent.admitted).isEmpty());
     }
 
     /** Its replay has stopped: it streams, and does not get on. */

@@ -55,11 +55,11 @@ class DataRulesTest {
     }
 
     /** Timeline 9, which left the present one at this position. */
-    private PeerMessage.Order orderToFollow(Term term, long forkPosition) {
+    private PeerMessage.StandbyInstruction orderToFollow(Term term, long forkPosition) {
         var line = new Ancestry(List.of(
                 new Ancestry.Step(cluster.member("n1").timeline, Optional.of(new Lsn(forkPosition))),
                 new Ancestry.Step(new Timeline(9), Optional.empty())));
-        return new PeerMessage.Order(term, new PeerMessage.Directive.Follow(N1, new Timeline(9), line));
+        return new PeerMessage.StandbyInstruction(term, new PeerMessage.Directive.Follow(N1, new Timeline(9), line));
     }
 
     /** A1: the leader has compared before; a wrong comparison over there must not cost data here. */
@@ -207,7 +207,7 @@ class DataRulesTest {
     /** B18: it leads, and its primary is on its way out. */
     @Test void whosePrimaryIsBeingRestartedAdmitsNobody() {
         cluster.inside("n1", turn -> {
-            turn.errand = Errand.restart(Event.Work.NONE, turn.now);
+            turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
             Standbys.tend(turn);
         });
         assertThat(cluster.last("n1", Action.AllowReplication.class).orElseThrow().applicationNames()).isEmpty();
@@ -234,7 +234,7 @@ class DataRulesTest {
 
     private void orderedBeforeTheTimelineBegan() {
         var first = new Ancestry(List.of(new Ancestry.Step(new Timeline(1), Optional.empty())));
-        hear("n2", "n1", new PeerMessage.Order(term(), new PeerMessage.Directive.Clone(N1, new Timeline(1), first, "for a test")));
+        hear("n2", "n1", new PeerMessage.StandbyInstruction(term(), new PeerMessage.Directive.Clone(N1, new Timeline(1), first, "for a test")));
     }
 
     private List<SmallCluster.Done> copiesOf(String name) {

@@ -20,12 +20,14 @@ class ExpectationTest {
         assertThat(cluster.last(node, what)).as("%s is asked of %s", what.getSimpleName(), node).isPresent();
     }
 
-    @Test void inCalmNothingIsAwaited() {
+    @Test
+    void inCalmNothingIsAwaited() {
         cluster.run(60_000);
         assertThat(cluster.done.stream().map(SmallCluster.Done::action)).noneMatch(Action.LookOften.class::isInstance);
     }
 
-    @Test void aPromotionIsAwaitedUntilItIsSeen() {
+    @Test
+    void aPromotionIsAwaitedUntilItIsSeen() {
         cluster.member("n2").ignores = Action.Promote.class::isInstance;
         cluster.kill("n1");
         runUntilAsked("n2", Action.Promote.class);
@@ -41,7 +43,8 @@ class ExpectationTest {
     }
 
     /** Though it is asked for again and again. */
-    @Test void aPromotionThatNeverComesIsNotAwaitedForEver() {
+    @Test
+    void aPromotionThatNeverComesIsNotAwaitedForEver() {
         cluster.inside("n3", turn -> turn.settings = SmallCluster.like(turn.settings, 0, -1, false, 0));
         cluster.run(1000);
         cluster.member("n2").ignores = Action.Promote.class::isInstance;
@@ -53,7 +56,8 @@ class ExpectationTest {
         assertThat(until("n2")).isEqualTo(first);
     }
 
-    @Test void aStandbyIsAwaitedUntilItStreams() {
+    @Test
+    void aStandbyIsAwaitedUntilItStreams() {
         cluster.member("n3").ignores = Action.Follow.class::isInstance;
         cluster.kill("n1");
         runUntilAsked("n3", Action.Follow.class);

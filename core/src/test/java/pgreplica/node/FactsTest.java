@@ -22,7 +22,7 @@ class FactsTest {
 
     @Test void timeAloneChangesNothing() {
         assertThat(change(turn -> {})).isFalse();
-        assertThat(change(turn -> turn.told.publishAtMillis++)).isFalse();
+        assertThat(change(turn -> turn.lastSent.publishAtMillis++)).isFalse();
     }
 
     @Test void eachFactCounts() {
@@ -31,14 +31,14 @@ class FactsTest {
                 Map.entry("settings", turn -> turn.settings = turn.settings.with(SyncWish.OFF, true)),
                 Map.entry("server", turn -> turn.observed = Observation.NOTHING),
                 Map.entry("gate", turn -> turn.gate = Gate.CLOSED.closing(turn.term())),
-                Map.entry("errand", turn -> turn.errand = Errand.restart(Event.Work.NONE, turn.now)),
+                Map.entry("operation", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now)),
                 Map.entry("decisions", turn -> turn.cluster = ClusterState.EMPTY),
                 Map.entry("data", turn -> turn.instance = InstanceRecord.EMPTY),
                 Map.entry("hold", turn -> turn.hold = "for a test"),
                 Map.entry("term and leader", turn -> turn.raft = cluster2.member("n1").state.raft()),
                 Map.entry("rule", turn -> turn.leadership.rule++),
                 Map.entry("what the rule waits for", turn -> turn.leadership.ruleText = "for a test"),
-                Map.entry("fence", turn -> turn.told.leaseWhy = "for a test"));
+                Map.entry("fence", turn -> turn.lastSent.leaseWhy = "for a test"));
         changes.forEach((name, what) -> assertThat(change(what)).as(name).isTrue());
     }
 
@@ -65,13 +65,13 @@ class FactsTest {
         change(turn -> {
             turn.leadership.lossAllowed = true;
             turn.leadership.appointing = true;
-            turn.leadership.summoned = true;
+            turn.leadership.toldToLead = true;
             turn.raft = follower.raft();
             Leading.tend(turn);
             assertThat(turn.leadership.term).isEqualTo(follower.raft().term());
             assertThat(turn.leadership.lossAllowed).isFalse();
             assertThat(turn.leadership.appointing).isFalse();
-            assertThat(turn.leadership.summoned).isFalse();
+            assertThat(turn.leadership.toldToLead).isFalse();
             assertThat(turn.leadership.rule).isZero();
         });
     }

@@ -77,7 +77,7 @@ class FenceTest {
         var state = cluster.member(next).state;
         var turn = new Turn(state, state.raft().othersLeaseOverAtMillis());
         Lease.tend(turn);
-        assertThat(turn.told.leaseWhy).as("to the millisecond").isEmpty();
+        assertThat(turn.lastSent.leaseWhy).as("to the millisecond").isEmpty();
     }
 
     @Test void aLeaseIsRenewedWithEveryRound() {

@@ -208,7 +208,7 @@ class FollowedClusterTest {
         cluster.run(AGES);
         cluster.member("n1").upstream = Optional.empty();
         cluster.run(500);
-        assertThat(ask("n1", "force_new_cluster", GoingOnAlone.CARRY_OUT).ok()).isTrue();
+        assertThat(ask("n1", "force_new_cluster", ForceNewCluster.CARRY_OUT).ok()).isTrue();
         cluster.run(AGES);
         assertThat(cluster.open()).contains(new NodeId("n1"));
         assertThat(cluster.member("n1").timeline.number()).isGreaterThan(50);
@@ -228,7 +228,7 @@ class FollowedClusterTest {
         cluster.run(2000);
         other.up = false;
         cluster.run(AGES);
-        assertThat(ask("n1", "force_new_cluster", GoingOnAlone.CARRY_OUT).ok()).isTrue();
+        assertThat(ask("n1", "force_new_cluster", ForceNewCluster.CARRY_OUT).ok()).isTrue();
         cluster.run(AGES);
         assertThat(cluster.open()).contains(new NodeId("n1"));
     }
@@ -276,7 +276,7 @@ class FollowedClusterTest {
         cluster.kill("n1");
         cluster.kill("n2");
         cluster.run(AGES);
-        assertThat(ask("n3", "force_new_cluster", GoingOnAlone.CARRY_OUT).ok()).isTrue();
+        assertThat(ask("n3", "force_new_cluster", ForceNewCluster.CARRY_OUT).ok()).isTrue();
         cluster.run(AGES);
         assertThat(cluster.open()).isEmpty();
     }

@@ -180,7 +180,7 @@ class FormerPrimaryTest {
     private void waitToStart() {
         cluster.member("n1").lease = 0;
         cluster.member("n1").phase = Phase.STARTING;
-        cluster.member("n1").preStart = true;
+        cluster.member("n1").beforeStart = true;
         cluster.restartWorker("n1");
     }
 

@@ -143,7 +143,7 @@ class LeaderViewTest {
     @Test void whatKeepsANodeFromBeingPrimaryIsSaid() {
         cluster.run(1000);
         assertThat(outlook("n2", turn -> {}).selfObstacle()).isEmpty();
-        assertThat(outlook("n2", turn -> turn.errand = Errand.restart(Event.Work.NONE, turn.now)).selfObstacle())
+        assertThat(outlook("n2", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now)).selfObstacle())
                 .isEqualTo("its Postgres is being restarted");
         assertThat(outlook("n2", turn -> {
             var had = turn.settings;

@@ -109,7 +109,7 @@ class PublisherTest {
         cluster.give("n2", new Event.Configured(SyncWish.OFF, false));
         cluster.inside("n2", turn -> {
             turn.settings = SmallCluster.asWitness(turn.settings);
-            turn.told.settledKey = "";
+            turn.lastSent.settledKey = "";
             Publisher.tend(turn);
         });
         assertThat(table(cluster, "n2", "checks").getFirst().get(2)).isEqualTo("true");

@@ -160,7 +160,7 @@ class QuorumChangesTest {
 
     /** B19. */
     @Test void aStandbyIsReadWhenItFollows() {
-        cluster.loses = (from, sent) -> sent.envelope().message() instanceof PeerMessage.Order;
+        cluster.loses = (from, sent) -> sent.envelope().message() instanceof PeerMessage.StandbyInstruction;
         cluster.crash("n2");
         cluster.member("n2").phase = Phase.STANDBY;
         cluster.run(2000);

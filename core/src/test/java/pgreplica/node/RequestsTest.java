@@ -77,7 +77,7 @@ class RequestsTest {
         assertThat(ask("n2", "dance")).isEqualTo(new Action.Reply(7, false, "unknown request \"dance\""));
         cluster.give("n1", new Event.MessageReceived(new NodeId("n2"), forwarded("dance")));
         assertThat(forwardReplyOf("n1"))
-                .isEqualTo(new PeerMessage.ForwardReply(3, false, "unknown request \"dance\""));
+                .isEqualTo(new PeerMessage.RequestReply(3, false, "unknown request \"dance\""));
     }
 
     @Test void askedHereOrElsewhereEachIsARequestOfItsOwn() {
@@ -89,7 +89,7 @@ class RequestsTest {
     }
 
     private PeerMessage forwardReplyOf(String node) {
-        return cluster.last(node, Action.Send.class, send -> send.envelope().message() instanceof PeerMessage.ForwardReply)
+        return cluster.last(node, Action.Send.class, send -> send.envelope().message() instanceof PeerMessage.RequestReply)
                 .orElseThrow().envelope().message();
     }
 
@@ -100,7 +100,7 @@ class RequestsTest {
     private Envelope forwarded(String node, String verb) {
         var sender = cluster.member(node).state;
         return new Envelope(sender.cluster().founding().orElseThrow().clusterId(), sender.raft().self(),
-                cluster.member("n1").state.raft().self(), new PeerMessage.Forward(3, verb, List.of()));
+                cluster.member("n1").state.raft().self(), new PeerMessage.ForwardedRequest(3, verb, List.of()));
     }
 
     /** P10. */
@@ -119,7 +119,7 @@ class RequestsTest {
     }
 
     @Test void whatIsPassedOnAndNeverAnsweredIsGivenUp() {
-        cluster.loses = (from, send) -> send.envelope().message() instanceof PeerMessage.Forward;
+        cluster.loses = (from, send) -> send.envelope().message() instanceof PeerMessage.ForwardedRequest;
         cluster.give("n2", new Event.Requested(7, "failover", List.of()));
         cluster.run(7900);
         assertThat(cluster.last("n2", Action.Reply.class)).isEmpty();
@@ -132,7 +132,7 @@ class RequestsTest {
     @Test void whoDoesNotLeadPassesNothingOn() {
         cluster.give("n3", new Event.MessageReceived(new NodeId("n2"), forwarded("failover")));
         assertThat(forwardReplyOf("n3"))
-                .isEqualTo(new PeerMessage.ForwardReply(3, false, "node n3 does not lead any more; try again"));
+                .isEqualTo(new PeerMessage.RequestReply(3, false, "node n3 does not lead any more; try again"));
     }
 
     /** A6: writes stop when it begins, and the target gets what it misses before it takes over. */

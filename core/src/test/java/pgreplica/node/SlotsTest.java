@@ -73,7 +73,7 @@ class SlotsTest {
     @Test void nobodyCopiesWhatAStandbyHas() {
         cluster.done.clear();
         cluster.give("n2", new Event.SlotsSeen(List.of(new Action.Slot("reports", new Lsn(0x1500000), false))));
-        cluster.inside("n2", turn -> turn.send(new NodeId("n3"), new PeerMessage.Forward(0, "slots_of_others", List.of("reports", "1"))));
+        cluster.inside("n2", turn -> turn.send(new NodeId("n3"), new PeerMessage.ForwardedRequest(0, "slots_of_others", List.of("reports", "1"))));
         cluster.run(100);
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.CopySlots);
     }

@@ -56,7 +56,7 @@ final class SmallCluster {
         boolean up = true;
         boolean stalled;
         /** Its next process is the one that votes before the server starts. */
-        boolean preStart;
+        boolean beforeStart;
         long lease;
         boolean quorum;
         boolean tellAnyway;
@@ -258,7 +258,7 @@ final class SmallCluster {
     /** A node's settings but for these. */
     static Settings like(Settings had, int priority, long maxFailoverLagBytes, boolean witness, long wallClockOffsetMillis) {
         return new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), priority, had.crashRestartGraceMillis(),
-                maxFailoverLagBytes, had.sync(), witness, had.version(), had.collation(), had.preStart(),
+                maxFailoverLagBytes, had.sync(), witness, had.version(), had.collation(), had.beforeStart(),
                 wallClockOffsetMillis);
     }
 
@@ -270,7 +270,7 @@ final class SmallCluster {
     static Settings listing(Settings had, int nodes) {
         return new Settings(had.self(), had.listed().subList(0, nodes), had.electionTimeoutMillis(), had.priority(),
                 had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(), had.version(), had.collation(),
-                had.preStart(), had.wallClockOffsetMillis());
+                had.beforeStart(), had.wallClockOffsetMillis());
     }
 
     /** One event for one node, now. */
@@ -340,8 +340,8 @@ final class SmallCluster {
                 member.phase = Phase.PRIMARY;
             }
             case Action.SetSync(var setting, _) -> member.syncSetting = member.keepsSyncSetting ? member.syncSetting : setting;
-            case Action.CompareWal(var ticket, var summary) -> {
-                if (!member.comparesNothing) member.inbox.add(compare(member, ticket, summary));
+            case Action.CompareWal(var questionId, var summary) -> {
+                if (!member.comparesNothing) member.inbox.add(compare(member, questionId, summary));
             }
             case Action.FlushWal() -> {
                 member.end = new Lsn(member.end.value() + member.unflushedBytes);
@@ -358,14 +358,14 @@ final class SmallCluster {
     }
 
     /** As the host does it: its position, the time of its last checkpoint, and what tells its content. */
-    private static Event compare(Member member, long ticket, String summary) {
+    private static Event compare(Member member, long questionId, String summary) {
         String system = " " + member.systemIdentifier + member.writer;
         if (summary.isEmpty()) {
-            return new Event.WalCompared(ticket, true, member.timeline + " " + member.end + " 2026-01-31T12:00:00Z "
+            return new Event.WalCompared(questionId, true, member.timeline + " " + member.end + " 2026-01-31T12:00:00Z "
                     + (member.wasPrimary ? "primary" : "standby") + system);
         }
         boolean same = summary.endsWith(system);
-        return new Event.WalCompared(ticket, same, same ? "" : "has other WAL there");
+        return new Event.WalCompared(questionId, same, same ? "" : "has other WAL there");
     }
 
     private void restart(Member member, Action.Restart restart) {
@@ -391,7 +391,7 @@ final class SmallCluster {
         var settings = new Settings(before.self(), before.listed(), before.electionTimeoutMillis(), before.priority(),
                 before.crashRestartGraceMillis(), before.maxFailoverLagBytes(), before.sync(), before.witness(),
                 before.version(), new Collation(member.collation, before.collation().mismatchAllowed()),
-                member.preStart, before.wallClockOffsetMillis());
+                member.beforeStart, before.wallClockOffsetMillis());
         beginLife(before.self(), member, settings, files);
     }
 

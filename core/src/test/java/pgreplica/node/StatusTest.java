@@ -187,13 +187,13 @@ class StatusTest {
 
     @Test void whatIsUnderWayHasAWord() {
         var turn = turn("n2");
-        turn.errand = Errand.restart(Event.Work.REWIND, cluster.now);
+        turn.operation = PendingOperation.restart(Event.Work.REWIND, cluster.now);
         assertThat(OwnStatus.state(turn)).isEqualTo("rewinding");
-        turn.errand = Errand.restart(Event.Work.CLONE, cluster.now);
+        turn.operation = PendingOperation.restart(Event.Work.CLONE, cluster.now);
         assertThat(OwnStatus.state(turn)).isEqualTo("cloning");
-        turn.errand = Errand.restart(Event.Work.NONE, cluster.now);
+        turn.operation = PendingOperation.restart(Event.Work.NONE, cluster.now);
         assertThat(OwnStatus.state(turn)).isEqualTo("restarting");
-        turn.errand = Errand.promotion(new Timeline(9), cluster.now);
+        turn.operation = PendingOperation.promotion(new Timeline(9), cluster.now);
         assertThat(OwnStatus.state(turn)).isEqualTo("promoting");
     }
 

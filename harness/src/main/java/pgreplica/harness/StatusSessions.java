@@ -24,7 +24,8 @@ final class StatusSessions {
     private StatusSessions() {}
 
     interface Wait extends AutoCloseable {
-        @Override void close();
+        @Override
+        void close();
     }
 
     /** From now on, until the last wait has ended. */

@@ -26,7 +26,7 @@ class ManualTest {
     private static final Pattern FUNCTION = Pattern.compile("CREATE FUNCTION pg_replica\\.(\\w+)");
     /** What check() looks at beside settings. */
     private static final Pattern CHECKED = Pattern
-            .compile("(?:pgr_report|report_judgement)\\(\\s*to, \"([^\"]+)\"");
+            .compile("(?:pgr_check_report|report_judgement)\\(\\s*to, \"([^\"]+)\"");
     /** The same of the core, whose rows begin with a name and a value. */
     private static final Pattern CHECKED_BY_CORE = Pattern.compile("List\\.of\\(\"(\\w+)\", (?!\")");
     private static final Pattern LESSONS = Pattern.compile("[Ll]essons? (\\d+(?:(?:,| and) \\d+)*)");

@@ -46,7 +46,7 @@ final class Host {
     private Optional<Action.WakeAt> waits = Optional.empty();
     private long eventfulMillis;
     private Optional<Session> session = Optional.empty();
-    private boolean preStart;
+    private boolean beforeStart;
     /** A write whose end is waited for; the process does nothing else meanwhile. */
     private Optional<HostAction> storing = Optional.empty();
     private boolean workerFrozen;
@@ -206,7 +206,7 @@ final class Host {
     private void take(List<ListedNode> nodes) {
         welcomesOthers = true;
         known = nodes;
-        if (!preStart) postgres.later(KEPT_AFTER_MILLIS, () -> learned = nodes);
+        if (!beforeStart) postgres.later(KEPT_AFTER_MILLIS, () -> learned = nodes);
     }
 
     void endProcess() {
@@ -237,10 +237,10 @@ final class Host {
         learned = List.of();
     }
 
-    void startProcess(boolean asPreStartChild) {
+    void startProcess(boolean asVoterChild) {
         if (!powered) return;
         endProcess();
-        preStart = asPreStartChild;
+        beforeStart = asVoterChild;
         startedMillis = world.nowMillis;
         wishedMillis = world.nowMillis;
         if (!disk.open()) {
@@ -250,7 +250,7 @@ final class Host {
         session = Optional.of(new Session());
         // Wall clocks may show anything: they are for people's eyes only.
         var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, 5000, world.maxFailoverLagBytes, world.sync, witness, "15.1",
-                collation(), preStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
+                collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
     }
 
@@ -260,7 +260,7 @@ final class Host {
         failures = world.nowMillis - startedMillis >= QUICK_FAILURE_MILLIS ? 1 : failures + 1;
         long pause = failures <= 1 ? 0 : Math.min(BACK_OFF_MILLIS << Math.min(failures - 2, 20), LONGEST_BACK_OFF_MILLIS);
         endProcess();
-        boolean child = preStart;
+        boolean child = beforeStart;
         int sameLife = life;
         // The server may have started meanwhile, and its worker with it.
         postgres.later(dice.between(5, 100) + (child ? REFORK_MILLIS : pause), () -> {
@@ -430,7 +430,7 @@ final class Host {
 
     /** By the assistant, in its own time. */
     private void storeLater(String name, byte[] content) {
-        if (!preStart) postgres.later(disk.laterMillis(), () -> disk.replaceIfPossible(name, content));
+        if (!beforeStart) postgres.later(disk.laterMillis(), () -> disk.replaceIfPossible(name, content));
     }
 
     private void carryOut(Action.Plain action) {
@@ -443,8 +443,8 @@ final class Host {
             case Action.LookOften(var until) -> postgres.observer.oftenUntilMillis = world.nowMillis + clock.until(until);
             case Action.Log(var level, var text) -> world.promises.logged(this, text);
             case Action.Reply(var request, var ok, var text) -> world.answers.answered(this, request, ok, text);
-            case Action.SetLease lease -> postgres.setLease(lease, preStart);
-            case Action.Seal(var term) -> postgres.seal(term, preStart);
+            case Action.SetLease lease -> postgres.setLease(lease, beforeStart);
+            case Action.Seal(var term) -> postgres.seal(term, beforeStart);
             case Action.Follow follow -> postgres.receiver.follow(follow);
             case Action.Promote(var timeline) -> postgres.promote(timeline.number());
             case Action.Restart restart -> postgres.restart(restart);
@@ -458,7 +458,7 @@ final class Host {
             case Action.ReadSettings _, Action.ForUsers _ -> {}
             case Action.FlushWal() -> postgres.flushWal();
             case Action.ListNodes(var nodes) -> take(nodes);
-            case Action.CompareWal(var ticket, var summary) -> postgres.compareWal(ticket, summary);
+            case Action.CompareWal(var questionId, var summary) -> postgres.compareWal(questionId, summary);
         }
     }
 

@@ -307,19 +307,19 @@ final class Postgres {
 
     // ---- what the core asks ------------------------------------------------------------------
 
-    /** A pre-start child has no server and therefore no fence. */
-    void setLease(Action.SetLease lease, boolean preStart) {
-        if (preStart) return;
+    /** A voter child has no server and therefore no fence. */
+    void setLease(Action.SetLease lease, boolean beforeStart) {
+        if (beforeStart) return;
         boolean wasOpen = leaseUntil > 0;
         leaseUntil = lease.untilMillis();
         if (sync.demand(lease.quorum()) || wasOpen && leaseUntil == 0) observer.lookAnew();
         if (!wasOpen && isOpen()) world.promises.opens(host);
     }
 
-    void seal(Term term, boolean preStart) {
+    void seal(Term term, boolean beforeStart) {
         receiver.close();
         int sameLife = host.life;
-        boolean stuck = !preStart && dice.chance(0.005);
+        boolean stuck = !beforeStart && dice.chance(0.005);
         world.in(stuck ? 100 : dice.between(0, 3), () -> tellSealed(term, !stuck, sameLife));
     }
 
@@ -389,8 +389,8 @@ final class Postgres {
     }
 
     /** By the assistant, which reads the end of the WAL: what it finds there tells which promotion wrote it. */
-    void compareWal(long ticket, String summary) {
-        later(dice.between(5, 300), () -> host.give(new Event.WalCompared(ticket, summary.isEmpty() || data.wal.hasAll(summary),
+    void compareWal(long questionId, String summary) {
+        later(dice.between(5, 300), () -> host.give(new Event.WalCompared(questionId, summary.isEmpty() || data.wal.hasAll(summary),
                 summary.isEmpty() ? data.wal.summary(data.standby) : "has other WAL there")));
     }
 

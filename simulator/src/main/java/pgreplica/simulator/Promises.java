@@ -307,7 +307,7 @@ final class Promises {
                     && !state.leadership().tried().contains(peer.getKey())
                     && mayOpen(peer.getValue().status().get().collation())
                     && peer.getValue().status().get().priority() > 0
-                    && !(state.leadership().summoned() && report.get().primary());
+                    && !(state.leadership().toldToLead() && report.get().primary());
             var wal = host.postgres.wal();
             boolean better = counts && (report.get().timeline().number() > wal.timeline()
                     || report.get().timeline().number() == wal.timeline()

@@ -22,12 +22,12 @@ final class Scenario {
     private static final Pattern ADDRESSED = Pattern.compile("^-> (n\\d+): (.*)$");
     private static final Pattern TERM_AND_NODE = Pattern.compile("\\[(term \\d+) node n\\d+]");
     private static final List<String> SAID_BETWEEN_NODES = List.of("PreVoteRequest", "PreVoteReply", "VoteRequest",
-            "VoteReply", "TimeoutNow", "InstallSnapshot", "Order[");
+            "VoteReply", "TimeoutNow", "InstallSnapshot", "StandbyInstruction[");
     private static final List<String> ASKED_OF_POSTGRES = List.of("Seal[", "Follow[", "Promote[", "Restart[", "SetSync[", "LOG ",
             "Reply[");
 
     private final List<String> output = new ArrayList<>();
-    private final Map<String, String> lastOrder = new TreeMap<>();
+    private final Map<String, String> lastInstruction = new TreeMap<>();
     private final Map<String, String> lastSaid = new TreeMap<>();
     private final Map<String, String> lastSetting = new TreeMap<>();
     private final Map<String, Boolean> open = new TreeMap<>();
@@ -270,9 +270,9 @@ final class Scenario {
         var message = said.substring(colon + 2);
         for (var start : SAID_BETWEEN_NODES) {
             if (!message.startsWith(start)) continue;
-            // Orders are repeated until the status shows that they are carried out.
+            // Instructions are repeated until the status shows that they are carried out.
             var whom = node + said.substring(0, colon);
-            return !message.startsWith("Order[") || !message.equals(lastOrder.put(whom, message));
+            return !message.startsWith("StandbyInstruction[") || !message.equals(lastInstruction.put(whom, message));
         }
         return false;
     }

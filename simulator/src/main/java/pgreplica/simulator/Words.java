@@ -18,7 +18,7 @@ public final class Words {
 
     public static String of(HostEvent event) {
         return switch (event) {
-            case HostEvent.Start start -> "Start" + (start.settings().preStart() ? " of the pre-start child" : "");
+            case HostEvent.Start start -> "Start" + (start.settings().beforeStart() ? " of the voter child" : "");
             case HostEvent.MessageReceived(var from, var payload) -> from + ": " + message(payload);
             case HostEvent.Plain(Event.Observed(var seen, var sync)) -> "Observed " + of(seen) + sync.map(read -> " " + read).orElse("");
             case HostEvent.Plain(Event.Sealed(var term, var closed, var seen)) ->
@@ -55,8 +55,8 @@ public final class Words {
         return switch (message) {
             case PeerMessage.Raft(var raft) -> raft.toString();
             case PeerMessage.Status(var status) -> of(status);
-            case PeerMessage.Order(var term, var directive) -> "Order[term=" + term + ", " + of(directive) + "]";
-            case PeerMessage.Forward _, PeerMessage.ForwardReply _ -> message.toString();
+            case PeerMessage.StandbyInstruction(var term, var directive) -> "StandbyInstruction[term=" + term + ", " + of(directive) + "]";
+            case PeerMessage.ForwardedRequest _, PeerMessage.RequestReply _ -> message.toString();
         };
     }
 

@@ -28,12 +28,14 @@ class AnswersTest {
     private static final String TURN = "pgreplica.node.Turn";
     private static final Set<String> CHANGERS = changers();
 
-    @Test void answeringChangesNothing() {
+    @Test
+    void answeringChangesNothing() {
         classes().that().areAnnotatedWith(MARK).should(ONLY_READ).check(NODE);
     }
 
     /** The rule above is able to fail: by a field, by a method of the turn, by another class that acts. */
-    @Test void actingIsNoticed() {
+    @Test
+    void actingIsNoticed() {
         assertThatThrownBy(() -> classes().that().haveSimpleName("Leading").should(ONLY_READ).check(NODE))
                 .isInstanceOf(AssertionError.class)
                 .hasMessageContaining("Leading.noteTried sets tried")
@@ -42,7 +44,8 @@ class AnswersTest {
     }
 
     private static final ArchCondition<JavaClass> ONLY_READ = new ArchCondition<>("only read") {
-        @Override public void check(JavaClass asked, ConditionEvents events) {
+        @Override
+        public void check(JavaClass asked, ConditionEvents events) {
             for (var access : asked.getAccessesFromSelf()) {
                 String fault = fault(access);
                 if (!fault.isEmpty()) {

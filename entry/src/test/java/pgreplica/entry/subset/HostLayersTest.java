@@ -20,20 +20,24 @@ class HostLayersTest {
 
     HostLayersTest() throws IOException {}
 
-    @Test void eachFolderHasItsPlace() {
+    @Test
+    void eachFolderHasItsPlace() {
         assertThat(host.folders()).containsExactlyInAnyOrderElementsOf(FROM_THE_TOP);
     }
 
-    @Test void noFileKnowsAFolderAboveItsOwn() {
+    @Test
+    void noFileKnowsAFolderAboveItsOwn() {
         assertThat(host.thatPointUp(FROM_THE_TOP)).isEmpty();
     }
 
-    @Test void fewFilesCallEachOther() {
+    @Test
+    void fewFilesCallEachOther() {
         assertThat(host.cycles()).allSatisfy(cycle -> assertThat(cycle).hasSizeLessThanOrEqualTo(MOST_IN_A_CYCLE));
     }
 
     /** The rules above are able to fail. */
-    @Test void whatPointsUpIsNoticed() {
+    @Test
+    void whatPointsUpIsNoticed() {
         var sources = new HostSources(Map.of(
                 "base/files.c", "#include \"node/loop.h\"\nvoid\npgr_read(void)\n{\n\tpgr_turn();\n}\n",
                 "node/loop.c", "void\npgr_turn(void)\n{\n\tpgr_read();\n}\n",

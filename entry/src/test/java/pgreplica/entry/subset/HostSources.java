@@ -18,8 +18,8 @@ import java.util.stream.Stream;
 
 /** The C files of the host by their path, and who of them knows whom. */
 record HostSources(Map<String, String> files) {
-    private static final Pattern COMMENT_OR_STRING =
-            Pattern.compile("/\\*.*?\\*/|\"(?:\\\\.|[^\"\\\\\n])*\"", Pattern.DOTALL);
+    private static final Pattern COMMENT_OR_STRING = Pattern.compile("/\\*.*?\\*/|\"(?:\\\\.|[^\"\\\\\n])*\"",
+            Pattern.DOTALL);
     private static final Pattern INCLUDE = Pattern.compile("^#include \"(.+)\"$", Pattern.MULTILINE);
     /** As pgindent writes them: a function's name begins its line, a variable's type does. */
     private static final Pattern DEFINITION = Pattern.compile(
@@ -49,8 +49,8 @@ record HostSources(Map<String, String> files) {
     /** Each as "who -> whom", where the folder of whom stands above that of who in the list. */
     List<String> thatPointUp(List<String> foldersFromTheTop) {
         return Stream.concat(includes(), calls())
-                .filter(use -> foldersFromTheTop.indexOf(folderOf(use.whom))
-                        < foldersFromTheTop.indexOf(folderOf(use.who)))
+                .filter(use -> foldersFromTheTop.indexOf(folderOf(use.whom)) < foldersFromTheTop
+                        .indexOf(folderOf(use.who)))
                 .map(Use::toString).distinct().sorted().toList();
     }
 
@@ -99,7 +99,8 @@ record HostSources(Map<String, String> files) {
     }
 
     private record Use(String who, String whom) {
-        @Override public String toString() {
+        @Override
+        public String toString() {
             return who + " -> " + whom;
         }
     }

@@ -32,8 +32,8 @@ final class Actions {
                     case PeerMessage.Raft(Message.AppendRequest request) -> !request.entries().isEmpty();
                     case PeerMessage.Raft(Message.AppendReply _), PeerMessage.Raft(Message.PreVoteRequest _),
                             PeerMessage.Raft(Message.PreVoteReply _), PeerMessage.Status _ -> false;
-                    case PeerMessage.Raft _, PeerMessage.Order _, PeerMessage.Forward _,
-                            PeerMessage.ForwardReply _ -> true;
+                    case PeerMessage.Raft _, PeerMessage.StandbyInstruction _, PeerMessage.ForwardedRequest _,
+                            PeerMessage.RequestReply _ -> true;
                 };
                 case Action.Log _, Action.Reply _, Action.AllowReplication _, Action.EnsureSlots _, Action.WakeAt _,
                         Action.NoteFloor _, Action.FlushWal _, Action.CompareWal _, Action.ListNodes _, Action.ReadFiles _,
@@ -99,9 +99,9 @@ final class Actions {
         draft.look(draft.machine.index(server.gate().orElseThrow().upstream()));
     }
 
-    /** A pre-start child has no server and therefore no fence. Without clocks a lease is there or not. */
+    /** A voter child has no server and therefore no fence. Without clocks a lease is there or not. */
     private static void lease(Draft draft, int index, Action.SetLease lease) {
-        if (draft.member(index).preStart()) return;
+        if (draft.member(index).beforeStart()) return;
         boolean timeless = draft.machine.clock == Clock.NONE && lease.untilMillis() != 0;
         var server = draft.server(index);
         boolean closes = lease.untilMillis() == 0 && server.leaseUntil() != 0;

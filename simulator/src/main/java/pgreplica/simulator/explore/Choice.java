@@ -19,7 +19,7 @@ record Choice(Kind kind, int a, int b) {
         ARRIVE,
         /** Time goes on until somebody wants to be woken; {@code a} goes first if several do. */
         TIME,
-        /** Without clocks: heartbeats, statuses and orders of node {@code a} are due. */
+        /** Without clocks: heartbeats, statuses and instructions of node {@code a} are due. */
         TICK,
         /** Without clocks: node {@code a}'s timeout fires. */
         TIMEOUT,

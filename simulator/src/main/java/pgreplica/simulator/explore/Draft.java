@@ -262,19 +262,19 @@ final class Draft {
 
     // ---- processes and power -----------------------------------------------------------------
 
-    void startProcess(int index, boolean asPreStartChild) {
+    void startProcess(int index, boolean asVoterChild) {
         var member = member(index);
         if (!member.powered()) return;
         if (member.isRunning()) endProcess(index);
-        members.set(index, member(index).ofProcess(asPreStartChild));
-        var begun = machine.steps.start(machine.settings(index, asPreStartChild), member.disk(), member.lostStates());
+        members.set(index, member(index).ofProcess(asVoterChild));
+        var begun = machine.steps.start(machine.settings(index, asVoterChild), member.disk(), member.lostStates());
         take(index, begun, begun.actions().size());
         for (int i = 0; i < members.size(); i++) {
             if (i == index || !member(i).isRunning() || !canReach(i, index)) continue;
             enqueue(new Item.PeerCame(index, i));
             enqueue(new Item.PeerCame(i, index));
         }
-        if (!asPreStartChild) look(index);
+        if (!asVoterChild) look(index);
     }
 
     void endProcess(int index) {

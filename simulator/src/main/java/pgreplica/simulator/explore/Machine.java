@@ -67,9 +67,9 @@ final class Machine {
         return sync.equals(SyncWish.OFF) || server.sync().demanded();
     }
 
-    Settings settings(int index, boolean preStart) {
+    Settings settings(int index, boolean beforeStart) {
         return new Settings(id(index), List.copyOf(listed), ELECTION_TIMEOUT_MILLIS, 100, GRACE_MILLIS, -1,
-                sync, false, "15.1", COLLATION, preStart, 0);
+                sync, false, "15.1", COLLATION, beforeStart, 0);
     }
 
     Unique<StoredFiles> blankDisk() {

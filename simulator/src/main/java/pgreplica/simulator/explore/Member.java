@@ -10,7 +10,7 @@ import pgreplica.node.StoredFiles;
  * @param wakeAt when the core wants to be woken
  * @param lostStates how often its state directory was lost
  */
-record Member(Optional<Interner.Unique<NodeState>> core, boolean preStart, long wakeAt,
+record Member(Optional<Interner.Unique<NodeState>> core, boolean beforeStart, long wakeAt,
               Interner.Unique<StoredFiles> disk, Interner.Unique<Server> server, boolean powered, boolean frozen,
               int lostStates) {
 
@@ -27,30 +27,30 @@ record Member(Optional<Interner.Unique<NodeState>> core, boolean preStart, long 
     }
 
     Member with(Interner.Unique<NodeState> next, long wake) {
-        return new Member(Optional.of(next), preStart, wake, disk, server, powered, frozen, lostStates);
+        return new Member(Optional.of(next), beforeStart, wake, disk, server, powered, frozen, lostStates);
     }
 
-    Member ofProcess(boolean asPreStartChild) {
-        return new Member(Optional.empty(), asPreStartChild, 0, disk, server, powered, frozen, lostStates);
+    Member ofProcess(boolean asVoterChild) {
+        return new Member(Optional.empty(), asVoterChild, 0, disk, server, powered, frozen, lostStates);
     }
 
     Member withDisk(Interner.Unique<StoredFiles> files) {
-        return new Member(core, preStart, wakeAt, files, server, powered, frozen, lostStates);
+        return new Member(core, beforeStart, wakeAt, files, server, powered, frozen, lostStates);
     }
 
     Member withServer(Interner.Unique<Server> next) {
-        return new Member(core, preStart, wakeAt, disk, next, powered, frozen, lostStates);
+        return new Member(core, beforeStart, wakeAt, disk, next, powered, frozen, lostStates);
     }
 
     Member powered(boolean now) {
-        return new Member(core, preStart, wakeAt, disk, server, now, false, lostStates);
+        return new Member(core, beforeStart, wakeAt, disk, server, now, false, lostStates);
     }
 
     Member frozen(boolean now) {
-        return new Member(core, preStart, wakeAt, disk, server, powered, now, lostStates);
+        return new Member(core, beforeStart, wakeAt, disk, server, powered, now, lostStates);
     }
 
     Member withoutState(Interner.Unique<StoredFiles> blank) {
-        return new Member(core, preStart, wakeAt, blank, server, powered, frozen, lostStates + 1);
+        return new Member(core, beforeStart, wakeAt, blank, server, powered, frozen, lostStates + 1);
     }
 }

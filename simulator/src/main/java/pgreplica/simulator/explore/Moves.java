@@ -86,7 +86,7 @@ final class Moves {
     /** Those that ask for something, answer, or carry an entry; the rest is repeated all the time. */
     private boolean matters(Item.Said said) {
         if (!(said.envelope().message() instanceof PeerMessage.Raft(var message))) {
-            return said.envelope().message() instanceof PeerMessage.Order(_, var directive)
+            return said.envelope().message() instanceof PeerMessage.StandbyInstruction(_, var directive)
                     && !(directive instanceof PeerMessage.Directive.Hold);
         }
         return switch (message) {

@@ -71,19 +71,19 @@ final class Normal {
 
     /** What is no matter of clocks: who answers is fresh, and what is due is repeated until it is known. */
     private static final Map<String, Rule> ALWAYS = Map.ofEntries(
-            Map.entry("Told.statusAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
-            Map.entry("Told.ordersAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
-            Map.entry("Told.publishAtMillis", new Rule.Fixed(TIMEOUT)),
-            Map.entry("Told.slotsAtMillis", new Rule.Fixed(0)),
-            Map.entry("Told.floorAtMillis", new Rule.Fixed(0)),
-            Map.entry("Told.identityToldAtMillis", new Rule.Fixed(0)),
-            Map.entry("Told.looksOftenUntilMillis", new Rule.Zero()),
+            Map.entry("LastSent.statusAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
+            Map.entry("LastSent.instructedAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
+            Map.entry("LastSent.publishAtMillis", new Rule.Fixed(TIMEOUT)),
+            Map.entry("LastSent.slotsAtMillis", new Rule.Fixed(0)),
+            Map.entry("LastSent.floorAtMillis", new Rule.Fixed(0)),
+            Map.entry("LastSent.identityToldAtMillis", new Rule.Fixed(0)),
+            Map.entry("LastSent.looksOftenUntilMillis", new Rule.Zero()),
             Map.entry("Peer.heardAtMillis", new Rule.Fixed(0)),
             Map.entry("Peer.idleSinceMillis", new Rule.Zero()),
             Map.entry("Peer.levelAtMillis", new Rule.Zero()),
             Map.entry("Peer.confirmedAtMillis", new Rule.Fixed(0)),
-            Map.entry("Errand.sinceMillis", new Rule.Fixed(0)),
-            Map.entry("Errand.movedMillis", new Rule.Zero()),
+            Map.entry("PendingOperation.sinceMillis", new Rule.Fixed(0)),
+            Map.entry("PendingOperation.movedMillis", new Rule.Zero()),
             Map.entry("Request.sinceMillis", new Rule.Fixed(0)),
             Map.entry("Appointment.atMillis", new Rule.Fixed(0)),
             Map.entry("Appoint.atMillis", new Rule.Fixed(0)),
@@ -97,7 +97,7 @@ final class Normal {
             Map.entry("SyncUse.askedAtMillis", new Rule.Zero()),
             Map.entry("SyncUse.warnedAtMillis", new Rule.Zero()),
             Map.entry("SyncUse.patienceMillis", new Rule.Length()),
-            Map.entry("Told.syncAtMillis", new Rule.Fixed(-TIMEOUT * 9 / 2)));
+            Map.entry("LastSent.syncAtMillis", new Rule.Fixed(-TIMEOUT * 9 / 2)));
 
     private static final Map<String, Rule> SHARED = Map.ofEntries(
             Map.entry("RaftState.nextDeadlineMillis", new Rule.Due()),
@@ -112,7 +112,7 @@ final class Normal {
             Map.entry("Grant.othersPromiseOverAtMillis", new Rule.Until()),
             Map.entry("Promises.toEveryoneUntilMillis", new Rule.Until()),
             Map.entry("Promise.untilMillis", new Rule.Until()),
-            Map.entry("Told.leaseUntilMillis", new Rule.Until()),
+            Map.entry("LastSent.leaseUntilMillis", new Rule.Until()),
             Map.entry("Leadership.triedAtMillis", since(TIMEOUT * 5 + 1)),
             Map.entry("Leadership.graceSinceMillis", since(Machine.GRACE_MILLIS + 1)),
             Map.entry("Leaving.sinceMillis", since(TIMEOUT * 3 + 1)),
@@ -135,7 +135,7 @@ final class Normal {
             Map.entry("Grant.othersPromiseOverAtMillis", new Rule.Zero()),
             Map.entry("Promises.toEveryoneUntilMillis", new Rule.Zero()),
             Map.entry("Promise.untilMillis", new Rule.Zero()),
-            Map.entry("Told.leaseUntilMillis", new Rule.Fixed(TIMEOUT * 4 / 5)),
+            Map.entry("LastSent.leaseUntilMillis", new Rule.Fixed(TIMEOUT * 4 / 5)),
             Map.entry("Leadership.triedAtMillis", new Rule.Fixed(-TIMEOUT * 9 / 2)),
             Map.entry("Leadership.graceSinceMillis", new Rule.Fixed(TIMEOUT / 2 - Machine.GRACE_MILLIS)),
             Map.entry("Leaving.sinceMillis", new Rule.Fixed(-TIMEOUT / 2)),
@@ -182,8 +182,8 @@ final class Normal {
     int hash(NodeState state) {
         var raft = state.raft();
         int hash = Objects.hash(raft.ballot(), raft.role(), raft.promises(), raft.gone(), raft.preparing(),
-                raft.nextDeadlineMillis(), raft.commitIndex(), state.gate(), state.errand(), state.hold(),
-                state.leadership(), state.told());
+                raft.nextDeadlineMillis(), raft.commitIndex(), state.gate(), state.operation(), state.hold(),
+                state.leadership(), state.lastSent());
         hash = hash * 31 + lasting.get(raft.log());
         hash = hash * 31 + lasting.get(state.cluster());
         hash = hash * 31 + lasting.get(state.instance());
@@ -218,10 +218,10 @@ final class Normal {
             case "NodeState.settings", "RaftState.settings", "NodeState.random" -> (value, _) -> value;
             case "RaftState.random" -> (_, _) -> chance;
             case "Promises.byNode" -> (value, elapsed) -> running((SortedMap<?, ?>) shape.of(value, elapsed));
-            case "Told.publishedKey", "Told.settledKey", "Told.slots", "Leadership.ruleText", "Appoint.why", "Appointment.why",
+            case "LastSent.publishedKey", "LastSent.settledKey", "LastSent.slots", "Leadership.ruleText", "Appoint.why", "Appointment.why",
                     "NodeStatus.reason", "NodeStatus.state" -> (_, _) -> "";
             case "WalReport.voidReason" -> (value, _) -> value.equals("") ? "" : "void";
-            case "Told.logged" -> (_, _) -> List.of();
+            case "LastSent.logged" -> (_, _) -> List.of();
             case "Peer.status" -> (value, _) ->
                     ((Optional<?>) value).isEmpty() ? value : lasting((Optional<?>) value);
             default -> plain ? (value, _) -> value : shape::of;

@@ -86,7 +86,7 @@ final class Seen {
             hash = mix(hash, member.disk().number);
             hash = mix(hash, member.server().number);
             hash = mix(hash, member.wakeAt() << 8 | (member.powered() ? 1 : 0) | (member.frozen() ? 2 : 0)
-                    | (member.preStart() ? 4 : 0) | (long) member.lostStates() << 4);
+                    | (member.beforeStart() ? 4 : 0) | (long) member.lostStates() << 4);
         }
         for (var item : cluster.queue()) hash = mix(hash, item.number);
         hash = mix(hash, -2);

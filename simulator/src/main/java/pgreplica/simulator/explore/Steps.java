@@ -88,7 +88,7 @@ final class Steps {
         return new Result(states.of(state), List.copyOf(actions), wakeAt(state), "");
     }
 
-    /** When time decides anything here; statuses and orders are repeated with every step anyway. */
+    /** When time decides anything here; statuses and instructions are repeated with every step anyway. */
     private static long wakeAt(NodeState state) {
         long wake = state.raft().deadlineMillis();
         long othersOver = state.raft().othersLeaseOverAtMillis();

@@ -11,7 +11,7 @@ import pgreplica.instance.DataIdentity;
 import pgreplica.raft.Message;
 
 /** Who is heard: listed nodes, under their own name, of this cluster. Guards P12. */
-class PostTest {
+class InboxTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N2 = new NodeId("n2");
     private final SmallCluster cluster = SmallCluster.founded(3);
@@ -31,7 +31,7 @@ class PostTest {
 
     @Test void aListedNodeOfThisClusterIsAnswered() {
         assertThat(answered(N1, id, n1, n2, preVote())).isTrue();
-        assertThat(answered(N1, id, n1, n2, new PeerMessage.Forward(1, "failover", List.of()))).isTrue();
+        assertThat(answered(N1, id, n1, n2, new PeerMessage.ForwardedRequest(1, "failover", List.of()))).isTrue();
     }
 
     @Test void nobodyElseIs() {
@@ -44,8 +44,8 @@ class PostTest {
 
     @Test void anotherClusterIsNotListenedTo() {
         assertThat(answered(N1, "another", n1, n2, preVote())).isFalse();
-        assertThat(answered(N1, "another", n1, n2, new PeerMessage.Forward(1, "failover", List.of()))).isFalse();
-        var order = new PeerMessage.Order(cluster.member("n2").state.raft().term(), new PeerMessage.Directive.Hold("no"));
+        assertThat(answered(N1, "another", n1, n2, new PeerMessage.ForwardedRequest(1, "failover", List.of()))).isFalse();
+        var order = new PeerMessage.StandbyInstruction(cluster.member("n2").state.raft().term(), new PeerMessage.Directive.Hold("no"));
         answered(N1, "another", n1, n2, order);
         assertThat(cluster.member("n2").state.hold()).isEmpty();
         answered(N1, id, n1, n2, order);
@@ -73,7 +73,7 @@ class PostTest {
         young.run(100);
         var blank = young.member("n2");
         var sender = new VoterId(N1, 5);
-        var asked = new PeerMessage.Forward(1, "failover", List.of());
+        var asked = new PeerMessage.ForwardedRequest(1, "failover", List.of());
         assertThat(heardByBlank(young, "", sender, asked)).as("of no cluster either").isFalse();
         assertThat(heardByBlank(young, "another", sender, asked)).isTrue();
         blank.identity = new DataIdentity("mine", 3);

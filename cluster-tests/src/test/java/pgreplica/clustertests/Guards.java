@@ -5,9 +5,9 @@ import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 
-/** The promises that a test guards. */
+/** The guarantees that a test guards. */
 @Retention(RetentionPolicy.RUNTIME)
 @Target({ElementType.METHOD, ElementType.TYPE})
-public @interface Promise {
-    P[] value();
+public @interface Guards {
+    Guarantee[] value();
 }

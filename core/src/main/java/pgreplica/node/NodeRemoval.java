@@ -6,8 +6,8 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.node.NodeState.Request;
 
 /** An operator takes a node out of the cluster, or back: {@code remove_node()}, {@code add_node()} (B14). */
-final class Departure {
-    private Departure() {}
+final class NodeRemoval {
+    private NodeRemoval() {}
 
     /** Why it cannot begin now; empty if it has begun. */
     static String begin(Turn turn, Request request) {

@@ -13,7 +13,7 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
 
 /** {@code force_new_cluster()}: a survivor founds the cluster anew when a majority is lost for good (B15). */
-class GoingOnAloneTest {
+class ForceNewClusterTest {
     private static final NodeId N3 = new NodeId("n3");
 
     private SmallCluster cluster;

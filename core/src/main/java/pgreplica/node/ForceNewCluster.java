@@ -17,11 +17,11 @@ import pgreplica.raft.Raft;
  * A majority is lost for good: an operator lets one survivor found the cluster anew, with its data and itself as the
  * only voter ({@code force_new_cluster()}, B15). The others are admitted as any new node is.
  */
-final class GoingOnAlone {
+final class ForceNewCluster {
     /** Without it the operator only hears what would happen. */
     static final String CARRY_OUT = "carry_out";
 
-    private GoingOnAlone() {}
+    private ForceNewCluster() {}
 
     static void ask(Turn turn, long requestId, List<String> arguments) {
         var decided = turn.cluster;

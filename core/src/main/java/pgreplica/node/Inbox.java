@@ -9,35 +9,35 @@ import pgreplica.raft.Input;
 import pgreplica.raft.Message;
 
 /** What arrives from other nodes: who may say what to whom. */
-final class Post {
-    private Post() {}
+final class Inbox {
+    private Inbox() {}
 
     static void receive(Turn turn, NodeId from, Envelope envelope) {
         // The host vouches for the name; what it cannot know is which life of that node speaks.
         if (!envelope.from().node().equals(from) || from.equals(turn.self())) return;
         if (envelope.message() instanceof PeerMessage.Status(var status)) NodeList.learn(turn, envelope, status);
         if (turn.settings.listedNode(from).isEmpty()) return;
-        if (Lineage.isGivenUpFor(turn.clusterId(), envelope.clusterId())) GoingOnAlone.giveWay(turn, from);
+        if (Lineage.isGivenUpFor(turn.clusterId(), envelope.clusterId())) ForceNewCluster.giveWay(turn, from);
         switch (envelope.message()) {
             case PeerMessage.Status(var status) -> status(turn, envelope, status);
             case PeerMessage.Raft(var message) -> {
                 if (isForMe(turn, envelope) && isOfMyCluster(turn, envelope)) raft(turn, envelope.from(), message);
             }
-            case PeerMessage.Order(var term, var directive) -> {
+            case PeerMessage.StandbyInstruction(var term, var directive) -> {
                 if (isOfMyCluster(turn, envelope)) OwnServer.obey(turn, from, term, directive);
             }
-            case PeerMessage.Forward(var ticket, var verb, var arguments) -> {
+            case PeerMessage.ForwardedRequest(var requestId, var verb, var arguments) -> {
                 // Said also before there is a cluster; it changes nothing here.
-                if (WalComparison.isAsked(verb)) WalComparison.asked(turn, from, ticket, arguments);
+                if (WalComparison.isAsked(verb)) WalComparison.asked(turn, from, requestId, arguments);
                 else if (PendingRestarts.isAbout(verb)) PendingRestarts.heard(turn, from, arguments);
                 else if (!isOfMyCluster(turn, envelope)) return;
-                else if (RollingRestart.isOrdered(verb)) RollingRestart.obey(turn, from, arguments);
+                else if (RollingRestart.isInstruction(verb)) RollingRestart.obey(turn, from, arguments);
                 else if (SlotsOfOthers.isAbout(verb)) SlotsOfOthers.heard(turn, from, arguments);
-                else Requests.forwarded(turn, from, ticket, verb, arguments);
+                else Requests.forwarded(turn, from, requestId, verb, arguments);
             }
-            case PeerMessage.ForwardReply(var ticket, var ok, var text) -> {
-                if (ticket >= 0) Requests.answered(turn, ticket, ok, text);
-                else if (ok) WalComparison.answered(turn, from, ticket, text);
+            case PeerMessage.RequestReply(var requestId, var ok, var text) -> {
+                if (requestId >= 0) Requests.answered(turn, requestId, ok, text);
+                else if (ok) WalComparison.answered(turn, from, requestId, text);
             }
         }
     }
@@ -61,7 +61,7 @@ final class Post {
 
     private static void raft(Turn turn, VoterId from, Message message) {
         if (message instanceof Message.TimeoutNow(var term, _) && term.equals(turn.term())) {
-            Leading.summoned(turn, from.node(), term.next());
+            Leading.toldToLead(turn, from.node(), term.next());
         }
         Consensus.feed(turn, new Input.Received(from, message));
     }

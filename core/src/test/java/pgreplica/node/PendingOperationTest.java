@@ -16,7 +16,7 @@ import pgreplica.instance.Observation.Phase;
 import pgreplica.raft.Message;
 
 /** What was asked of Postgres: whether it came about, failed, or never was heard of again. Guards P11. */
-class ErrandTest {
+class PendingOperationTest {
     private static final NodeId N1 = new NodeId("n1");
     private final SmallCluster cluster = SmallCluster.founded(3);
 
@@ -241,11 +241,11 @@ class ErrandTest {
     }
 
     @Test void aRestartThatFailedIsNotWaitedFor() {
-        cluster.inside("n2", turn -> turn.errand = Errand.restart(Event.Work.NONE, turn.now));
+        cluster.inside("n2", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now));
         cluster.give("n2", new Event.TaskDone(Event.Task.RESTART, true, ""));
-        assertThat(cluster.member("n2").state.errand().restarting()).as("it is under way").isTrue();
+        assertThat(cluster.member("n2").state.operation().restarting()).as("it is under way").isTrue();
         cluster.give("n2", new Event.TaskDone(Event.Task.RESTART, false, "no room"));
-        assertThat(cluster.member("n2").state.errand()).isEqualTo(Errand.NONE);
+        assertThat(cluster.member("n2").state.operation()).isEqualTo(PendingOperation.NONE);
     }
 
     /** A standby receives more than it has replayed, and what is no complete record yet may be cut off (B17). */

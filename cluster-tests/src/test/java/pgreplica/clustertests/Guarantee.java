@@ -1,7 +1,7 @@
 package pgreplica.clustertests;
 
-/** The promises, by the numbers that docs/internals/guarantees.md gives them. */
-public enum P {
+/** The guarantees, by the numbers that docs/internals/guarantees.md gives them. */
+public enum Guarantee {
     /** At most one leader per term. */ P1,
     /** At most one node accepts writes at any moment. */ P2,
     /** In quorum modes no acknowledged commit is lost. */ P3,

@@ -5,8 +5,8 @@ import pgreplica.instance.DataCondition;
 import pgreplica.node.NodeState.Request;
 
 /** An operator wants a standby's data replaced by a new copy: {@code reinit()}. */
-final class Renewal {
-    private Renewal() {}
+final class Reinit {
+    private Reinit() {}
 
     /** The request as it stands after a try to begin it. */
     static Request begun(Turn turn, Request request) {
