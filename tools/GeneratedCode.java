@@ -6,8 +6,8 @@ import java.util.List;
 import java.util.regex.Pattern;
 
 /**
- * Applies our changes to the C that TeaVM has generated. A change that does not match exactly where it
- * should ends the build: TeaVM then generates something we have not looked at.
+ * Applies our changes to the C that TeaVM has generated. A change that does not match exactly where it should ends the
+ * build: TeaVM then generates something we have not looked at.
  *
  * Usage: java GeneratedCode.java DIRECTORY [without CHANGE]
  *
@@ -53,8 +53,8 @@ final class GeneratedCode {
     private static final String SPILLS = "spills";
     private static final Pattern SPILL = Pattern.compile("(?m)^ +[^\\n=(]*\\bteavm_spill_\\d+;$");
     private static final Pattern SPILLED_POINTER = Pattern.compile("(?m)^( +)volatile (\\w+)\\* (teavm_spill_\\d+);$");
-    private static final Pattern SOUND_SPILL =
-            Pattern.compile("(?m)^ +(?:volatile \\w+|\\w+\\* volatile) teavm_spill_\\d+;$");
+    private static final Pattern SOUND_SPILL = Pattern
+            .compile("(?m)^ +(?:volatile \\w+|\\w+\\* volatile) teavm_spill_\\d+;$");
 
     private GeneratedCode() {}
 
@@ -75,9 +75,9 @@ final class GeneratedCode {
     }
 
     /**
-     * What a try block has assigned is kept for its catch in a variable that survives longjmp. TeaVM declares
-     * "volatile T* v", a pointer to something volatile, which longjmp may set back to what it was before the try;
-     * "T* volatile v" is meant. This is in every class, so what counts is that none is left.
+     * What a try block has assigned is kept for its catch in a variable that survives longjmp. TeaVM declares "volatile
+     * T* v", a pointer to something volatile, which longjmp may set back to what it was before the try; "T* volatile v"
+     * is meant. This is in every class, so what counts is that none is left.
      */
     private static void repairSpills(Path classes) throws IOException {
         int repaired = 0;

@@ -33,7 +33,8 @@ final class PitReport {
             var fields = line.split(",");
             if (fields.length < 6) continue;
             all++;
-            boolean dead = fields[5].equals("KILLED") || fields[5].equals("TIMED_OUT") || fields[5].equals("MEMORY_ERROR");
+            boolean dead = fields[5].equals("KILLED") || fields[5].equals("TIMED_OUT")
+                    || fields[5].equals("MEMORY_ERROR");
             if (dead) {
                 killed++;
                 if (!fields[5].equals("KILLED")) stuck++;
@@ -44,10 +45,12 @@ final class PitReport {
             if (explained.merge(key, -1, Integer::sum) >= 0) accounted++;
             else survivors.computeIfAbsent(key, any -> new ArrayList<>()).add(fields[4]);
         }
-        survivors.forEach((key, lines) -> System.out.println("   survives: " + key + " (line " + String.join(", ", lines) + ")"));
+        survivors.forEach(
+                (key, lines) -> System.out.println("   survives: " + key + " (line " + String.join(", ", lines) + ")"));
         int percent = all == 0 ? 0 : (killed + accounted) * 100 / all;
-        System.out.println("   " + all + " mutations, " + killed + " killed, " + stuck + " of them by their time or memory, "
-                + accounted + " explained: " + percent + " %");
+        System.out.println(
+                "   " + all + " mutations, " + killed + " killed, " + stuck + " of them by their time or memory, "
+                        + accounted + " explained: " + percent + " %");
         System.exit(percent >= GOAL_PERCENT ? 0 : 1);
     }
 }

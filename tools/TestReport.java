@@ -58,7 +58,8 @@ final class TestReport {
         failed++;
         var name = test.getAttribute("name");
         System.out.println("FAILED " + test.getAttribute("classname") + "." + name
-                + guarantees(test.getAttribute("classname"), name).map(guarded -> " (guards " + guarded + ")").orElse(""));
+                + guarantees(test.getAttribute("classname"), name).map(guarded -> " (guards " + guarded + ")")
+                        .orElse(""));
         trouble.getTextContent().strip().lines().limit(SHOWN_LINES).forEach(line -> System.out.println("    " + line));
     }
 
@@ -66,7 +67,8 @@ final class TestReport {
     private Optional<String> guarantees(String type, String name) throws IOException {
         var source = source(type.substring(type.lastIndexOf('.') + 1).replaceFirst("[$(].*", ""));
         if (source.isEmpty()) return Optional.empty();
-        var method = Pattern.compile("\\bvoid " + Pattern.quote(name.replaceFirst("\\W.*", "")) + "\\(").matcher(source.get());
+        var method = Pattern.compile("\\bvoid " + Pattern.quote(name.replaceFirst("\\W.*", "")) + "\\(")
+                .matcher(source.get());
         int end = method.find() ? method.start() : 0;
         int begin = Math.max(source.get().lastIndexOf("\n    }\n", end), source.get().lastIndexOf("\nclass ", end));
         var ofMethod = begin < 0 ? Optional.<String>empty() : guaranteeIn(source.get().substring(begin, end));

@@ -35,14 +35,14 @@ int
 LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 {
 	static PgrAction action;
-	uint8	   *in = exact_copy(data, size);
-	PgrReader	reader = {in, (int32) size, 0, false};
-	int32		count = pgr_take_count(&reader, 1);
+	uint8 *in = exact_copy(data, size);
+	PgrReader reader = {in, (int32) size, 0, false};
+	int32 count = pgr_take_count(&reader, 1);
 
 	PROMISE(count >= 0 && (size_t) count <= size);
 	for (int32 i = 0; i < count && !reader.bad; i++)
 	{
-		int32		before = reader.at;
+		int32 before = reader.at;
 
 		memset(&action, 0, sizeof(action));
 		if (!pgr_action_read(&reader, &action))

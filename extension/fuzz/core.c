@@ -26,7 +26,7 @@ static const char *const foreseen[] = {
 	"pgreplica.codec.NewerRelease",
 };
 
-static int	started = 0;
+static int started = 0;
 static int64_t headroom_when_clean;
 
 static void
@@ -43,8 +43,8 @@ collect(void)
 static void
 judge(int32_t answer)
 {
-	char		text[4096];
-	int32_t		length;
+	char text[4096];
+	int32_t length;
 
 	if (answer == PGR_CORE_MALFORMED_EVENT)
 		return;
@@ -64,9 +64,9 @@ int
 core_takes(const uint8_t *event, size_t length)
 {
 	static uint8_t actions[PGR_CORE_MAX_ACTIONS];
-	int32_t		answer;
-	int32_t		collections;
-	int64_t		headroom;
+	int32_t answer;
+	int32_t collections;
+	int64_t headroom;
 
 	if (!started)
 	{

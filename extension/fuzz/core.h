@@ -14,9 +14,9 @@
  * exception that nobody foresaw, to an answer that does not fit, to more
  * garbage than a step may make, or to a collection inside a step.
  */
-extern int	core_takes(const uint8_t *event, size_t length);
+extern int core_takes(const uint8_t *event, size_t length);
 
 /* Between two inputs: collects when the worker would, and looks at the state. */
 extern void core_rests(void);
 
-#endif							/* PGR_FUZZ_CORE_H */
+#endif /* PGR_FUZZ_CORE_H */

@@ -16,23 +16,23 @@
 #define HEAD (8 + 4)
 #define EVENT 1
 
-int			LLVMFuzzerInitialize(int *argc, char ***argv);
-int			LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerInitialize(int *argc, char ***argv);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 typedef struct Life
 {
-	uint8_t    *bytes;
-	size_t		length;
+	uint8_t *bytes;
+	size_t length;
 } Life;
 
 static Life lives[LIVES_MAX];
-static int	n_lives = 0;
+static int n_lives = 0;
 
 static void
 load(const char *path)
 {
-	FILE	   *file = fopen(path, "rb");
-	Life	   *life = &lives[n_lives++];
+	FILE *file = fopen(path, "rb");
+	Life *life = &lives[n_lives++];
 
 	if (file == NULL || fseek(file, 0, SEEK_END) != 0)
 		abort();
@@ -57,7 +57,7 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
 {
 	const char *directory = getenv("PGR_FUZZ_LIVES");
 	struct dirent **entries;
-	int			n;
+	int n;
 
 	(void) argc;
 	(void) argv;
@@ -69,7 +69,7 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
 	}
 	for (int i = 0; i < n; i++)
 	{
-		char		path[4096];
+		char path[4096];
 
 		snprintf(path, sizeof(path), "%s/%s", directory, entries[i]->d_name);
 		load(path);
@@ -88,11 +88,11 @@ number(const uint8_t *at)
 static void
 live(const Life *life)
 {
-	size_t		at = HEAD;
+	size_t at = HEAD;
 
 	while (at + 5 <= life->length)
 	{
-		uint32_t	length = number(life->bytes + at + 1);
+		uint32_t length = number(life->bytes + at + 1);
 
 		if (length > life->length - at - 5)
 			abort();
@@ -113,7 +113,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	size--;
 	while (size >= 2)
 	{
-		size_t		length = (size_t) data[0] << 8 | data[1];
+		size_t length = (size_t) data[0] << 8 | data[1];
 
 		data += 2;
 		size -= 2;

@@ -23,7 +23,7 @@ static size_t input_length;
 static uint32
 checksum(const uint8 *bytes, size_t length)
 {
-	uint32		sum = 0xffffffff;
+	uint32 sum = 0xffffffff;
 
 	for (size_t i = 0; i < length; i++)
 	{
@@ -38,7 +38,7 @@ checksum(const uint8 *bytes, size_t length)
 static void
 seal_log(uint8 *content, size_t length)
 {
-	size_t		at;
+	size_t at;
 
 	if (length < 13)
 		return;
@@ -49,7 +49,7 @@ seal_log(uint8 *content, size_t length)
 	at += 4;
 	while (at + BATCH_HEAD <= length)
 	{
-		size_t		body = pgr_load_u32(content + at + 8);
+		size_t body = pgr_load_u32(content + at + 8);
 
 		pgr_store_u32(content + at + 12, checksum(content + at, 12));
 		if (body > length - at - BATCH_HEAD)
@@ -72,13 +72,13 @@ static void
 give_files(PgrStateFileVisit visit, void *argument)
 {
 	const uint8 *at = input;
-	size_t		left = input_length;
+	size_t left = input_length;
 
 	while (left >= 3)
 	{
-		int			name = at[0] % lengthof(names);
-		size_t		length = (size_t) at[1] << 8 | at[2];
-		uint8	   *content;
+		int name = at[0] % lengthof(names);
+		size_t length = (size_t) at[1] << 8 | at[2];
+		uint8 *content;
 
 		at += 3;
 		left -= 3;
@@ -96,8 +96,8 @@ int
 LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 {
 	static uint8 bytes[EVENT_MAX];
-	PgrWriter	event = {bytes, sizeof(bytes), 0, false};
-	char		problem[512];
+	PgrWriter event = {bytes, sizeof(bytes), 0, false};
+	char problem[512];
 
 	input = data;
 	input_length = size;

@@ -14,11 +14,11 @@ int
 LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 {
 	static const uint8 key[PGR_MAC_SIZE] = {1};
-	uint8	   *in;
-	int32		available;
-	int32		at = 0;
-	uint64		sequence = 0;
-	bool		sign;
+	uint8 *in;
+	int32 available;
+	int32 at = 0;
+	uint64 sequence = 0;
+	bool sign;
 
 	if (size < 1)
 		return 0;
@@ -29,8 +29,8 @@ LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 	{
 		const uint8 *payload = NULL;
 		const char *problem = NULL;
-		int32		length = 0;
-		int32		frame = 0;
+		int32 length = 0;
+		int32 frame = 0;
 		PgrFrameResult result;
 
 		if (sign && available - at >= PGR_FRAME_HEAD)
@@ -40,8 +40,8 @@ LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 			if (frame > 0 && frame <= available - at)
 			{
 				pgr_store_u64(in + at + 4, sequence);
-				pgr_auth_session_mac(key, in + at, PGR_FRAME_HEAD, in + at + PGR_FRAME_HEAD,
-									 frame - PGR_FRAME_SIZE(0), in + at + frame - PGR_MAC_SIZE);
+				pgr_auth_session_mac(key, in + at, PGR_FRAME_HEAD, in + at + PGR_FRAME_HEAD, frame - PGR_FRAME_SIZE(0),
+									 in + at + frame - PGR_MAC_SIZE);
 			}
 		}
 		result = pgr_frame_decode(in + at, available - at, key, sequence, &frame, &payload, &length, &problem);

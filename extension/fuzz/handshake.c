@@ -11,9 +11,9 @@
 #include "peers/internal.h"
 
 PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-int			pgr_connections_used = 0;
-PgrPeer		pgr_peers[PGR_MAX_NODES];
-int64		pgr_connections_start_number = 7;
+int pgr_connections_used = 0;
+PgrPeer pgr_peers[PGR_MAX_NODES];
+int64 pgr_connections_start_number = 7;
 
 static int64 queued;
 
@@ -26,7 +26,7 @@ pgr_connections_drop(PgrConnection *c)
 bool
 pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length)
 {
-	uint8	   *copy = exact_copy(bytes, length);
+	uint8 *copy = exact_copy(bytes, length);
 
 	queued += length;
 	free(copy);

@@ -17,20 +17,19 @@ ResourceOwnerCreate(ResourceOwner parent, const char *name)
 	return NULL;
 }
 
-PgrConfig	pgr_config = {
+PgrConfig pgr_config = {
 	.configured = true,
 	.valid = true,
 	.n_nodes = 3,
 	.nodes = {{"n1", "127.0.0.1", 5431, 6431}, {"n2", "127.0.0.1", 5432, 6432}, {"n3", "127.0.0.1", 5433, 6433}},
-	.self = 0
-};
-int			pgr_election_timeout = 1000;
-int			pgr_priority = 100;
-int			pgr_crash_restart_grace = 5000;
-int			pgr_sync_mode = 0;
-int			pgr_sync_standbys = 0;
-bool		pgr_witness = false;
-bool		pgr_allow_collation_mismatch = false;
+	.self = 0};
+int pgr_election_timeout = 1000;
+int pgr_priority = 100;
+int pgr_crash_restart_grace = 5000;
+int pgr_sync_mode = 0;
+int pgr_sync_standbys = 0;
+bool pgr_witness = false;
+bool pgr_allow_collation_mismatch = false;
 
 const char *
 pgr_sync_wanted(void)
@@ -44,7 +43,7 @@ pgr_collation_versions(void)
 	return "libc 2.36, icu 153.120";
 }
 
-void		(*host_files) (PgrStateFileVisit visit, void *argument) = NULL;
+void (*host_files)(PgrStateFileVisit visit, void *argument) = NULL;
 
 int64
 pgr_settings_max_lag_bytes(void)

@@ -29,8 +29,8 @@ look(PgrHttpFacts *facts, uint8 bits)
 static void
 check_answer(const StringInfo said, const PgrHttpRequest *request, const PgrHttpFacts *facts)
 {
-	int			status = 0;
-	int			length = -1;
+	int status = 0;
+	int length = -1;
 	const char *stated = strstr(said->data, "Content-Length: ");
 	const char *body = strstr(said->data, "\r\n\r\n");
 
@@ -49,8 +49,8 @@ LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 	PgrHttpRequest request;
 	PgrHttpFacts facts;
 	StringInfoData said;
-	size_t		length = size - 1;
-	char	   *bytes;
+	size_t length = size - 1;
+	char *bytes;
 
 	if (size < 1 || length > PGR_HTTP_REQUEST_MAX)
 		return 0;

@@ -22,12 +22,17 @@ libraries=(-L"$("$PG_CONFIG" --pkglibdir)" -L"$("$PG_CONFIG" --libdir)" -lpgcomm
 core_object() {
     local key optimised=-O1
     [ "$seconds" -gt 30 ] || optimised=-O0
-    key=$({ cat "$generated/KEY" ../src/node/core.[ch] core.c; echo "$optimised"; } | sha256sum)
+    key=$({
+        cat "$generated/KEY" ../src/node/core.[ch] core.c
+        echo "$optimised"
+    } | sha256sum)
     [ "$(cat "$work/core.KEY" 2>/dev/null)" = "$key" ] && return
     nice "$CLANG" -std=gnu11 "$optimised" -fwrapv -fno-strict-aliasing -w -fsanitize=fuzzer-no-link \
         -iquote "$generated" -c "$generated/all.c" -o "$work/generated.o"
-    nice "$CLANG" -std=gnu11 -O1 -g -fwrapv -fsanitize=fuzzer-no-link -I../src -c ../src/node/core.c -o "$work/host_core.o"
-    nice "$CLANG" -std=gnu11 -O1 -g -fwrapv -fsanitize=fuzzer-no-link -Wall -Wextra -Werror -I../src -c core.c -o "$work/core.o"
+    nice "$CLANG" -std=gnu11 -O1 -g -fwrapv -fsanitize=fuzzer-no-link -I../src -c ../src/node/core.c -o \
+        "$work/host_core.o"
+    nice "$CLANG" -std=gnu11 -O1 -g -fwrapv -fsanitize=fuzzer-no-link -Wall -Wextra -Werror -I../src -c core.c -o \
+        "$work/core.o"
     echo "$key" >"$work/core.KEY"
 }
 
@@ -42,9 +47,18 @@ build() {
             set -- http.c host.c ../src/http/{request,answer,json,metrics,page}.c "$work/page.c"
             ;;
         actions) set -- actions.c host.c ../src/node/border_actions.c ;;
-        files) core_object; set -- files.c host.c ../src/node/border.c "${with_core[@]}" ;;
-        events) core_object; set -- events.c "${with_core[@]}" ;;
-        *) echo "no target $target" >&2; exit 2 ;;
+        files)
+            core_object
+            set -- files.c host.c ../src/node/border.c "${with_core[@]}"
+            ;;
+        events)
+            core_object
+            set -- events.c "${with_core[@]}"
+            ;;
+        *)
+            echo "no target $target" >&2
+            exit 2
+            ;;
     esac
     nice "$CLANG" "${host_flags[@]}" -fsanitize=fuzzer "$@" -o "$work/$target.fuzz" "${libraries[@]}"
 }
@@ -59,10 +73,10 @@ for target in "${targets[@]}"; do
     done
     mkdir -p "$work/$target"
     log=$work/$target.log
-    if PGR_FUZZ_LIVES=$inputs/lives nice "$work/$target.fuzz" -max_total_time="$seconds" -timeout=10 -rss_limit_mb=1024 \
+    if PGR_FUZZ_LIVES=$inputs/lives nice "$work/$target.fuzz" -max_total_time="$seconds" -timeout=10 \
+        -rss_limit_mb=1024 \
         -max_len=65536 -print_final_stats=1 -artifact_prefix="$work/$target-found-" \
-        "${directories[@]}" >"$log" 2>&1
-    then
+        "${directories[@]}" >"$log" 2>&1; then
         awk -v target="$target" '/number_of_executed_units/ {runs = $2} /cov: / {for (i = 1; i < NF; i++) if ($i == "cov:") cov = $(i + 1)}
             END {printf "   %s: %d inputs, %d branches reached, nothing found\n", target, runs, cov}' "$log"
     else

@@ -58,9 +58,9 @@
 
 typedef struct Child
 {
-	void		(*run) (void);
-	pid_t		pid;
-	int64		forked_ms;
+	void (*run)(void);
+	pid_t pid;
+	int64 forked_ms;
 } Child;
 
 static void run_helper(void);
@@ -116,7 +116,7 @@ run_resolver(void)
 static void
 fork_child(Child *child)
 {
-	pid_t		parent = getpid();
+	pid_t parent = getpid();
 
 	fflush(NULL);
 	child->forked_ms = pgr_now_ms();
@@ -147,8 +147,8 @@ signal_child(const Child *child, int signal_number)
 static void
 end_children(void)
 {
-	int64		begun = pgr_now_ms();
-	bool		left = true;
+	int64 begun = pgr_now_ms();
+	bool left = true;
 
 	signal_child(&children[HELPER], SIGKILL);
 	signal_child(&children[RESOLVER], SIGKILL);
@@ -177,8 +177,9 @@ extend_systemd_timeout(void)
 	static int64 told_ms = 0;
 	const char *path = getenv("NOTIFY_SOCKET");
 	struct sockaddr_un address;
-	static const char text[] = "EXTEND_TIMEOUT_USEC=120000000\nSTATUS=pg_replica: not open yet, the server log says why";
-	int			fd;
+	static const char text[] =
+		"EXTEND_TIMEOUT_USEC=120000000\nSTATUS=pg_replica: not open yet, the server log says why";
+	int fd;
 
 	if (path == NULL || strlen(path) >= sizeof(address.sun_path) || strlen(path) < 2 ||
 		pgr_now_ms() - told_ms < EXTEND_MS)
@@ -192,8 +193,7 @@ extend_systemd_timeout(void)
 	fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return;
-	(void) sendto(fd, text, sizeof(text) - 1, MSG_NOSIGNAL | MSG_DONTWAIT,
-				  (struct sockaddr *) &address,
+	(void) sendto(fd, text, sizeof(text) - 1, MSG_NOSIGNAL | MSG_DONTWAIT, (struct sockaddr *) &address,
 				  offsetof(struct sockaddr_un, sun_path) + strlen(path));
 	close(fd);
 }
@@ -204,8 +204,8 @@ tend_children(int first)
 {
 	for (int i = first; i < CHILDREN; i++)
 	{
-		Child	   *child = &children[i];
-		int			status;
+		Child *child = &children[i];
+		int status;
 
 		if (child->pid > 0 && waitpid(child->pid, &status, WNOHANG) == child->pid)
 		{
@@ -218,8 +218,7 @@ tend_children(int first)
 		}
 		if (i == VOTER && !pgr_config.valid)
 			continue;
-		if (child->pid == 0 &&
-			(child->forked_ms == 0 || pgr_now_ms() - child->forked_ms > REFORK_MS))
+		if (child->pid == 0 && (child->forked_ms == 0 || pgr_now_ms() - child->forked_ms > REFORK_MS))
 			fork_child(child);
 	}
 	pg_atomic_write_u32(&pgr_work->voter_pid, children[VOTER].pid);
@@ -233,9 +232,9 @@ tend_children(int first)
  * the job file stays for the next start.
  */
 static void
-wait_with_children(int first, int64 until, bool (*is_over) (void))
+wait_with_children(int first, int64 until, bool (*is_over)(void))
 {
-	sigset_t	awaited;
+	sigset_t awaited;
 	struct timespec step = {0, WAIT_MS * 1000000L};
 
 	sigemptyset(&awaited);
@@ -246,7 +245,7 @@ wait_with_children(int first, int64 until, bool (*is_over) (void))
 	(void) sigprocmask(SIG_BLOCK, &awaited, NULL);
 	while (!tend_children(first) && pgr_now_ms() < until && (is_over == NULL || !is_over()))
 	{
-		int			arrived = sigtimedwait(&awaited, NULL, &step);
+		int arrived = sigtimedwait(&awaited, NULL, &step);
 
 		if (arrived == SIGTERM || arrived == SIGINT || arrived == SIGQUIT)
 			pg_atomic_write_u32(&pgr_restart->operator_stop, arrived);
@@ -254,8 +253,7 @@ wait_with_children(int first, int64 until, bool (*is_over) (void))
 		{
 			end_children();
 			ereport(FATAL,
-					(errcode(ERRCODE_ADMIN_SHUTDOWN),
-					 errmsg("the server was stopped before it was open for clients"),
+					(errcode(ERRCODE_ADMIN_SHUTDOWN), errmsg("the server was stopped before it was open for clients"),
 					 first == HELPER ? errdetail("The work on its data goes on at the next start.") : 0));
 		}
 	}
@@ -265,7 +263,7 @@ wait_with_children(int first, int64 until, bool (*is_over) (void))
 static bool
 is_startable(void)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	return !pgr_loaded_file_is_gone(path, sizeof(path));
 }
@@ -277,16 +275,18 @@ is_startable(void)
 static void
 await_files(void)
 {
-	char		path[MAXPGPATH];
-	char		why[PGR_FAILURE_SIZE];
+	char path[MAXPGPATH];
+	char why[PGR_FAILURE_SIZE];
 
 	if (!pgr_loaded_file_is_gone(path, sizeof(path)))
 		return;
 	snprintf(why, sizeof(why), "the server waits for file \"%.300s\", which it needs to start", path);
 	pgr_restart_failure_set(InvalidXLogRecPtr, why);
-	ereport(LOG,
-			(errmsg("pg_replica votes, and starts the server again when file \"%s\" is there", path),
-			 errhint("Install its package again, or stop the server and take the library out of shared_preload_libraries.")));
+	ereport(
+		LOG,
+		(errmsg("pg_replica votes, and starts the server again when file \"%s\" is there", path),
+		 errhint(
+			 "Install its package again, or stop the server and take the library out of shared_preload_libraries.")));
 	pgr_addresses_recall();
 	wait_with_children(VOTER, PG_INT64_MAX, is_startable);
 	pgr_restart_failure_set(InvalidXLogRecPtr, "");
@@ -306,11 +306,10 @@ start_anew(void)
 static void
 do_work(const PgrJob *job)
 {
-	ereport(LOG,
-			(errmsg("pg_replica %s this node from node \"%s\" before the server starts",
-					job->work == PGR_WORK_REWIND ? "rewinds" : "clones",
-					job->standby[0] != '\0' ? job->standby : job->source),
-			 job->why[0] != '\0' ? errdetail("%s", job->why) : 0));
+	ereport(LOG, (errmsg("pg_replica %s this node from node \"%s\" before the server starts",
+						 job->work == PGR_WORK_REWIND ? "rewinds" : "clones",
+						 job->standby[0] != '\0' ? job->standby : job->source),
+				  job->why[0] != '\0' ? errdetail("%s", job->why) : 0));
 	pg_atomic_write_u32(&pgr_work->work, job->work);
 	pgr_order_note_pending(job->work);
 	/* The helper asks another server at once. */
@@ -327,8 +326,8 @@ static void
 learn_fork(void)
 {
 	PgrWorkShared *work = pgr_work;
-	TimeLineID	ended_on = pgr_config.valid && pgr_config.n_nodes > 1 ? pgr_ended_as_primary() : 0;
-	sigset_t	before;
+	TimeLineID ended_on = pgr_config.valid && pgr_config.n_nodes > 1 ? pgr_ended_as_primary() : 0;
+	sigset_t before;
 
 	if (ended_on == 0)
 		return;
@@ -348,19 +347,18 @@ static void
 assert_standby(void)
 {
 	ControlFileData control;
-	int			removed,
-				completed;
+	int removed, completed;
 
 	if (!pgr_standby_signal_ensure(pgr_file_exists(PGR_IDENTITY_FILE)))
 		ereport(FATAL,
-				(errcode_for_file_access(),
-				 errmsg("pg_replica could not create file \"%s\": %m", STANDBY_SIGNAL_FILE),
+				(errcode_for_file_access(), errmsg("pg_replica could not create file \"%s\": %m", STANDBY_SIGNAL_FILE),
 				 errdetail("Without it the server would start as a primary that nobody elected.")));
 	if (!pgr_file_exists(BACKUP_LABEL_FILE) && pgr_control_read(XLOG_CONTROL_FILE, &control) &&
 		pgr_unreachable_histories_remove(&control) > 0)
-		ereport(LOG,
-				(errmsg("pg_replica removed the histories of newer timelines, which this node's data cannot reach"),
-				 errdetail("Its WAL goes on behind the point where they began. The primary has it rewound if necessary.")));
+		ereport(
+			LOG,
+			(errmsg("pg_replica removed the histories of newer timelines, which this node's data cannot reach"),
+			 errdetail("Its WAL goes on behind the point where they began. The primary has it rewound if necessary.")));
 	removed = pgr_history_remove_placeholders();
 	if (removed > 0)
 		ereport(LOG, (errmsg("pg_replica removed %d placeholders of timelines that were never used", removed)));
@@ -373,8 +371,8 @@ assert_standby(void)
 static void
 pause_after_failures(void)
 {
-	int			pause = FIRST_PAUSE_S;
-	sigset_t	before;
+	int pause = FIRST_PAUSE_S;
+	sigset_t before;
 
 	if (pgr_failed_starts < FAILED_STARTS_MAX || !pgr_start_pauses)
 		return;
@@ -383,7 +381,9 @@ pause_after_failures(void)
 	ereport(LOG,
 			(errmsg("pg_replica starts the server again in %d s, and votes until then: %d starts in a row have failed",
 					pause, pgr_failed_starts),
-			 errhint("The messages above say why. Only if this data is damaged and another node is primary: stop the server, put the data directory aside, run initdb, copy the *.conf files of the old data directory to the new one, and start the server; the node is cloned from there.")));
+			 errhint("The messages above say why. Only if this data is damaged and another node is primary: stop the "
+					 "server, put the data directory aside, run initdb, copy the *.conf files of the old data "
+					 "directory to the new one, and start the server; the node is cloned from there.")));
 	pgr_addresses_recall();
 	(void) sigprocmask(SIG_SETMASK, NULL, &before);
 	wait_with_children(VOTER, pgr_now_ms() + pause * INT64CONST(1000), NULL);
@@ -393,9 +393,9 @@ pause_after_failures(void)
 void
 pgr_before_start_run(void)
 {
-	PgrJob	job;
-	bool		found = false;
-	char		problem[512];
+	PgrJob job;
+	bool found = false;
+	char problem[512];
 
 	pgr_restart_before_exec = await_files;
 	pgr_data_lock();
@@ -408,23 +408,21 @@ pgr_before_start_run(void)
 	else if (!pgr_state_directory_open(pgr_state_dir, problem, sizeof(problem)))
 	{
 		if (!pgr_file_exists(PGR_FIRST_DATABASE))
-			ereport(FATAL,
-					(errmsg("pg_replica cannot go on with the work on this data directory: %s", problem),
-					 errhint("Make the state directory accessible again.")));
+			ereport(FATAL, (errmsg("pg_replica cannot go on with the work on this data directory: %s", problem),
+							errhint("Make the state directory accessible again.")));
 		ereport(LOG, (errmsg("pg_replica cannot use its state directory: %s", problem)));
 	}
 	else if (!pgr_job_file_read(&job, &found, problem, sizeof(problem)))
-		ereport(FATAL,
-				(errmsg("pg_replica cannot tell whether work on this data directory is unfinished: %s", problem),
-				 errhint("Mend or remove the file; without it a rewind or clone is not finished, and the server must not use data that is half replaced.")));
+		ereport(FATAL, (errmsg("pg_replica cannot tell whether work on this data directory is unfinished: %s", problem),
+						errhint("Mend or remove the file; without it a rewind or clone is not finished, and the server "
+								"must not use data that is half replaced.")));
 	pgr_nodes_recall();
 	if (found)
 	{
 		if (strcmp(job.node, pgr_node_name) != 0)
-			ereport(FATAL,
-					(errmsg("the state directory \"%s\" belongs to node \"%s\", and this is node \"%s\"",
-							pgr_state_dir, job.node, pgr_node_name),
-					 errhint("Give each node a state directory of its own.")));
+			ereport(FATAL, (errmsg("the state directory \"%s\" belongs to node \"%s\", and this is node \"%s\"",
+								   pgr_state_dir, job.node, pgr_node_name),
+							errhint("Give each node a state directory of its own.")));
 		do_work(&job);
 	}
 	if (pgr_promotion_end_forget())

@@ -13,4 +13,4 @@
  */
 extern void pgr_before_start_run(void);
 
-#endif							/* PGR_BEFORE_START_H */
+#endif /* PGR_BEFORE_START_H */

@@ -54,11 +54,11 @@ static shmem_startup_hook_type previous_shmem_startup = NULL;
 static bool
 only_prints_a_setting(void)
 {
-	int			count;
-	char	  **words = pgr_command_line_strings("/proc/self/cmdline", 0, &count);
-	PgrOptions	options = {0};
+	int count;
+	char **words = pgr_command_line_strings("/proc/self/cmdline", 0, &count);
+	PgrOptions options = {0};
 	const char *value;
-	char		letter;
+	char letter;
 
 	if (words == NULL || count == 0)
 		return false;

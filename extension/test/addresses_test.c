@@ -10,29 +10,39 @@
 
 #include "check.h"
 
-#define MOVED 2					/* the node whose addresses change */
+#define MOVED 2 /* the node whose addresses change */
 
-static const char *const *listed;	/* its addresses, as the name server says them now */
+static const char *const *listed; /* its addresses, as the name server says them now */
 static bool disk_fails = false;
-static int	writes = 0;
+static int writes = 0;
 static char written[1024];
 
 /* What the rest of the host would bring along. */
-int			pgr_addresses_lookup_error(int node) { return 0; }
-void		pgr_addresses_remember(int node, const PgrResolved *found) {}
-void		pgr_finding_set(PgrFinding which, const char *text) {}
+int
+pgr_addresses_lookup_error(int node)
+{
+	return 0;
+}
+void
+pgr_addresses_remember(int node, const PgrResolved *found)
+{
+}
+void
+pgr_finding_set(PgrFinding which, const char *text)
+{
+}
 
 int
 pgr_addresses_of(int node, PgrAddress *out, int max)
 {
-	int			n = 0;
+	int n = 0;
 
 	while (node == MOVED && n < max && listed[n] != NULL && parse_numeric(listed[n], &out[n]))
 		n++;
 	return n;
 }
 
-static int	told = 0;			/* so many addresses of that node has the network */
+static int told = 0; /* so many addresses of that node has the network */
 
 void
 pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n)
@@ -61,7 +71,7 @@ pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *p
 static int
 look_up(const char *const *answer)
 {
-	int			before = writes;
+	int before = writes;
 
 	listed = answer;
 	pgr_addresses_keep();

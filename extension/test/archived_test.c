@@ -27,8 +27,8 @@
 #define SEGMENT (1024 * 1024)
 #define STATUS "copy/" XLOGDIR "/archive_status/"
 
-int			XLogArchiveMode = ARCHIVE_MODE_ON;
-int			wal_segment_size = SEGMENT;
+int XLogArchiveMode = ARCHIVE_MODE_ON;
+int wal_segment_size = SEGMENT;
 
 static ControlFileData control = {.xlog_seg_size = SEGMENT};
 
@@ -58,8 +58,7 @@ pgr_history_read(TimeLineID timeline, TimeLineID *parent, XLogRecPtr *fork)
 void
 XLogArchiveForceDone(const char *name)
 {
-	char		ready[MAXPGPATH],
-				done[MAXPGPATH];
+	char ready[MAXPGPATH], done[MAXPGPATH];
 
 	StatusFilePath(ready, name, ".ready");
 	StatusFilePath(done, name, ".done");
@@ -74,7 +73,7 @@ XLogArchiveCleanup(const char *name)
 static void
 make(const char *format, int segment)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), format, segment);
 	CHECK(close(open(path, O_WRONLY | O_CREAT, 0600)) == 0);
@@ -83,7 +82,7 @@ make(const char *format, int segment)
 static bool
 is_there(const char *format, int segment)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), format, segment);
 	return access(path, F_OK) == 0;
@@ -103,7 +102,8 @@ main(int argc, char **argv)
 	pgr_archive_status_from_source("copy", false);
 	CHECK(!is_there(STATUS "0000000200000000%08X.ready", 3));
 	for (int segment = 3; segment <= 6; segment++)
-		CHECK_OR_SAY(is_there(STATUS "0000000200000000%08X.done", segment) == (segment < 5), " for segment %d", segment);
+		CHECK_OR_SAY(is_there(STATUS "0000000200000000%08X.done", segment) == (segment < 5), " for segment %d",
+					 segment);
 
 	/* A base backup has nothing but what it needs, also that of a standby, which has such a point, too. */
 	pgr_archive_status_from_source("copy", true);
@@ -120,7 +120,8 @@ main(int argc, char **argv)
 
 	/* What is still to be archived stays, unless there is a copy. */
 	CHECK(rename(XLOGDIR "/archive_status/000000020000000000000004.done",
-				 XLOGDIR "/archive_status/000000020000000000000004.ready") == 0 && mkdir("copies", 0700) == 0);
+				 XLOGDIR "/archive_status/000000020000000000000004.ready") == 0 &&
+		  mkdir("copies", 0700) == 0);
 	CHECK(pgr_archive_status_remove_archived((XLogRecPtr) 5 * SEGMENT + 100, NULL) == 1);
 	CHECK(!is_there(XLOGDIR "/0000000200000000%08X", 3) && is_there(XLOGDIR "/0000000200000000%08X", 4));
 	make("copies/0000000200000000%08X", 4);

@@ -18,11 +18,11 @@
 
 #define ORDER "core_breaks"
 
-extern int	pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity);
-extern int	pgr_core_collect(void);
+extern int pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity);
+extern int pgr_core_collect(void);
 
 static volatile int zero = 0;
-static int	spoils_next_collection = 0;
+static int spoils_next_collection = 0;
 
 static int
 recurse(int depth)
@@ -37,8 +37,8 @@ recurse(int depth)
 static void
 take_order(char *order, size_t size)
 {
-	int			fd = open(ORDER, O_RDONLY | O_CLOEXEC);
-	ssize_t		n;
+	int fd = open(ORDER, O_RDONLY | O_CLOEXEC);
+	ssize_t n;
 
 	order[0] = '\0';
 	if (fd < 0)
@@ -53,7 +53,7 @@ take_order(char *order, size_t size)
 int
 pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity)
 {
-	char		order[64];
+	char order[64];
 
 	take_order(order, sizeof(order));
 	if (strcmp(order, "division by zero") == 0)
@@ -61,7 +61,7 @@ pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capac
 	else if (strcmp(order, "endless recursion") == 0)
 		zero = recurse(1);
 	else if (strcmp(order, "out of heap") == 0)
-		abort();				/* as TeaVM does */
+		abort(); /* as TeaVM does */
 	else if (strcmp(order, "endless loop") == 0)
 		while (zero == 0)
 			;

@@ -7,18 +7,19 @@
 
 #include <stdio.h>
 
-static int	failures = 0;
+static int failures = 0;
 
 /* What else is known when it is not true is printed behind it, as by printf. */
-#define CHECK_OR_SAY(condition, ...) \
-	do { \
-		if (!(condition)) \
-		{ \
+#define CHECK_OR_SAY(condition, ...)                                       \
+	do                                                                     \
+	{                                                                      \
+		if (!(condition))                                                  \
+		{                                                                  \
 			printf("%s:%d: not true: %s", __FILE__, __LINE__, #condition); \
-			printf(__VA_ARGS__); \
-			printf("\n"); \
-			failures++; \
-		} \
+			printf(__VA_ARGS__);                                           \
+			printf("\n");                                                  \
+			failures++;                                                    \
+		}                                                                  \
 	} while (0)
 
 /* The status that the program ends with. */
@@ -29,4 +30,4 @@ verdict(const char *program)
 	return failures == 0 ? 0 : 1;
 }
 
-#endif							/* PGR_CHECK_H */
+#endif /* PGR_CHECK_H */

@@ -14,21 +14,28 @@
 /* What the rest of the host and the server would bring along. */
 static PgrAssistantShared assistant;
 PgrAssistantShared *pgr_assistant = &assistant;
-PgrConfig	pgr_config;
-char	   *pgr_state_dir = "state";
+PgrConfig pgr_config;
+char *pgr_state_dir = "state";
 
-int			s_lock(volatile slock_t *lock, const char *file, int line, const char *func) { abort(); }
-void		pgr_sessions_probe(void) {}
+int
+s_lock(volatile slock_t *lock, const char *file, int line, const char *func)
+{
+	abort();
+}
+void
+pgr_sessions_probe(void)
+{
+}
 
 /* run.sh puts these in the place of libc's. */
-extern int	__real_open(const char *path, int flags,...);
+extern int __real_open(const char *path, int flags, ...);
 extern ssize_t __real_pwrite(int fd, const void *content, size_t size, off_t offset);
-extern int	__real_fdatasync(int fd);
+extern int __real_fdatasync(int fd);
 
 /* Which call fails, and how. */
 static const char *failing = "";
-static int	error = 0;
-static int	round_number = 0;
+static int error = 0;
+static int round_number = 0;
 static sigjmp_buf done;
 
 static bool
@@ -62,9 +69,9 @@ __wrap_fdatasync(int fd)
 static const struct
 {
 	const char *call;
-	int			error;
-	const char *said;			/* NULL: the disk is well */
-}			rounds[] = {
+	int error;
+	const char *said; /* NULL: the disk is well */
+} rounds[] = {
 	{"", 0, NULL},
 	{"open", EROFS, "failed: Read-only file system"},
 	{"", 0, NULL},
@@ -78,8 +85,8 @@ static const struct
 int
 __wrap_nanosleep(const struct timespec *duration, struct timespec *rest)
 {
-	char		why[256] = "";
-	bool		well = pgr_assistant_disks_are_well(why, sizeof(why));
+	char why[256] = "";
+	bool well = pgr_assistant_disks_are_well(why, sizeof(why));
 	const char *said = rounds[round_number % lengthof(rounds)].said;
 
 	CHECK_OR_SAY(well == (said == NULL), " in round %d: %s", round_number, why);
@@ -97,7 +104,7 @@ __wrap_nanosleep(const struct timespec *duration, struct timespec *rest)
 static void
 hangs(void)
 {
-	char		why[256];
+	char why[256];
 
 	pg_atomic_write_u64(&assistant.probe_begun_ms, pgr_now_ms());
 	CHECK_OR_SAY(pgr_assistant_disks_are_well(why, sizeof(why)), " at once: %s", why);

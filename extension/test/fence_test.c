@@ -31,7 +31,7 @@ static bool
 is_told_after(bool quorum)
 {
 	static PgrLoop loop;
-	PgrAction	action = {.text = "test", .ok = quorum};
+	PgrAction action = {.text = "test", .ok = quorum};
 
 	loop.tell_anyway = false;
 	set_lease(&loop, &action);
@@ -41,7 +41,7 @@ is_told_after(bool quorum)
 int
 main(void)
 {
-	int64		open = pgr_now_ns() / 1000000 + 60000;
+	int64 open = pgr_now_ns() / 1000000 + 60000;
 
 	pgr_fence = &fence;
 

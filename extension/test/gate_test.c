@@ -15,21 +15,57 @@
 static PgrGateShared gate;
 PgrGateShared *pgr_gate = &gate;
 BackendType MyBackendType = B_WAL_RECEIVER;
-int			MyProcPid = 1;
+int MyProcPid = 1;
 struct Latch *MyLatch = NULL;
 volatile sig_atomic_t InterruptPending = false;
 
-int			s_lock(volatile slock_t *lock, const char *file, int line, const char *func) { abort(); }
-int			errcode(int sqlerrcode) { return 0; }
-int			WaitLatch(Latch *latch, int events, long timeout, uint32 info) { return 0; }
-void		ResetLatch(Latch *latch) {}
-void		ProcessWalRcvInterrupts(void) {}
-void		ProcessInterrupts(void) {}
-void		pgr_addresses_resolve_soon(void) {}
-bool		pgr_slotsync_conninfo(char *conninfo, size_t size, char **why) { abort(); }
-void		pgr_slotsync_connected(void) { abort(); }
+int
+s_lock(volatile slock_t *lock, const char *file, int line, const char *func)
+{
+	abort();
+}
+int
+errcode(int sqlerrcode)
+{
+	return 0;
+}
+int
+WaitLatch(Latch *latch, int events, long timeout, uint32 info)
+{
+	return 0;
+}
+void
+ResetLatch(Latch *latch)
+{
+}
+void
+ProcessWalRcvInterrupts(void)
+{
+}
+void
+ProcessInterrupts(void)
+{
+}
+void
+pgr_addresses_resolve_soon(void)
+{
+}
+bool
+pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
+{
+	abort();
+}
+void
+pgr_slotsync_connected(void)
+{
+	abort();
+}
 
-bool		pgr_receiver_lacks_room(void) { return false; }
+bool
+pgr_receiver_lacks_room(void)
+{
+	return false;
+}
 
 static char finding[PGR_FINDING_SIZE];
 
@@ -62,8 +98,8 @@ pgr_password_check(const char *conninfo)
 {
 }
 
-static int	attempts = 0;
-static int	kept = 0;
+static int attempts = 0;
+static int kept = 0;
 
 /* run.sh puts this in the place of the server's. */
 extern void __real_pfree(void *pointer);
@@ -94,15 +130,15 @@ refuse(PGR_WALRCV_CONNECT_ARGUMENTS)
 int
 main(void)
 {
-	char	   *error;
-	char	  **err = &error;
+	char *error;
+	char **err = &error;
 	const char *appname = "";
-	bool		logical = false;
+	bool logical = false;
 #if PG_VERSION_NUM >= 160000
-	bool		must_use_password = false;
+	bool must_use_password = false;
 #endif
 #if PG_VERSION_NUM >= 170000
-	bool		replication = true;
+	bool replication = true;
 #endif
 
 	original.walrcv_connect = refuse;

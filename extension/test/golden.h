@@ -18,9 +18,9 @@ static const char *golden_folder;
 static size_t
 golden_kept(const char *name, const void *written, size_t length, void *out, size_t capacity)
 {
-	char		path[MAXPGPATH];
-	size_t		found = 0;
-	FILE	   *file;
+	char path[MAXPGPATH];
+	size_t found = 0;
+	FILE *file;
 
 	snprintf(path, sizeof(path), "%s/%s/%s", golden_folder, GOLDEN_RELEASE, name);
 	file = fopen(path, "r");
@@ -44,4 +44,4 @@ golden_kept(const char *name, const void *written, size_t length, void *out, siz
 	return found;
 }
 
-#endif							/* PGR_GOLDEN_H */
+#endif /* PGR_GOLDEN_H */

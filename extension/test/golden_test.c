@@ -27,9 +27,9 @@
 
 /* What the server and the rest of the host would bring along. */
 ResourceOwner CurrentResourceOwner = NULL;
-char	   *DataDir = "data";
-char	   *pgr_node_name = "n1";
-char	   *pgr_state_dir = "state";
+char *DataDir = "data";
+char *pgr_node_name = "n1";
+char *pgr_state_dir = "state";
 
 static bool is_fatal = false;
 static sigjmp_buf after_fatal;
@@ -55,9 +55,9 @@ errstart_cold(int elevel, const char *domain)
 }
 
 int
-errmsg(const char *fmt,...)
+errmsg(const char *fmt, ...)
 {
-	va_list		values;
+	va_list values;
 
 	va_start(values, fmt);
 	vsnprintf(problem, sizeof(problem), fmt, values);
@@ -66,7 +66,7 @@ errmsg(const char *fmt,...)
 }
 
 int
-errhint(const char *fmt,...)
+errhint(const char *fmt, ...)
 {
 	return 0;
 }
@@ -82,7 +82,7 @@ errfinish(const char *filename, int lineno, const char *funcname)
 int
 stat(const char *path, struct stat *status)
 {
-	int			result = fstatat(AT_FDCWD, path, status, 0);
+	int result = fstatat(AT_FDCWD, path, status, 0);
 
 	if (strcmp(path, ".") == 0)
 		status->st_ino = INODE;
@@ -95,20 +95,19 @@ static void
 test_frame(void)
 {
 	static const char payload[] = "what the core says";
-	uint8		key[PGR_MAC_SIZE];
-	uint8		written[PGR_FRAME_SIZE(sizeof(payload))];
-	uint8		golden[1024];
+	uint8 key[PGR_MAC_SIZE];
+	uint8 written[PGR_FRAME_SIZE(sizeof(payload))];
+	uint8 golden[1024];
 	const uint8 *found;
 	const char *why;
-	int32		size;
-	int32		length;
+	int32 size;
+	int32 length;
 
 	memset(key, 7, sizeof(key));
 	CHECK(pgr_frame_encode(written, key, 42, (const uint8 *) payload, sizeof(payload)));
 	CHECK(golden_kept("frame", written, sizeof(written), golden, sizeof(golden)) == sizeof(written));
 	CHECK(memcmp(golden, written, sizeof(written)) == 0);
-	CHECK(pgr_frame_decode(golden, sizeof(written), key, 42, &size, &found,
-						   &length, &why) == PGR_FRAME_COMPLETE);
+	CHECK(pgr_frame_decode(golden, sizeof(written), key, 42, &size, &found, &length, &why) == PGR_FRAME_COMPLETE);
 	CHECK(length == sizeof(payload) && memcmp(found, payload, length) == 0);
 }
 
@@ -116,10 +115,10 @@ static void
 test_identity(void)
 {
 	static const uint8 content[] = {1, 0, 0xfe, 0xff};
-	uint8		read[PGR_IDENTITY_MAX];
-	char		golden[4096];
-	size_t		length;
-	char	   *written;
+	uint8 read[PGR_IDENTITY_MAX];
+	char golden[4096];
+	size_t length;
+	char *written;
 
 	CHECK(pgr_identity_write(content, sizeof(content), problem, sizeof(problem)));
 	written = pgr_file_read(PGR_IDENTITY_FILE, 4096, &length);
@@ -147,13 +146,13 @@ test_identity(void)
 static void
 test_job_file(void)
 {
-	PgrJob	job;
-	PgrJob	read;
-	char		golden[4096];
-	bool		missing;
-	bool		found;
-	int32		length;
-	uint8	   *written;
+	PgrJob job;
+	PgrJob read;
+	char golden[4096];
+	bool missing;
+	bool found;
+	int32 length;
+	uint8 *written;
 
 	memset(&job, 0, sizeof(job));
 	strlcpy(job.node, "n1", sizeof(job.node));
@@ -172,7 +171,8 @@ test_job_file(void)
 	CHECK(pgr_job_file_read(&read, &found, problem, sizeof(problem)) && found);
 	CHECK(memcmp(&read, &job, sizeof(job)) == 0);
 
-	/* Lines that are there only where there is something to say; the first release leaves them out, and does not mind them. */
+	/* Lines that are there only where there is something to say; the first release leaves them out, and does not mind
+	 * them. */
 	strlcpy(job.standby, "n3", sizeof(job.standby));
 	job.timeline = 2;
 	job.fork = UINT64CONST(0x1500F8D38);
@@ -191,10 +191,10 @@ test_job_file(void)
 static void
 test_start_number(void)
 {
-	char		golden[64];
-	bool		missing;
-	int32		length;
-	uint8	   *written;
+	char golden[64];
+	bool missing;
+	int32 length;
+	uint8 *written;
 
 	CHECK(pgr_state_directory_replace(PGR_STORE_START_NUMBER, "41\n", 3, problem, sizeof(problem)));
 	CHECK(pgr_state_directory_next_start(problem, sizeof(problem)) == 42);

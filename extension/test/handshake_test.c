@@ -16,12 +16,12 @@
 
 /* What the rest of the host would bring along; what the server would is in fuzz/host.c. */
 PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-int			pgr_connections_used = 0;
-PgrPeer		pgr_peers[PGR_MAX_NODES];
-int64		pgr_connections_start_number = 7;
+int pgr_connections_used = 0;
+PgrPeer pgr_peers[PGR_MAX_NODES];
+int64 pgr_connections_start_number = 7;
 
 /* What is said of a node that comes back. */
-static int	warnings;
+static int warnings;
 extern bool __real_errstart(int elevel, const char *domain);
 
 bool
@@ -58,8 +58,8 @@ static const char *directory;
 static void
 take_secret_of(int side)
 {
-	char		path[MAXPGPATH];
-	char		problem[512];
+	char path[MAXPGPATH];
+	char problem[512];
 
 	snprintf(path, sizeof(path), "%s/handshake.%s", directory, secrets[side]);
 	if (!pgr_auth_load(path, problem, sizeof(problem)))
@@ -118,17 +118,16 @@ meet(PgrNetVersions dials, PgrNetVersions listens)
 	}
 }
 
-
 #define CHECK(condition) CHECK_OR_SAY(condition, " (\"%s\", \"%s\")", complaint[0], complaint[1])
 
 /* Every byte of a handshake that is not drawn by lot, as a released version sends it. */
 static void
 test_golden(void)
 {
-	uint8		golden[1024];
-	int			lengths[2] = {PGR_NET_CHALLENGE_SIZE + PGR_MAC_SIZE, PGR_NET_HELLO_SIZE + PGR_MAC_SIZE};
+	uint8 golden[1024];
+	int lengths[2] = {PGR_NET_CHALLENGE_SIZE + PGR_MAC_SIZE, PGR_NET_HELLO_SIZE + PGR_MAC_SIZE};
 
-	meet((PgrNetVersions) {1, 1}, (PgrNetVersions) {1, 1});
+	meet((PgrNetVersions){1, 1}, (PgrNetVersions){1, 1});
 	CHECK(dialler.in_length == lengths[0] && listener.in_length == lengths[1]);
 	CHECK(golden_kept("handshake-listener", received[0], lengths[0], golden, sizeof(golden)) == lengths[0]);
 	CHECK(memcmp(golden, received[0], lengths[0]) == 0);
@@ -168,7 +167,7 @@ test_changed_on_the_way(void)
 	CHECK(dialler.version == 2);
 
 	call(both);
-	listener.in[5] = 1;			/* the newest that the dialler is said to speak */
+	listener.in[5] = 1; /* the newest that the dialler is said to speak */
 	advance(&listener, both, complaint[1]);
 	advance(&dialler, both, complaint[0]);
 	pgr_config.self = 1;
@@ -259,8 +258,8 @@ test_older_copy(void)
 static void
 write_secret(const char *name, const char *secret)
 {
-	char		path[MAXPGPATH];
-	FILE	   *file;
+	char path[MAXPGPATH];
+	FILE *file;
 
 	snprintf(path, sizeof(path), "%s/handshake.%s", directory, name);
 	file = fopen(path, "w");
@@ -274,7 +273,7 @@ understand_each_other(const char *dials, const char *listens)
 {
 	secrets[0] = dials;
 	secrets[1] = listens;
-	meet((PgrNetVersions) {1, 1}, (PgrNetVersions) {1, 1});
+	meet((PgrNetVersions){1, 1}, (PgrNetVersions){1, 1});
 	CHECK(dialler.state != PGR_CONNECTION_ESTABLISHED || memcmp(dialler.key, listener.key, PGR_MAC_SIZE) == 0);
 	return dialler.state == PGR_CONNECTION_ESTABLISHED && listener.state == PGR_CONNECTION_ESTABLISHED;
 }
@@ -290,7 +289,7 @@ test_exchanged_secrets(void)
 	CHECK(!understand_each_other("old", "new"));
 	CHECK(understand_each_other("old", "both"));
 	CHECK(!understand_each_other("both", "old"));
-	pgr_peers[1].former_secret = true;	/* as peers/connections.c does when it is refused */
+	pgr_peers[1].former_secret = true; /* as peers/connections.c does when it is refused */
 	CHECK(understand_each_other("both", "old"));
 	CHECK(understand_each_other("both", "both"));
 	CHECK(understand_each_other("new", "both"));
@@ -308,19 +307,22 @@ main(int argc, char **argv)
 	write_secret("secret", "0123456789abcdef\n");
 
 	test_golden();
-	agree((PgrNetVersions) {1, 1}, (PgrNetVersions) {1, 1}, 1);
-	agree((PgrNetVersions) {1, 2}, (PgrNetVersions) {1, 1}, 1);
-	agree((PgrNetVersions) {1, 1}, (PgrNetVersions) {1, 2}, 1);
-	agree((PgrNetVersions) {1, 3}, (PgrNetVersions) {2, 4}, 3);
-	agree((PgrNetVersions) {300, 300}, (PgrNetVersions) {1, 300}, 300);
-	refuse((PgrNetVersions) {1, 1}, (PgrNetVersions) {2, 3},
-		   "speaks version 2 of the protocol of pg_replica, this node 1 to 1; install a newer release of pg_replica here",
-		   "speaks version 1 of the protocol of pg_replica, this node 2 to 3; install a newer release of pg_replica there");
-	refuse((PgrNetVersions) {3, 4}, (PgrNetVersions) {1, 2},
-		   "speaks version 2 of the protocol of pg_replica, this node 3 to 4; install a newer release of pg_replica there",
-		   "speaks version 3 of the protocol of pg_replica, this node 1 to 2; install a newer release of pg_replica here");
+	agree((PgrNetVersions){1, 1}, (PgrNetVersions){1, 1}, 1);
+	agree((PgrNetVersions){1, 2}, (PgrNetVersions){1, 1}, 1);
+	agree((PgrNetVersions){1, 1}, (PgrNetVersions){1, 2}, 1);
+	agree((PgrNetVersions){1, 3}, (PgrNetVersions){2, 4}, 3);
+	agree((PgrNetVersions){300, 300}, (PgrNetVersions){1, 300}, 300);
+	refuse(
+		(PgrNetVersions){1, 1}, (PgrNetVersions){2, 3},
+		"speaks version 2 of the protocol of pg_replica, this node 1 to 1; install a newer release of pg_replica here",
+		"speaks version 1 of the protocol of pg_replica, this node 2 to 3; install a newer release of pg_replica "
+		"there");
+	refuse(
+		(PgrNetVersions){3, 4}, (PgrNetVersions){1, 2},
+		"speaks version 2 of the protocol of pg_replica, this node 3 to 4; install a newer release of pg_replica there",
+		"speaks version 3 of the protocol of pg_replica, this node 1 to 2; install a newer release of pg_replica here");
 	/* one that says what cannot be */
-	refuse((PgrNetVersions) {2, 1}, (PgrNetVersions) {1, 1}, "install", "install");
+	refuse((PgrNetVersions){2, 1}, (PgrNetVersions){1, 1}, "install", "install");
 	test_changed_on_the_way();
 	test_older_copy();
 	test_exchanged_secrets();

@@ -17,7 +17,7 @@ static int
 send_bytes(const PgrHttpFacts *facts, const char *bytes, size_t length)
 {
 	PgrHttpRequest request;
-	int			status = 0;
+	int status = 0;
 
 	resetStringInfo(&said);
 	if (!pgr_http_request_read(bytes, length, &request))
@@ -31,7 +31,7 @@ send_bytes(const PgrHttpFacts *facts, const char *bytes, size_t length)
 static int
 ask(const PgrHttpFacts *facts, const char *method, const char *target)
 {
-	char		request[512];
+	char request[512];
 
 	snprintf(request, sizeof(request), "%s %s HTTP/1.1\r\nHost: n1:8008\r\nAccept: */*\r\n\r\n", method, target);
 	return send_bytes(facts, request, strlen(request));
@@ -49,23 +49,38 @@ says(const char *text)
 	return strstr(said.data, text) != NULL;
 }
 
-static const PgrHttpFacts primary = {
-	.node = "n1", .version = "1.0.0", .server_version = "15.1 (\"own\" build)", .sync_mode = "quorum",
-	.takes_sessions = true, .fence_open = true, .lease_left_ms = 700, .reads_allowed = true,
-	.worker_alive = true, .timeline = 3, .flushed_lsn = UINT64CONST(0x200000001), .replayed_lsn = UINT64CONST(0x200000001)
-};
+static const PgrHttpFacts primary = {.node = "n1",
+									 .version = "1.0.0",
+									 .server_version = "15.1 (\"own\" build)",
+									 .sync_mode = "quorum",
+									 .takes_sessions = true,
+									 .fence_open = true,
+									 .lease_left_ms = 700,
+									 .reads_allowed = true,
+									 .worker_alive = true,
+									 .timeline = 3,
+									 .flushed_lsn = UINT64CONST(0x200000001),
+									 .replayed_lsn = UINT64CONST(0x200000001)};
 
-static const PgrHttpFacts standby = {
-	.node = "n2", .version = "1.0.0", .server_version = "15.1", .sync_mode = "quorum",
-	.recovering = true, .takes_sessions = true, .fence_reason = "not the primary", .reads_allowed = true,
-	.streaming = true, .synchronous = true, .lag_bytes = 2 * 1024 * 1024, .worker_alive = true, .timeline = 3
-};
+static const PgrHttpFacts standby = {.node = "n2",
+									 .version = "1.0.0",
+									 .server_version = "15.1",
+									 .sync_mode = "quorum",
+									 .recovering = true,
+									 .takes_sessions = true,
+									 .fence_reason = "not the primary",
+									 .reads_allowed = true,
+									 .streaming = true,
+									 .synchronous = true,
+									 .lag_bytes = 2 * 1024 * 1024,
+									 .worker_alive = true,
+									 .timeline = 3};
 
 /* Ask one path of servers in all conditions. */
 static void
 expect(const char *path, int of_primary, int of_standby)
 {
-	int			status = get(&primary, path);
+	int status = get(&primary, path);
 
 	CHECK_OR_SAY(status == of_primary, " (primary, %s: %d)", path, status);
 	status = get(&standby, path);
@@ -165,7 +180,7 @@ test_bad_requests(void)
 {
 	static char many[PGR_HTTP_REQUEST_MAX];
 	const char *good = "OPTIONS / HTTP/1.0\r\n\r\n";
-	char		path[2 * PGR_HTTP_TARGET_MAX];
+	char path[2 * PGR_HTTP_TARGET_MAX];
 
 	for (size_t i = 0; i < strlen(good); i++)
 		CHECK(send_bytes(&primary, good, i) == 0);
@@ -204,8 +219,10 @@ test_tables(void)
 	PgrHttpFacts facts = primary;
 
 	facts.members = facts.history = table;
-	CHECK(get(&facts, "/cluster") == 200 && says("\r\n\r\n{\"members\": [{\"at\": \"2023-11-14T22:13:20.042Z\", \"node\": \"n1\", "
-				 "\"last_heard_ms\": 0, \"lag_bytes\": null, \"reason\": null, \"version\": \"1.0.0\", \"voter\": true},\n {\"at\": null"));
+	CHECK(get(&facts, "/cluster") == 200 &&
+		  says("\r\n\r\n{\"members\": [{\"at\": \"2023-11-14T22:13:20.042Z\", \"node\": \"n1\", "
+			   "\"last_heard_ms\": 0, \"lag_bytes\": null, \"reason\": null, \"version\": \"1.0.0\", \"voter\": "
+			   "true},\n {\"at\": null"));
 	CHECK(says("\"a \\\"word\\\"\\u000a\\u00ff\", \"version\": null, \"voter\": false}]}\n"));
 	CHECK(get(&facts, "/history") == 200 && says("\r\n\r\n[{\"at\": "));
 	CHECK(get(&primary, "/history") == 200 && says("\r\n\r\n[]\n"));
@@ -231,18 +248,21 @@ test_overview(void)
 
 	facts.now_ms = INT64CONST(1700000000042);
 	facts.members = facts.history = table;
-	facts.rules = (PgrTable) {lengthof(rule_columns), rule_columns, lengthof(rule_rows), rule_rows};
+	facts.rules = (PgrTable){lengthof(rule_columns), rule_columns, lengthof(rule_rows), rule_rows};
 	CHECK(get(&facts, "/overview") == 200 && says("Content-Type: application/json\r\n"));
-	CHECK(says("\r\n\r\n{\"at\": \"2023-11-14T22:13:20.042Z\", ") && says("\"lease_left_ms\": 700") && says("\"status\": null"));
+	CHECK(says("\r\n\r\n{\"at\": \"2023-11-14T22:13:20.042Z\", ") && says("\"lease_left_ms\": 700") &&
+		  says("\"status\": null"));
 	/* Text is UTF-8, whatever it was. */
 	CHECK(says("\"rule\": {\"id\": 30, \"why\": \"f\xc3\xbcr \\\"uns\\\" \\u00c3(\", \"current\": true}"));
 	CHECK(get(&standby, "/overview") == 200 && says("\"rule\": null") && says("\"members\": []"));
 	CHECK(says("\"problems\": [], "));
 	/* Values may be what strangers must not know. */
 	mistake[1] = "/etc/secret";
-	facts.findings = (PgrTable) {lengthof(checked), checked, lengthof(findings), findings};
-	CHECK(get(&facts, "/overview") == 200 && says("\"problems\": [{\"setting\": \"rejoin\", \"problem\": \"no node can be "
-				 "rewound\", \"fix\": \"...\"},\n {\"setting\": \"rejoin\", ") && says("\"fix\": \"...\"}], \"check_age_ms\""));
+	facts.findings = (PgrTable){lengthof(checked), checked, lengthof(findings), findings};
+	CHECK(get(&facts, "/overview") == 200 &&
+		  says("\"problems\": [{\"setting\": \"rejoin\", \"problem\": \"no node can be "
+			   "rewound\", \"fix\": \"...\"},\n {\"setting\": \"rejoin\", ") &&
+		  says("\"fix\": \"...\"}], \"check_age_ms\""));
 	CHECK(!says("/etc/secret") && !says("fsync"));
 }
 
@@ -250,7 +270,7 @@ test_overview(void)
 static void
 test_page(void)
 {
-	char		policy[128];
+	char policy[128];
 	const char *number;
 
 	CHECK(get(&primary, "/ui") == 200 && says("Content-Type: text/html; charset=utf-8\r\n") && says("<!doctype html>"));
@@ -284,9 +304,9 @@ test_metrics(void)
 	CHECK(says("pg_replica_member_last_heard_seconds{member=\"n2\"} 1.5\n"));
 	CHECK(says("{member=\"n2\"} 16\n") && !says("pg_replica_member_lag_bytes{member=\"n1\"}"));
 	CHECK(says("pg_replica_member_problem{member=\"n1\"} 1\n"));
-	facts.members = (PgrTable) {lengthof(of_members), of_members, lengthof(members), members};
+	facts.members = (PgrTable){lengthof(of_members), of_members, lengthof(members), members};
 	CHECK(get(&facts, "/metrics") == 200 && says("{member=\"n1\"} 0\npg_replica_member_problem{member=\"n2\"} 1\n"
-				 "pg_replica_member_problem{member=\"n3\"} 1\n"));
+												 "pg_replica_member_problem{member=\"n3\"} 1\n"));
 	facts.fence_open = false;
 	CHECK(get(&facts, "/metrics") == 200 && says("\npg_replica_primary 0\n") && says("\npg_replica_fenced 1\n"));
 }
@@ -297,7 +317,7 @@ test_findings(void)
 {
 	PgrHttpFacts facts = primary;
 
-	facts.findings = (PgrTable) {lengthof(checked), checked, lengthof(findings), findings};
+	facts.findings = (PgrTable){lengthof(checked), checked, lengthof(findings), findings};
 	facts.findings_age_ms = 61500;
 	CHECK(get(&facts, "/metrics") == 200 && says("\npg_replica_problems 2\n") &&
 		  says("\npg_replica_check_age_seconds 61.500\n"));

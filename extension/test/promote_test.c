@@ -29,32 +29,103 @@
 /* What the rest of the host and the server would bring along. */
 static PgrWorkerShared worker;
 PgrWorkerShared *pgr_worker = &worker;
-bool		pgr_is_before_start = false;
-bool		IsUnderPostmaster = false;
-pid_t		PostmasterPid;
+bool pgr_is_before_start = false;
+bool IsUnderPostmaster = false;
+pid_t PostmasterPid;
 WalRcvData *WalRcv = NULL;
 
-void	   *pgr_shared_part(size_t size) { return calloc(1, size); }
-int			s_lock(volatile slock_t *lock, const char *file, int line, const char *func) { abort(); }
-bool		RecoveryInProgress(void) { return true; }
-XLogRecPtr	GetWalRcvFlushRecPtr(XLogRecPtr *start, TimeLineID *timeline) { return InvalidXLogRecPtr; }
-void		WalRcvForceReply(void) {}
-int			pgr_segments_complete(void) { return 0; }
-int			pgr_connect_limit_ms(void) { return 5000; }
-void		pgr_wal_receiver_wrap(void) {}
-void		pgr_slotsync_end(void) {}
-void		pgr_replay_tend(void) {}
-void		pgr_finding_set(PgrFinding which, const char *text) {}
-void		pgr_fence_reset(void) {}
-void		pgr_sync_reset(void) {}
-void		pgr_addresses_reset(void) {}
-void		pgr_assistant_reset(void) {}
-int			pgr_node_number(const char *name) { return 1; }
-void		pgr_other_init(void) {}
-void		pgr_other_reset(void) {}
-void		pgr_reload_note_pending(void) {}
-void		pgr_other_follow(bool follows) {}
-bool		pgr_is_other_cluster(const char *name) { return strcmp(name, PGR_OTHER_CLUSTER) == 0; }
+void *
+pgr_shared_part(size_t size)
+{
+	return calloc(1, size);
+}
+int
+s_lock(volatile slock_t *lock, const char *file, int line, const char *func)
+{
+	abort();
+}
+bool
+RecoveryInProgress(void)
+{
+	return true;
+}
+XLogRecPtr
+GetWalRcvFlushRecPtr(XLogRecPtr *start, TimeLineID *timeline)
+{
+	return InvalidXLogRecPtr;
+}
+void
+WalRcvForceReply(void)
+{
+}
+int
+pgr_segments_complete(void)
+{
+	return 0;
+}
+int
+pgr_connect_limit_ms(void)
+{
+	return 5000;
+}
+void
+pgr_wal_receiver_wrap(void)
+{
+}
+void
+pgr_slotsync_end(void)
+{
+}
+void
+pgr_replay_tend(void)
+{
+}
+void
+pgr_finding_set(PgrFinding which, const char *text)
+{
+}
+void
+pgr_fence_reset(void)
+{
+}
+void
+pgr_sync_reset(void)
+{
+}
+void
+pgr_addresses_reset(void)
+{
+}
+void
+pgr_assistant_reset(void)
+{
+}
+int
+pgr_node_number(const char *name)
+{
+	return 1;
+}
+void
+pgr_other_init(void)
+{
+}
+void
+pgr_other_reset(void)
+{
+}
+void
+pgr_reload_note_pending(void)
+{
+}
+void
+pgr_other_follow(bool follows)
+{
+}
+bool
+pgr_is_other_cluster(const char *name)
+{
+	return strcmp(name, PGR_OTHER_CLUSTER) == 0;
+}
 
 /* Its history, which has left this server's at timeline 2. */
 int
@@ -73,9 +144,9 @@ GetXLogReplayRecPtr(TimeLineID *timeline)
 }
 
 /* run.sh puts this in the place of libc's. */
-static int	syncs = 0;
-static int	unannounced = 0;
-static int	too_early = 0;
+static int syncs = 0;
+static int unannounced = 0;
+static int too_early = 0;
 
 int
 __wrap_fsync(int fd)
@@ -88,7 +159,7 @@ __wrap_fsync(int fd)
 	return 0;
 }
 
-static int	orders = 0;
+static int orders = 0;
 
 /* The postmaster looks for the file at every signal. */
 static void
@@ -102,7 +173,7 @@ static void
 ask_for_promotion(TimeLineID timeline, int new_placeholders)
 {
 	static PgrLoop loop;
-	PgrAction	action = {.tag = PGR_ACTION_PROMOTE, .timeline = timeline};
+	PgrAction action = {.tag = PGR_ACTION_PROMOTE, .timeline = timeline};
 
 	orders = syncs = unannounced = too_early = 0;
 	promote(&loop, &action);
@@ -119,7 +190,7 @@ static void
 follow_another(void)
 {
 	static PgrLoop loop;
-	PgrAction	action = {.tag = PGR_ACTION_FOLLOW, .name = "n2", .timeline = 6};
+	PgrAction action = {.tag = PGR_ACTION_FOLLOW, .name = "n2", .timeline = 6};
 
 	follow(&loop, &action);
 	CHECK(pgr_gate_is_open());
@@ -139,7 +210,7 @@ static void
 follow_other_cluster(void)
 {
 	static PgrLoop loop = {.seen.timeline = 2};
-	PgrAction	action = {.tag = PGR_ACTION_FOLLOW, .name = PGR_OTHER_CLUSTER, .timeline = 14};
+	PgrAction action = {.tag = PGR_ACTION_FOLLOW, .name = PGR_OTHER_CLUSTER, .timeline = 14};
 
 	write_history(XLOGDIR "/00000009.history");
 	write_history(XLOGDIR "/0000000E.history");
@@ -162,7 +233,7 @@ static void
 ask_while_waiting_for_lost_timeline(void)
 {
 	static PgrLoop loop = {.seen.timeline = 2};
-	PgrAction	action = {.tag = PGR_ACTION_PROMOTE, .timeline = 7};
+	PgrAction action = {.tag = PGR_ACTION_PROMOTE, .timeline = 7};
 
 	write_history(XLOGDIR "/00000003.history");
 	orders = 0;

@@ -13,16 +13,24 @@
 
 /* What the rest of the host and the server would bring along. */
 WalSndCtlData *WalSndCtl;
-int			max_wal_senders = OTHERS + 3;
+int max_wal_senders = OTHERS + 3;
 static PgrSyncReader readers[OTHERS + 3];
 
-int			s_lock(volatile slock_t *lock, const char *file, int line, const char *func) { abort(); }
-PgrSyncReader *pgr_sync_reader_of(pid_t pid) { return &readers[pid - 1]; }
+int
+s_lock(volatile slock_t *lock, const char *file, int line, const char *func)
+{
+	abort();
+}
+PgrSyncReader *
+pgr_sync_reader_of(pid_t pid)
+{
+	return &readers[pid - 1];
+}
 
 static void
 receives(int number, const char *name, WalSndState state)
 {
-	WalSnd	   *sender = &WalSndCtl->walsnds[number];
+	WalSnd *sender = &WalSndCtl->walsnds[number];
 
 	sender->pid = number + 1;
 	sender->state = state;

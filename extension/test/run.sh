@@ -26,11 +26,13 @@ build() {
 # Each of these calls of the system goes through the test.
 through() { printf -- '-Wl,--wrap=%s ' "$@"; }
 
-build wire_test wire_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c $(through fsync read renameat)
+build wire_test wire_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
+    $(through fsync read renameat)
 "$work/wire_test" "$work"
 build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ../src/peers/auth.c $(through errstart)
 "$work/handshake_test" "$work" "$PWD/goldens"
-build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
+build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
+    ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
 "$work/golden_test" "$work" "$PWD/goldens"
 build sync_test sync_test.c ../src/node/sync_setting.c
 "$work/sync_test"
@@ -43,14 +45,16 @@ build segments_test segments_test.c ../src/wal/fork_segment.c
 "$work/segments_test" "$work"
 # A test says how long a program may do nothing.
 build tool_test tool_test.c ../fuzz/host.c ../src/base/program.c ../src/rejoin/tools.c ../src/rejoin/order.c \
-    ../src/rejoin/left_out.c ../src/rejoin/own_files.c '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
+    ../src/rejoin/left_out.c ../src/rejoin/own_files.c \
+    '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # What it waits for in vain would never end.
 timeout 60 "$work/tool_test" "$work"
 build query_test query_test.c ../src/peers/query.c
 "$work/query_test"
 build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
-build swap_test swap_test.c ../fuzz/host.c ../src/rejoin/swap_data.c ../src/rejoin/own_files.c ../src/base/files.c $(through fsync)
+build swap_test swap_test.c ../fuzz/host.c ../src/rejoin/swap_data.c ../src/rejoin/own_files.c ../src/base/files.c \
+    $(through fsync)
 "$work/swap_test" "$work"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c $(through clock_gettime _exit)
 "$work/job_test"
@@ -58,7 +62,8 @@ build paused_test paused_test.c ../fuzz/host.c $(through clock_gettime)
 "$work/paused_test"
 build tablespaces_test tablespaces_test.c ../src/rejoin/tablespaces.c ../src/base/files.c
 "$work/tablespaces_test" "$work"
-build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c ../src/wal/timeline_history.c ../src/base/files.c $(through fsync)
+build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \
+    ../src/wal/timeline_history.c ../src/base/files.c $(through fsync)
 "$work/promote_test" "$work"
 build gate_test gate_test.c ../fuzz/host.c $(through pfree)
 "$work/gate_test"
@@ -72,7 +77,8 @@ build archived_test archived_test.c ../fuzz/host.c ../src/wal/archive_status.c .
 "$work/archived_test" "$work"
 build options_test options_test.c ../src/base/command_line.c
 "$work/options_test"
-build install_test install_test.c ../src/sql/{node_list,secret,restart_command,installed_files}.c ../src/settings/nodes.c ../src/base/text.c
+build install_test install_test.c ../src/sql/{node_list,secret,restart_command,installed_files}.c \
+    ../src/settings/nodes.c ../src/base/text.c
 "$work/install_test"
 build password_test password_test.c ../src/peers/password.c ../src/peers/auth.c ../src/base/files.c ../src/base/text.c
 "$work/password_test" "$work"

@@ -25,7 +25,7 @@
 #define START ((XLogRecPtr) 3 * SEGMENT)
 #define FORK (START + 20 * XLOG_BLCKSZ + 100)
 
-int			wal_segment_size = SEGMENT;
+int wal_segment_size = SEGMENT;
 
 int
 pgr_histories(const TimeLineID **number)
@@ -49,8 +49,8 @@ static char *
 write_segment(TimeLineID timeline, int pages, char filling)
 {
 	static char content[SEGMENT];
-	char		path[MAXPGPATH];
-	int			file;
+	char path[MAXPGPATH];
+	int file;
 
 	memset(content, 0, SEGMENT);
 	for (int i = 0; i < pages; i++)
@@ -72,8 +72,8 @@ static char *
 read_segment(TimeLineID timeline)
 {
 	static char content[SEGMENT];
-	char		path[MAXPGPATH];
-	int			file;
+	char path[MAXPGPATH];
+	int file;
 
 	XLogFilePath(path, timeline, START / SEGMENT, SEGMENT);
 	file = open(path, O_RDONLY);
@@ -85,8 +85,8 @@ read_segment(TimeLineID timeline)
 int
 main(int argc, char **argv)
 {
-	size_t		length = FORK - START;
-	char	   *expected;
+	size_t length = FORK - START;
+	char *expected;
 
 	CHECK(argc == 2 && chdir(argv[1]) == 0 && mkdir(XLOGDIR, 0700) == 0);
 

@@ -23,9 +23,9 @@ static uint32_t actions;
 
 static char self[64];
 static char peers[16][64];
-static int	n_peers;
+static int n_peers;
 static long heard[16];
-static int	connected[16];
+static int connected[16];
 static long starts;
 static int64_t now;
 static int64_t sent_at;
@@ -77,7 +77,7 @@ begin(uint8_t tag)
 static uint32_t
 get_u32(const uint8_t **at)
 {
-	uint32_t	value = (uint32_t) (*at)[0] << 24 | (*at)[1] << 16 | (*at)[2] << 8 | (*at)[3];
+	uint32_t value = (uint32_t) (*at)[0] << 24 | (*at)[1] << 16 | (*at)[2] << 8 | (*at)[3];
 
 	*at += 4;
 	return value;
@@ -86,7 +86,7 @@ get_u32(const uint8_t **at)
 static int64_t
 get_i64(const uint8_t **at)
 {
-	uint64_t	high = get_u32(at);
+	uint64_t high = get_u32(at);
 
 	return (int64_t) (high << 32 | get_u32(at));
 }
@@ -94,7 +94,7 @@ get_i64(const uint8_t **at)
 static void
 get_str(const uint8_t **at, char *value, size_t size)
 {
-	uint32_t	n = get_u32(at);
+	uint32_t n = get_u32(at);
 
 	snprintf(value, size, "%.*s", (int) n, (const char *) *at);
 	*at += n;
@@ -120,8 +120,8 @@ say(const char *text)
 static void
 start(const uint8_t *at)
 {
-	char		text[512];
-	uint32_t	files;
+	char text[512];
+	uint32_t files;
 
 	get_str(&at, self, sizeof(self));
 	(void) get_i64(&at);
@@ -129,7 +129,7 @@ start(const uint8_t *at)
 	n_peers = (int) get_u32(&at);
 	for (int i = 0; i < n_peers; i++)
 	{
-		char		host[256];
+		char host[256];
 
 		get_str(&at, peers[i], sizeof(peers[i]));
 		get_str(&at, host, sizeof(host));
@@ -140,8 +140,8 @@ start(const uint8_t *at)
 	files = get_u32(&at);
 	for (uint32_t i = 0; i < files; i++)
 	{
-		char		name[64];
-		char		content[64];
+		char name[64];
+		char content[64];
 
 		get_str(&at, name, sizeof(name));
 		get_str(&at, content, sizeof(content));
@@ -160,11 +160,11 @@ start(const uint8_t *at)
 static void
 publish(void)
 {
-	char		text[1024] = "";
+	char text[1024] = "";
 
 	for (int i = 0; i < n_peers; i++)
-		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s:%s:%ld ",
-				 peers[i], connected[i] ? "up" : "down", heard[i]);
+		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s:%s:%ld ", peers[i], connected[i] ? "up" : "down",
+				 heard[i]);
 	begin(12);
 	u8(1);
 	u32(2);
@@ -241,9 +241,9 @@ recurse(int depth)
 static void
 request(const uint8_t *at)
 {
-	int64_t		id = get_i64(&at);
-	char		verb[64];
-	char		text[128];
+	int64_t id = get_i64(&at);
+	char verb[64];
+	char text[128];
 
 	get_str(&at, verb, sizeof(verb));
 	if (getenv("PGR_STUB_DEATH") != NULL && strcmp(verb, "failover") == 0)
@@ -268,7 +268,7 @@ int
 pgr_core_step(const uint8_t *event, int32_t len, uint8_t *to, int32_t size)
 {
 	const uint8_t *at = event + 1;
-	char		name[64];
+	char name[64];
 
 	out = to;
 	capacity = size;
@@ -288,8 +288,7 @@ pgr_core_step(const uint8_t *event, int32_t len, uint8_t *to, int32_t size)
 		case 5:
 			get_str(&at, name, sizeof(name));
 			connected[peer(name)] = event[0] == 4;
-			snprintf(last, sizeof(last), "%s %s", name,
-					 event[0] == 4 ? "connected" : *at == 2 ? "is gone" : "lost");
+			snprintf(last, sizeof(last), "%s %s", name, event[0] == 4 ? "connected" : *at == 2 ? "is gone" : "lost");
 			say(last);
 			break;
 		case 6:
@@ -305,7 +304,7 @@ pgr_core_step(const uint8_t *event, int32_t len, uint8_t *to, int32_t size)
 	}
 	tick();
 	{
-		int32_t		end = length;
+		int32_t end = length;
 
 		length = 0;
 		u32(actions);

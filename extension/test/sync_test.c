@@ -25,7 +25,7 @@ test_first_change(void)
 	CHECK(signals == 1);
 	for (int i = 0; i < 3; i++)
 		postmaster_reads(1, ONE);
-	LOOKS_LIKE("1: 2 1");		/* more than two are no news */
+	LOOKS_LIKE("1: 2 1"); /* more than two are no news */
 	CHECK(strcmp(pgr_sync_wanted(), ONE) == 0);
 }
 
@@ -140,8 +140,8 @@ test_another_hand(void)
 static bool
 is_taken(const char *text)
 {
-	char	   *value = strdup(text);
-	bool		taken;
+	char *value = strdup(text);
+	bool taken;
 
 	CHECK(check_names(&value, NULL, PGC_S_FILE));
 	taken = strcmp(value, text) == 0;
@@ -154,7 +154,7 @@ static void
 test_another_hand_releases_nobody(void)
 {
 	server_starts();
-	CHECK(is_taken("by hand"));	/* as long as the cluster has decided nothing */
+	CHECK(is_taken("by hand")); /* as long as the cluster has decided nothing */
 
 	server_with_one();
 	CHECK(is_taken(ONE));
@@ -249,19 +249,16 @@ test_by_hand_without_a_mode(void)
 static void
 test_standbys(void)
 {
-	char		why[128];
+	char why[128];
 
 	/* nodes, is this one a witness, standbys, wrong */
-	static const int cases[][4] = {
-		{3, 0, 0, 0}, {3, 0, 1, 0}, {3, 0, 2, 0}, {3, 0, 3, 1},
-		{3, 1, 1, 0}, {3, 1, 2, 1},
-		{5, 0, 0, 0}, {5, 0, 1, 1}, {5, 0, 2, 0}, {5, 0, 4, 0}, {5, 0, 5, 1}, {5, 1, 4, 1},
-		{4, 0, 1, 0}, {7, 0, 2, 1}, {7, 0, 3, 0}, {0, 0, 3, 0}
-	};
+	static const int cases[][4] = {{3, 0, 0, 0}, {3, 0, 1, 0}, {3, 0, 2, 0}, {3, 0, 3, 1}, {3, 1, 1, 0}, {3, 1, 2, 1},
+								   {5, 0, 0, 0}, {5, 0, 1, 1}, {5, 0, 2, 0}, {5, 0, 4, 0}, {5, 0, 5, 1}, {5, 1, 4, 1},
+								   {4, 0, 1, 0}, {7, 0, 2, 1}, {7, 0, 3, 0}, {0, 0, 3, 0}};
 
 	for (int i = 0; i < lengthof(cases); i++)
-		CHECK(pgr_sync_standbys_are_wrong(cases[i][0], cases[i][1] != 0, cases[i][2],
-										  why, sizeof(why)) == (cases[i][3] != 0));
+		CHECK(pgr_sync_standbys_are_wrong(cases[i][0], cases[i][1] != 0, cases[i][2], why, sizeof(why)) ==
+			  (cases[i][3] != 0));
 }
 
 int

@@ -27,12 +27,12 @@
 #define AT_MOST_MS 15000
 
 /* For ever, where a test does not set it: a busy machine may not let a program do anything for a while. */
-int			stall_limit_ms = INT_MAX;
+int stall_limit_ms = INT_MAX;
 
 /* What the rest of the host and the server would bring along. */
 static PgrWorkShared work;
-int			pgr_data_lock_fd = -1;
-char		my_exec_path[MAXPGPATH];
+int pgr_data_lock_fd = -1;
+char my_exec_path[MAXPGPATH];
 
 int
 s_lock(volatile slock_t *lock, const char *file, int line, const char *func)
@@ -50,10 +50,10 @@ give_order(int signal_number)
 static int64
 run(const char *script, bool order, bool *good, PgrProgram *tool)
 {
-	char		path[MAXPGPATH];
-	char	   *none[] = {NULL};
-	int64		began;
-	FILE	   *file;
+	char path[MAXPGPATH];
+	char *none[] = {NULL};
+	int64 began;
+	FILE *file;
 	struct itimerval soon = {{0, 0}, {0, order ? ORDER_AFTER_MS * 1000 : 0}};
 
 	strlcpy(path, my_exec_path, sizeof(path));
@@ -77,8 +77,8 @@ run(const char *script, bool order, bool *good, PgrProgram *tool)
 static void
 ends_by_itself(void)
 {
-	PgrProgram		tool;
-	bool		good;
+	PgrProgram tool;
+	bool good;
 
 	CHECK_OR_SAY(run("echo '  10/20 kB (50%) copied'; echo done", false, &good, &tool) < SOON_MS, " in time");
 	CHECK_OR_SAY(good, " with status 0");
@@ -91,9 +91,9 @@ ends_by_itself(void)
 static void
 ends_when_it_is_told(void)
 {
-	PgrProgram		tool;
-	bool		good;
-	int64		took = run("exec sleep 100", true, &good, &tool);
+	PgrProgram tool;
+	bool good;
+	int64 took = run("exec sleep 100", true, &good, &tool);
 
 	CHECK_OR_SAY(took >= ORDER_AFTER_MS && took < SOON_MS, ": %d ms", (int) took);
 	CHECK_OR_SAY(!good && strstr(tool.last_line, "newer order") != NULL, ": \"%s\"", tool.last_line);
@@ -103,13 +103,15 @@ ends_when_it_is_told(void)
 static void
 tells_whether_it_got_a_connection(void)
 {
-	PgrProgram		tool;
-	bool		good;
+	PgrProgram tool;
+	bool good;
 
-	(void) run("echo 'pg_rewind: error: connection to server at \"h\", port 1 failed: FATAL:  schon zu viele Verbindungen'; exit 1",
+	(void) run("echo 'pg_rewind: error: connection to server at \"h\", port 1 failed: FATAL:  schon zu viele "
+			   "Verbindungen'; exit 1",
 			   false, &good, &tool);
 	CHECK_OR_SAY(tool.got_no_connection, " after \"%s\"", tool.last_line);
-	(void) run("echo 'WARNING:  connection to server is slow'; echo 'pg_rewind: error: disk full'; exit 1", false, &good, &tool);
+	(void) run("echo 'WARNING:  connection to server is slow'; echo 'pg_rewind: error: disk full'; exit 1", false,
+			   &good, &tool);
 	CHECK_OR_SAY(!tool.got_no_connection, " after \"%s\"", tool.last_line);
 }
 
@@ -119,13 +121,13 @@ tells_what_a_copy_lacks(void)
 {
 	static const struct
 	{
-		const char *line,
-				   *path;
-	}			cases[] = {
+		const char *line, *path;
+	} cases[] = {
 		{"WARNING:  skipping special file \"./base/16384\"", "base/16384"},
 		{"WARNUNG:  überspringe besondere Datei »./base/5/16385«", "base/5/16385"},
 		{"WARNING:  スペシャルファイル\"./pg_xact\"をスキップしています", "pg_xact"},
-		{"WARNING:  skipping special file \"/a b/" TABLESPACE_VERSION_DIRECTORY "/5\"", TABLESPACE_VERSION_DIRECTORY "/5"},
+		{"WARNING:  skipping special file \"/a b/" TABLESPACE_VERSION_DIRECTORY "/5\"",
+		 TABLESPACE_VERSION_DIRECTORY "/5"},
 		{"WARNING:  skipping special file \"./extension/data\"", NULL},
 		{"WARNING:  skipping special file \"./pg_stat\"", NULL},
 		{"WARNING:  could not verify checksum in file \"./base/5/1\", block 7: read buffer size 4096", NULL},
@@ -135,8 +137,8 @@ tells_what_a_copy_lacks(void)
 
 	for (size_t i = 0; i < lengthof(cases); i++)
 	{
-		char		path[MAXPGPATH] = "";
-		bool		lacks = pgr_is_left_out(cases[i].line, path, sizeof(path));
+		char path[MAXPGPATH] = "";
+		bool lacks = pgr_is_left_out(cases[i].line, path, sizeof(path));
 
 		CHECK_OR_SAY(lacks == (cases[i].path != NULL) && (!lacks || strcmp(path, cases[i].path) == 0),
 					 " after %s: \"%s\"", cases[i].line, path);
@@ -146,8 +148,8 @@ tells_what_a_copy_lacks(void)
 static void
 is_ended_only_when_it_does_nothing(void)
 {
-	PgrProgram		tool;
-	bool		good;
+	PgrProgram tool;
+	bool good;
 
 	stall_limit_ms = 3000;
 	(void) run("end=$(($(date +%s) + 8)); while [ $(date +%s) -lt $end ]; do :; done", false, &good, &tool);
@@ -162,9 +164,9 @@ is_ended_only_when_it_does_nothing(void)
 static void
 is_killed_otherwise(void)
 {
-	PgrProgram		tool;
-	bool		good;
-	int64		took = run("kill -STOP $$", true, &good, &tool);
+	PgrProgram tool;
+	bool good;
+	int64 took = run("kill -STOP $$", true, &good, &tool);
 
 	CHECK_OR_SAY(took >= AT_LEAST_MS && took < AT_MOST_MS, ": %d ms", (int) took);
 	CHECK_OR_SAY(!good, " when it was killed");

@@ -47,7 +47,7 @@ path_of(const char *name)
 static void
 write_file(const char *path, const char *content, int mode)
 {
-	FILE	   *file = fopen(path, "w");
+	FILE *file = fopen(path, "w");
 
 	fputs(content, file);
 	fclose(file);
@@ -57,7 +57,7 @@ write_file(const char *path, const char *content, int mode)
 static void
 test_secret(void)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	strlcpy(path, path_of("secret"), sizeof(path));
 	write_file(path, "0123456789abcdef\n", 0600);
@@ -86,31 +86,29 @@ test_secret(void)
 static void
 test_frame(int32 length)
 {
-	uint8		key[PGR_MAC_SIZE];
-	uint8	   *payload = malloc(length);
-	uint8	   *wire = malloc(PGR_FRAME_SIZE(length));
+	uint8 key[PGR_MAC_SIZE];
+	uint8 *payload = malloc(length);
+	uint8 *wire = malloc(PGR_FRAME_SIZE(length));
 	const uint8 *found;
 	const char *why;
-	int32		size;
-	int32		found_length;
+	int32 size;
+	int32 found_length;
 
 	memset(key, 7, sizeof(key));
 	memset(payload, 'x', length);
 	CHECK(pgr_frame_encode(wire, key, 42, payload, length));
-	CHECK(pgr_frame_decode(wire, PGR_FRAME_SIZE(length), key, 42, &size, &found,
-						   &found_length, &why) == PGR_FRAME_COMPLETE);
+	CHECK(pgr_frame_decode(wire, PGR_FRAME_SIZE(length), key, 42, &size, &found, &found_length, &why) ==
+		  PGR_FRAME_COMPLETE);
 	CHECK(size == PGR_FRAME_SIZE(length) && found_length == length);
 	CHECK(memcmp(found, payload, length) == 0);
-	CHECK(pgr_frame_decode(wire, PGR_FRAME_SIZE(length), key, 43, &size, &found,
-						   &found_length, &why) == PGR_FRAME_BAD);
-	CHECK(pgr_frame_decode(wire, PGR_FRAME_SIZE(length) - 1, key, 42, &size, &found,
-						   &found_length, &why) == PGR_FRAME_INCOMPLETE);
+	CHECK(pgr_frame_decode(wire, PGR_FRAME_SIZE(length), key, 43, &size, &found, &found_length, &why) == PGR_FRAME_BAD);
+	CHECK(pgr_frame_decode(wire, PGR_FRAME_SIZE(length) - 1, key, 42, &size, &found, &found_length, &why) ==
+		  PGR_FRAME_INCOMPLETE);
 	CHECK(size == PGR_FRAME_SIZE(length));
-	CHECK(pgr_frame_decode(wire, PGR_FRAME_HEAD - 1, key, 42, &size, &found,
-						   &found_length, &why) == PGR_FRAME_INCOMPLETE);
+	CHECK(pgr_frame_decode(wire, PGR_FRAME_HEAD - 1, key, 42, &size, &found, &found_length, &why) ==
+		  PGR_FRAME_INCOMPLETE);
 	key[0] = 8;
-	CHECK(pgr_frame_decode(wire, PGR_FRAME_SIZE(length), key, 42, &size, &found,
-						   &found_length, &why) == PGR_FRAME_BAD);
+	CHECK(pgr_frame_decode(wire, PGR_FRAME_SIZE(length), key, 42, &size, &found, &found_length, &why) == PGR_FRAME_BAD);
 	free(payload);
 	free(wire);
 }
@@ -119,19 +117,18 @@ test_frame(int32 length)
 static void
 test_flipped_bits(void)
 {
-	uint8		key[PGR_MAC_SIZE] = {1};
-	uint8		wire[PGR_FRAME_SIZE(5)];
+	uint8 key[PGR_MAC_SIZE] = {1};
+	uint8 wire[PGR_FRAME_SIZE(5)];
 	const uint8 *found;
 	const char *why;
-	int32		size;
-	int32		length;
+	int32 size;
+	int32 length;
 
 	CHECK(pgr_frame_encode(wire, key, 0, (const uint8 *) "hello", 5));
 	for (int bit = 0; bit < 8 * (int) sizeof(wire); bit++)
 	{
 		wire[bit / 8] ^= 1 << (bit % 8);
-		CHECK(pgr_frame_decode(wire, sizeof(wire), key, 0, &size, &found,
-							   &length, &why) != PGR_FRAME_COMPLETE);
+		CHECK(pgr_frame_decode(wire, sizeof(wire), key, 0, &size, &found, &length, &why) != PGR_FRAME_COMPLETE);
 		wire[bit / 8] ^= 1 << (bit % 8);
 	}
 }
@@ -140,19 +137,18 @@ static void
 test_lengths(void)
 {
 	static const uint32 impossible[] = {0, PGR_FRAME_PAYLOAD_MAX + 1, 0x7fffffff, 0x80000000, 0xffffffff};
-	uint8		key[PGR_MAC_SIZE] = {1};
-	uint8		head[PGR_FRAME_HEAD] = {0};
+	uint8 key[PGR_MAC_SIZE] = {1};
+	uint8 head[PGR_FRAME_HEAD] = {0};
 	const uint8 *found;
 	const char *why;
-	int32		size;
-	int32		length;
+	int32 size;
+	int32 length;
 
 	for (int i = 0; i < lengthof(impossible); i++)
 	{
 		pgr_store_u32(head, impossible[i]);
 		CHECK(pgr_frame_size(head) == -1);
-		CHECK(pgr_frame_decode(head, sizeof(head), key, 0, &size, &found,
-							   &length, &why) == PGR_FRAME_BAD);
+		CHECK(pgr_frame_decode(head, sizeof(head), key, 0, &size, &found, &length, &why) == PGR_FRAME_BAD);
 	}
 	CHECK(!pgr_frame_encode(head, key, 0, head, 0));
 	CHECK(!pgr_frame_encode(head, key, 0, head, PGR_FRAME_PAYLOAD_MAX + 1));
@@ -163,16 +159,16 @@ test_reader(void)
 {
 	static const uint8 cut[] = {0, 0, 0, 9, 'a', 'b'};
 	static const uint8 huge[] = {0xff, 0xff, 0xff, 0xff, 'a'};
-	PgrReader	reader = {cut, sizeof(cut), 0, false};
-	char		text[4];
-	int32		length;
+	PgrReader reader = {cut, sizeof(cut), 0, false};
+	char text[4];
+	int32 length;
 
 	CHECK(pgr_take_bytes(&reader, &length) == NULL && reader.bad);
-	reader = (PgrReader) {huge, sizeof(huge), 0, false};
+	reader = (PgrReader){huge, sizeof(huge), 0, false};
 	CHECK(pgr_take_bytes(&reader, &length) == NULL && reader.bad);
-	reader = (PgrReader) {huge, sizeof(huge), 0, false};
+	reader = (PgrReader){huge, sizeof(huge), 0, false};
 	CHECK(pgr_take_count(&reader, 1) == 0 && reader.bad);
-	reader = (PgrReader) {(const uint8 *) "\0\0\0\4abcd", 8, 0, false};
+	reader = (PgrReader){(const uint8 *) "\0\0\0\4abcd", 8, 0, false};
 	pgr_take_str(&reader, text, sizeof(text));
 	CHECK(reader.bad && text[0] == '\0');
 }
@@ -187,11 +183,10 @@ count_file(const char *name, const uint8 *content, int32 length, void *argument)
 static bool
 holds(const char *name, const char *wanted)
 {
-	int32		length;
-	bool		missing;
-	uint8	   *content = pgr_state_directory_read(name, &length, &missing, problem, sizeof(problem));
-	bool		same = content != NULL && length == (int32) strlen(wanted) &&
-		memcmp(content, wanted, length) == 0;
+	int32 length;
+	bool missing;
+	uint8 *content = pgr_state_directory_read(name, &length, &missing, problem, sizeof(problem));
+	bool same = content != NULL && length == (int32) strlen(wanted) && memcmp(content, wanted, length) == 0;
 
 	free(content);
 	return same;
@@ -200,10 +195,9 @@ holds(const char *name, const char *wanted)
 static void
 test_store(void)
 {
-	char		state[MAXPGPATH];
-	struct rlimit room,
-				no_room;
-	int			files = 0;
+	char state[MAXPGPATH];
+	struct rlimit room, no_room;
+	int files = 0;
 
 	strlcpy(state, path_of("state"), sizeof(state));
 	CHECK(pgr_state_directory_open(state, problem, sizeof(problem)));
@@ -233,7 +227,7 @@ test_store(void)
 	CHECK(!pgr_state_directory_replace("", "x", 1, problem, sizeof(problem)));
 	CHECK(holds("log", "abcX"));
 	CHECK(pgr_state_directory_each(count_file, &files, problem, sizeof(problem)));
-	CHECK(files == 2);			/* not the lock, not the start number */
+	CHECK(files == 2); /* not the lock, not the start number */
 	CHECK(pgr_state_directory_replace(PGR_STORE_START_NUMBER, "garbage", 7, problem, sizeof(problem)));
 	CHECK(pgr_state_directory_next_start(problem, sizeof(problem)) == 0);
 	chmod(state, 0755);
@@ -244,16 +238,16 @@ test_store(void)
 static char calls[512];
 static bool sync_fails = false;
 
-extern int	__real_fsync(int fd);
+extern int __real_fsync(int fd);
 extern ssize_t __real_read(int fd, void *buffer, size_t size);
-extern int	__real_renameat(int from, const char *old, int to, const char *new);
+extern int __real_renameat(int from, const char *old, int to, const char *new);
 
 static void
 note(const char *call, int fd)
 {
-	char		link[64];
-	char		path[MAXPGPATH];
-	ssize_t		length;
+	char link[64];
+	char path[MAXPGPATH];
+	ssize_t length;
 
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	length = readlink(link, path, sizeof(path) - 1);
@@ -287,7 +281,7 @@ __wrap_renameat(int from, const char *old, int to, const char *new)
 static bool
 made_calls(const char *wanted)
 {
-	bool		same = strcmp(calls, wanted) == 0;
+	bool same = strcmp(calls, wanted) == 0;
 
 	if (!same)
 		strlcpy(problem, calls, sizeof(problem));
@@ -302,8 +296,8 @@ made_calls(const char *wanted)
 static void
 test_durability(void)
 {
-	char		state[MAXPGPATH];
-	int			files = 0;
+	char state[MAXPGPATH];
+	int files = 0;
 
 	strlcpy(state, path_of("durable"), sizeof(state));
 	calls[0] = '\0';

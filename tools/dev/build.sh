@@ -19,9 +19,10 @@ build_java() {
 
 # What decides the generated C: the bytecode, the way TeaVM is run, and our changes to what it writes.
 generated_key() {
-    { find core/target/classes codec/target/classes entry/target/classes -name '*.class' -print0 2>/dev/null \
-          | LC_ALL=C sort -z | xargs -0 sha256sum
-      sha256sum pom.xml entry/pom.xml tools/GeneratedCode.java tools/notice/*
+    {
+        find core/target/classes codec/target/classes entry/target/classes -name '*.class' -print0 2>/dev/null |
+            LC_ALL=C sort -z | xargs -0 sha256sum
+        sha256sum pom.xml entry/pom.xml tools/GeneratedCode.java tools/notice/*
     } | sha256sum | cut -d' ' -f1
 }
 

@@ -1,30 +1,21 @@
 # shellcheck shell=bash
-# Part of ./dev: linters and formatters, for the files that are newer than tools/lint/released.
+# Part of ./dev: linters and formatters.
 
 # Every source file, one a line. Not by git: a copy without its history has the same.
 sources() {
     find . \( -name .git -o -name target -o -path ./build \) -prune -o -type f -print | sed 's,^\./,,' | LC_ALL=C sort
 }
 
-# The sources in the language $1 (java, c or shell) that were added since the list was made. A listed file may have
-# moved to another folder; who gives it another name changes the list, too.
-added_sources() {
+# The sources in the language $1: java, c or shell.
+sources_in() {
     local file
-    sources | awk '
-        function name(path) { sub(/.*\//, "", path); return path }
-        FNR == NR { released[$0]; next }
-        { files[++count] = $0; present[$0] }
-        END {
-            for (path in released) if (!(path in present)) moved[name(path)]
-            for (i = 1; i <= count; i++) if (!(files[i] in released) && !(name(files[i]) in moved)) print files[i]
-        }' tools/lint/released - |
-        while read -r file; do
-            case $1:${file##*/} in
-                java:*.java | c:*.[ch] | shell:*.sh) echo "$file" ;;
-                java:* | c:* | shell:*.*) ;;
-                shell:*) ! head -c 60 "$file" | grep -aqE '^#!.*\b(ba)?sh\b' || echo "$file" ;;
-            esac
-        done
+    sources | while read -r file; do
+        case $1:${file##*/} in
+            java:*.java | c:*.[ch] | shell:*.sh) echo "$file" ;;
+            java:* | c:* | shell:*.*) ;;
+            shell:*) [[ $file == */corpus/* ]] || ! head -c 60 "$file" | grep -aqE '^#!.*\b(ba)?sh\b' || echo "$file" ;;
+        esac
+    done
 }
 
 # Java's linter and formatter, from Maven Central: their class path.
@@ -111,9 +102,9 @@ among() { if [ $# = 0 ]; then cat; else grep -xF "$(printf '%s\n' "$@")" || true
 lint() {
     local java c shell failed=0
     mkdir -p "$BUILD"
-    mapfile -t java < <(added_sources java | among "$@")
-    mapfile -t c < <(added_sources c | among "$@")
-    mapfile -t shell < <(added_sources shell | among "$@")
+    mapfile -t java < <(sources_in java | among "$@")
+    mapfile -t c < <(sources_in c | among "$@")
+    mapfile -t shell < <(sources_in shell | among "$@")
     lint_docs || failed=1
     lint_with lint_lines "${java[@]}" "${c[@]}" "${shell[@]}" || failed=1
     lint_with lint_shell "${shell[@]}" || failed=1
@@ -126,9 +117,9 @@ lint() {
 format() {
     local java=() c=() shell=() file
     if [ $# = 0 ]; then
-        mapfile -t java < <(added_sources java)
-        mapfile -t c < <(added_sources c)
-        mapfile -t shell < <(added_sources shell)
+        mapfile -t java < <(sources_in java)
+        mapfile -t c < <(sources_in c)
+        mapfile -t shell < <(sources_in shell)
     fi
     for file in "$@"; do
         case $file in

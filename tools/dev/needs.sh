@@ -103,7 +103,8 @@ whole_debian() {
     tools/servers "$SERVERS" "$1-debian"
 }
 
-# Packages of Patroni, etcd and repmgr for machines that a test makes, in build/managers. This machine gets none of them.
+# Packages of Patroni, etcd and repmgr for machines that a test makes, in build/managers. This machine gets none of
+# them.
 fetch_managers() {
     local into=$BUILD/managers
     [ ! -d "$into" ] || return 0
@@ -145,9 +146,8 @@ need_perf() { command -v perf >/dev/null || install_packages linux-perf; }
 # With libFuzzer and the sanitizers.
 need_clang() {
     CLANG=${CLANG:-$(compgen -c clang | grep -E '^clang(-[0-9]+)?$' | sort -V | tail -1 || true)}
-    if [ -z "$CLANG" ] || ! echo 'int LLVMFuzzerTestOneInput(const char *d, long s) { return 0; }' \
-        | "$CLANG" -x c -fsanitize=fuzzer,address -o /dev/null - 2>/dev/null
-    then
+    if [ -z "$CLANG" ] || ! echo 'int LLVMFuzzerTestOneInput(const char *d, long s) { return 0; }' |
+        "$CLANG" -x c -fsanitize=fuzzer,address -o /dev/null - 2>/dev/null; then
         install_packages clang libclang-rt-dev
         CLANG=clang
     fi

@@ -17,7 +17,10 @@ build_twin() {
     shift 3
     (
         flock 9
-        key=$({ cat "$generated/KEY" simulator/src/main/c/twin.c extension/src/node/core.[ch]; echo "$compiler $*"; } |
+        key=$({
+            cat "$generated/KEY" simulator/src/main/c/twin.c extension/src/node/core.[ch]
+            echo "$compiler $*"
+        } |
             sha256sum)
         [ "$(cat "$program.KEY" 2>/dev/null)" != "$key" ] || exit 0
         say "compiling build/${program##*/}"
@@ -59,7 +62,8 @@ twin() {
 # The same with TeaVM's heap verifier, which looks at every object at every collection, and a small heap.
 verify() {
     build
-    build_twin twin-verified "$BUILD/generated" gcc "$(optimised "${1:-1000000}")" -DTEAVM_MEMORY_TRACE=1 -DPGR_CORE_HEAP=8388608
+    build_twin twin-verified "$BUILD/generated" gcc "$(optimised "${1:-1000000}")" -DTEAVM_MEMORY_TRACE=1 \
+        -DPGR_CORE_HEAP=8388608
     run_twin twin-verified "$@"
 }
 
@@ -74,7 +78,8 @@ sanitized() {
     build
     need_clang
     # What the generated code does on purpose is not for the sanitizer: shifts as Java's, casts of functions.
-    build_twin twin-sanitized "$BUILD/generated" "$CLANG" "$(optimised "${1:-1000000}")" -g1 -fsanitize=address,undefined \
+    build_twin twin-sanitized "$BUILD/generated" "$CLANG" "$(optimised "${1:-1000000}")" -g1 \
+        -fsanitize=address,undefined \
         -fno-sanitize-recover=all -fno-sanitize=shift,alignment
     run_twin twin-sanitized "$@"
 }
@@ -151,7 +156,10 @@ unit() {
     if [ $# = 0 ]; then
         quiet_maven test
     elif [ -f "$1/pom.xml" ]; then
-        quiet_maven -pl "$(IFS=,; echo "$*")" -am test
+        quiet_maven -pl "$(
+            IFS=,
+            echo "$*"
+        )" -am test
     else
         one_unit "$1"
     fi
@@ -232,8 +240,12 @@ pit() {
             --excludedTestClasses pgreplica.raft.SimulationTest,pgreplica.raft.FailoverTimeTest \
             --jvmArgs -XX:+UseSerialGC,-XX:TieredStopAtLevel=1 --threads 1 --timeoutConst 5000 \
             --reportDir "$BUILD/pit-$package" --timestampedReports=false --outputFormats CSV) \
-            >"$BUILD/pit-$package.log" 2>&1 || { tail -20 "$BUILD/pit-$package.log"; die "PIT failed"; }
-        "$JAVA_HOME/bin/java" tools/PitReport.java "$BUILD/pit-$package/mutations.csv" core/src/test/pit-explained.txt ||
+            >"$BUILD/pit-$package.log" 2>&1 || {
+            tail -20 "$BUILD/pit-$package.log"
+            die "PIT failed"
+        }
+        "$JAVA_HOME/bin/java" tools/PitReport.java "$BUILD/pit-$package/mutations.csv" \
+            core/src/test/pit-explained.txt ||
             failed=1
         say "it took $((SECONDS - start)) s"
     done
@@ -271,7 +283,8 @@ check_unit() {
     [ -z "$said" ] || die "systemd does not take packaging/systemd/pg_replica-node.service: $said"
 }
 
-# The cluster tests take the extension from build/; nothing is installed. With --short those with the tag "long" are left out.
+# The cluster tests take the extension from build/; nothing is installed. With --short those with the tag "long" are
+# left out.
 cluster_tests() {
     local version groups='' excluded=none failed=0 properties=() traces begun
     for argument in "$@"; do
@@ -306,7 +319,8 @@ cluster_tests() {
     traces=$BUILD/traces/${version:-$PGREPLICA_PG}
     rm -rf "$traces"
     begun=$(mktemp)
-    PGREPLICA_PG=${version:-$PGREPLICA_PG} quiet_maven -pl harness,cluster-tests -Dcluster.skip=false -DexcludedGroups="$excluded" \
+    PGREPLICA_PG=${version:-$PGREPLICA_PG} quiet_maven -pl harness,cluster-tests -Dcluster.skip=false \
+        -DexcludedGroups="$excluded" \
         -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version"} \
         -Dpgreplica.traces="$traces" -Dsurefire.failIfNoSpecifiedTests=false "${properties[@]}" test || failed=1
     # A name that fits no test runs none, and Maven is content with that.

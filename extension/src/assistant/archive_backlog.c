@@ -37,8 +37,8 @@
 #define STATUS_DIRECTORY XLOGDIR "/archive_status"
 #define READY ".ready"
 #define LOOK_EVERY_MS 10000
-#define MOST_DOUBLINGS 6		/* of the pause after a failure */
-#define WAITS_TOO_LONG_S 300	/* a command may hang, or be empty, without an error */
+#define MOST_DOUBLINGS 6	 /* of the pause after a failure */
+#define WAITS_TOO_LONG_S 300 /* a command may hang, or be empty, without an error */
 
 void
 pgr_archive_backlog_directory(char *path, size_t size)
@@ -49,10 +49,9 @@ pgr_archive_backlog_directory(char *path, size_t size)
 bool
 pgr_archive_backlog_file(const char *entry, char *name, size_t size)
 {
-	size_t		length = strlen(entry);
+	size_t length = strlen(entry);
 
-	if (length <= strlen(READY) || length - strlen(READY) >= size ||
-		strcmp(entry + length - strlen(READY), READY) != 0)
+	if (length <= strlen(READY) || length - strlen(READY) >= size || strcmp(entry + length - strlen(READY), READY) != 0)
 		return false;
 	strlcpy(name, entry, length - strlen(READY) + 1);
 	return true;
@@ -60,13 +59,13 @@ pgr_archive_backlog_file(const char *entry, char *name, size_t size)
 
 static struct
 {
-	PgrShell	shell;
-	char		name[MAXFNAMELEN];	/* what is handed in */
-	char		path[MAXPGPATH];
-	bool		is_copy;
-	bool		is_unused;		/* the placeholder of a number that was left out */
-	int64		next_ms;
-	int			failures;		/* one after the other */
+	PgrShell shell;
+	char name[MAXFNAMELEN]; /* what is handed in */
+	char path[MAXPGPATH];
+	bool is_copy;
+	bool is_unused; /* the placeholder of a number that was left out */
+	int64 next_ms;
+	int failures; /* one after the other */
 	TimestampTz failing_since;
 } handing;
 
@@ -83,7 +82,7 @@ is_without_archiver(void)
 static void
 look_at_all(PgrEntryVisit copy, PgrEntryVisit status, void *argument)
 {
-	char		directory[MAXPGPATH];
+	char directory[MAXPGPATH];
 
 	pgr_archive_backlog_directory(directory, sizeof(directory));
 	(void) pgr_file_each_in(directory, copy, argument);
@@ -102,7 +101,7 @@ count_copy(const char *directory, const char *name, void *argument)
 static bool
 count_status(const char *directory, const char *entry, void *argument)
 {
-	char		name[MAXFNAMELEN];
+	char name[MAXFNAMELEN];
 
 	if (pgr_archive_backlog_file(entry, name, sizeof(name)))
 		++*(int *) argument;
@@ -112,7 +111,7 @@ count_status(const char *directory, const char *entry, void *argument)
 int
 pgr_archive_backlog_count(void)
 {
-	int			files = 0;
+	int files = 0;
 
 	look_at_all(count_copy, count_status, &files);
 	return files;
@@ -120,16 +119,16 @@ pgr_archive_backlog_count(void)
 
 typedef struct Waiting
 {
-	int			files;
-	time_t		since;
+	int files;
+	time_t since;
 } Waiting;
 
 static bool
 look_at_waiting(const char *directory, const char *entry, void *argument)
 {
-	Waiting    *waiting = argument;
-	char		path[MAXPGPATH];
-	char		name[MAXFNAMELEN];
+	Waiting *waiting = argument;
+	char path[MAXPGPATH];
+	char name[MAXFNAMELEN];
 	struct stat status;
 
 	snprintf(path, sizeof(path), "%s/%s", directory, entry);
@@ -144,8 +143,8 @@ bool
 pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size)
 {
 	const PgStat_ArchiverStats *archiver = pgstat_fetch_stat_archiver();
-	bool		fails = archiver->last_failed_timestamp > archiver->last_archived_timestamp;
-	Waiting		waiting = {0};
+	bool fails = archiver->last_failed_timestamp > archiver->last_archived_timestamp;
+	Waiting waiting = {0};
 
 	why[0] = '\0';
 	snprintf(value, value_size, XLogArchiveMode == ARCHIVE_MODE_OFF ? "off" : "by the primary");
@@ -155,7 +154,8 @@ pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size
 	snprintf(value, value_size, "%d files wait", waiting.files);
 	if (waiting.files == 0 || (!fails && time(NULL) - waiting.since < WAITS_TOO_LONG_S))
 		return true;
-	snprintf(why, why_size, "%s: %d files wait to be archived, the first since %s, and pg_wal grows until its disk is full",
+	snprintf(why, why_size,
+			 "%s: %d files wait to be archived, the first since %s, and pg_wal grows until its disk is full",
 			 fails ? "archive_command fails" : "the archive does not keep up", waiting.files,
 			 timestamptz_to_str(time_t_to_timestamptz(waiting.since)));
 	return false;
@@ -165,10 +165,10 @@ static bool
 look_for_first(const char *directory, const char *entry, void *argument)
 {
 	XLogRecPtr *first = argument;
-	char		name[MAXFNAMELEN];
-	TimeLineID	timeline;
-	XLogSegNo	segment;
-	XLogRecPtr	begin;
+	char name[MAXFNAMELEN];
+	TimeLineID timeline;
+	XLogSegNo segment;
+	XLogRecPtr begin;
 
 	if (!pgr_archive_backlog_file(entry, name, sizeof(name)) || !IsXLogFileName(name))
 		return true;
@@ -182,7 +182,7 @@ look_for_first(const char *directory, const char *entry, void *argument)
 XLogRecPtr
 pgr_archive_backlog_begins(void)
 {
-	XLogRecPtr	first = InvalidXLogRecPtr;
+	XLogRecPtr first = InvalidXLogRecPtr;
 
 	if (is_without_archiver())
 		(void) pgr_file_each_in(STATUS_DIRECTORY, look_for_first, &first);
@@ -213,7 +213,7 @@ look_at_copy(const char *directory, const char *name, void *argument)
 static bool
 look_at_status(const char *directory, const char *entry, void *argument)
 {
-	char		name[MAXFNAMELEN];
+	char name[MAXFNAMELEN];
 
 	if (pgr_archive_backlog_file(entry, name, sizeof(name)) && take_earlier(name))
 	{
@@ -245,18 +245,18 @@ has_command(void)
 	const char *library = GetConfigOption("archive_library", true, false);
 
 	return XLogArchiveMode != ARCHIVE_MODE_OFF && XLogArchiveCommand != NULL && XLogArchiveCommand[0] != '\0' &&
-		(library == NULL || library[0] == '\0');
+		   (library == NULL || library[0] == '\0');
 }
 
 /* archive_command with %p, %f and %%, as the archiver has it. */
 static bool
 command_for_file(char *out, size_t size)
 {
-	size_t		length = 0;
+	size_t length = 0;
 
 	for (const char *at = XLogArchiveCommand; *at != '\0'; at++)
 	{
-		char		letter[2] = {*at, '\0'};
+		char letter[2] = {*at, '\0'};
 		const char *part = letter;
 
 		if (at[0] == '%' && (at[1] == 'p' || at[1] == 'f' || at[1] == '%'))
@@ -285,7 +285,7 @@ is_used_after_all(void)
 static void
 settle(int status, int64 now)
 {
-	char		how[64];
+	char how[64];
 
 	if (handing.is_unused && (status == 0 || is_used_after_all()))
 	{
@@ -307,10 +307,9 @@ settle(int status, int64 now)
 	if (handing.failures++ == 0)
 	{
 		handing.failing_since = GetCurrentTimestamp();
-		ereport(LOG,
-				(errmsg("pg_replica could not archive \"%s\": %s", handing.path, how),
-				 errdetail("No other server archives this file."),
-				 errhint("It is tried again with archive_command, less and less often.")));
+		ereport(LOG, (errmsg("pg_replica could not archive \"%s\": %s", handing.path, how),
+					  errdetail("No other server archives this file."),
+					  errhint("It is tried again with archive_command, less and less often.")));
 	}
 	handing.next_ms = now + ((int64) LOOK_EVERY_MS << Min(handing.failures - 1, MOST_DOUBLINGS));
 }
@@ -318,9 +317,9 @@ settle(int status, int64 now)
 void
 pgr_archive_backlog_tend(void)
 {
-	int64		now = pgr_now_ms();
-	char		command[4 * MAXPGPATH];
-	int			status;
+	int64 now = pgr_now_ms();
+	char command[4 * MAXPGPATH];
+	int status;
 
 	if (pgr_shell_has_ended(&handing.shell, &status))
 		settle(status, now);

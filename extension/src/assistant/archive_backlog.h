@@ -12,7 +12,7 @@ extern void pgr_archive_backlog_tend(void);
 
 /* In a backend: where the copies are, and how many files are left, copies or not. */
 extern void pgr_archive_backlog_directory(char *path, size_t size);
-extern int	pgr_archive_backlog_count(void);
+extern int pgr_archive_backlog_count(void);
 
 /* In a backend: false if WAL waits for this server's archiver for too long, and why. */
 extern bool pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size);
@@ -26,4 +26,4 @@ extern XLogRecPtr pgr_archive_backlog_begins(void);
 /* The file that an entry "name.ready" of archive_status stands for; false: it is something else. */
 extern bool pgr_archive_backlog_file(const char *entry, char *name, size_t size);
 
-#endif							/* PGR_UNARCHIVED_H */
+#endif /* PGR_UNARCHIVED_H */

@@ -53,16 +53,12 @@
 
 typedef struct Chore
 {
-	void		(*loop) (void);
-	pid_t		pid;
-	int64		forked_ms;
+	void (*loop)(void);
+	pid_t pid;
+	int64 forked_ms;
 } Chore;
 
-static Chore chores[] = {
-	{pgr_resolver_loop, 0, 0},
-	{pgr_probe_loop, 0, 0},
-	{pgr_other_loop, 0, 0}
-};
+static Chore chores[] = {{pgr_resolver_loop, 0, 0}, {pgr_probe_loop, 0, 0}, {pgr_other_loop, 0, 0}};
 
 void
 pgr_assistant_checkpoint(void)
@@ -125,12 +121,11 @@ bool
 pgr_assistant_result(PgrTaskResult *out)
 {
 	PgrAssistantShared *shared = pgr_assistant;
-	bool		found;
+	bool found;
 
 	SpinLockAcquire(&shared->mutex);
-	found = collect(&shared->checkpoint, PGR_TASK_CHECKPOINT, out) ||
-		collect(&shared->slots, PGR_TASK_SLOTS, out) ||
-		collect(&shared->sync, PGR_TASK_SYNC, out);
+	found = collect(&shared->checkpoint, PGR_TASK_CHECKPOINT, out) || collect(&shared->slots, PGR_TASK_SLOTS, out) ||
+			collect(&shared->sync, PGR_TASK_SYNC, out);
 	SpinLockRelease(&shared->mutex);
 	return found;
 }
@@ -139,7 +134,7 @@ pgr_assistant_result(PgrTaskResult *out)
 static void
 fork_chore(Chore *chore)
 {
-	pid_t		parent = MyProcPid;
+	pid_t parent = MyProcPid;
 
 	chore->forked_ms = pgr_now_ms();
 	chore->pid = fork();
@@ -157,18 +152,17 @@ fork_chore(Chore *chore)
 static bool
 tend_chores(void)
 {
-	bool		all_run = true;
+	bool all_run = true;
 
 	for (size_t i = 0; i < lengthof(chores); i++)
 	{
-		Chore	   *chore = &chores[i];
+		Chore *chore = &chores[i];
 
 		if (chore->pid > 0 && waitpid(chore->pid, NULL, WNOHANG) == chore->pid)
 			chore->pid = 0;
 		if (chore->loop == pgr_other_loop && pgr_other_cluster[0] == '\0')
 			continue;
-		if (chore->pid <= 0 &&
-			(chore->forked_ms == 0 || pgr_now_ms() - chore->forked_ms >= REFORK_MS))
+		if (chore->pid <= 0 && (chore->forked_ms == 0 || pgr_now_ms() - chore->forked_ms >= REFORK_MS))
 			fork_chore(chore);
 		all_run = all_run && chore->pid > 0;
 	}
@@ -182,10 +176,10 @@ tend_chores(void)
  */
 static struct
 {
-	bool		under_way;
-	XLogRecPtr	begins_after;
-	int64		asked_ms;
-}			checkpoint;
+	bool under_way;
+	XLogRecPtr begins_after;
+	int64 asked_ms;
+} checkpoint;
 
 static void
 request_checkpoint(void *argument)
@@ -196,8 +190,8 @@ request_checkpoint(void *argument)
 static bool
 checkpoint_is_done(void)
 {
-	XLogRecPtr	redo;
-	TimeLineID	timeline;
+	XLogRecPtr redo;
+	TimeLineID timeline;
 
 	GetOldestRestartPoint(&redo, &timeline);
 	return redo >= checkpoint.begins_after;
@@ -244,10 +238,10 @@ static void
 store_file(void)
 {
 	PgrAssistantShared *shared = pgr_assistant;
-	char		name[PGR_NAME_SIZE];
-	uint8		content[PGR_LATER_FILE_SIZE];
-	char		path[MAXPGPATH];
-	uint32		length;
+	char name[PGR_NAME_SIZE];
+	uint8 content[PGR_LATER_FILE_SIZE];
+	char path[MAXPGPATH];
+	uint32 length;
 
 	SpinLockAcquire(&shared->mutex);
 	length = shared->file_length;
@@ -259,9 +253,7 @@ store_file(void)
 		return;
 	snprintf(path, sizeof(path), "%s/%s", pgr_state_dir, name);
 	if (!pgr_file_write(path, content, length))
-		ereport(LOG,
-				(errcode_for_file_access(),
-				 errmsg("pg_replica could not write \"%s\": %m", path)));
+		ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not write \"%s\": %m", path)));
 }
 
 static void
@@ -269,10 +261,10 @@ tend_slots(void)
 {
 	PgrAssistantShared *shared = pgr_assistant;
 	static PgrSlotWish wishes[PGR_SLOT_WISHES];
-	char		detail[PGR_TASK_DETAIL_SIZE];
-	uint64		slots;
-	int			n;
-	bool		ok;
+	char detail[PGR_TASK_DETAIL_SIZE];
+	uint64 slots;
+	int n;
+	bool ok;
 
 	SpinLockAcquire(&shared->mutex);
 	slots = shared->slots.asked != shared->slots.answered ? shared->slots.asked : 0;
@@ -302,7 +294,7 @@ flush_wal(void *argument)
 static void
 tend_flush(void)
 {
-	char		error[PGR_TASK_DETAIL_SIZE];
+	char error[PGR_TASK_DETAIL_SIZE];
 
 	if (pg_atomic_exchange_u32(&pgr_assistant->flush_asked, 0) == 0)
 		return;
@@ -316,8 +308,8 @@ static void
 tend_checkpoint(void)
 {
 	PgrTaskCell *cell = &pgr_assistant->checkpoint;
-	char		detail[PGR_TASK_DETAIL_SIZE];
-	uint64		asked;
+	char detail[PGR_TASK_DETAIL_SIZE];
+	uint64 asked;
 
 	SpinLockAcquire(&pgr_assistant->mutex);
 	asked = cell->asked != cell->answered ? cell->asked : 0;
@@ -357,7 +349,7 @@ forget_assistant(int code, Datum argument)
 static void
 on_child_end(SIGNAL_ARGS)
 {
-	int			saved = errno;
+	int saved = errno;
 
 	SetLatch(MyLatch);
 	errno = saved;
@@ -372,18 +364,17 @@ pause_ms(bool ready, bool chores_run)
 		return TURN_UNTIL_READY_MS;
 	if (!chores_run)
 		return REFORK_MS;
-	return pgr_health_check_command[0] != '\0' || pgr_role_change_command[0] != '\0' ?
-		TURN_WITH_COMMAND_MS : TURN_MS;
+	return pgr_health_check_command[0] != '\0' || pgr_role_change_command[0] != '\0' ? TURN_WITH_COMMAND_MS : TURN_MS;
 }
 
-void		(*pgr_assistant_reloaded) (void) = NULL;
+void (*pgr_assistant_reloaded)(void) = NULL;
 
 void
 pgr_assistant_main(Datum argument)
 {
-	bool		ready = false;
-	bool		chores_run;
-	long		next_check;
+	bool ready = false;
+	bool chores_run;
+	long next_check;
 
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
@@ -396,8 +387,7 @@ pgr_assistant_main(Datum argument)
 	pgr_slots_recall_copied();
 	pgr_settings_tell();
 	before_shmem_exit(forget_assistant, 0);
-	pg_atomic_write_u32(&pgr_assistant->proc_index,
-						MyProc - ProcGlobal->allProcs + 1);
+	pg_atomic_write_u32(&pgr_assistant->proc_index, MyProc - ProcGlobal->allProcs + 1);
 	for (;;)
 	{
 		CHECK_FOR_INTERRUPTS();

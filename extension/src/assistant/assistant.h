@@ -19,17 +19,17 @@
 #include "settings/settings.h"
 #include "wal/comparison.h"
 
-#define PGR_SLOT_WISHES			32
-#define PGR_COPIED_SLOTS		20	/* of others than nodes; further ones have no copies */
-#define PGR_TASK_DETAIL_SIZE	256
-#define PGR_LATER_FILE_SIZE		512
+#define PGR_SLOT_WISHES 32
+#define PGR_COPIED_SLOTS 20 /* of others than nodes; further ones have no copies */
+#define PGR_TASK_DETAIL_SIZE 256
+#define PGR_LATER_FILE_SIZE 512
 
 /* What pg_replica.role_change_command is told. */
 typedef enum PgrRole
 {
 	PGR_ROLE_UNKNOWN,
-	PGR_ROLE_PRIMARY,			/* it takes writes */
-	PGR_ROLE_STANDBY,			/* it does not */
+	PGR_ROLE_PRIMARY, /* it takes writes */
+	PGR_ROLE_STANDBY, /* it does not */
 	PGR_ROLE_STOPPED
 } PgrRole;
 
@@ -44,75 +44,75 @@ typedef enum PgrTask
 
 typedef struct PgrSlotWish
 {
-	char		name[PGR_NAME_SIZE];
-	XLogRecPtr	restart_lsn;	/* 0: leave where it is */
-	bool		keeps_old;		/* a new one keeps WAL from there on, not from now on */
-	bool		votes;			/* the node that it is for does */
+	char name[PGR_NAME_SIZE];
+	XLogRecPtr restart_lsn; /* 0: leave where it is */
+	bool keeps_old;			/* a new one keeps WAL from there on, not from now on */
+	bool votes;				/* the node that it is for does */
 } PgrSlotWish;
 
 /* One request and its answer; a newer request replaces one not yet begun. */
 typedef struct PgrTaskCell
 {
-	uint64		asked;			/* raised by the node worker */
-	uint64		answered;		/* the request the result belongs to */
-	uint64		collected;		/* the answer the node worker has seen */
-	bool		ok;
-	char		detail[PGR_TASK_DETAIL_SIZE];
+	uint64 asked;	  /* raised by the node worker */
+	uint64 answered;  /* the request the result belongs to */
+	uint64 collected; /* the answer the node worker has seen */
+	bool ok;
+	char detail[PGR_TASK_DETAIL_SIZE];
 } PgrTaskCell;
 
 /* A question of the core about WAL; its number tells the slot, and a newer one replaces it. */
 #define PGR_WAL_QUESTIONS 16
 typedef struct PgrWalQuestion
 {
-	int64		question_id;
-	bool		asked;
-	bool		answered;
-	bool		yes;
-	char		text[PGR_WAL_SUMMARY_SIZE];	/* empty: sum up the WAL here */
-	char		words[PGR_WAL_WORDS_SIZE];
+	int64 question_id;
+	bool asked;
+	bool answered;
+	bool yes;
+	char text[PGR_WAL_SUMMARY_SIZE]; /* empty: sum up the WAL here */
+	char words[PGR_WAL_WORDS_SIZE];
 } PgrWalQuestion;
 
 typedef struct PgrAssistantShared
 {
-	slock_t		mutex;			/* protects what follows */
+	slock_t mutex; /* protects what follows */
 	PgrTaskCell checkpoint;
 	PgrTaskCell slots;
-	PgrTaskCell sync;			/* answered only when it failed */
-	uint32		n_wishes;
+	PgrTaskCell sync; /* answered only when it failed */
+	uint32 n_wishes;
 	PgrSlotWish wishes[PGR_SLOT_WISHES];
-	uint32		majority;		/* of the voters; 0: the core has not said it */
-	bool		copies_asked;
-	uint32		n_copies;
-	PgrSlotWish copies[PGR_COPIED_SLOTS];	/* as the core wants them */
-	uint32		n_copied;
-	char		copied[PGR_COPIED_SLOTS][PGR_NAME_SIZE];	/* as they are */
+	uint32 majority; /* of the voters; 0: the core has not said it */
+	bool copies_asked;
+	uint32 n_copies;
+	PgrSlotWish copies[PGR_COPIED_SLOTS]; /* as the core wants them */
+	uint32 n_copied;
+	char copied[PGR_COPIED_SLOTS][PGR_NAME_SIZE]; /* as they are */
 	PgrWalQuestion wal_questions[PGR_WAL_QUESTIONS];
-	uint32		file_length;	/* 0: nothing to store */
-	char		file_name[PGR_NAME_SIZE];
-	uint8		file_content[PGR_LATER_FILE_SIZE];
+	uint32 file_length; /* 0: nothing to store */
+	char file_name[PGR_NAME_SIZE];
+	uint8 file_content[PGR_LATER_FILE_SIZE];
 
 	/* not under the mutex */
 	pg_atomic_uint32 flush_asked;
-	pg_atomic_uint32 proc_index;	/* of the assistant's PGPROC, plus 1 */
+	pg_atomic_uint32 proc_index;		/* of the assistant's PGPROC, plus 1 */
 	pg_atomic_uint64 probe_begun_ms;	/* 0: none is running */
-	pg_atomic_uint64 probe_done_ms; /* end of the last one */
-	pg_atomic_uint32 probe_errno;	/* of the last one; 0: it succeeded */
-	pg_atomic_uint32 no_sessions;	/* not 0: no new one gets in, and another server may do better */
+	pg_atomic_uint64 probe_done_ms;		/* end of the last one */
+	pg_atomic_uint32 probe_errno;		/* of the last one; 0: it succeeded */
+	pg_atomic_uint32 no_sessions;		/* not 0: no new one gets in, and another server may do better */
 	pg_atomic_uint64 health_passed_ms;	/* when the operator's check last did, here as primary; 0: never */
 	pg_atomic_uint64 health_failing_ms; /* since when it fails; 0: it does not, or is not run */
-	pg_atomic_uint32 role_told;	/* PgrRole that role_change_command was run for last */
-	pg_atomic_uint32 role_status;	/* its status, as of wait() */
-	pg_atomic_uint32 secrets;	/* raised when the cluster's secret may be another one */
-	pg_atomic_uint32 password_of;	/* that of these for which the replication user's password is right */
+	pg_atomic_uint32 role_told;			/* PgrRole that role_change_command was run for last */
+	pg_atomic_uint32 role_status;		/* its status, as of wait() */
+	pg_atomic_uint32 secrets;			/* raised when the cluster's secret may be another one */
+	pg_atomic_uint32 password_of;		/* that of these for which the replication user's password is right */
 } PgrAssistantShared;
 
 extern PgrAssistantShared *pgr_assistant;
 
 typedef struct PgrTaskResult
 {
-	PgrTask		task;
-	bool		ok;
-	char		detail[PGR_TASK_DETAIL_SIZE];
+	PgrTask task;
+	bool ok;
+	char detail[PGR_TASK_DETAIL_SIZE];
 } PgrTaskResult;
 
 /* In _PG_init: registers the worker, and puts the shared part in order. */
@@ -122,13 +122,13 @@ extern void pgr_assistant_init(void);
 extern void pgr_assistant_reset(void);
 
 /* Called after each reload, if it is set in _PG_init. */
-extern void (*pgr_assistant_reloaded) (void);
+extern void (*pgr_assistant_reloaded)(void);
 
 extern PGDLLEXPORT void pgr_assistant_main(Datum argument);
 
 /* For the node worker; none of these waits. */
 extern void pgr_assistant_checkpoint(void);
-extern void pgr_assistant_flush(void);	/* all WAL that is written by now */
+extern void pgr_assistant_flush(void); /* all WAL that is written by now */
 extern void pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majority);
 extern void pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n);
 extern void pgr_assistant_store(const char *name, const void *content, uint32 length);
@@ -160,13 +160,13 @@ extern bool pgr_slot_give_up(const char *name, char *detail, size_t size);
  * copies of.  The first is for the node worker (-1: look again later), the second
  * for any process, the others for the assistant alone.
  */
-extern int	pgr_slots_to_copy(PgrSlotWish *out);
+extern int pgr_slots_to_copy(PgrSlotWish *out);
 extern bool pgr_slot_is_copied(const char *name);
 extern void pgr_slots_recall_copied(void);
 extern void pgr_slots_tend_copies(void);
 
 /* In a backend: slots that are not ours, for good, and that nobody reads from now; how many. */
-extern int	pgr_slots_of_others(char *names, size_t size);
+extern int pgr_slots_of_others(char *names, size_t size);
 
 /* In the assistant: the core is told. */
 extern void pgr_assistant_sync_failed(const char *detail);
@@ -187,8 +187,8 @@ extern bool pgr_assistant_health_is_well(char *value, size_t value_size, char *w
  * Tries the disks again and again, in a process of its own that dies with its
  * parent.
  */
-extern void pgr_probe_loop(void) pg_attribute_noreturn();	/* assistant/disk_probe.c */
-extern void pgr_sessions_probe(void);	/* assistant/session_probe.c: tells PGR_FINDING_SESSIONS */
+extern void pgr_probe_loop(void) pg_attribute_noreturn(); /* assistant/disk_probe.c */
+extern void pgr_sessions_probe(void);					  /* assistant/session_probe.c: tells PGR_FINDING_SESSIONS */
 
 /* assistant/sync_file.c, for the assistant: writes synchronous_standby_names if that is asked for. */
 extern void pgr_sync_write(void);
@@ -228,4 +228,4 @@ extern void pgr_settings_tell(void);
 /* False when the last run of pg_replica.role_change_command failed. */
 extern bool pgr_role_command_is_well(char *value, size_t value_size, char *why, size_t why_size);
 
-#endif							/* PGR_ASSISTANT_H */
+#endif /* PGR_ASSISTANT_H */

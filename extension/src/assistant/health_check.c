@@ -22,10 +22,10 @@
 
 static struct
 {
-	PgrShell	shell;
-	int64		ended_ms;
-	int64		passed_ms;		/* the last time on this primary; 0: never */
-	int64		failing_ms;		/* when the first one began of those that failed since; 0: none did */
+	PgrShell shell;
+	int64 ended_ms;
+	int64 passed_ms;  /* the last time on this primary; 0: never */
+	int64 failing_ms; /* when the first one began of those that failed since; 0: none did */
 } check;
 
 static void
@@ -44,18 +44,17 @@ failed(const char *how)
 	if (check.failing_ms != 0)
 		return;
 	check.failing_ms = check.shell.begun_ms;
-	ereport(LOG,
-			(errmsg("pg_replica: pg_replica.health_check_command does not pass: %s", how),
-			 check.passed_ms != 0 ?
-			 errhint("A failover is asked for when it has not passed for %d ms.", pgr_health_check_grace) :
-			 errhint("It has never passed while this server was primary, so no failover is asked for.")));
+	ereport(LOG, (errmsg("pg_replica: pg_replica.health_check_command does not pass: %s", how),
+				  check.passed_ms != 0
+					  ? errhint("A failover is asked for when it has not passed for %d ms.", pgr_health_check_grace)
+					  : errhint("It has never passed while this server was primary, so no failover is asked for.")));
 }
 
 static void
 look_after_command(int64 now)
 {
-	char		how[64];
-	int			status;
+	char how[64];
+	int status;
 
 	if (pgr_shell_has_ended(&check.shell, &status))
 	{
@@ -79,10 +78,10 @@ look_after_command(int64 now)
 void
 pgr_health_tend(void)
 {
-	int64		now = pgr_now_ms();
-	bool		is_asked = pgr_health_check_command[0] != '\0' && !RecoveryInProgress();
+	int64 now = pgr_now_ms();
+	bool is_asked = pgr_health_check_command[0] != '\0' && !RecoveryInProgress();
 	/* What fails behind a closed fence may fail for that. */
-	bool		counts = is_asked && pgr_fence_is_open();
+	bool counts = is_asked && pgr_fence_is_open();
 
 	if (!counts)
 		pgr_shell_kill(&check.shell);
@@ -102,9 +101,9 @@ pgr_health_tend(void)
 bool
 pgr_assistant_health_is_well(char *value, size_t value_size, char *why, size_t why_size)
 {
-	int64		failing = pg_atomic_read_u64(&pgr_assistant->health_failing_ms);
-	int64		lasts = failing == 0 ? 0 : pgr_now_ms() - failing;
-	bool		passed = pg_atomic_read_u64(&pgr_assistant->health_passed_ms) != 0;
+	int64 failing = pg_atomic_read_u64(&pgr_assistant->health_failing_ms);
+	int64 lasts = failing == 0 ? 0 : pgr_now_ms() - failing;
+	bool passed = pg_atomic_read_u64(&pgr_assistant->health_passed_ms) != 0;
 
 	why[0] = '\0';
 	strlcpy(value, passed ? "passes" : "is run on the primary", value_size);

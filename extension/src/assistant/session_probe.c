@@ -32,9 +32,9 @@
 #include "fence/fence.h"
 #include "state/findings.h"
 
-#define ASK_EVERY_MS	3000
+#define ASK_EVERY_MS 3000
 #define ANSWER_WITHIN_MS 2000
-#define LASTS_MS		3000
+#define LASTS_MS 3000
 
 /* A whole session costs some milliseconds, and one that is refused a line in the log. */
 #define SESSION_EVERY_MS 10000
@@ -50,20 +50,20 @@
 
 static struct
 {
-	int64		due_ms;
-	uint64		tried_in;		/* a new primary is tried at once */
-	int			refusals;		/* of this user and the ones before */
-	bool		has_passed;		/* one did, here */
-	uint64		passed_in;		/* the last term in which one passed here as primary */
-	bool		leaves;			/* what is wrong is a reason to have another primary */
-}			session;
+	int64 due_ms;
+	uint64 tried_in;  /* a new primary is tried at once */
+	int refusals;	  /* of this user and the ones before */
+	bool has_passed;  /* one did, here */
+	uint64 passed_in; /* the last term in which one passed here as primary */
+	bool leaves;	  /* what is wrong is a reason to have another primary */
+} session;
 
 /* False: the server has none, or its name is too long. */
 static bool
 socket_address(struct sockaddr_un *address, socklen_t *length)
 {
-	char		directory[MAXPGPATH];
-	char		path[MAXPGPATH];
+	char directory[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	if (!pgr_text_first_of(Unix_socket_directories, directory, sizeof(directory)))
 		return false;
@@ -90,11 +90,11 @@ static int
 session_request(char *packet, size_t size)
 {
 	struct passwd *account = session.refusals % 2 == 0 ? getpwuid(geteuid()) : NULL;
-	int			length;
-	uint32		head[2];
+	int length;
+	uint32 head[2];
 
-	length = 9 + snprintf(packet + 8, size - 8, "user%c%s%cdatabase%c" PGR_DATABASE
-						  "%capplication_name%cpg_replica probe%coptions%c%s%c", 0,
+	length = 9 + snprintf(packet + 8, size - 8,
+						  "user%c%s%cdatabase%c" PGR_DATABASE "%capplication_name%cpg_replica probe%coptions%c%s%c", 0,
 						  account != NULL ? account->pw_name : pgr_replication_user, 0, 0, 0, 0, 0, 0,
 						  account != NULL ? NO_TRIGGERS : "", 0);
 	head[0] = pg_hton32(length);
@@ -111,7 +111,7 @@ verdict_in(const char *answer, size_t length)
 
 	while (end - answer >= 5)
 	{
-		uint32		size;
+		uint32 size;
 
 		memcpy(&size, answer + 1, sizeof(size));
 		size = pg_ntoh32(size);
@@ -144,7 +144,7 @@ is_the_servers_fault(const char *sqlstate)
 	if (strcmp(sqlstate, "XX000") == 0)
 		return session.has_passed;
 	return strncmp(sqlstate, "58", 2) == 0 || strncmp(sqlstate, "XX", 2) == 0 ||
-		(strncmp(sqlstate, "53", 2) == 0 && strcmp(sqlstate, "53300") != 0);
+		   (strncmp(sqlstate, "53", 2) == 0 && strcmp(sqlstate, "53300") != 0);
 }
 
 /* 0: this is not the primary, or may not write. */
@@ -164,7 +164,7 @@ static const char *
 what_refuses(const char *verdict)
 {
 	const char *sqlstate = verdict != NULL && *verdict == 'E' ? field_of(verdict, 'C') : "";
-	uint64		term = term_served();
+	uint64 term = term_served();
 	static char text[PGR_FINDING_SIZE];
 
 	if (is_the_servers_fault(sqlstate))
@@ -191,12 +191,12 @@ what_refuses(const char *verdict)
 static const char *
 try_session(int fd)
 {
-	char		packet[512];
-	char		answer[8192 + 2] = "";
-	size_t		length = 0;
+	char packet[512];
+	char answer[8192 + 2] = "";
+	size_t length = 0;
 	const char *verdict = NULL;
-	struct pollfd wait = {.fd = fd,.events = POLLIN};
-	ssize_t		n = send(fd, packet, session_request(packet, sizeof(packet)), MSG_NOSIGNAL);
+	struct pollfd wait = {.fd = fd, .events = POLLIN};
+	ssize_t n = send(fd, packet, session_request(packet, sizeof(packet)), MSG_NOSIGNAL);
 
 	session.due_ms = pgr_now_ms() + SESSION_EVERY_MS;
 	session.tried_in = term_served();
@@ -217,14 +217,14 @@ ask(int fd)
 {
 	struct
 	{
-		uint32		length;
-		uint32		code;
-	}			request = {pg_hton32(8), pg_hton32(NEGOTIATE_SSL_CODE)};
-	struct pollfd wait = {.fd = fd,.events = POLLIN};
-	char		answer;
+		uint32 length;
+		uint32 code;
+	} request = {pg_hton32(8), pg_hton32(NEGOTIATE_SSL_CODE)};
+	struct pollfd wait = {.fd = fd, .events = POLLIN};
+	char answer;
 
 	if (send(fd, &request, sizeof(request), MSG_NOSIGNAL) != sizeof(request))
-		return NULL;			/* it hung up: that is no silence */
+		return NULL; /* it hung up: that is no silence */
 	if (poll(&wait, 1, ANSWER_WITHIN_MS) <= 0)
 		return SILENCE;
 	if (recv(fd, &answer, 1, MSG_DONTWAIT) != 1)
@@ -232,27 +232,27 @@ ask(int fd)
 	/* An error message instead says that no process could be forked. */
 	if (answer == 'E')
 		return SILENCE;
-	return answer == 'N' && (pgr_now_ms() >= session.due_ms || session.tried_in != term_served()) ?
-		try_session(fd) : NULL;
+	return answer == 'N' && (pgr_now_ms() >= session.due_ms || session.tried_in != term_served()) ? try_session(fd)
+																								  : NULL;
 }
 
 static const char *
 connect_and_ask(void)
 {
 	struct sockaddr_un address;
-	socklen_t	length;
+	socklen_t length;
 	const char *wrong;
-	int			fd;
+	int fd;
 
 	if (!socket_address(&address, &length))
 		return NULL;
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
-		return errno == ENFILE ? SILENCE : NULL;	/* nor can the postmaster have one */
+		return errno == ENFILE ? SILENCE : NULL; /* nor can the postmaster have one */
 	if (connect(fd, (struct sockaddr *) &address, length) == 0)
 		wrong = ask(fd);
 	else
-		wrong = errno == EAGAIN ? SILENCE : NULL;	/* nobody empties the queue */
+		wrong = errno == EAGAIN ? SILENCE : NULL; /* nobody empties the queue */
 	close(fd);
 	return wrong;
 }
@@ -263,7 +263,7 @@ pgr_sessions_probe(void)
 {
 	static int64 asked_ms = 0;
 	static int64 wrong_since_ms = 0;
-	int64		now = pgr_now_ms();
+	int64 now = pgr_now_ms();
 	const char *wrong;
 
 	/* Each answer costs the server a process. */

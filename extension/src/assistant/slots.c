@@ -40,9 +40,9 @@ drop_slot(void *argument)
 static bool
 has_wal_from(XLogRecPtr begin)
 {
-	TimeLineID	timeline;
-	XLogSegNo	segment;
-	char		path[MAXPGPATH];
+	TimeLineID timeline;
+	XLogSegNo segment;
+	char path[MAXPGPATH];
 
 	if (XLogRecPtrIsInvalid(begin) || !RecoveryInProgress())
 		return false;
@@ -69,7 +69,7 @@ static void
 create_slot(void *argument)
 {
 	const PgrSlotWish *wish = argument;
-	bool		keeps_old = wish->keeps_old || has_wal_from(wish->restart_lsn);
+	bool keeps_old = wish->keeps_old || has_wal_from(wish->restart_lsn);
 
 	PgrCreatePhysicalSlot(wish->name);
 	if (keeps_old)
@@ -86,8 +86,8 @@ static void
 advance_slot(void *argument)
 {
 	const PgrSlotWish *wish = argument;
-	XLogRecPtr	end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
-	XLogRecPtr	target = Min(wish->restart_lsn, end);
+	XLogRecPtr end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
+	XLogRecPtr target = Min(wish->restart_lsn, end);
 
 	PgrAcquireSlot(wish->name);
 	if (MyReplicationSlot->data.restart_lsn < target)
@@ -124,11 +124,10 @@ forget_feedback(void *argument)
 
 /* Slot functions raise errors in the middle; none may stay acquired. */
 static bool
-slot_step(PgrGuardedFunction function, const char *name, const void *argument,
-		  char *detail, size_t size)
+slot_step(PgrGuardedFunction function, const char *name, const void *argument, char *detail, size_t size)
 {
-	char		error[PGR_TASK_DETAIL_SIZE];
-	char		ignored[64];
+	char error[PGR_TASK_DETAIL_SIZE];
+	char ignored[64];
 
 	if (pgr_guarded(function, unconstify(void *, argument), error, sizeof(error)))
 		return true;
@@ -152,11 +151,11 @@ static void
 end_reader(void *argument)
 {
 	ReplicationSlot *slot = SearchNamedReplicationSlot(argument, true);
-	int64		until = pgr_now_ms() + READER_ENDS_MS;
+	int64 until = pgr_now_ms() + READER_ENDS_MS;
 
 	while (slot != NULL && pgr_now_ms() < until)
 	{
-		pid_t		reader;
+		pid_t reader;
 
 		SpinLockAcquire(&slot->mutex);
 		reader = slot->active_pid;
@@ -177,17 +176,17 @@ pgr_slot_give_up(const char *name, char *detail, size_t size)
 
 typedef struct SlotFound
 {
-	bool		exists;
-	bool		lost;
-	bool		active;
-	bool		holds_rows;		/* from VACUUM */
-	XLogRecPtr	restart_lsn;
+	bool exists;
+	bool lost;
+	bool active;
+	bool holds_rows; /* from VACUUM */
+	XLogRecPtr restart_lsn;
 } SlotFound;
 
 static SlotFound
 look_at_slot(const char *name)
 {
-	SlotFound	found = {0};
+	SlotFound found = {0};
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)
@@ -200,8 +199,8 @@ look_at_slot(const char *name)
 		SpinLockAcquire(&slot->mutex);
 		found.lost = PgrSlotIsLost(slot);
 		found.active = slot->active_pid != 0;
-		found.holds_rows = TransactionIdIsValid(slot->effective_xmin) ||
-			TransactionIdIsValid(slot->effective_catalog_xmin);
+		found.holds_rows =
+			TransactionIdIsValid(slot->effective_xmin) || TransactionIdIsValid(slot->effective_catalog_xmin);
 		found.restart_lsn = slot->data.restart_lsn;
 		SpinLockRelease(&slot->mutex);
 	}
@@ -212,10 +211,9 @@ look_at_slot(const char *name)
 bool
 pgr_slot_ensure(const PgrSlotWish *wish, char *detail, size_t size)
 {
-	SlotFound	found = look_at_slot(wish->name);
+	SlotFound found = look_at_slot(wish->name);
 	/* Without WAL reserved it was created half, or lost its WAL, or had no reader yet. */
-	bool		useless = found.exists && !found.active &&
-		(found.lost || XLogRecPtrIsInvalid(found.restart_lsn));
+	bool useless = found.exists && !found.active && (found.lost || XLogRecPtrIsInvalid(found.restart_lsn));
 
 	if (useless)
 	{
@@ -245,7 +243,7 @@ uint32
 pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n)
 {
 	PgrAssistantShared *shared = pgr_assistant;
-	uint32		majority;
+	uint32 majority;
 
 	*n = 0;
 	SpinLockAcquire(&shared->mutex);
@@ -261,14 +259,14 @@ pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n)
 static int
 unwanted_slots(const PgrSlotWish *wishes, int n_wishes, char names[][PGR_NAME_SIZE], int max)
 {
-	int			n = 0;
+	int n = 0;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots && n < max; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 		const char *name = NameStr(slot->data.name);
-		bool		wanted = false;
+		bool wanted = false;
 
 		if (!slot->in_use || !pgr_slot_is_ours(slot))
 			continue;
@@ -288,11 +286,11 @@ unwanted_slots(const PgrSlotWish *wishes, int n_wishes, char names[][PGR_NAME_SI
 static int
 wish_for_own(PgrSlotWish *wishes, int n)
 {
-	XLogRecPtr	begin = pgr_archive_backlog_begins();
+	XLogRecPtr begin = pgr_archive_backlog_begins();
 
 	if (XLogRecPtrIsInvalid(begin) || n >= PGR_SLOT_WISHES)
 		return n;
-	wishes[n] = (PgrSlotWish) {.restart_lsn = begin,.keeps_old = true};
+	wishes[n] = (PgrSlotWish){.restart_lsn = begin, .keeps_old = true};
 	snprintf(wishes[n].name, sizeof(wishes[n].name), PGR_SLOT_PREFIX "%s", pgr_node_name);
 	return n + 1;
 }
@@ -306,9 +304,9 @@ wish_for_own(PgrSlotWish *wishes, int n)
 bool
 pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 {
-	char		names[PGR_SLOT_WISHES][PGR_NAME_SIZE];
-	int			n_unwanted;
-	bool		good = true;
+	char names[PGR_SLOT_WISHES][PGR_NAME_SIZE];
+	int n_unwanted;
+	bool good = true;
 
 	n = wish_for_own(wishes, n);
 	n_unwanted = unwanted_slots(wishes, n, names, PGR_SLOT_WISHES);
@@ -323,17 +321,17 @@ pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 int
 pgr_slots_of_others(char *names, size_t size)
 {
-	int			n = 0;
+	int n = 0;
 
 	names[0] = '\0';
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		bool		idle;
+		bool idle;
 
-		if (!slot->in_use || pgr_slot_is_ours(slot) || slot->data.persistency != RS_PERSISTENT || PgrSlotIsSynced(slot) ||
-			(RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot->data.name))))
+		if (!slot->in_use || pgr_slot_is_ours(slot) || slot->data.persistency != RS_PERSISTENT ||
+			PgrSlotIsSynced(slot) || (RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot->data.name))))
 			continue;
 		SpinLockAcquire(&slot->mutex);
 		idle = slot->active_pid == 0;

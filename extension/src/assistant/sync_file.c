@@ -33,8 +33,8 @@ static uint32
 write_settings(const char *text, uint32 last_generation)
 {
 	ConfigVariable *present;
-	uint32		generation = last_generation;
-	char		number[16];
+	uint32 generation = last_generation;
+	char number[16];
 	PgrNewSetting settings[] = {{NAMES, text}, {GENERATION, number}};
 
 	LWLockAcquire(AutoFileLock, LW_EXCLUSIVE);
@@ -52,14 +52,14 @@ write_settings(const char *text, uint32 last_generation)
 
 typedef struct Writing
 {
-	char		text[PGR_SYNC_TEXT_SIZE];
-	uint32		generation;
+	char text[PGR_SYNC_TEXT_SIZE];
+	uint32 generation;
 } Writing;
 
 static void
 write_file(void *argument)
 {
-	Writing    *writing = argument;
+	Writing *writing = argument;
 
 	writing->generation = write_settings(writing->text, writing->generation);
 }
@@ -69,10 +69,10 @@ pgr_sync_write(void)
 {
 	PgrSyncShared *sync = pgr_sync;
 	static Writing writing;
-	char		error[PGR_TASK_DETAIL_SIZE];
-	uint64		asked;
-	bool		wanted;
-	bool		done;
+	char error[PGR_TASK_DETAIL_SIZE];
+	uint64 asked;
+	bool wanted;
+	bool done;
 
 	SpinLockAcquire(&sync->mutex);
 	if (pg_atomic_exchange_u32(&sync->overwritten, 0) != 0 && sync->asked == sync->written && sync->asked != 0)

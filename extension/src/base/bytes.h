@@ -8,25 +8,25 @@
 /* A fixed buffer being filled; "full" once something did not fit. */
 typedef struct PgrWriter
 {
-	uint8	   *data;
-	int32		capacity;
-	int32		length;
-	bool		full;
+	uint8 *data;
+	int32 capacity;
+	int32 length;
+	bool full;
 } PgrWriter;
 
 /* Bytes being taken apart; "bad" once something was cut short or impossible. */
 typedef struct PgrReader
 {
 	const uint8 *data;
-	int32		length;
-	int32		at;
-	bool		bad;
+	int32 length;
+	int32 at;
+	bool bad;
 } PgrReader;
 
 static inline uint8 *
 pgr_room(PgrWriter *to, int32 length)
 {
-	uint8	   *room = to->data + to->length;
+	uint8 *room = to->data + to->length;
 
 	if (to->full || length < 0 || length > to->capacity - to->length)
 	{
@@ -62,8 +62,7 @@ pgr_store_u32(uint8 *at, uint32 value)
 static inline uint32
 pgr_load_u32(const uint8 *at)
 {
-	return ((uint32) at[0] << 24) | ((uint32) at[1] << 16) |
-		((uint32) at[2] << 8) | at[3];
+	return ((uint32) at[0] << 24) | ((uint32) at[1] << 16) | ((uint32) at[2] << 8) | at[3];
 }
 
 static inline void
@@ -82,7 +81,7 @@ pgr_load_u64(const uint8 *at)
 static inline void
 pgr_put_u8(PgrWriter *to, uint8 value)
 {
-	uint8	   *room = pgr_room(to, 1);
+	uint8 *room = pgr_room(to, 1);
 
 	if (room != NULL)
 		*room = value;
@@ -91,7 +90,7 @@ pgr_put_u8(PgrWriter *to, uint8 value)
 static inline void
 pgr_put_u32(PgrWriter *to, uint32 value)
 {
-	uint8	   *room = pgr_room(to, 4);
+	uint8 *room = pgr_room(to, 4);
 
 	if (room != NULL)
 		pgr_store_u32(room, value);
@@ -100,7 +99,7 @@ pgr_put_u32(PgrWriter *to, uint32 value)
 static inline void
 pgr_put_i64(PgrWriter *to, int64 value)
 {
-	uint8	   *room = pgr_room(to, 8);
+	uint8 *room = pgr_room(to, 8);
 
 	if (room != NULL)
 		pgr_store_u64(room, (uint64) value);
@@ -109,7 +108,7 @@ pgr_put_i64(PgrWriter *to, int64 value)
 static inline void
 pgr_put_bytes(PgrWriter *to, const void *value, int32 length)
 {
-	uint8	   *room;
+	uint8 *room;
 
 	pgr_put_u32(to, length);
 	room = pgr_room(to, length);
@@ -121,8 +120,8 @@ pgr_put_bytes(PgrWriter *to, const void *value, int32 length)
 static inline void
 pgr_put_str(PgrWriter *to, const char *value)
 {
-	int32		length = (int32) strlen(value);
-	uint8	   *room;
+	int32 length = (int32) strlen(value);
+	uint8 *room;
 
 	pgr_put_u32(to, length);
 	room = pgr_room(to, length);
@@ -157,7 +156,7 @@ pgr_take_u8(PgrReader *from)
 static inline bool
 pgr_take_bool(PgrReader *from)
 {
-	uint8		value = pgr_take_u8(from);
+	uint8 value = pgr_take_u8(from);
 
 	if (value > 1)
 		from->bad = true;
@@ -184,7 +183,7 @@ pgr_take_i64(PgrReader *from)
 static inline const uint8 *
 pgr_take_bytes(PgrReader *from, int32 *length)
 {
-	uint32		wanted = pgr_take_u32(from);
+	uint32 wanted = pgr_take_u32(from);
 
 	*length = 0;
 	if (wanted > PG_INT32_MAX)
@@ -199,7 +198,7 @@ pgr_take_bytes(PgrReader *from, int32 *length)
 static inline void
 pgr_take_str(PgrReader *from, char *out, size_t size)
 {
-	int32		length;
+	int32 length;
 	const uint8 *taken = pgr_take_bytes(from, &length);
 
 	out[0] = '\0';
@@ -218,7 +217,7 @@ pgr_take_str(PgrReader *from, char *out, size_t size)
 static inline void
 pgr_take_text(PgrReader *from, char *out, size_t size)
 {
-	int32		length;
+	int32 length;
 	const uint8 *taken = pgr_take_bytes(from, &length);
 
 	out[0] = '\0';
@@ -233,7 +232,7 @@ pgr_take_text(PgrReader *from, char *out, size_t size)
 static inline int32
 pgr_take_count(PgrReader *from, int32 item_size)
 {
-	uint32		count = pgr_take_u32(from);
+	uint32 count = pgr_take_u32(from);
 
 	if (from->bad || count > (uint32) (from->length - from->at) / item_size)
 	{
@@ -243,4 +242,4 @@ pgr_take_count(PgrReader *from, int32 item_size)
 	return (int32) count;
 }
 
-#endif							/* PGR_BYTES_H */
+#endif /* PGR_BYTES_H */

@@ -99,7 +99,7 @@ pgr_find_setting(const char *name)
 #if PG_VERSION_NUM >= 160000
 	return find_option(name, false, true, DEBUG5);
 #else
-	int			n;
+	int n;
 	struct config_generic **all = pgr_all_settings(&n);
 
 	for (int i = 0; i < n; i++)
@@ -121,25 +121,19 @@ pgr_find_setting(const char *name)
 /* What walreceiver.h says of the functions of libpqwalreceiver. */
 #if PG_VERSION_NUM >= 170000
 #define PGR_WALRCV_CONNECT_ARGUMENTS \
-	const char *conninfo, bool replication, bool logical, bool must_use_password, \
-	const char *appname, char **err
-#define PGR_WALRCV_CONNECT_VALUES(conninfo) \
-	(conninfo), replication, logical, must_use_password, appname, err
+	const char *conninfo, bool replication, bool logical, bool must_use_password, const char *appname, char **err
+#define PGR_WALRCV_CONNECT_VALUES(conninfo) (conninfo), replication, logical, must_use_password, appname, err
 #define PGR_WALRCV_IS_PHYSICAL (replication && !logical)
 #define PGR_WALRCV_IS_SQL (!replication)
 #elif PG_VERSION_NUM >= 160000
 #define PGR_WALRCV_CONNECT_ARGUMENTS \
-	const char *conninfo, bool logical, bool must_use_password, \
-	const char *appname, char **err
-#define PGR_WALRCV_CONNECT_VALUES(conninfo) \
-	(conninfo), logical, must_use_password, appname, err
+	const char *conninfo, bool logical, bool must_use_password, const char *appname, char **err
+#define PGR_WALRCV_CONNECT_VALUES(conninfo) (conninfo), logical, must_use_password, appname, err
 #define PGR_WALRCV_IS_PHYSICAL (!logical)
 #define PGR_WALRCV_IS_SQL (false)
 #else
-#define PGR_WALRCV_CONNECT_ARGUMENTS \
-	const char *conninfo, bool logical, const char *appname, char **err
-#define PGR_WALRCV_CONNECT_VALUES(conninfo) \
-	(conninfo), logical, appname, err
+#define PGR_WALRCV_CONNECT_ARGUMENTS const char *conninfo, bool logical, const char *appname, char **err
+#define PGR_WALRCV_CONNECT_VALUES(conninfo) (conninfo), logical, appname, err
 #define PGR_WALRCV_IS_PHYSICAL (!logical)
 #define PGR_WALRCV_IS_SQL (false)
 #endif
@@ -156,8 +150,7 @@ pgr_find_setting(const char *name)
 #define PgrSlotIsLost(slot) ((slot)->data.invalidated != RS_INVAL_NONE)
 #else
 #define PgrSlotIsLost(slot) \
-	(XLogRecPtrIsInvalid((slot)->data.restart_lsn) && \
-	 !XLogRecPtrIsInvalid((slot)->data.invalidated_at))
+	(XLogRecPtrIsInvalid((slot)->data.restart_lsn) && !XLogRecPtrIsInvalid((slot)->data.invalidated_at))
 #endif
 
 /* Is it a copy of one on the primary, kept up to date for a failover? */
@@ -192,11 +185,9 @@ typedef RelFileNode PgrRelationFile;
 
 /* A physical slot for good; and the caller's, for a moment. */
 #if PG_VERSION_NUM >= 170000
-#define PgrCreatePhysicalSlot(name) \
-	ReplicationSlotCreate((name), false, RS_PERSISTENT, false, false, false)
+#define PgrCreatePhysicalSlot(name) ReplicationSlotCreate((name), false, RS_PERSISTENT, false, false, false)
 #else
-#define PgrCreatePhysicalSlot(name) \
-	ReplicationSlotCreate((name), false, RS_PERSISTENT, false)
+#define PgrCreatePhysicalSlot(name) ReplicationSlotCreate((name), false, RS_PERSISTENT, false)
 #endif
 #if PG_VERSION_NUM >= 180000
 #define PgrAcquireSlot(name) ReplicationSlotAcquire((name), true, false)
@@ -211,4 +202,4 @@ typedef RelFileNode PgrRelationFile;
  */
 extern char *get_collation_actual_version(char collprovider, const char *collcollate);
 
-#endif							/* PGR_COMPAT_H */
+#endif /* PGR_COMPAT_H */

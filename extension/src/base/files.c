@@ -20,7 +20,7 @@
 static bool
 close_after_failure(int fd)
 {
-	int			saved = errno;
+	int saved = errno;
 
 	close(fd);
 	errno = saved;
@@ -30,7 +30,7 @@ close_after_failure(int fd)
 bool
 pgr_file_fsync(const char *path)
 {
-	int			fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
 
 	if (fd < 0)
 		return false;
@@ -42,8 +42,8 @@ pgr_file_fsync(const char *path)
 bool
 pgr_file_fsync_parent(const char *path)
 {
-	char		parent[MAXPGPATH];
-	char	   *slash;
+	char parent[MAXPGPATH];
+	char *slash;
 
 	strlcpy(parent, path, sizeof(parent));
 	slash = strrchr(parent, '/');
@@ -61,7 +61,7 @@ write_all(int fd, const char *content, size_t length)
 {
 	while (length > 0)
 	{
-		ssize_t		written = write(fd, content, length);
+		ssize_t written = write(fd, content, length);
 
 		if (written < 0 && errno == EINTR)
 			continue;
@@ -90,8 +90,8 @@ mode_of_new_file(const char *path)
 bool
 pgr_file_write(const char *path, const void *content, size_t length)
 {
-	char		temporary[MAXPGPATH];
-	int			fd;
+	char temporary[MAXPGPATH];
+	int fd;
 
 	snprintf(temporary, sizeof(temporary), "%s.new", path);
 	fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(path));
@@ -107,10 +107,10 @@ pgr_file_write(const char *path, const void *content, size_t length)
 char *
 pgr_file_read(const char *path, size_t limit, size_t *length)
 {
-	int			fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	struct stat status;
-	char	   *content;
-	size_t		got = 0;
+	char *content;
+	size_t got = 0;
 
 	if (fd < 0)
 		return NULL;
@@ -128,7 +128,7 @@ pgr_file_read(const char *path, size_t limit, size_t *length)
 	content = malloc(status.st_size + 1);
 	while (content != NULL && got < (size_t) status.st_size)
 	{
-		ssize_t		n = read(fd, content + got, status.st_size - got);
+		ssize_t n = read(fd, content + got, status.st_size - got);
 
 		if (n < 0 && errno == EINTR)
 			continue;
@@ -163,10 +163,10 @@ pgr_file_exists(const char *path)
 bool
 pgr_file_copy(const char *from, const char *to)
 {
-	int			source = open(from, O_RDONLY | O_CLOEXEC);
-	int			target;
-	char	   *buffer;
-	bool		done = false;
+	int source = open(from, O_RDONLY | O_CLOEXEC);
+	int target;
+	char *buffer;
+	bool done = false;
 
 	if (source < 0)
 		return false;
@@ -176,7 +176,7 @@ pgr_file_copy(const char *from, const char *to)
 	buffer = malloc(COPY_BUFFER);
 	while (buffer != NULL)
 	{
-		ssize_t		n = read(source, buffer, COPY_BUFFER);
+		ssize_t n = read(source, buffer, COPY_BUFFER);
 
 		if (n < 0 && errno == EINTR)
 			continue;
@@ -203,12 +203,11 @@ pgr_file_copy(const char *from, const char *to)
 bool
 pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument)
 {
-	DIR		   *handle = opendir(directory);
+	DIR *handle = opendir(directory);
 	struct dirent *entry;
-	char	  **names = NULL;
-	int			n = 0,
-				room = 0;
-	bool		good = true;
+	char **names = NULL;
+	int n = 0, room = 0;
+	bool good = true;
 
 	if (handle == NULL)
 		return false;
@@ -218,7 +217,7 @@ pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument)
 			continue;
 		if (n == room)
 		{
-			char	  **grown;
+			char **grown;
 
 			room = room ? room * 2 : 64;
 			grown = realloc(names, room * sizeof(char *));
@@ -232,7 +231,7 @@ pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument)
 	}
 	good = (errno == 0 && entry == NULL);
 	{
-		int			saved = errno;
+		int saved = errno;
 
 		closedir(handle);
 		errno = saved;
@@ -249,7 +248,7 @@ pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument)
 static bool
 remove_entry(const char *directory, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	return pgr_file_tree_remove(path);
@@ -275,8 +274,7 @@ pgr_file_tree_remove(const char *path)
 static bool
 copy_entry(const char *directory, const char *name, void *argument)
 {
-	char		from[MAXPGPATH],
-				to[MAXPGPATH];
+	char from[MAXPGPATH], to[MAXPGPATH];
 
 	snprintf(from, sizeof(from), "%s/%s", directory, name);
 	snprintf(to, sizeof(to), "%s/%s", (const char *) argument, name);
@@ -286,8 +284,8 @@ copy_entry(const char *directory, const char *name, void *argument)
 static bool
 copy_link(const char *from, const char *to)
 {
-	char		target[MAXPGPATH];
-	ssize_t		length = readlink(from, target, sizeof(target) - 1);
+	char target[MAXPGPATH];
+	ssize_t length = readlink(from, target, sizeof(target) - 1);
 
 	if (length < 0)
 		return false;
@@ -316,7 +314,7 @@ pgr_file_tree_copy(const char *from, const char *to)
 static bool
 set_mode_of_entry(const char *directory, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	return pgr_file_tree_set_modes(path);
@@ -326,7 +324,7 @@ bool
 pgr_file_tree_set_modes(const char *path)
 {
 	struct stat status;
-	mode_t		mode;
+	mode_t mode;
 
 	if (lstat(path, &status) != 0)
 		return false;
@@ -343,7 +341,7 @@ pgr_file_tree_set_modes(const char *path)
 static bool
 fsync_entry(const char *directory, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	return pgr_file_tree_fsync(path);
@@ -366,7 +364,7 @@ pgr_file_tree_fsync(const char *path)
 static bool
 count_entry(const char *directory, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 	struct stat status;
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
@@ -382,7 +380,7 @@ count_entry(const char *directory, const char *name, void *argument)
 uint64
 pgr_file_tree_size(const char *path)
 {
-	uint64		size = 0;
+	uint64 size = 0;
 
 	(void) pgr_file_each_in(path, count_entry, &size);
 	return size;

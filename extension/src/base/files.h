@@ -44,7 +44,7 @@ extern uint64 pgr_file_tree_size(const char *path);
 extern uint64 pgr_file_space_to_spare(const char *directory);
 
 /* Calls visit for each entry but "." and ".."; stops at the first false. */
-typedef bool (*PgrEntryVisit) (const char *directory, const char *name, void *argument);
+typedef bool (*PgrEntryVisit)(const char *directory, const char *name, void *argument);
 extern bool pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument);
 
-#endif							/* PGR_FILES_H */
+#endif /* PGR_FILES_H */

@@ -25,8 +25,7 @@ pgr_guarded(PgrGuardedFunction function, void *argument, char *error, size_t siz
 
 	if (size > 0)
 		error[0] = '\0';
-	own = AllocSetContextCreate(TopMemoryContext, "pg_replica call",
-								ALLOCSET_SMALL_SIZES);
+	own = AllocSetContextCreate(TopMemoryContext, "pg_replica call", ALLOCSET_SMALL_SIZES);
 	MemoryContextSwitchTo(own);
 
 	PG_TRY();
@@ -35,7 +34,7 @@ pgr_guarded(PgrGuardedFunction function, void *argument, char *error, size_t siz
 	}
 	PG_CATCH();
 	{
-		ErrorData  *data;
+		ErrorData *data;
 
 		/* The error lives in ErrorContext, which FlushErrorState() resets. */
 		MemoryContextSwitchTo(own);

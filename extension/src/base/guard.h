@@ -5,7 +5,7 @@
 #ifndef PGR_GUARD_H
 #define PGR_GUARD_H
 
-typedef void (*PgrGuardedFunction) (void *argument);
+typedef void (*PgrGuardedFunction)(void *argument);
 
 /*
  * Runs function(argument) in a memory context of its own.  An ERROR stops
@@ -14,7 +14,6 @@ typedef void (*PgrGuardedFunction) (void *argument);
  * ends the process.  Works in the node worker, the assistant, and in the
  * forked children of _PG_init, with or without Postgres's shared memory.
  */
-extern bool pgr_guarded(PgrGuardedFunction function, void *argument,
-						char *error, size_t size);
+extern bool pgr_guarded(PgrGuardedFunction function, void *argument, char *error, size_t size);
 
-#endif							/* PGR_GUARD_H */
+#endif /* PGR_GUARD_H */

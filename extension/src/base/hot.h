@@ -14,4 +14,4 @@
 /* a variable */
 #define PGR_HOT_DATA __attribute__((section("pgr_hot_data")))
 
-#endif							/* PGR_HOT_H */
+#endif /* PGR_HOT_H */

@@ -27,13 +27,13 @@ extern void pgr_process_register_worker(const char *name, const char *function, 
  * it changes in its memory, or breaks, is gone with it.  False if it says so, or
  * does not come to its end.
  */
-extern bool pgr_process_try_aside(bool (*attempt) (void *argument), void *argument);
+extern bool pgr_process_try_aside(bool (*attempt)(void *argument), void *argument);
 
 /* Nothing of its parent's signals is left, and it ends with its parent, by this one. */
 static inline void
 pgr_child_begins(pid_t parent, int death_signal)
 {
-	sigset_t	none;
+	sigset_t none;
 
 	(void) prctl(PR_SET_PDEATHSIG, death_signal);
 	for (int i = 1; i < 32; i++)
@@ -44,4 +44,4 @@ pgr_child_begins(pid_t parent, int death_signal)
 	sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-#endif							/* PGR_CHILD_H */
+#endif /* PGR_CHILD_H */

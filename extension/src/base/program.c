@@ -33,7 +33,7 @@
 static void
 program_path(const char *name, char *path, size_t size)
 {
-	char	   *slash;
+	char *slash;
 
 	if (name[0] == '/')
 	{
@@ -50,11 +50,11 @@ program_path(const char *name, char *path, size_t size)
 static void
 run_program(const PgrProgram *tool, int output)
 {
-	char		path[MAXPGPATH];
-	char	   *argv[ARGUMENTS_MAX + 2];
-	int			n = 0;
-	int			input = open("/dev/null", O_RDONLY);
-	sigset_t	none;
+	char path[MAXPGPATH];
+	char *argv[ARGUMENTS_MAX + 2];
+	int n = 0;
+	int input = open("/dev/null", O_RDONLY);
+	sigset_t none;
 
 	/* The helper's end takes its whole process group along; this is for the rest. */
 	(void) prctl(PR_SET_PDEATHSIG, SIGTERM);
@@ -105,7 +105,7 @@ take_line(PgrProgram *tool, const char *line)
 static int64
 used_ms(pid_t pid)
 {
-	clockid_t	clock;
+	clockid_t clock;
 	struct timespec used;
 
 	if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &used) != 0)
@@ -117,17 +117,17 @@ used_ms(pid_t pid)
 static bool
 read_output(PgrProgram *tool, int fd, pid_t pid)
 {
-	char		line[1024];
-	size_t		length = 0;
-	int64		heard = pgr_now_ms();
-	int64		used = 0;
+	char line[1024];
+	size_t length = 0;
+	int64 heard = pgr_now_ms();
+	int64 used = 0;
 
 	for (;;)
 	{
 		struct pollfd poller = {fd, POLLIN, 0};
-		char		buffer[1024];
+		char buffer[1024];
 		const char *reason = tool->reason_to_end != NULL ? tool->reason_to_end() : NULL;
-		ssize_t		got;
+		ssize_t got;
 
 		if (pgr_now_ms() - heard > STALL_LIMIT_MS && used_ms(pid) > used)
 		{
@@ -172,9 +172,9 @@ read_output(PgrProgram *tool, int fd, pid_t pid)
 static int
 wait_for_end(const PgrProgram *tool, pid_t pid, bool asked)
 {
-	int64		since = pgr_now_ms();
-	int			status = 0;
-	pid_t		ended;
+	int64 since = pgr_now_ms();
+	int status = 0;
+	pid_t ended;
 
 	while ((ended = waitpid(pid, &status, asked ? WNOHANG : 0)) <= 0)
 	{
@@ -182,8 +182,8 @@ wait_for_end(const PgrProgram *tool, pid_t pid, bool asked)
 			break;
 		if (asked && pgr_now_ms() - since > TERM_LIMIT_MS)
 		{
-			ereport(LOG, (errmsg("pg_replica kills %s, which did not end within %d s when it was told to",
-								 tool->name, TERM_LIMIT_MS / 1000)));
+			ereport(LOG, (errmsg("pg_replica kills %s, which did not end within %d s when it was told to", tool->name,
+								 TERM_LIMIT_MS / 1000)));
 			(void) kill(pid, SIGKILL);
 			asked = false;
 		}
@@ -196,10 +196,10 @@ wait_for_end(const PgrProgram *tool, pid_t pid, bool asked)
 bool
 pgr_program_run(PgrProgram *tool)
 {
-	int			pipes[2];
-	pid_t		pid;
-	int			status;
-	bool		heard_out;
+	int pipes[2];
+	pid_t pid;
+	int status;
+	bool heard_out;
 
 	tool->last_line[0] = '\0';
 	tool->got_no_connection = false;

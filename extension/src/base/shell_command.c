@@ -20,8 +20,8 @@
 static void
 name_this_server(void)
 {
-	char		port[16];
-	char		directory[MAXPGPATH];
+	char port[16];
+	char directory[MAXPGPATH];
 
 	snprintf(port, sizeof(port), "%d", PostPortNumber);
 	(void) setenv("PGPORT", port, 1);
@@ -32,7 +32,7 @@ name_this_server(void)
 static void
 become(const char *command, pid_t parent, bool outlives)
 {
-	int			null = open("/dev/null", O_RDWR);
+	int null = open("/dev/null", O_RDWR);
 
 	(void) setpgid(0, 0);
 	pgr_child_begins(outlives ? getppid() : parent, outlives ? 0 : SIGKILL);
@@ -51,7 +51,7 @@ kill_at_exit(int code, Datum shell)
 bool
 pgr_shell_begin(PgrShell *shell, const char *command, bool as_client)
 {
-	pid_t		parent = MyProcPid;
+	pid_t parent = MyProcPid;
 
 	if (!shell->kills_at_exit)
 		before_shmem_exit(kill_at_exit, PointerGetDatum(shell));

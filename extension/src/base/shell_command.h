@@ -7,11 +7,11 @@
 
 typedef struct PgrShell
 {
-	pid_t		pid;			/* and its process group; 0: none runs */
-	bool		killed;
-	bool		kills_at_exit;
-	bool		outlives;		/* set by the caller: it is not ended with this process */
-	int64		begun_ms;
+	pid_t pid; /* and its process group; 0: none runs */
+	bool killed;
+	bool kills_at_exit;
+	bool outlives; /* set by the caller: it is not ended with this process */
+	int64 begun_ms;
 } PgrShell;
 
 /*
@@ -27,4 +27,4 @@ extern void pgr_shell_kill(PgrShell *shell);
 /* In words, of a status that is not 0. */
 extern void pgr_shell_failure(int status, char *out, size_t size);
 
-#endif							/* PGR_SHELL_H */
+#endif /* PGR_SHELL_H */

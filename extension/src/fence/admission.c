@@ -36,11 +36,10 @@ void
 pgr_admit(const char **names, int n)
 {
 	PgrFenceShared *fence = pgr_fence;
-	bool		same;
+	bool same;
 
 	n = Min(n, PGR_MAX_ADMITTED);
-	same = fence->n_admitted == (uint32) n &&
-		(pg_atomic_read_u32(&fence->admitted_version) & 1) == 0;
+	same = fence->n_admitted == (uint32) n && (pg_atomic_read_u32(&fence->admitted_version) & 1) == 0;
 	for (int i = 0; same && i < n; i++)
 		same = strcmp(fence->admitted[i], names[i]) == 0;
 	if (same)
@@ -57,16 +56,16 @@ static bool
 is_admitted(const char *name)
 {
 	PgrFenceShared *fence = pgr_fence;
-	char		admitted[PGR_MAX_ADMITTED][NAMEDATALEN];
-	uint32		version;
-	uint32		n;
+	char admitted[PGR_MAX_ADMITTED][NAMEDATALEN];
+	uint32 version;
+	uint32 n;
 
 	/* the count and the names must be of one version */
 	version = pg_atomic_read_u32(&fence->admitted_version);
 	if (!pgr_shared_text_copy(&fence->admitted_version, &n, &fence->n_admitted, sizeof(n)) ||
 		!pgr_shared_text_copy(&fence->admitted_version, admitted, fence->admitted, sizeof(admitted)) ||
 		pg_atomic_read_u32(&fence->admitted_version) != version)
-		return false;			/* it is tried again in a moment */
+		return false; /* it is tried again in a moment */
 
 	/* On a standby, which gives copies, that name is the only one. */
 	if (strcmp(name, CLONE_NAME) == 0)
@@ -103,10 +102,9 @@ pgr_admission_is_of_a_node(const char *name)
 	pgr_nodes_refresh();
 	for (int i = 0; i < pgr_config.n_nodes; i++)
 	{
-		size_t		length = strlen(pgr_config.nodes[i].name);
+		size_t length = strlen(pgr_config.nodes[i].name);
 
-		if (length > 0 && strncmp(name, pgr_config.nodes[i].name, length) == 0 &&
-			strncmp(name + length, "_i", 2) == 0)
+		if (length > 0 && strncmp(name, pgr_config.nodes[i].name, length) == 0 && strncmp(name + length, "_i", 2) == 0)
 			return true;
 	}
 	return is_of_a_receiver(name);
@@ -116,11 +114,12 @@ pgr_admission_is_of_a_node(const char *name)
 static void
 refuse_namesake(const char *name)
 {
-	ereport(FATAL,
-			(errcode(ERRCODE_RESERVED_NAME),
-			 errmsg("pg_replica does not admit logical replication connection \"%s\": only nodes have names of this form",
-					name),
-			 errhint("Give the subscription another name, or another application_name in its connection string.")));
+	ereport(
+		FATAL,
+		(errcode(ERRCODE_RESERVED_NAME),
+		 errmsg("pg_replica does not admit logical replication connection \"%s\": only nodes have names of this form",
+				name),
+		 errhint("Give the subscription another name, or another application_name in its connection string.")));
 }
 
 /*
@@ -130,27 +129,23 @@ refuse_namesake(const char *name)
 static void
 refuse_subscriber(const char *name)
 {
-	ereport(FATAL,
-			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-			 errmsg("pg_replica node \"%s\" does not admit logical replication connection \"%s\" yet",
-					pgr_node_name, name),
-			 errdetail("The cluster has not confirmed what this node holds.")));
+	ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
+					errmsg("pg_replica node \"%s\" does not admit logical replication connection \"%s\" yet",
+						   pgr_node_name, name),
+					errdetail("The cluster has not confirmed what this node holds.")));
 }
 
 static void
 refuse(const char *name)
 {
-	char		why[PGR_REASON_SIZE];
+	char why[PGR_REASON_SIZE];
 
 	pgr_fence_reason(why, sizeof(why));
-	ereport(FATAL,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("pg_replica node \"%s\" does not admit replication connection \"%s\"",
-					pgr_node_name, name),
-			 pgr_fence_is_open() ?
-			 errdetail("The cluster has not admitted this name to this node's timeline.") :
-			 errdetail("This node is not serving as the primary: %s.", why),
-			 errhint("pg_replica.members() shows the primary and what each node waits for.")));
+	ereport(FATAL, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+					errmsg("pg_replica node \"%s\" does not admit replication connection \"%s\"", pgr_node_name, name),
+					pgr_fence_is_open() ? errdetail("The cluster has not admitted this name to this node's timeline.")
+										: errdetail("This node is not serving as the primary: %s.", why),
+					errhint("pg_replica.members() shows the primary and what each node waits for.")));
 }
 
 /*
@@ -171,9 +166,9 @@ static void
 authentication(Port *port, int status)
 {
 	const char *name = port->application_name ? port->application_name : "";
-	bool		physical = am_walsender && !am_db_walsender;
-	bool		ours = strcmp(name, REWIND_NAME) == 0 || strcmp(name, CLONE_NAME) == 0 ||
-		(physical && pgr_admission_is_of_a_node(name));
+	bool physical = am_walsender && !am_db_walsender;
+	bool ours = strcmp(name, REWIND_NAME) == 0 || strcmp(name, CLONE_NAME) == 0 ||
+				(physical && pgr_admission_is_of_a_node(name));
 
 	if (previous_authentication)
 		previous_authentication(port, status);

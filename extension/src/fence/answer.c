@@ -49,8 +49,7 @@ pgr_fence_suppress_answer(const char *why)
 	InterruptPending = true;
 
 	ereport(LOG,
-			(errmsg("pg_replica closes a connection instead of acknowledging its transaction"),
-			 errdetail("%s", why)));
+			(errmsg("pg_replica closes a connection instead of acknowledging its transaction"), errdetail("%s", why)));
 }
 
 static PGR_HOT void

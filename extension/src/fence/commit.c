@@ -68,8 +68,7 @@ static PGR_HOT void
 strengthen(GucAction action)
 {
 	if (quorum_decides() && is_weaker() && !pgr_allow_weaker_commit && !PgrAmAutovacuum())
-		(void) set_config_option("synchronous_commit", "on", PGC_USERSET, PGC_S_SESSION,
-								 action, true, 0, false);
+		(void) set_config_option("synchronous_commit", "on", PGC_USERSET, PGC_S_SESSION, action, true, 0, false);
 }
 
 /*
@@ -151,8 +150,8 @@ has_written(void)
 static PGR_HOT XLogRecPtr
 confirmed_by_standbys(bool commit)
 {
-	int			mode = SYNC_REP_WAIT_FLUSH;
-	bool		weaker = pgr_allow_weaker_commit || !quorum_decides();
+	int mode = SYNC_REP_WAIT_FLUSH;
+	bool weaker = pgr_allow_weaker_commit || !quorum_decides();
 
 	if (weaker && synchronous_commit == SYNCHRONOUS_COMMIT_REMOTE_WRITE)
 		mode = SYNC_REP_WAIT_WRITE;
@@ -188,8 +187,8 @@ commit_is_confirmed(void)
 static bool
 prepare_is_confirmed(void)
 {
-	XLogRecPtr	confirmed = confirmed_by_standbys(false);
-	XLogRecPtr	flushed;
+	XLogRecPtr confirmed = confirmed_by_standbys(false);
+	XLogRecPtr flushed;
 
 	if (confirmed <= ProcLastRecPtr)
 		return false;
@@ -209,8 +208,8 @@ prepare_is_confirmed(void)
 static PGR_HOT bool
 waits_by_hand(void)
 {
-	return SyncRepStandbyNames != NULL && SyncRepStandbyNames[0] != '\0' &&
-		pgr_sync_is_by_hand(SyncRepStandbyNames) && !pgr_sync_lets_pass();
+	return SyncRepStandbyNames != NULL && SyncRepStandbyNames[0] != '\0' && pgr_sync_is_by_hand(SyncRepStandbyNames) &&
+		   !pgr_sync_lets_pass();
 }
 
 /*
@@ -235,15 +234,13 @@ must_be_confirmed(void)
 	}
 	else if (!waits_by_hand())
 		return false;
-	return SyncRepRequested() &&
-		SyncRepStandbyNames != NULL && SyncRepStandbyNames[0] != '\0';
+	return SyncRepRequested() && SyncRepStandbyNames != NULL && SyncRepStandbyNames[0] != '\0';
 }
 
 PGR_HOT bool
 pgr_commit_is_confirmed(bool prepare)
 {
-	if (WalSndCtl == NULL || (!prepare && !has_written() && !ended_prepared) ||
-		!must_be_confirmed())
+	if (WalSndCtl == NULL || (!prepare && !has_written() && !ended_prepared) || !must_be_confirmed())
 		return true;
 	return prepare ? prepare_is_confirmed() : commit_is_confirmed();
 }
@@ -265,6 +262,5 @@ bool
 pgr_commit_reached_standbys(XLogRecPtr end)
 {
 	pg_memory_barrier();
-	return !quorum_decides() || (is_weaker() && pgr_allow_weaker_commit) ||
-		end <= confirmed_by_standbys(false);
+	return !quorum_decides() || (is_weaker() && pgr_allow_weaker_commit) || end <= confirmed_by_standbys(false);
 }

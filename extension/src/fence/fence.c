@@ -54,7 +54,7 @@ is_still_open(void)
 static PGR_HOT void
 after_commit(bool prepare)
 {
-	bool		has_xid = TransactionIdIsValid(GetTopTransactionIdIfAny());
+	bool has_xid = TransactionIdIsValid(GetTopTransactionIdIfAny());
 
 	/* nobody waits for autovacuum's answer */
 	if ((!has_xid && !pgr_commit_ended_prepared()) || PgrAmAutovacuum())

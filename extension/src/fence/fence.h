@@ -25,19 +25,19 @@ typedef struct PgrFenceShared
 	pg_atomic_uint32 quorum;
 	/* those that a session's synchronous_commit spared, since the start */
 	pg_atomic_uint64 weaker_commits;
-	pg_atomic_uint32 commits;	/* of sessions that were told to end, and cannot be rolled back */
-	pg_atomic_uint32 crowded;	/* half of all sessions wait for standbys that confirm nothing */
+	pg_atomic_uint32 commits; /* of sessions that were told to end, and cannot be rolled back */
+	pg_atomic_uint32 crowded; /* half of all sessions wait for standbys that confirm nothing */
 
 	/* ordinary users may read in a synchronous mode */
 	pg_atomic_uint32 reads;
 
-	pg_atomic_uint32 why_version;	/* see base/shared_text.h */
-	char		why[PGR_REASON_SIZE];
+	pg_atomic_uint32 why_version; /* see base/shared_text.h */
+	char why[PGR_REASON_SIZE];
 
 	/* physical replication that may connect */
 	pg_atomic_uint32 admitted_version;
-	uint32		n_admitted;
-	char		admitted[PGR_MAX_ADMITTED][NAMEDATALEN];
+	uint32 n_admitted;
+	char admitted[PGR_MAX_ADMITTED][NAMEDATALEN];
 } PgrFenceShared;
 
 extern PgrFenceShared *pgr_fence;
@@ -132,4 +132,4 @@ extern void pgr_admit(const char **names, int n);
  */
 extern bool pgr_admission_is_of_a_node(const char *name);
 
-#endif							/* PGR_FENCE_H */
+#endif /* PGR_FENCE_H */

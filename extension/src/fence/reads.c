@@ -37,8 +37,7 @@ pgr_reads_allow(bool allowed)
 PGR_HOT bool
 pgr_reads_are_allowed(void)
 {
-	return pgr_sync_mode == PGR_SYNC_OFF ||
-		pg_atomic_read_u32(&pgr_fence->reads) != 0;
+	return pgr_sync_mode == PGR_SYNC_OFF || pg_atomic_read_u32(&pgr_fence->reads) != 0;
 }
 
 /* As long as an ordinary election takes, and a little more. */
@@ -46,7 +45,7 @@ static bool
 wait_for_permission(void)
 {
 	static uint32 wait_event = 0;
-	int64		until = pgr_now_ms() + (int64) pgr_election_timeout * 3 / 2;
+	int64 until = pgr_now_ms() + (int64) pgr_election_timeout * 3 / 2;
 
 	if (wait_event == 0)
 		wait_event = WaitEventExtensionNew("PgReplicaReads");
@@ -54,8 +53,7 @@ wait_for_permission(void)
 	{
 		if (pgr_now_ms() >= until)
 			return false;
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 POLL_MS, wait_event);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, wait_event);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -67,21 +65,21 @@ require(void)
 {
 	if (superuser() || wait_for_permission())
 		return;
-	ereport(ERROR,
-			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-			 errmsg("cannot read here yet: the cluster has not confirmed what this node holds"),
-			 errdetail("This node has just started or is being promoted, and pg_replica.sync_mode promises that nobody sees a commit that can still be lost."),
-			 errhint("Try again, or use another node; pg_replica.status() says what this one waits for.")));
+	ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
+					errmsg("cannot read here yet: the cluster has not confirmed what this node holds"),
+					errdetail("This node has just started or is being promoted, and pg_replica.sync_mode promises that "
+							  "nobody sees a commit that can still be lost."),
+					errhint("Try again, or use another node; pg_replica.status() says what this one waits for.")));
 }
 
 void
 pgr_reads_require(List *relations)
 {
-	ListCell   *cell;
+	ListCell *cell;
 
 	if (IsParallelWorker())
 		return;
-	foreach(cell, relations)
+	foreach (cell, relations)
 	{
 		if (lfirst_oid(cell) >= FirstNormalObjectId)
 		{
@@ -95,7 +93,7 @@ pgr_reads_require(List *relations)
 void
 pgr_reads_require_copy(CopyStmt *statement)
 {
-	Oid			relation;
+	Oid relation;
 
 	if (statement->is_from || statement->relation == NULL)
 		return;

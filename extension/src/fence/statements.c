@@ -46,10 +46,8 @@ report_again(const char *name, GucContext context)
 {
 	struct config_generic *setting = pgr_find_setting(name);
 
-	(void) set_config_option(name,
-							 *((struct config_bool *) setting)->variable ? "on" : "off",
-							 context, setting->source, GUC_ACTION_SET,
-							 true, DEBUG5, false);
+	(void) set_config_option(name, *((struct config_bool *) setting)->variable ? "on" : "off", context, setting->source,
+							 GUC_ACTION_SET, true, DEBUG5, false);
 }
 
 /*
@@ -61,7 +59,7 @@ report_again(const char *name, GucContext context)
 static PGR_HOT void
 notice_changes(void)
 {
-	uint32		changes = pg_atomic_read_u32(&pgr_fence->changes);
+	uint32 changes = pg_atomic_read_u32(&pgr_fence->changes);
 
 	if (changes == changes_seen)
 		return;
@@ -83,11 +81,9 @@ executor_start(QueryDesc *query, int eflags)
 	if (!pgr_reads_are_allowed() && (eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 		pgr_reads_require(query->plannedstmt->relationOids);
 
-	if ((query->operation != CMD_SELECT ||
-		 query->plannedstmt->hasModifyingCTE ||
+	if ((query->operation != CMD_SELECT || query->plannedstmt->hasModifyingCTE ||
 		 query->plannedstmt->rowMarks != NIL) &&
-		(eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0 &&
-		!IsParallelWorker())
+		(eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0 && !IsParallelWorker())
 		pgr_fence_require();
 
 	if (previous_executor_start)
@@ -98,9 +94,9 @@ executor_start(QueryDesc *query, int eflags)
 
 typedef enum StatementKind
 {
-	STATEMENT_HARMLESS,			/* or judged by what it executes */
+	STATEMENT_HARMLESS, /* or judged by what it executes */
 	STATEMENT_WRITES,
-	STATEMENT_ENDS_PREPARED		/* COMMIT PREPARED, ROLLBACK PREPARED */
+	STATEMENT_ENDS_PREPARED /* COMMIT PREPARED, ROLLBACK PREPARED */
 } StatementKind;
 
 static PGR_HOT StatementKind
@@ -133,8 +129,7 @@ statement_kind(Node *statement)
 			return transaction_kind((TransactionStmt *) statement);
 
 		case T_CopyStmt:
-			return ((CopyStmt *) statement)->is_from ?
-				STATEMENT_WRITES : STATEMENT_HARMLESS;
+			return ((CopyStmt *) statement)->is_from ? STATEMENT_WRITES : STATEMENT_HARMLESS;
 
 		case T_AlterSystemStmt: /* a repair by the operator, no transaction */
 		case T_CallStmt:
@@ -163,9 +158,8 @@ statement_kind(Node *statement)
 }
 
 static PGR_HOT void
-process_utility(PlannedStmt *planned, const char *query, bool read_only_tree,
-				ProcessUtilityContext context, ParamListInfo params,
-				QueryEnvironment *environment, DestReceiver *destination,
+process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, ProcessUtilityContext context,
+				ParamListInfo params, QueryEnvironment *environment, DestReceiver *destination,
 				QueryCompletion *completion)
 {
 	StatementKind kind = statement_kind(planned->utilityStmt);
@@ -182,11 +176,9 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree,
 		pgr_reads_require_copy((CopyStmt *) planned->utilityStmt);
 
 	if (previous_process_utility)
-		previous_process_utility(planned, query, read_only_tree, context,
-								 params, environment, destination, completion);
+		previous_process_utility(planned, query, read_only_tree, context, params, environment, destination, completion);
 	else
-		standard_ProcessUtility(planned, query, read_only_tree, context,
-								params, environment, destination, completion);
+		standard_ProcessUtility(planned, query, read_only_tree, context, params, environment, destination, completion);
 
 	/* the statement ran and has no xid: tell level three what to check */
 	if (kind == STATEMENT_ENDS_PREPARED)
@@ -194,15 +186,16 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree,
 }
 
 static void
-object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
-			  void *arg)
+object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
 {
 	if (access == OAT_FUNCTION_EXECUTE && object_id == F_PG_PROMOTE)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("pg_promote() cannot be used on a node of a pg_replica cluster"),
-				 errdetail("A promotion that the cluster did not decide would be a second primary with a timeline of its own."),
-				 errhint("Use pg_replica.failover().")));
+		ereport(
+			ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("pg_promote() cannot be used on a node of a pg_replica cluster"),
+			 errdetail(
+				 "A promotion that the cluster did not decide would be a second primary with a timeline of its own."),
+			 errhint("Use pg_replica.failover().")));
 
 	if (previous_object_access)
 		previous_object_access(access, class_id, object_id, sub_id, arg);
@@ -268,8 +261,7 @@ pgr_fence_statements_init(void)
 	previous_object_access = object_access_hook;
 	object_access_hook = object_access;
 
-	previous_show_hot_standby =
-		replace_show_hook("in_hot_standby", show_hot_standby);
+	previous_show_hot_standby = replace_show_hook("in_hot_standby", show_hot_standby);
 	(void) replace_show_hook("default_transaction_read_only", show_default_read_only);
 	(void) replace_show_hook("transaction_read_only", show_read_only);
 }

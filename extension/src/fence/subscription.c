@@ -62,7 +62,7 @@ lost_publisher(void)
 static int
 receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
-	int			length = 0;
+	int length = 0;
 
 	PG_TRY();
 	{
@@ -109,7 +109,7 @@ watched_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 {
 	if (IsLogicalWorker())
 	{
-		XLogRecPtr	here = GetFlushRecPtr(NULL);
+		XLogRecPtr here = GetFlushRecPtr(NULL);
 
 		/* The fence last, as behind a commit. */
 		while (!pgr_commit_reached_standbys(here) || !pgr_fence_is_open())

@@ -26,7 +26,7 @@ PgrSyncShared *pgr_sync = NULL;
 
 /* One for each walsender there can be; made once, in the postmaster. */
 static PgrSyncReader *readers = NULL;
-static int	n_readers = 0;
+static int n_readers = 0;
 
 /* In a walsender: its own. */
 static PgrSyncReader *mine = NULL;
@@ -40,7 +40,7 @@ names_a_receiver(const char *text)
 {
 	for (const char *at = strstr(text, "_i"); at != NULL; at = strstr(at + 1, "_i"))
 	{
-		int			length = 0;
+		int length = 0;
 
 		(void) sscanf(at, "_i%*[0-9A-Za-z]_t%*[0-9]%n", &length);
 		if (length > 0)
@@ -64,7 +64,7 @@ pgr_sync_lets_pass(void)
 uint64
 pgr_sync_stamp(uint32 generation, const char *text)
 {
-	pg_crc32c	crc;
+	pg_crc32c crc;
 
 	if (!names_a_receiver(text))
 		text = "";
@@ -121,7 +121,7 @@ pgr_sync_names(void)
 static bool
 is_of_another_hand(const char *text)
 {
-	uint64		decided;
+	uint64 decided;
 
 	if (my_reader() == NULL)
 		return false;
@@ -141,7 +141,7 @@ check_names(char **value, void **extra, GucSource source)
 {
 	if (is_of_another_hand(*value != NULL ? *value : ""))
 	{
-		char	   *kept = PgrSettingCopy(pgr_sync_names());
+		char *kept = PgrSettingCopy(pgr_sync_names());
 
 		if (kept == NULL)
 			return false;
@@ -202,7 +202,7 @@ pgr_sync_enter(const char *application_name)
 {
 	for (int i = 0; i < n_readers && mine == NULL; i++)
 	{
-		uint32		nobody = 0;
+		uint32 nobody = 0;
 
 		if (pg_atomic_compare_exchange_u32(&readers[i].pid, &nobody, (uint32) MyProcPid))
 			mine = &readers[i];
@@ -244,9 +244,8 @@ pgr_sync_reset(void)
 		readers = mmap(NULL, max_wal_senders * sizeof(PgrSyncReader), PROT_READ | PROT_WRITE,
 					   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 		if (readers == MAP_FAILED)
-			ereport(FATAL,
-					(errcode(ERRCODE_OUT_OF_MEMORY),
-					 errmsg("pg_replica could not map memory for %d walsenders: %m", max_wal_senders)));
+			ereport(FATAL, (errcode(ERRCODE_OUT_OF_MEMORY),
+							errmsg("pg_replica could not map memory for %d walsenders: %m", max_wal_senders)));
 		n_readers = max_wal_senders;
 	}
 	for (int i = 0; i < n_readers; i++)
@@ -268,15 +267,12 @@ pgr_sync_reset(void)
 void
 pgr_sync_init(void)
 {
-	struct config_string *setting =
-		(struct config_string *) pgr_find_setting("synchronous_standby_names");
-	struct config_int *generation =
-		(struct config_int *) pgr_find_setting("pg_replica.sync_generation");
+	struct config_string *setting = (struct config_string *) pgr_find_setting("synchronous_standby_names");
+	struct config_int *generation = (struct config_int *) pgr_find_setting("pg_replica.sync_generation");
 
-	if (setting == NULL || setting->gen.vartype != PGC_STRING ||
-		setting->check_hook == NULL || setting->assign_hook == NULL)
-		elog(FATAL, "pg_replica does not know this server's setting \"%s\"",
-			 "synchronous_standby_names");
+	if (setting == NULL || setting->gen.vartype != PGC_STRING || setting->check_hook == NULL ||
+		setting->assign_hook == NULL)
+		elog(FATAL, "pg_replica does not know this server's setting \"%s\"", "synchronous_standby_names");
 	original_check = setting->check_hook;
 	setting->check_hook = check_names;
 	original_assign = setting->assign_hook;

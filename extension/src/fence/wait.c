@@ -36,7 +36,7 @@
 
 typedef struct Deferred
 {
-	int			number;
+	int number;
 	struct sigaction original;
 	volatile sig_atomic_t arrived;
 } Deferred;
@@ -52,8 +52,8 @@ static volatile sig_atomic_t hung_up PGR_HOT_DATA = 0;
 static void
 on_signal(int number)
 {
-	Deferred   *which = number == deferred[0].number ? &deferred[0] : &deferred[1];
-	int			saved = errno;
+	Deferred *which = number == deferred[0].number ? &deferred[0] : &deferred[1];
+	int saved = errno;
 
 	/*
 	 * Whoever sends a NOTIFY queues for a lock first, perhaps behind a commit
@@ -86,8 +86,7 @@ install(void)
 		struct sigaction action;
 
 		if (sigaction(deferred[i].number, NULL, &deferred[i].original) != 0 ||
-			deferred[i].original.sa_handler == SIG_DFL ||
-			deferred[i].original.sa_handler == SIG_IGN)
+			deferred[i].original.sa_handler == SIG_DFL || deferred[i].original.sa_handler == SIG_IGN)
 			continue;
 		action = deferred[i].original;
 		action.sa_handler = on_signal;
@@ -142,8 +141,8 @@ pgr_wait_look(void)
 {
 	static XLogRecPtr confirmed = InvalidXLogRecPtr;
 	static int64 confirmed_ms = 0;
-	XLogRecPtr	before = confirmed;
-	int			n = 0;
+	XLogRecPtr before = confirmed;
+	int n = 0;
 
 	confirmed = *(volatile XLogRecPtr *) &WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH];
 	if (confirmed != before)

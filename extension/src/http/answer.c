@@ -12,7 +12,7 @@
 #include "http/page.h"
 
 /* Why this server is not what was asked for; NULL: it is. */
-typedef const char *(*Question) (const PgrHttpFacts *facts);
+typedef const char *(*Question)(const PgrHttpFacts *facts);
 
 static const char *
 not_primary(const PgrHttpFacts *facts)
@@ -97,8 +97,8 @@ not_alive(const PgrHttpFacts *facts)
 static const struct
 {
 	const char *path;
-	Question	question;
-}			health[] = {
+	Question question;
+} health[] = {
 	{"/", not_primary},
 	{"/primary", not_primary},
 	{"/master", not_primary},
@@ -131,13 +131,13 @@ question_of(const char *path)
 bool
 pgr_http_needs_tables(const PgrHttpRequest *request)
 {
-	Question	question = question_of(request->path);
+	Question question = question_of(request->path);
 
 	if (request->refused != 0 || strcmp(request->path, PGR_HTTP_PAGE_PATH) == 0)
 		return false;
-	return request->query[0] != '\0' || !(question == not_primary || question == not_replica ||
-										  question == not_readable || question == not_up ||
-										  question == not_ready || question == not_alive);
+	return request->query[0] != '\0' ||
+		   !(question == not_primary || question == not_replica || question == not_readable || question == not_up ||
+			 question == not_ready || question == not_alive);
 }
 
 /* "lag=10MB", or nothing: -1.  A number too large for every lag is no mistake, so it is no integer. */
@@ -145,7 +145,7 @@ static bool
 read_limit(const char *query, double *limit)
 {
 	static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
-	size_t		digits;
+	size_t digits;
 	const char *unit;
 
 	*limit = -1;
@@ -301,12 +301,12 @@ phrase_of(int status)
 static int
 answer(const PgrHttpRequest *request, const PgrHttpFacts *facts, StringInfo body, StringInfo headers, const char **type)
 {
-	Question	question = question_of(request->path);
+	Question question = question_of(request->path);
 
 	*type = "application/json";
 	if (question != NULL)
 	{
-		double		limit;
+		double limit;
 		const char *why;
 
 		if (read_limit(request->query, &limit))
@@ -352,7 +352,8 @@ answer(const PgrHttpRequest *request, const PgrHttpFacts *facts, StringInfo body
 		return 200;
 	}
 	*type = "text/plain";
-	appendStringInfoString(body, "there is /primary, /replica, /read-only, /synchronous, /asynchronous, /health, "
+	appendStringInfoString(body,
+						   "there is /primary, /replica, /read-only, /synchronous, /asynchronous, /health, "
 						   "/readiness, /liveness, /cluster, /history, /overview and /metrics, and for people /ui\n");
 	return 404;
 }
@@ -363,7 +364,7 @@ pgr_http_answer(StringInfo out, const PgrHttpRequest *request, const PgrHttpFact
 	StringInfoData body;
 	StringInfoData headers;
 	const char *type = "text/plain";
-	int			status = request->refused;
+	int status = request->refused;
 
 	initStringInfo(&body);
 	initStringInfo(&headers);
@@ -375,10 +376,10 @@ pgr_http_answer(StringInfo out, const PgrHttpRequest *request, const PgrHttpFact
 		appendStringInfoString(&headers, "Allow: GET, HEAD, OPTIONS\r\n");
 
 	/* Nobody may keep an answer: it is about this moment. */
-	appendStringInfo(out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n"
+	appendStringInfo(out,
+					 "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n"
 					 "Cache-Control: no-store\r\nConnection: close\r\n%s\r\n",
-					 status, phrase_of(status), type, request->method == PGR_HTTP_OPTIONS ? 0 : body.len,
-					 headers.data);
+					 status, phrase_of(status), type, request->method == PGR_HTTP_OPTIONS ? 0 : body.len, headers.data);
 	if (request->method == PGR_HTTP_GET)
 		appendBinaryStringInfo(out, body.data, body.len);
 	pfree(headers.data);

@@ -20,34 +20,34 @@ typedef struct PgrHttpFacts
 	const char *version;
 	const char *server_version;
 	const char *sync_mode;
-	int64		now_ms;			/* by the wall clock, since 1970 */
+	int64 now_ms; /* by the wall clock, since 1970 */
 
-	bool		stopping;
-	bool		recovering;		/* a standby, or one that is still starting */
-	bool		takes_sessions;
-	bool		fence_open;		/* a commit that begins now is acknowledged */
-	char		fence_reason[256];	/* why not */
-	int64		lease_left_ms;
-	bool		reads_allowed;
-	bool		streaming;
-	bool		synchronous;	/* commits may wait for this standby */
-	int64		lag_bytes;		/* of what is replayed; -1: not known */
+	bool stopping;
+	bool recovering; /* a standby, or one that is still starting */
+	bool takes_sessions;
+	bool fence_open;		/* a commit that begins now is acknowledged */
+	char fence_reason[256]; /* why not */
+	int64 lease_left_ms;
+	bool reads_allowed;
+	bool streaming;
+	bool synchronous; /* commits may wait for this standby */
+	int64 lag_bytes;  /* of what is replayed; -1: not known */
 
-	int64		heartbeat_age_ms;	/* of the node worker */
-	bool		worker_alive;
-	uint32		worker_starts;
-	uint64		weaker_commits;
+	int64 heartbeat_age_ms; /* of the node worker */
+	bool worker_alive;
+	uint32 worker_starts;
+	uint64 weaker_commits;
 
-	uint32		timeline;
-	uint64		flushed_lsn;
-	uint64		replayed_lsn;
+	uint32 timeline;
+	uint64 flushed_lsn;
+	uint64 replayed_lsn;
 
-	PgrTable	status;			/* as the SQL functions of these names */
-	PgrTable	members;
-	PgrTable	history;
-	PgrTable	findings;		/* what check() said when it was looked at last */
-	int64		findings_age_ms;	/* -1: it was not yet */
-	PgrTable	rules;
+	PgrTable status; /* as the SQL functions of these names */
+	PgrTable members;
+	PgrTable history;
+	PgrTable findings;	   /* what check() said when it was looked at last */
+	int64 findings_age_ms; /* -1: it was not yet */
+	PgrTable rules;
 } PgrHttpFacts;
 
 /*
@@ -62,4 +62,4 @@ extern void pgr_http_answer(StringInfo out, const PgrHttpRequest *request, const
 /* http/metrics.c */
 extern void pgr_http_metrics(StringInfo out, const PgrHttpFacts *facts);
 
-#endif							/* PGR_HTTP_ANSWER_H */
+#endif /* PGR_HTTP_ANSWER_H */

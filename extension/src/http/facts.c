@@ -41,8 +41,8 @@ static void
 look_at_worker(PgrHttpFacts *facts)
 {
 	PgrWorkerShared *worker = pgr_worker;
-	int64		limit = Max(HEARTBEAT_LIMIT_MS, 5 * (int64) pgr_election_timeout);
-	int64		age = pgr_now_ms() - (int64) pg_atomic_read_u64(&worker->heartbeat_ms);
+	int64 limit = Max(HEARTBEAT_LIMIT_MS, 5 * (int64) pgr_election_timeout);
+	int64 age = pgr_now_ms() - (int64) pg_atomic_read_u64(&worker->heartbeat_ms);
 
 	facts->heartbeat_age_ms = Max(age, 0);
 	facts->worker_alive = facts->heartbeat_age_ms <= limit;
@@ -52,7 +52,7 @@ look_at_worker(PgrHttpFacts *facts)
 static void
 look_at_fence(PgrHttpFacts *facts)
 {
-	int64		left = ((int64) pg_atomic_read_u64(&pgr_fence->deadline) - pgr_now_ns()) / 1000000;
+	int64 left = ((int64) pg_atomic_read_u64(&pgr_fence->deadline) - pgr_now_ns()) / 1000000;
 
 	facts->fence_open = pgr_fence_is_open();
 	facts->lease_left_ms = Max(left, 0);
@@ -66,9 +66,8 @@ static XLogRecPtr
 end_of_primary(const PgrHttpFacts *facts)
 {
 	const char *primary = pgr_table_value(&facts->status, 0, "primary");
-	XLogRecPtr	end = InvalidXLogRecPtr;
-	uint32		high,
-				low;
+	XLogRecPtr end = InvalidXLogRecPtr;
+	uint32 high, low;
 
 	if (facts->streaming)
 	{
@@ -87,8 +86,8 @@ static void
 look_at_standby(PgrHttpFacts *facts)
 {
 	PgrUpstream upstream;
-	char		quoted[PGR_NAME_SIZE + 2];
-	XLogRecPtr	end;
+	char quoted[PGR_NAME_SIZE + 2];
+	XLogRecPtr end;
 
 	facts->replayed_lsn = GetXLogReplayRecPtr(&facts->timeline);
 	facts->flushed_lsn = Max(facts->replayed_lsn, GetWalRcvFlushRecPtr(NULL, NULL));
@@ -99,13 +98,15 @@ look_at_standby(PgrHttpFacts *facts)
 		facts->synchronous = strstr(pgr_table_value(&facts->status, 0, "sync_state"), quoted) != NULL;
 	}
 	end = end_of_primary(facts);
-	facts->lag_bytes = XLogRecPtrIsInvalid(end) ? -1 : end > facts->replayed_lsn ? (int64) (end - facts->replayed_lsn) : 0;
+	facts->lag_bytes = XLogRecPtrIsInvalid(end)	   ? -1
+					   : end > facts->replayed_lsn ? (int64) (end - facts->replayed_lsn)
+												   : 0;
 }
 
 static void
 look_at_findings(PgrHttpFacts *facts)
 {
-	int64		at = (int64) pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_FINDINGS].at_ms);
+	int64 at = (int64) pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_FINDINGS].at_ms);
 
 	facts->findings_age_ms = pgr_table_find("findings", &facts->findings) ? Max(pgr_now_ms() - at, 0) : -1;
 }
@@ -113,7 +114,7 @@ look_at_findings(PgrHttpFacts *facts)
 void
 pgr_http_look(PgrHttpFacts *facts, bool with_tables)
 {
-	char		why[256];
+	char why[256];
 	struct timespec wall;
 
 	memset(facts, 0, sizeof(*facts));
@@ -136,8 +137,7 @@ pgr_http_look(PgrHttpFacts *facts, bool with_tables)
 	facts->reads_allowed = pgr_reads_are_allowed();
 	facts->recovering = RecoveryInProgress();
 	pgr_finding_get(PGR_FINDING_SESSIONS, why, sizeof(why));
-	facts->takes_sessions = !facts->stopping && (!facts->recovering || HotStandbyActive()) &&
-		why[0] == '\0';
+	facts->takes_sessions = !facts->stopping && (!facts->recovering || HotStandbyActive()) && why[0] == '\0';
 	if (facts->recovering)
 		look_at_standby(facts);
 	else

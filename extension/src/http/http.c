@@ -37,18 +37,18 @@ typedef enum Stage
 {
 	UNUSED,
 	ASKING,
-	ANSWERED,					/* not all of it is sent */
-	LEAVING						/* closed at once, what is unread would take the answer with it */
+	ANSWERED, /* not all of it is sent */
+	LEAVING	  /* closed at once, what is unread would take the answer with it */
 } Stage;
 
 typedef struct Connection
 {
-	Stage		stage;
-	int			fd;
-	int64		since_ms;
-	int64		deadline_ms;
-	size_t		length;
-	char	   *request;		/* PGR_HTTP_REQUEST_MAX bytes */
+	Stage stage;
+	int fd;
+	int64 since_ms;
+	int64 deadline_ms;
+	size_t length;
+	char *request; /* PGR_HTTP_REQUEST_MAX bytes */
 	StringInfoData answer;
 } Connection;
 
@@ -57,7 +57,7 @@ static pg_atomic_uint32 *begun;
 
 static Connection connections[CONNECTIONS];
 static MemoryContext scratch;
-static int	epoll_fd;
+static int epoll_fd;
 
 static bool
 is_wanted(void)
@@ -71,7 +71,7 @@ is_wanted(void)
 static void
 begin_if_wanted(void)
 {
-	uint32		none = 0;
+	uint32 none = 0;
 
 	if (is_wanted() && pg_atomic_compare_exchange_u32(begun, &none, 1))
 		pgr_process_register_worker("pg_replica http", "pgr_http_main", 1);
@@ -119,7 +119,7 @@ welcome(int listener, int64 now)
 	for (int n = 0; n < CONNECTIONS; n++)
 	{
 		struct epoll_event event = {.events = EPOLLIN};
-		int			fd = pgr_http_accept(listener);
+		int fd = pgr_http_accept(listener);
 		Connection *c;
 
 		if (fd < 0)
@@ -148,8 +148,7 @@ send_on(Connection *c)
 
 	while (c->answer.cursor < c->answer.len)
 	{
-		ssize_t		sent = send(c->fd, c->answer.data + c->answer.cursor,
-								c->answer.len - c->answer.cursor, MSG_NOSIGNAL);
+		ssize_t sent = send(c->fd, c->answer.data + c->answer.cursor, c->answer.len - c->answer.cursor, MSG_NOSIGNAL);
 
 		if (sent < 0 && errno != EAGAIN && errno != EINTR)
 		{
@@ -192,7 +191,7 @@ static void
 listen_to(Connection *c)
 {
 	PgrHttpRequest request;
-	ssize_t		got = recv(c->fd, c->request + c->length, PGR_HTTP_REQUEST_MAX - c->length, 0);
+	ssize_t got = recv(c->fd, c->request + c->length, PGR_HTTP_REQUEST_MAX - c->length, 0);
 
 	if (got < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
@@ -209,7 +208,7 @@ listen_to(Connection *c)
 static void
 see_off(Connection *c)
 {
-	ssize_t		got = recv(c->fd, c->request, PGR_HTTP_REQUEST_MAX, 0);
+	ssize_t got = recv(c->fd, c->request, PGR_HTTP_REQUEST_MAX, 0);
 
 	if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR))
 		drop(c);
@@ -219,7 +218,7 @@ static void
 serve(int64 now)
 {
 	struct epoll_event events[EVENTS];
-	int			n = epoll_wait(epoll_fd, events, EVENTS, 0);
+	int n = epoll_wait(epoll_fd, events, EVENTS, 0);
 
 	for (int i = 0; i < n; i++)
 	{
@@ -240,7 +239,7 @@ serve(int64 now)
 static int64
 tend_deadlines(int64 now)
 {
-	int64		next = PG_INT64_MAX;
+	int64 next = PG_INT64_MAX;
 
 	for (int i = 0; i < CONNECTIONS; i++)
 	{
@@ -258,7 +257,7 @@ static void
 set_up(void)
 {
 	/* What no request has touched takes no memory. */
-	char	   *room = MemoryContextAlloc(TopMemoryContext, CONNECTIONS * PGR_HTTP_REQUEST_MAX);
+	char *room = MemoryContextAlloc(TopMemoryContext, CONNECTIONS * PGR_HTTP_REQUEST_MAX);
 
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
@@ -275,7 +274,7 @@ set_up(void)
 static void
 follow_setting(void)
 {
-	char	   *before = pstrdup(pgr_http_listen_at);
+	char *before = pstrdup(pgr_http_listen_at);
 
 	ProcessConfigFile(PGC_SIGHUP);
 	if (strcmp(before, pgr_http_listen_at) != 0)
@@ -294,13 +293,13 @@ pgr_http_main(Datum argument)
 	set_up();
 	while (!ShutdownRequestPending)
 	{
-		int64		now = pgr_now_ms();
-		int64		next = Min(pgr_http_listen(epoll_fd, now), tend_deadlines(now));
-		int			timeout = next == PG_INT64_MAX ? 0 : WL_TIMEOUT;
+		int64 now = pgr_now_ms();
+		int64 next = Min(pgr_http_listen(epoll_fd, now), tend_deadlines(now));
+		int timeout = next == PG_INT64_MAX ? 0 : WL_TIMEOUT;
 
 		/* The set of connections is itself a descriptor that can be waited for. */
-		(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_EXIT_ON_PM_DEATH | timeout,
-								 epoll_fd, timeout != 0 ? (long) (next - now) : -1L, PG_WAIT_EXTENSION);
+		(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_EXIT_ON_PM_DEATH | timeout, epoll_fd,
+								 timeout != 0 ? (long) (next - now) : -1L, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 		if (ConfigReloadPending)

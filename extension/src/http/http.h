@@ -18,8 +18,8 @@
 typedef struct PgrHttpAddress
 {
 	struct sockaddr_storage address;
-	socklen_t	length;
-	bool		optional;		/* half of two: the host may lack one family */
+	socklen_t length;
+	bool optional; /* half of two: the host may lack one family */
 } PgrHttpAddress;
 
 /* In _PG_init: the worker begins now, or with the reload that sets pg_replica.http_listen. */
@@ -27,14 +27,14 @@ extern void pgr_http_init(void);
 extern PGDLLEXPORT void pgr_http_main(Datum argument);
 
 /* http/listen.c: what the setting names; 0: it cannot be understood. */
-extern int	pgr_http_addresses(const char *setting, PgrHttpAddress *addresses);
+extern int pgr_http_addresses(const char *setting, PgrHttpAddress *addresses);
 
 /*
  * Tries to listen where it does not yet, and returns when to try again, or
  * PG_INT64_MAX.  A new listener is added to the epoll set with its number.
  */
 extern int64 pgr_http_listen(int epoll_fd, int64 now);
-extern int	pgr_http_accept(int listener);
+extern int pgr_http_accept(int listener);
 
 /* The setting has changed: nothing is listened on until the next pgr_http_listen(). */
 extern void pgr_http_listen_anew(void);
@@ -42,4 +42,4 @@ extern void pgr_http_listen_anew(void);
 /* http/facts.c: palloc'd; the tables only if they are wanted. */
 extern void pgr_http_look(PgrHttpFacts *facts, bool with_tables);
 
-#endif							/* PGR_HTTP_H */
+#endif /* PGR_HTTP_H */

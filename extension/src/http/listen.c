@@ -20,9 +20,9 @@
 #define LOG_EVERY_MS 60000
 #define BACKLOG 128
 
-static int	listeners[PGR_HTTP_ADDRESSES] = {-1, -1};
+static int listeners[PGR_HTTP_ADDRESSES] = {-1, -1};
 static int64 try_at_ms = 0;
-static int	retry_ms = RETRY_MIN_MS;
+static int retry_ms = RETRY_MIN_MS;
 
 /* Only numeric addresses: a name server must not be able to hold answers up. */
 static bool
@@ -30,7 +30,7 @@ resolve(const char *host, const char *port, PgrHttpAddress *address)
 {
 	struct addrinfo hints;
 	struct addrinfo *found = NULL;
-	bool		good;
+	bool good;
 
 	memset(&hints, 0, sizeof(hints));
 	hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
@@ -59,10 +59,10 @@ resolve_both(const char *ipv4, const char *ipv6, const char *port, PgrHttpAddres
 int
 pgr_http_addresses(const char *setting, PgrHttpAddress *addresses)
 {
-	char		host[PGR_HOST_SIZE];
+	char host[PGR_HOST_SIZE];
 	const char *colon = strrchr(setting, ':');
 	const char *port = colon != NULL ? colon + 1 : "";
-	size_t		length = colon != NULL ? (size_t) (colon - setting) : 0;
+	size_t length = colon != NULL ? (size_t) (colon - setting) : 0;
 
 	if (length == 0 || length >= sizeof(host) || port[0] == '\0' || strlen(port) > 5 ||
 		strspn(port, "0123456789") != strlen(port) || atoi(port) < 1 || atoi(port) > 65535)
@@ -86,17 +86,17 @@ static int
 start_listening(const PgrHttpAddress *address, int epoll_fd, int number)
 {
 	struct epoll_event event = {.events = EPOLLIN, .data.u32 = (uint32) number};
-	int			one = 1;
-	int			error = 0;
-	int			fd = socket(address->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int one = 1;
+	int error = 0;
+	int fd = socket(address->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)
 		return errno;
 	(void) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
 	if (address->address.ss_family == AF_INET6)
 		(void) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof(one));
-	if (bind(fd, (const struct sockaddr *) &address->address, address->length) != 0 ||
-		listen(fd, BACKLOG) != 0 || epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0)
+	if (bind(fd, (const struct sockaddr *) &address->address, address->length) != 0 || listen(fd, BACKLOG) != 0 ||
+		epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0)
 	{
 		error = errno;
 		close(fd);
@@ -110,32 +110,31 @@ static void
 complain(int64 now, int error)
 {
 	static int64 logged_ms = 0;
-	char		text[PGR_FINDING_SIZE];
+	char text[PGR_FINDING_SIZE];
 
 	snprintf(text, sizeof(text), "cannot listen for health checks on \"%s\": %s", pgr_http_listen_at, strerror(error));
 	pgr_finding_set(PGR_FINDING_HTTP, text);
 	if (logged_ms != 0 && now - logged_ms < LOG_EVERY_MS)
 		return;
 	logged_ms = now;
-	ereport(LOG,
-			(errmsg("pg_replica %s", text),
-			 errhint("Free the port, or change pg_replica.http_listen and reload. Trying again.")));
+	ereport(LOG, (errmsg("pg_replica %s", text),
+				  errhint("Free the port, or change pg_replica.http_listen and reload. Trying again.")));
 }
 
 int64
 pgr_http_listen(int epoll_fd, int64 now)
 {
 	PgrHttpAddress addresses[PGR_HTTP_ADDRESSES];
-	int			n;
-	int			listening = 0;
-	int			failed = 0;
+	int n;
+	int listening = 0;
+	int failed = 0;
 
 	if (now < try_at_ms)
 		return try_at_ms;
 	n = pgr_http_addresses(pgr_http_listen_at, addresses);
 	for (int i = 0; i < n; i++)
 	{
-		int			error = listeners[i] >= 0 ? 0 : start_listening(&addresses[i], epoll_fd, i);
+		int error = listeners[i] >= 0 ? 0 : start_listening(&addresses[i], epoll_fd, i);
 
 		if (error == 0)
 			listening++;

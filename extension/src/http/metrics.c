@@ -9,11 +9,11 @@
 static void
 begin(StringInfo out, const char *name, const char *help)
 {
-	size_t		length = strlen(name);
-	bool		counts = length > 6 && strcmp(name + length - 6, "_total") == 0;
+	size_t length = strlen(name);
+	bool counts = length > 6 && strcmp(name + length - 6, "_total") == 0;
 
-	appendStringInfo(out, "# HELP pg_replica_%s %s\n# TYPE pg_replica_%s %s\n",
-					 name, help, name, counts ? "counter" : "gauge");
+	appendStringInfo(out, "# HELP pg_replica_%s %s\n# TYPE pg_replica_%s %s\n", name, help, name,
+					 counts ? "counter" : "gauge");
 }
 
 static void
@@ -70,7 +70,7 @@ put_member_problems(StringInfo out, const PgrTable *members)
 	begin(out, "member_problem", "Whether a node is not as it should be.");
 	for (int row = 0; row < members->n_rows; row++)
 	{
-		bool		well = false;
+		bool well = false;
 
 		for (int i = 0; i < lengthof(good); i++)
 			well = well || strcmp(pgr_table_value(members, row, "state"), good[i]) == 0;
@@ -99,7 +99,7 @@ put_info(StringInfo out, const PgrHttpFacts *facts)
 static void
 put_consensus(StringInfo out, const PgrHttpFacts *facts)
 {
-	bool		known = facts->worker_alive && facts->status.n_rows > 0;
+	bool known = facts->worker_alive && facts->status.n_rows > 0;
 	const char *term = known ? pgr_table_value(&facts->status, 0, "term") : "0";
 	const char *leader = known ? pgr_table_value(&facts->status, 0, "leader") : "";
 	const char *role = known ? pgr_table_value(&facts->status, 0, "raft_role") : "";
@@ -124,7 +124,7 @@ static void
 put_check(StringInfo out, const PgrTable *findings, int row)
 {
 	const char *name = pgr_table_value(findings, row, "setting");
-	bool		well = true;
+	bool well = true;
 
 	for (int i = 0; i < findings->n_rows; i++)
 	{
@@ -143,7 +143,7 @@ static void
 put_findings(StringInfo out, const PgrHttpFacts *facts)
 {
 	const PgrTable *findings = &facts->findings;
-	int			problems = 0;
+	int problems = 0;
 
 	if (facts->findings_age_ms < 0)
 		return;
@@ -159,15 +159,15 @@ put_findings(StringInfo out, const PgrHttpFacts *facts)
 void
 pgr_http_metrics(StringInfo out, const PgrHttpFacts *facts)
 {
-	bool		primary = !facts->recovering;
+	bool primary = !facts->recovering;
 
 	put_info(out, facts);
-	put_number(out, "primary", primary && facts->fence_open && !facts->stopping,
-			   "Whether this server can commit now.");
+	put_number(out, "primary", primary && facts->fence_open && !facts->stopping, "Whether this server can commit now.");
 	put_number(out, "standby", facts->recovering, "Whether this server is a standby, or still starting.");
 	put_number(out, "fenced", primary && !facts->fence_open,
 			   "Whether this server is no standby and refuses writes all the same.");
-	put_seconds(out, "lease_left_seconds", facts->lease_left_ms, "For how long this server may commit, unless the lease is renewed.");
+	put_seconds(out, "lease_left_seconds", facts->lease_left_ms,
+				"For how long this server may commit, unless the lease is renewed.");
 	put_number(out, "takes_sessions", facts->takes_sessions, "Whether this server takes new sessions.");
 	put_number(out, "streaming", facts->streaming, "Whether this standby receives WAL from the primary.");
 	put_number(out, "synchronous", facts->synchronous, "Whether commits may wait for this standby.");
@@ -183,7 +183,8 @@ pgr_http_metrics(StringInfo out, const PgrHttpFacts *facts)
 				&facts->members);
 	put_member_problems(out, &facts->members);
 	put_number(out, "worker_alive", facts->worker_alive, "Whether the node worker turns its loop.");
-	put_seconds(out, "worker_heartbeat_age_seconds", facts->heartbeat_age_ms, "Since when the node worker has not turned its loop.");
+	put_seconds(out, "worker_heartbeat_age_seconds", facts->heartbeat_age_ms,
+				"Since when the node worker has not turned its loop.");
 	put_number(out, "worker_starts_total", facts->worker_starts, "Starts of the node worker since the server started.");
 	put_number(out, "weaker_commits_total", facts->weaker_commits,
 			   "Commits that a session's synchronous_commit spared the wait for standbys.");

@@ -60,7 +60,7 @@ static bool
 read_target(const char *target, size_t length, PgrHttpRequest *request)
 {
 	const char *mark = memchr(target, '?', length);
-	size_t		path = mark != NULL ? (size_t) (mark - target) : length;
+	size_t path = mark != NULL ? (size_t) (mark - target) : length;
 
 	if (length == 0 || target[0] != '/')
 		return refuse(request, 400, "the path must begin with a slash");
@@ -105,8 +105,7 @@ pgr_http_request_read(const char *bytes, size_t length, PgrHttpRequest *request)
 	if (is_no_text(bytes, length))
 		return refuse(request, 400, "this port speaks HTTP, without TLS");
 	if (!is_complete(bytes, length))
-		return length >= PGR_HTTP_REQUEST_MAX &&
-			refuse(request, 431, "the request and its headers are too long");
+		return length >= PGR_HTTP_REQUEST_MAX && refuse(request, 431, "the request and its headers are too long");
 	end = memchr(bytes, '\n', length);
 	if (end > bytes && end[-1] == '\r')
 		end--;

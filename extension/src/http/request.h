@@ -15,18 +15,18 @@
 typedef enum PgrHttpMethod
 {
 	PGR_HTTP_GET,
-	PGR_HTTP_HEAD,				/* the same answer without its body */
-	PGR_HTTP_OPTIONS			/* what HAProxy's httpchk sends */
+	PGR_HTTP_HEAD,	 /* the same answer without its body */
+	PGR_HTTP_OPTIONS /* what HAProxy's httpchk sends */
 } PgrHttpMethod;
 
 typedef struct PgrHttpRequest
 {
 	PgrHttpMethod method;
-	char		path[PGR_HTTP_TARGET_MAX];	/* as it came, up to the question mark */
-	char		query[PGR_HTTP_TARGET_MAX]; /* what is behind it */
+	char path[PGR_HTTP_TARGET_MAX];	 /* as it came, up to the question mark */
+	char query[PGR_HTTP_TARGET_MAX]; /* what is behind it */
 
 	/* 0, or the status of a refusal and its reason */
-	int			refused;
+	int refused;
 	const char *problem;
 } PgrHttpRequest;
 
@@ -36,4 +36,4 @@ typedef struct PgrHttpRequest
  */
 extern bool pgr_http_request_read(const char *bytes, size_t length, PgrHttpRequest *request);
 
-#endif							/* PGR_HTTP_REQUEST_H */
+#endif /* PGR_HTTP_REQUEST_H */

@@ -48,10 +48,10 @@ pgr_loop_fail(PgrLoop *loop, const char *problem)
 static void
 answer(PgrLoop *loop, int task, bool ok, const char *detail)
 {
-	PgrAnswer  *next;
+	PgrAnswer *next;
 
 	if (loop->n_answers == PGR_ANSWERS_MAX)
-		return;					/* the core repeats what stays undone */
+		return; /* the core repeats what stays undone */
 	next = &loop->answers[loop->n_answers++];
 	next->task = task;
 	next->ok = ok;
@@ -61,8 +61,8 @@ answer(PgrLoop *loop, int task, bool ok, const char *detail)
 static void
 store(PgrLoop *loop, const PgrAction *action)
 {
-	char		problem[PGR_FINDING_SIZE];
-	bool		done;
+	char problem[PGR_FINDING_SIZE];
+	bool done;
 
 	/* What was sent before does not wait for the disk. */
 	pgr_connections_flush_all();
@@ -70,11 +70,10 @@ store(PgrLoop *loop, const PgrAction *action)
 	/* The watchdog has more patience with a slow disk than with a loop. */
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
 	if (action->tag == PGR_ACTION_STORE_REPLACE)
-		done = pgr_state_directory_replace(action->name, action->content, action->length,
-								 problem, sizeof(problem));
+		done = pgr_state_directory_replace(action->name, action->content, action->length, problem, sizeof(problem));
 	else
-		done = pgr_state_directory_append(action->name, action->number, action->content, action->length,
-								problem, sizeof(problem));
+		done = pgr_state_directory_append(action->name, action->number, action->content, action->length, problem,
+										  sizeof(problem));
 	pg_atomic_write_u32(&pgr_worker->storing, 0);
 	if (done)
 		return;
@@ -89,16 +88,19 @@ store(PgrLoop *loop, const PgrAction *action)
 static bool
 waits_for_strange_timeline(PgrLoop *loop)
 {
-	TimeLineID	line[PGR_OTHER_STEPS];
-	int			n = pgr_other_line(line);
-	int			removed;
+	TimeLineID line[PGR_OTHER_STEPS];
+	int n = pgr_other_line(line);
+	int removed;
 
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
 	removed = pgr_strange_histories_remove(loop->seen.timeline, line, n);
 	pg_atomic_write_u32(&pgr_worker->storing, 0);
 	if (removed == 0)
 		return false;
-	ereport(LOG, (errmsg("pg_replica restarts this server, because it waits for a timeline that the other cluster does not have")));
+	ereport(
+		LOG,
+		(errmsg(
+			"pg_replica restarts this server, because it waits for a timeline that the other cluster does not have")));
 	loop->restart = Max(loop->restart, PGR_RESTART_FAST);
 	return true;
 }
@@ -112,8 +114,7 @@ follow(PgrLoop *loop, const PgrAction *action)
 		return;
 	if (pgr_node_number(action->name) < 0 && !pgr_is_other_cluster(action->name))
 	{
-		ereport(WARNING,
-				(errmsg("pg_replica cannot follow node \"%s\": it is not in pg_replica.nodes", action->name)));
+		ereport(WARNING, (errmsg("pg_replica cannot follow node \"%s\": it is not in pg_replica.nodes", action->name)));
 		return;
 	}
 	memset(&upstream, 0, sizeof(upstream));
@@ -140,22 +141,21 @@ stop_mode(bool immediate, int work)
 static void
 restart(PgrLoop *loop, const PgrAction *action)
 {
-	char		error[PGR_TASK_DETAIL_SIZE] = "";
+	char error[PGR_TASK_DETAIL_SIZE] = "";
 	PgrRestartMode mode = stop_mode(action->mode == 2, action->work);
 
-	ereport(LOG,
-			(errmsg("pg_replica restarts this server (%s%s): %s",
-					mode == PGR_RESTART_FAST ? "fast" : "immediate",
-					action->work == PGR_WORK_REWIND ? ", then rewinds it" :
-					action->work == PGR_WORK_CLONE ? ", then clones it" : "",
-					action->text)));
+	ereport(LOG, (errmsg("pg_replica restarts this server (%s%s): %s", mode == PGR_RESTART_FAST ? "fast" : "immediate",
+						 action->work == PGR_WORK_REWIND  ? ", then rewinds it"
+						 : action->work == PGR_WORK_CLONE ? ", then clones it"
+														  : "",
+						 action->text)));
 	if (action->work != PGR_WORK_NONE)
 	{
-		bool		ordered;
+		bool ordered;
 
 		pg_atomic_write_u32(&pgr_worker->storing, 1);
-		ordered = pgr_order_give((PgrWork) action->work, action->name, action->standby, action->content,
-									 action->length, action->text, error, sizeof(error));
+		ordered = pgr_order_give((PgrWork) action->work, action->name, action->standby, action->content, action->length,
+								 action->text, error, sizeof(error));
 		pg_atomic_write_u32(&pgr_worker->storing, 0);
 		if (!ordered)
 		{
@@ -171,13 +171,12 @@ restart(PgrLoop *loop, const PgrAction *action)
 void
 pgr_actions_resume(PgrLoop *loop)
 {
-	PgrWork		work = pgr_order_pending();
+	PgrWork work = pgr_order_pending();
 
 	if (work == PGR_WORK_NONE)
 		return;
-	ereport(LOG,
-			(errmsg("pg_replica restarts this server, then %s it: that was ordered before the node worker started",
-					work == PGR_WORK_REWIND ? "rewinds" : "clones")));
+	ereport(LOG, (errmsg("pg_replica restarts this server, then %s it: that was ordered before the node worker started",
+						 work == PGR_WORK_REWIND ? "rewinds" : "clones")));
 	loop->restart = stop_mode(!RecoveryInProgress(), work);
 }
 
@@ -201,8 +200,8 @@ pgr_actions_restart(PgrLoop *loop)
 static void
 set_lease(PgrLoop *loop, const PgrAction *action)
 {
-	bool		another_rule = loop->quorum != action->ok;
-	bool		open = pg_atomic_read_u64(&pgr_fence->deadline) != 0;
+	bool another_rule = loop->quorum != action->ok;
+	bool open = pg_atomic_read_u64(&pgr_fence->deadline) != 0;
 
 	pgr_fence_set_lease(action->number, action->term, action->text, action->ok);
 	loop->quorum = action->ok;
@@ -217,9 +216,9 @@ set_lease(PgrLoop *loop, const PgrAction *action)
 static void
 promote(PgrLoop *loop, const PgrAction *action)
 {
-	char		error[PGR_TASK_DETAIL_SIZE] = "";
-	bool		ordered;
-	bool		anew = false;
+	char error[PGR_TASK_DETAIL_SIZE] = "";
+	bool ordered;
+	bool anew = false;
 
 	pgr_other_follow(false);
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
@@ -237,8 +236,8 @@ promote(PgrLoop *loop, const PgrAction *action)
 static void
 write_identity(PgrLoop *loop, const PgrAction *action)
 {
-	char		error[PGR_TASK_DETAIL_SIZE] = "";
-	bool		done;
+	char error[PGR_TASK_DETAIL_SIZE] = "";
+	bool done;
 
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
 	done = pgr_identity_write(action->content, action->length, error, sizeof(error));
@@ -252,15 +251,14 @@ static void
 log_line(const PgrAction *action)
 {
 	static int64 window_ms = 0;
-	static int	lines = 0;
-	int64		now = pgr_now_ms();
-	int			level = action->mode == 2 ? WARNING : action->mode == 3 ? DEBUG1 : LOG;
+	static int lines = 0;
+	int64 now = pgr_now_ms();
+	int level = action->mode == 2 ? WARNING : action->mode == 3 ? DEBUG1 : LOG;
 
 	if (now - window_ms > WINDOW_MS)
 	{
 		if (lines > LINES_PER_WINDOW)
-			ereport(LOG,
-					(errmsg("pg_replica left out %d lines of its log", lines - LINES_PER_WINDOW)));
+			ereport(LOG, (errmsg("pg_replica left out %d lines of its log", lines - LINES_PER_WINDOW)));
 		window_ms = now;
 		lines = 0;
 	}
@@ -334,11 +332,12 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 static void
 refuse_without_postgres(PgrLoop *loop, const PgrAction *action)
 {
-	int			task = action->tag == PGR_ACTION_PROMOTE ? PGR_TASK_PROMOTE :
-		action->tag == PGR_ACTION_CHECKPOINT ? PGR_TASK_CHECKPOINT :
-		action->tag == PGR_ACTION_ENSURE_SLOTS ? PGR_TASK_SLOTS :
-		action->tag == PGR_ACTION_WRITE_IDENTITY ? PGR_TASK_IDENTITY :
-		action->tag == PGR_ACTION_SET_SYNC ? PGR_TASK_SYNC : PGR_TASK_NONE;
+	int task = action->tag == PGR_ACTION_PROMOTE		  ? PGR_TASK_PROMOTE
+			   : action->tag == PGR_ACTION_CHECKPOINT	  ? PGR_TASK_CHECKPOINT
+			   : action->tag == PGR_ACTION_ENSURE_SLOTS	  ? PGR_TASK_SLOTS
+			   : action->tag == PGR_ACTION_WRITE_IDENTITY ? PGR_TASK_IDENTITY
+			   : action->tag == PGR_ACTION_SET_SYNC		  ? PGR_TASK_SYNC
+														  : PGR_TASK_NONE;
 
 	if (task != PGR_TASK_NONE)
 		answer(loop, task, false, "Postgres is down for work on its data directory");
@@ -354,13 +353,13 @@ run(PgrLoop *loop, const PgrAction *action)
 			store(loop, action);
 			break;
 		case PGR_ACTION_SEND:
-			{
-				int			node = pgr_node_number(action->name);
+		{
+			int node = pgr_node_number(action->name);
 
-				if (node >= 0)
-					(void) pgr_connections_send(node, action->content, action->length);
-				break;
-			}
+			if (node >= 0)
+				(void) pgr_connections_send(node, action->content, action->length);
+			break;
+		}
 		case PGR_ACTION_SET_LEASE:
 			set_lease(loop, action);
 			break;
@@ -374,8 +373,7 @@ run(PgrLoop *loop, const PgrAction *action)
 			pgr_published_write(&pgr_published[action->mode - 1], action->content, action->length);
 			break;
 		case PGR_ACTION_REPLY:
-			pgr_mailbox_answer(action->number, action->ok, action->text,
-							   (int32) strlen(action->text));
+			pgr_mailbox_answer(action->number, action->ok, action->text, (int32) strlen(action->text));
 			break;
 		case PGR_ACTION_READ_SETTINGS:
 			pg_atomic_write_u32(&pgr_restart->reads_files, 1);
@@ -385,8 +383,8 @@ run(PgrLoop *loop, const PgrAction *action)
 			restart(loop, action);
 			break;
 		case PGR_ACTION_START_AFTER:
-			pgr_order_answer((PgrWork) action->work, action->name, (XLogRecPtr) action->number,
-								action->content, action->length, action->text);
+			pgr_order_answer((PgrWork) action->work, action->name, (XLogRecPtr) action->number, action->content,
+							 action->length, action->text);
 			break;
 		case PGR_ACTION_LIST_NODES:
 			pgr_nodes_set(action->nodes, action->n_nodes);
@@ -419,8 +417,8 @@ void
 pgr_actions_run(PgrLoop *loop, const uint8 *actions, int32 length)
 {
 	static PgrAction action;
-	PgrReader	reader = {actions, length, 0, false};
-	int32		count = pgr_take_count(&reader, 1);
+	PgrReader reader = {actions, length, 0, false};
+	int32 count = pgr_take_count(&reader, 1);
 
 	for (int32 i = 0; i < count && !loop->broken; i++)
 	{

@@ -14,14 +14,14 @@
 
 typedef struct FileCount
 {
-	PgrWriter  *to;
-	uint32		count;
+	PgrWriter *to;
+	uint32 count;
 } FileCount;
 
 static bool
 put_file(const char *name, const uint8 *content, int32 length, void *argument)
 {
-	FileCount  *files = (FileCount *) argument;
+	FileCount *files = (FileCount *) argument;
 
 	pgr_put_str(files->to, name);
 	pgr_put_bytes(files->to, content, length);
@@ -42,8 +42,8 @@ wall_clock_offset(void)
 bool
 pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size)
 {
-	FileCount	files = {to, 0};
-	int32		count_at;
+	FileCount files = {to, 0};
+	int32 count_at;
 
 	pgr_event_begin(to, 1);
 	pgr_put_str(to, pgr_config.nodes[pgr_config.self].name);
@@ -76,7 +76,6 @@ pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, siz
 	pgr_store_u32(to->data + count_at, files.count);
 	pgr_put_i64(to, wall_clock_offset());
 	if (to->full)
-		snprintf(problem, size, "the files of the state directory are larger than %d bytes together",
-				 to->capacity);
+		snprintf(problem, size, "the files of the state directory are larger than %d bytes together", to->capacity);
 	return !to->full;
 }

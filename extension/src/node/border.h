@@ -173,8 +173,7 @@ pgr_event_requested(PgrWriter *to, const PgrRequest *slot)
 }
 
 static inline void
-pgr_event_progress(PgrWriter *to, PgrWork work, const char *phase,
-				   int64 done_bytes, int64 total_bytes)
+pgr_event_progress(PgrWriter *to, PgrWork work, const char *phase, int64 done_bytes, int64 total_bytes)
 {
 	pgr_event_begin(to, 10);
 	pgr_put_u8(to, (uint8) work);
@@ -271,34 +270,34 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
  * fields, in the order of the bytes.  border_actions.c says how each kind of
  * field is read.
  */
-#define PGR_ACTIONS(ACTION) \
-	ACTION(1, STORE_REPLACE, STR(name) CONTENT) \
-	ACTION(2, STORE_APPEND, STR(name) I64(number) CONTENT) \
-	ACTION(3, SEND, STR(name) CONTENT) \
-	ACTION(4, SET_LEASE, I64(number) I64(term) TEXT(text) BOOL(ok)) \
-	ACTION(5, SEAL, I64(term)) \
-	ACTION(6, FOLLOW, STR(name) U32(timeline) I64(term) STR(application_name) STR(slot)) \
-	ACTION(7, STORE_LATER, STR(name) CONTENT) \
-	ACTION(8, PROMOTE, U32(timeline)) \
-	ACTION(9, RESTART, U8(mode, 1, 2) U8(work, 0, PGR_WORK_CLONE) STR(name) STR(standby) CONTENT TEXT(text)) \
-	ACTION(10, CHECKPOINT, ) \
-	ACTION(11, ENSURE_SLOTS, WISHES U32(majority)) \
-	ACTION(12, PUBLISH, U8(mode, 1, PGR_PUBLISHED_PAGES) TABLES) \
-	ACTION(13, REPLY, I64(number) BOOL(ok) TEXT(text)) \
-	ACTION(14, LOG, U8(mode, 1, 3) TEXT(text)) \
-	ACTION(15, WAKE_AT, I64(number) I64(rests_until_ms) STR(name) BOOL(ok)) \
-	ACTION(16, ALLOW_REPLICATION, NAMES) \
-	ACTION(17, WRITE_IDENTITY, CONTENT) \
-	ACTION(18, SET_SYNC, SYNC_SETTING(text) BOOL(ok)) \
-	ACTION(19, ALLOW_READS, BOOL(ok)) \
-	ACTION(20, FLUSH_WAL, ) \
-	ACTION(21, COMPARE_WAL, I64(number) TEXT(text)) \
+#define PGR_ACTIONS(ACTION)                                                                                     \
+	ACTION(1, STORE_REPLACE, STR(name) CONTENT)                                                                 \
+	ACTION(2, STORE_APPEND, STR(name) I64(number) CONTENT)                                                      \
+	ACTION(3, SEND, STR(name) CONTENT)                                                                          \
+	ACTION(4, SET_LEASE, I64(number) I64(term) TEXT(text) BOOL(ok))                                             \
+	ACTION(5, SEAL, I64(term))                                                                                  \
+	ACTION(6, FOLLOW, STR(name) U32(timeline) I64(term) STR(application_name) STR(slot))                        \
+	ACTION(7, STORE_LATER, STR(name) CONTENT)                                                                   \
+	ACTION(8, PROMOTE, U32(timeline))                                                                           \
+	ACTION(9, RESTART, U8(mode, 1, 2) U8(work, 0, PGR_WORK_CLONE) STR(name) STR(standby) CONTENT TEXT(text))    \
+	ACTION(10, CHECKPOINT, )                                                                                    \
+	ACTION(11, ENSURE_SLOTS, WISHES U32(majority))                                                              \
+	ACTION(12, PUBLISH, U8(mode, 1, PGR_PUBLISHED_PAGES) TABLES)                                                \
+	ACTION(13, REPLY, I64(number) BOOL(ok) TEXT(text))                                                          \
+	ACTION(14, LOG, U8(mode, 1, 3) TEXT(text))                                                                  \
+	ACTION(15, WAKE_AT, I64(number) I64(rests_until_ms) STR(name) BOOL(ok))                                     \
+	ACTION(16, ALLOW_REPLICATION, NAMES)                                                                        \
+	ACTION(17, WRITE_IDENTITY, CONTENT)                                                                         \
+	ACTION(18, SET_SYNC, SYNC_SETTING(text) BOOL(ok))                                                           \
+	ACTION(19, ALLOW_READS, BOOL(ok))                                                                           \
+	ACTION(20, FLUSH_WAL, )                                                                                     \
+	ACTION(21, COMPARE_WAL, I64(number) TEXT(text))                                                             \
 	ACTION(22, START_AFTER, U8(work, 0, PGR_WORK_CLONE) STR(name) U32(timeline) I64(number) CONTENT TEXT(text)) \
-	ACTION(23, LIST_NODES, NODES) \
-	ACTION(24, READ_SETTINGS, ) \
-	ACTION(25, COPY_SLOTS, WISHES) \
-	ACTION(26, READ_FILES, ) \
-	ACTION(27, WARN_OF_SYNC, TEXT(text)) \
+	ACTION(23, LIST_NODES, NODES)                                                                               \
+	ACTION(24, READ_SETTINGS, )                                                                                 \
+	ACTION(25, COPY_SLOTS, WISHES)                                                                              \
+	ACTION(26, READ_FILES, )                                                                                    \
+	ACTION(27, WARN_OF_SYNC, TEXT(text))                                                                        \
 	ACTION(28, LOOK_OFTEN, I64(number))
 
 typedef enum PgrActionTag
@@ -315,30 +314,30 @@ typedef enum PgrActionTag
 typedef struct PgrAction
 {
 	PgrActionTag tag;
-	char		name[PGR_NAME_SIZE];	/* of a file, or of a node */
-	const uint8 *content;		/* file, payload, identity, or encoded tables */
-	int32		length;
-	int64		number;			/* offset, deadline, request, moment, or LSN */
-	int64		rests_until_ms;
-	int64		term;
-	uint32		timeline;
-	bool		ok;
-	uint8		mode;			/* of a restart; level of a log line; page of tables */
-	uint8		work;
-	char		standby[PGR_NAME_SIZE]; /* that gives a clone its copy, or empty */
-	char		application_name[PGR_NAME_SIZE];
-	char		slot[PGR_NAME_SIZE];
-	char		text[PGR_ACTION_TEXT_SIZE];
-	int			n_names;
-	char		names[PGR_ACTION_NAMES_MAX][PGR_NAME_SIZE];
-	int			n_nodes;
-	PgrNode		nodes[PGR_MAX_NODES];
-	int			n_wishes;
+	char name[PGR_NAME_SIZE]; /* of a file, or of a node */
+	const uint8 *content;	  /* file, payload, identity, or encoded tables */
+	int32 length;
+	int64 number; /* offset, deadline, request, moment, or LSN */
+	int64 rests_until_ms;
+	int64 term;
+	uint32 timeline;
+	bool ok;
+	uint8 mode; /* of a restart; level of a log line; page of tables */
+	uint8 work;
+	char standby[PGR_NAME_SIZE]; /* that gives a clone its copy, or empty */
+	char application_name[PGR_NAME_SIZE];
+	char slot[PGR_NAME_SIZE];
+	char text[PGR_ACTION_TEXT_SIZE];
+	int n_names;
+	char names[PGR_ACTION_NAMES_MAX][PGR_NAME_SIZE];
+	int n_nodes;
+	PgrNode nodes[PGR_MAX_NODES];
+	int n_wishes;
 	PgrSlotWish wishes[PGR_SLOT_WISHES];
-	uint32		majority;
+	uint32 majority;
 } PgrAction;
 
 /* The reader's next action; false: it is malformed ("bad" is set). */
 extern bool pgr_action_read(PgrReader *from, PgrAction *action);
 
-#endif							/* PGR_BORDER_H */
+#endif /* PGR_BORDER_H */

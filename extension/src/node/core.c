@@ -22,14 +22,14 @@ extern int32_t pgr_java_state(void *out, int32_t capacity);
 extern int32_t pgr_java_failure(void *out, int32_t capacity);
 
 /* the generated entry function, renamed from main by the build */
-extern int	pgr_java_start(int64_t heap_bytes);
+extern int pgr_java_start(int64_t heap_bytes);
 
 /*
  * Counted by the generated collector, through a line that the build adds to
  * it.  Looking at it is how a collection inside a step is noticed.
  */
 extern int32_t pgr_java_collections;
-int32_t		pgr_java_collections = 0;
+int32_t pgr_java_collections = 0;
 
 static volatile int running = 0;
 static volatile int broken = PGR_CORE_OK;
@@ -64,8 +64,7 @@ ready(void)
 static int
 heap_can_be_had(void)
 {
-	void	   *trial = mmap(NULL, PGR_CORE_HEAP, PROT_READ | PROT_WRITE,
-							 MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	void *trial = mmap(NULL, PGR_CORE_HEAP, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
 	return trial != MAP_FAILED && munmap(trial, PGR_CORE_HEAP) == 0;
 }
@@ -97,8 +96,8 @@ pgr_core_init(void)
 int
 pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity)
 {
-	int			answer = ready();
-	int32_t		collections;
+	int answer = ready();
+	int32_t collections;
 
 	if (answer != PGR_CORE_OK)
 		return answer;
@@ -111,22 +110,20 @@ pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capac
 		if (answer != PGR_CORE_OK)
 			return answer;
 		if (pgr_java_headroom() < PGR_CORE_STEP_HEADROOM)
-			return break_down(PGR_CORE_INVARIANT_BROKEN,
-							  "broken invariant: the state leaves a step its headroom");
+			return break_down(PGR_CORE_INVARIANT_BROKEN, "broken invariant: the state leaves a step its headroom");
 	}
 
 	collections = pgr_java_collections;
 	answer = checked(pgr_java_step(event, len, actions, capacity));
 	if (answer >= 0 && collections != pgr_java_collections)
-		return break_down(PGR_CORE_INVARIANT_BROKEN,
-						  "broken invariant: nothing is collected inside a step");
+		return break_down(PGR_CORE_INVARIANT_BROKEN, "broken invariant: nothing is collected inside a step");
 	return answer;
 }
 
 int
 pgr_core_collect(void)
 {
-	int			answer = ready();
+	int answer = ready();
 
 	return answer != PGR_CORE_OK ? answer : checked(pgr_java_collect());
 }
@@ -140,7 +137,7 @@ pgr_core_headroom(void)
 int
 pgr_core_state(uint8_t *out, int32_t capacity)
 {
-	int			answer = ready();
+	int answer = ready();
 
 	return answer != PGR_CORE_OK ? answer : checked(pgr_java_state(out, capacity));
 }
@@ -155,7 +152,7 @@ pgr_core_state(uint8_t *out, int32_t capacity)
 int
 pgr_core_failure(uint8_t *out, int32_t capacity)
 {
-	int32_t		length;
+	int32_t length;
 
 	if (broken == PGR_CORE_OK || capacity <= 0)
 		return 0;

@@ -14,14 +14,14 @@
 #include <stdint.h>
 
 /* what the functions below answer besides a length */
-#define PGR_CORE_OK					0
-#define PGR_CORE_REPLY_TOO_LARGE	(-1)
-#define PGR_CORE_INVARIANT_BROKEN	(-2)
-#define PGR_CORE_STATE_CHANGED		(-3)
-#define PGR_CORE_MALFORMED_EVENT	(-4)
+#define PGR_CORE_OK 0
+#define PGR_CORE_REPLY_TOO_LARGE (-1)
+#define PGR_CORE_INVARIANT_BROKEN (-2)
+#define PGR_CORE_STATE_CHANGED (-3)
+#define PGR_CORE_MALFORMED_EVENT (-4)
 
-#define PGR_CORE_MAX_EVENT			(1024 * 1024)
-#define PGR_CORE_MAX_ACTIONS		(1024 * 1024)
+#define PGR_CORE_MAX_EVENT (1024 * 1024)
+#define PGR_CORE_MAX_ACTIONS (1024 * 1024)
 
 /*
  * The Java heap is address space only: a page costs memory once it is written
@@ -33,10 +33,10 @@
  * The twin test makes the heap smaller, to have more collections in it.
  */
 #ifndef PGR_CORE_HEAP
-#define PGR_CORE_HEAP				(32 * 1024 * 1024)
+#define PGR_CORE_HEAP (32 * 1024 * 1024)
 #endif
-#define PGR_CORE_STEP_HEADROOM		(PGR_CORE_HEAP / 2)
-#define PGR_CORE_GARBAGE			(256 * 1024)
+#define PGR_CORE_STEP_HEADROOM (PGR_CORE_HEAP / 2)
+#define PGR_CORE_GARBAGE (256 * 1024)
 
 /*
  * After a negative answer of any of them the core is never entered again in
@@ -47,13 +47,12 @@
  * Whoever catches these must not call the core again either; it may say so
  * with pgr_core_poison(), which only sets a flag.
  */
-extern int	pgr_core_init(void);
-extern int	pgr_core_step(const uint8_t *event, int32_t len,
-						  uint8_t *actions, int32_t capacity);
-extern int	pgr_core_collect(void);
+extern int pgr_core_init(void);
+extern int pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity);
+extern int pgr_core_collect(void);
 extern int64_t pgr_core_headroom(void);
-extern int	pgr_core_state(uint8_t *out, int32_t capacity);
-extern int	pgr_core_failure(uint8_t *out, int32_t capacity);
+extern int pgr_core_state(uint8_t *out, int32_t capacity);
+extern int pgr_core_failure(uint8_t *out, int32_t capacity);
 extern void pgr_core_poison(void);
 
-#endif							/* PGR_CORE_H */
+#endif /* PGR_CORE_H */

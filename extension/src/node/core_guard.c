@@ -55,7 +55,7 @@ static bool
 arm(void)
 {
 	struct sigaction action;
-	stack_t		stack;
+	stack_t stack;
 
 	memset(&stack, 0, sizeof(stack));
 	stack.ss_size = 64 * 1024;
@@ -94,8 +94,8 @@ death_text(int signal_number)
 static void
 describe(int answer, char *problem, size_t size)
 {
-	uint8		text[512];
-	int			length;
+	uint8 text[512];
+	int length;
 
 	if (died_of != 0)
 	{
@@ -117,8 +117,7 @@ typedef enum Call
 
 /* The one place from which Java is entered. */
 static int
-enter(Call call, const uint8 *event, int32 length, uint8 *actions, int32 capacity,
-	  char *problem, size_t size)
+enter(Call call, const uint8 *event, int32 length, uint8 *actions, int32 capacity, char *problem, size_t size)
 {
 	volatile int answer = PGR_CORE_INVARIANT_BROKEN;
 
@@ -152,9 +151,9 @@ pgr_core_guard_abandon(void)
 bool
 pgr_core_guard_start(char *problem, size_t size)
 {
-	char	   *locale = strdup(setlocale(LC_ALL, NULL));
-	sigset_t	mask;
-	int			answer;
+	char *locale = strdup(setlocale(LC_ALL, NULL));
+	sigset_t mask;
+	int answer;
 
 	if (locale == NULL || !arm())
 	{
@@ -177,10 +176,9 @@ pgr_core_guard_start(char *problem, size_t size)
 }
 
 int32
-pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity,
-			 char *problem, size_t size)
+pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity, char *problem, size_t size)
 {
-	int			answer = enter(CALL_STEP, event, length, actions, capacity, problem, size);
+	int answer = enter(CALL_STEP, event, length, actions, capacity, problem, size);
 
 	return answer < 0 ? -1 : answer;
 }
@@ -188,7 +186,7 @@ pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capa
 int32
 pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size)
 {
-	int			answer = enter(CALL_STATE, NULL, 0, out, capacity, problem, size);
+	int answer = enter(CALL_STATE, NULL, 0, out, capacity, problem, size);
 
 	return answer < 0 ? -1 : answer;
 }
@@ -196,11 +194,10 @@ pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size)
 bool
 pgr_core_guard_tidy(bool idle, char *problem, size_t size)
 {
-	int64		headroom = pgr_core_headroom();
-	int64		garbage = headroom_after_collection - headroom;
+	int64 headroom = pgr_core_headroom();
+	int64 garbage = headroom_after_collection - headroom;
 
-	if (garbage < (idle ? IDLE_GARBAGE : BUSY_GARBAGE) &&
-		headroom >= PGR_CORE_STEP_HEADROOM)
+	if (garbage < (idle ? IDLE_GARBAGE : BUSY_GARBAGE) && headroom >= PGR_CORE_STEP_HEADROOM)
 		return true;
 	if (enter(CALL_COLLECT, NULL, 0, NULL, 0, problem, size) < 0)
 		return false;

@@ -12,9 +12,8 @@
 extern bool pgr_core_guard_start(char *problem, size_t size);
 
 /* The length of the actions, or -1. */
-extern int32 pgr_core_guard_step(const uint8 *event, int32 length,
-						  uint8 *actions, int32 capacity,
-						  char *problem, size_t size);
+extern int32 pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity, char *problem,
+								 size_t size);
 
 /* The length of the state's encoding, or -1. */
 extern int32 pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size);
@@ -28,4 +27,4 @@ extern bool pgr_core_guard_tidy(bool idle, char *problem, size_t size);
 /* In a signal handler: the process leaves, from the middle of a step if need be. */
 extern void pgr_core_guard_abandon(void);
 
-#endif							/* PGR_CORE_GUARD_H */
+#endif /* PGR_CORE_GUARD_H */

@@ -45,8 +45,8 @@
 void
 pgr_loop_step(PgrLoop *loop)
 {
-	char		problem[sizeof(loop->problem)];
-	int32		length;
+	char problem[sizeof(loop->problem)];
+	int32 length;
 
 	if (loop->broken)
 		return;
@@ -57,8 +57,8 @@ pgr_loop_step(PgrLoop *loop)
 		return;
 	}
 	pgr_trace_event(loop->event.data, loop->event.length);
-	length = pgr_core_guard_step(loop->event.data, loop->event.length,
-						  loop->actions, PGR_CORE_MAX_ACTIONS, problem, sizeof(problem));
+	length = pgr_core_guard_step(loop->event.data, loop->event.length, loop->actions, PGR_CORE_MAX_ACTIONS, problem,
+								 sizeof(problem));
 	if (length < 0)
 	{
 		pgr_trace_refusal(problem);
@@ -96,7 +96,7 @@ tell_observation(PgrLoop *loop, int64 now)
 {
 	static PgrObservation seen;
 	static PgrSyncReading sync;
-	bool		news;
+	bool news;
 
 	if (now < next_observation(loop, -SLACK_MS))
 		return;
@@ -120,7 +120,7 @@ tell_observation(PgrLoop *loop, int64 now)
 static void
 tell_seal(PgrLoop *loop, int64 now)
 {
-	bool		closed;
+	bool closed;
 
 	if (!loop->sealing)
 		return;
@@ -142,7 +142,7 @@ tell_answers(PgrLoop *loop)
 	/* A step may add further answers; they are told in the next turn. */
 	for (int n = loop->n_answers; n > 0 && !loop->broken; n--)
 	{
-		PgrAnswer	first = loop->answers[0];
+		PgrAnswer first = loop->answers[0];
 
 		loop->n_answers--;
 		memmove(loop->answers, loop->answers + 1, loop->n_answers * sizeof(PgrAnswer));
@@ -205,7 +205,7 @@ tell_progress(PgrLoop *loop, int64 now)
 {
 	static uint64 told[5] = {PG_UINT64_MAX};
 	PgrWorkShared *work = pgr_work;
-	uint64		seen[5];
+	uint64 seen[5];
 
 	if (!loop->child || now < loop->progress_ms + PROGRESS_EVERY_MS)
 		return;
@@ -229,7 +229,7 @@ static void
 tell_who_waits_to_start(PgrLoop *loop)
 {
 	PgrWorkShared *work = pgr_work;
-	uint32		ended_on = pg_atomic_read_u32(&work->ended_on);
+	uint32 ended_on = pg_atomic_read_u32(&work->ended_on);
 
 	if (!loop->child || loop->broken || ended_on == 0 || pg_atomic_read_u32(&work->answered) != 0)
 		return;
@@ -242,7 +242,7 @@ tell_who_waits_to_start(PgrLoop *loop)
 static void
 tell_settings(PgrLoop *loop)
 {
-	char		why[128];
+	char why[128];
 
 	if (loop->broken || (loop->sync_mode == pgr_sync_mode && loop->sync_standbys == pgr_sync_standbys &&
 						 loop->mismatch_allowed == pgr_allow_collation_mismatch))
@@ -276,8 +276,8 @@ tell_failover_settings(PgrLoop *loop)
 static void
 tell_health(PgrLoop *loop)
 {
-	int64		passed_ms;
-	int64		failing_ms;
+	int64 passed_ms;
+	int64 failing_ms;
 
 	if (loop->child || loop->broken)
 		return;
@@ -330,8 +330,7 @@ refresh_addresses(PgrLoop *loop, int64 now)
 static bool
 is_patient(const PgrLoop *loop, int64 now)
 {
-	return !loop->sealing && now - loop->eventful_ms > CALM_AFTER_MS &&
-		now < loop->rests_until_ms;
+	return !loop->sealing && now - loop->eventful_ms > CALM_AFTER_MS && now < loop->rests_until_ms;
 }
 
 /*
@@ -342,12 +341,12 @@ static void
 wait_for_something(PgrLoop *loop, bool more)
 {
 	struct pollfd fds[PGR_NET_POLL_MAX];
-	int64		now = pgr_now_ms();
-	bool		patient = is_patient(loop, now);
-	int64		until;
-	uint64		count;
-	int			fixed = 0;
-	int			n;
+	int64 now = pgr_now_ms();
+	bool patient = is_patient(loop, now);
+	int64 until;
+	uint64 count;
+	int fixed = 0;
+	int n;
 
 	loop->tick_ms = patient ? Min(pgr_election_timeout / 3, CALM_TICK_MAX_MS) : TICK_MS;
 	until = Min(next_time(loop), next_observation(loop, SLACK_MS));
@@ -359,9 +358,9 @@ wait_for_something(PgrLoop *loop, bool more)
 	if (more || loop->n_answers > 0)
 		until = now;
 
-	fds[fixed++] = (struct pollfd) {.fd = pgr_wake_fd, .events = POLLIN};
+	fds[fixed++] = (struct pollfd){.fd = pgr_wake_fd, .events = POLLIN};
 	if (!loop->child)
-		fds[fixed++] = (struct pollfd) {.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH], .events = POLLIN};
+		fds[fixed++] = (struct pollfd){.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH], .events = POLLIN};
 	n = fixed + pgr_connections_poll_set(fds + fixed, PGR_NET_POLL_MAX - fixed, patient, loop->leader);
 	if (poll(fds, n, (int) Max(Min(until - now, loop->tick_ms + SLACK_MS), 0)) < 0)
 	{
@@ -374,8 +373,7 @@ wait_for_something(PgrLoop *loop, bool more)
 	if (!loop->child && fds[1].revents != 0)
 	{
 		/* Backends outlive their postmaster, and nobody renews their lease now. */
-		pgr_fence_set_lease(0, (int64) pg_atomic_read_u64(&pgr_fence->term),
-							"the postmaster is gone", true);
+		pgr_fence_set_lease(0, (int64) pg_atomic_read_u64(&pgr_fence->term), "the postmaster is gone", true);
 		pgr_loop_fail(loop, "the postmaster is gone");
 	}
 	pgr_connections_handle(fds + fixed, n - fixed, pgr_now_ms());
@@ -384,9 +382,9 @@ wait_for_something(PgrLoop *loop, bool more)
 static void
 turn(PgrLoop *loop)
 {
-	char		problem[sizeof(loop->problem)];
-	int64		now = pgr_now_ms();
-	bool		more;
+	char problem[sizeof(loop->problem)];
+	int64 now = pgr_now_ms();
+	bool more;
 
 	pgr_loop_heartbeat(now);
 	refresh_addresses(loop, now);

@@ -16,64 +16,64 @@
 /* A task that was answered here and now; the core hears of it next. */
 typedef struct PgrAnswer
 {
-	int			task;
-	bool		ok;
-	char		detail[PGR_TASK_DETAIL_SIZE];
+	int task;
+	bool ok;
+	char detail[PGR_TASK_DETAIL_SIZE];
 } PgrAnswer;
 
 typedef struct PgrLoop
 {
-	bool		child;			/* the pre-start child: there is no Postgres */
-	bool		broken;			/* leave: "problem" says why */
-	char		problem[640];
+	bool child;	 /* the pre-start child: there is no Postgres */
+	bool broken; /* leave: "problem" says why */
+	char problem[640];
 
-	int64		wake_at_ms;		/* what the core asked for */
-	int64		tick_ms;		/* between two looks at the server */
-	int64		often_until_ms; /* until then there are more, as the core asked */
-	int64		time_told_ms;	/* the last TimePassed */
-	int64		stepped_ms;		/* the last event of any kind */
-	int64		eventful_ms;	/* the last one in which something went on, as the core sees it */
-	int64		rests_until_ms;	/* until then only the leader's messages wake it */
-	int			leader;			/* index in pgr_config.nodes; -1: nobody, or this node */
-	int64		observed_ms;
-	int64		addresses_ms;
-	int64		progress_ms;
+	int64 wake_at_ms;	  /* what the core asked for */
+	int64 tick_ms;		  /* between two looks at the server */
+	int64 often_until_ms; /* until then there are more, as the core asked */
+	int64 time_told_ms;	  /* the last TimePassed */
+	int64 stepped_ms;	  /* the last event of any kind */
+	int64 eventful_ms;	  /* the last one in which something went on, as the core sees it */
+	int64 rests_until_ms; /* until then only the leader's messages wake it */
+	int leader;			  /* index in pgr_config.nodes; -1: nobody, or this node */
+	int64 observed_ms;
+	int64 addresses_ms;
+	int64 progress_ms;
 
-	int			sync_mode;		/* as told */
-	int			sync_standbys;	/* as read; what is wrong is not told */
-	int			standbys_told;
-	bool		mismatch_allowed;
-	int			priority;
-	int			crash_restart_grace;
-	int			max_failover_lag;
-	bool		health_passed;
-	int64		health_failing_ms;
-	int			health_grace;
-	int64		slots_told_ms;
-	uint32		n_slots_told;	/* in "seen", when they were told */
-	uint32		other_cluster;	/* version of what is known of it, as told */
-	uint32		next_start;		/* version of what waits for it, as told */
+	int sync_mode;	   /* as told */
+	int sync_standbys; /* as read; what is wrong is not told */
+	int standbys_told;
+	bool mismatch_allowed;
+	int priority;
+	int crash_restart_grace;
+	int max_failover_lag;
+	bool health_passed;
+	int64 health_failing_ms;
+	int health_grace;
+	int64 slots_told_ms;
+	uint32 n_slots_told;  /* in "seen", when they were told */
+	uint32 other_cluster; /* version of what is known of it, as told */
+	uint32 next_start;	  /* version of what waits for it, as told */
 
-	bool		sealing;
-	int64		seal_term;
-	int64		seal_until_ms;
+	bool sealing;
+	int64 seal_term;
+	int64 seal_until_ms;
 
-	PgrRestartMode restart;		/* asked for by the core, not yet begun */
-	int64		restart_by_ms;
+	PgrRestartMode restart; /* asked for by the core, not yet begun */
+	int64 restart_by_ms;
 
-	int			n_answers;
-	PgrAnswer	answers[PGR_ANSWERS_MAX];
+	int n_answers;
+	PgrAnswer answers[PGR_ANSWERS_MAX];
 
-	bool		quorum;			/* the core said last that commits wait for one */
-	bool		tell_anyway;	/* the next one, also if it is the same */
-	PgrObservation seen;		/* the last one that was told */
-	PgrSyncReading sync;		/* the same */
-	PgrWriter	event;
-	uint8	   *actions;
+	bool quorum;		 /* the core said last that commits wait for one */
+	bool tell_anyway;	 /* the next one, also if it is the same */
+	PgrObservation seen; /* the last one that was told */
+	PgrSyncReading sync; /* the same */
+	PgrWriter event;
+	uint8 *actions;
 } PgrLoop;
 
 /* The caller decides when the loop ends, and is told at each turn. */
-typedef bool (*PgrLoopGoesOn) (void);
+typedef bool (*PgrLoopGoesOn)(void);
 
 /*
  * Runs until "goes_on" says no, or until something makes it impossible to
@@ -113,4 +113,4 @@ extern void pgr_actions_restart(PgrLoop *loop);
 /* At its start: an order that a node worker before this one gave, and the restart for it did not come. */
 extern void pgr_actions_resume(PgrLoop *loop);
 
-#endif							/* PGR_LOOP_H */
+#endif /* PGR_LOOP_H */

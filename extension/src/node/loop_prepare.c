@@ -30,7 +30,7 @@
 void
 pgr_loop_heartbeat(int64 now)
 {
-	int			ms = PGR_STUCK_AFTER_MS;
+	int ms = PGR_STUCK_AFTER_MS;
 	struct itimerspec alarm = {.it_value = {ms / 1000, (ms % 1000) * 1000000L}};
 
 	(void) timerfd_settime(pgr_stuck_fd, 0, &alarm, NULL);
@@ -41,12 +41,12 @@ pgr_loop_heartbeat(int64 now)
 static bool
 take_lock(PgrLoop *loop, PgrLoopGoesOn goes_on)
 {
-	int64		since = pgr_now_ms();
-	int64		logged = 0;
+	int64 since = pgr_now_ms();
+	int64 logged = 0;
 
 	while (!pgr_state_directory_lock(loop->problem, sizeof(loop->problem)))
 	{
-		int64		now = pgr_now_ms();
+		int64 now = pgr_now_ms();
 		struct pollfd wake = {.fd = pgr_wake_fd, .events = POLLIN};
 
 		pgr_loop_heartbeat(now);
@@ -54,9 +54,8 @@ take_lock(PgrLoop *loop, PgrLoopGoesOn goes_on)
 		{
 			logged = now;
 			pgr_finding_set(PGR_FINDING_STORE, loop->problem);
-			ereport(LOG,
-					(errmsg("pg_replica does not vote: %s", loop->problem),
-					 errhint("Two servers must not have the same pg_replica.state_dir.")));
+			ereport(LOG, (errmsg("pg_replica does not vote: %s", loop->problem),
+						  errhint("Two servers must not have the same pg_replica.state_dir.")));
 		}
 		if (!goes_on())
 			return false;
@@ -68,10 +67,10 @@ take_lock(PgrLoop *loop, PgrLoopGoesOn goes_on)
 bool
 pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 {
-	char	   *problem = loop->problem;
-	size_t		size = sizeof(loop->problem);
-	int64		start_number;
-	int64		seed;
+	char *problem = loop->problem;
+	size_t size = sizeof(loop->problem);
+	int64 start_number;
+	int64 seed;
 
 	loop->event.data = malloc(PGR_CORE_MAX_EVENT);
 	loop->event.capacity = PGR_CORE_MAX_EVENT;
@@ -106,8 +105,7 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 		snprintf(problem, size, "no random number could be made");
 		return false;
 	}
-	if (!pgr_core_guard_start(problem, size) ||
-		!pgr_border_start_event(&loop->event, seed, loop->child, problem, size))
+	if (!pgr_core_guard_start(problem, size) || !pgr_border_start_event(&loop->event, seed, loop->child, problem, size))
 		return false;
 	loop->sync_mode = pgr_sync_mode;
 	loop->sync_standbys = loop->standbys_told = pgr_sync_standbys;

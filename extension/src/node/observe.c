@@ -51,26 +51,26 @@
 /* What is slow to find out, and for what it was found out. */
 static struct
 {
-	TimeLineID	timeline;		/* parent and fork are of this one */
-	TimeLineID	parent;
-	XLogRecPtr	fork;
-	TimeLineID	checkpoint_on;	/* a checkpoint was seen on this one */
-	bool		consistent;
-	XLogRecPtr	minimum;		/* recovery point, 0: not read yet */
-	int64		control_read_ms;
-	XLogRecPtr	oldest;
-	int64		identity_seen_ms;
-	struct stat identity_file;	/* zeros: there was none */
-	uint32		identity_length;
-	uint8		identity[PGR_IDENTITY_MAX];
-	uint32		n_slots;
-	char		slots[PGR_OBSERVED_SLOTS][PGR_NAME_SIZE];
+	TimeLineID timeline; /* parent and fork are of this one */
+	TimeLineID parent;
+	XLogRecPtr fork;
+	TimeLineID checkpoint_on; /* a checkpoint was seen on this one */
+	bool consistent;
+	XLogRecPtr minimum; /* recovery point, 0: not read yet */
+	int64 control_read_ms;
+	XLogRecPtr oldest;
+	int64 identity_seen_ms;
+	struct stat identity_file; /* zeros: there was none */
+	uint32 identity_length;
+	uint8 identity[PGR_IDENTITY_MAX];
+	uint32 n_slots;
+	char slots[PGR_OBSERVED_SLOTS][PGR_NAME_SIZE];
 	enum
 	{
 		CONSENT_UNKNOWN,
 		CONSENT_MISSING,
 		CONSENT_GIVEN
-	}			consent;
+	} consent;
 } known;
 
 /* The file is replaced, never written to. */
@@ -81,15 +81,14 @@ identity_is_another(void)
 
 	if (stat(PGR_IDENTITY_FILE, &known.identity_file) != 0)
 		memset(&known.identity_file, 0, sizeof(known.identity_file));
-	return before.st_ino != known.identity_file.st_ino ||
-		before.st_mtim.tv_sec != known.identity_file.st_mtim.tv_sec ||
-		before.st_mtim.tv_nsec != known.identity_file.st_mtim.tv_nsec;
+	return before.st_ino != known.identity_file.st_ino || before.st_mtim.tv_sec != known.identity_file.st_mtim.tv_sec ||
+		   before.st_mtim.tv_nsec != known.identity_file.st_mtim.tv_nsec;
 }
 
 static void
 look_at_identity(PgrObservation *out)
 {
-	int64		now = pgr_now_ms();
+	int64 now = pgr_now_ms();
 
 	if (known.identity_seen_ms == 0 || now - known.identity_seen_ms >= FILE_INTERVAL_MS)
 	{
@@ -116,7 +115,7 @@ static bool
 is_consistent(XLogRecPtr replayed)
 {
 	ControlFileData *control;
-	bool		crc_ok = false;
+	bool crc_ok = false;
 
 	if (known.consistent || HotStandbyActive())
 		return known.consistent = true;
@@ -126,8 +125,7 @@ is_consistent(XLogRecPtr replayed)
 		return false;
 	known.control_read_ms = pgr_now_ms();
 	control = get_controlfile(".", &crc_ok);
-	if (crc_ok && !control->backupEndRequired &&
-		XLogRecPtrIsInvalid(control->backupStartPoint) &&
+	if (crc_ok && !control->backupEndRequired && XLogRecPtrIsInvalid(control->backupStartPoint) &&
 		control->minRecoveryPoint <= replayed)
 		known.consistent = true;
 	pfree(control);
@@ -144,8 +142,7 @@ phase_now(XLogRecPtr replayed)
 	if (is_consistent(replayed))
 		return PGR_POSTGRES_STANDBY;
 	/* Only promotion removes the file, and every start puts it in place. */
-	return pgr_file_exists(STANDBY_SIGNAL_FILE) ? PGR_POSTGRES_STARTING :
-		PGR_POSTGRES_CRASH_RECOVERY;
+	return pgr_file_exists(STANDBY_SIGNAL_FILE) ? PGR_POSTGRES_STARTING : PGR_POSTGRES_CRASH_RECOVERY;
 }
 
 /* These two events are the startup process's alone. */
@@ -154,12 +151,11 @@ startup_waits_for_wal(void)
 {
 	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
 	{
-		PGPROC	   *proc = &ProcGlobal->allProcs[MaxBackends + i];
-		uint32		event = *(volatile uint32 *) &proc->wait_event_info;
+		PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
+		uint32 event = *(volatile uint32 *) &proc->wait_event_info;
 
 		if (proc->pid != 0 &&
-			(event == WAIT_EVENT_RECOVERY_WAL_STREAM ||
-			 event == WAIT_EVENT_RECOVERY_RETRIEVE_RETRY_INTERVAL))
+			(event == WAIT_EVENT_RECOVERY_WAL_STREAM || event == WAIT_EVENT_RECOVERY_RETRIEVE_RETRY_INTERVAL))
 			return true;
 	}
 	return false;
@@ -168,10 +164,9 @@ startup_waits_for_wal(void)
 static void
 look_at_standby(PgrObservation *out)
 {
-	TimeLineID	replayed_on = 0,
-				received_on = 0;
-	XLogRecPtr	received;
-	bool		waits;
+	TimeLineID replayed_on = 0, received_on = 0;
+	XLogRecPtr received;
+	bool waits;
 
 	/*
 	 * In this order: what is received after the look at the startup process
@@ -183,9 +178,9 @@ look_at_standby(PgrObservation *out)
 	received = GetWalRcvFlushRecPtr(NULL, &received_on);
 	out->flushed_lsn = Max(out->replayed_lsn, received);
 	out->timeline = replayed_on;
-	out->end_of_wal_proven = waits && !XLogRecPtrIsInvalid(out->replayed_lsn) &&
-		(received <= out->replayed_lsn ||
-		 !pgr_wal_record_follows(out->replayed_lsn, received, received_on));
+	out->end_of_wal_proven =
+		waits && !XLogRecPtrIsInvalid(out->replayed_lsn) &&
+		(received <= out->replayed_lsn || !pgr_wal_record_follows(out->replayed_lsn, received, received_on));
 	/* There is none, and a standby would wait for it for ever: a clone replaces this data. */
 	if (pg_atomic_read_u32(&pgr_work->lacks_checkpoint) != 0)
 		out->end_of_wal_proven = true;
@@ -207,8 +202,7 @@ look_at_history(PgrObservation *out)
 {
 	if (known.timeline != out->timeline)
 	{
-		if (out->timeline > 1 &&
-			pgr_history_read(out->timeline, &known.parent, &known.fork) != PGR_HISTORY_REAL)
+		if (out->timeline > 1 && pgr_history_read(out->timeline, &known.parent, &known.fork) != PGR_HISTORY_REAL)
 		{
 			/* Not written yet: look again the next time. */
 			known.timeline = 0;
@@ -229,11 +223,10 @@ look_at_history(PgrObservation *out)
 static void
 look_at_checkpoint(PgrObservation *out)
 {
-	if (known.checkpoint_on != out->timeline &&
-		LWLockConditionalAcquire(ControlFileLock, LW_SHARED))
+	if (known.checkpoint_on != out->timeline && LWLockConditionalAcquire(ControlFileLock, LW_SHARED))
 	{
-		XLogRecPtr	redo;
-		TimeLineID	timeline;
+		XLogRecPtr redo;
+		TimeLineID timeline;
 
 		GetOldestRestartPoint(&redo, &timeline);
 		LWLockRelease(ControlFileLock);
@@ -245,9 +238,9 @@ look_at_checkpoint(PgrObservation *out)
 static bool
 oldest_segment(const char *directory, const char *name, void *argument)
 {
-	TimeLineID	timeline;
-	XLogSegNo	segment;
-	XLogSegNo  *oldest = argument;
+	TimeLineID timeline;
+	XLogSegNo segment;
+	XLogSegNo *oldest = argument;
 
 	if (!IsXLogFileName(name))
 		return true;
@@ -260,13 +253,13 @@ oldest_segment(const char *directory, const char *name, void *argument)
 static void
 look_at_oldest_wal(PgrObservation *out)
 {
-	XLogSegNo	removed = Max(XLogGetLastRemovedSegno(), pgr_wal_room_removed());
+	XLogSegNo removed = Max(XLogGetLastRemovedSegno(), pgr_wal_room_removed());
 
 	if (removed != 0)
 		XLogSegNoOffsetToRecPtr(removed + 1, 0, wal_segment_size, known.oldest);
 	else if (XLogRecPtrIsInvalid(known.oldest))
 	{
-		XLogSegNo	segment = 0;
+		XLogSegNo segment = 0;
 
 		if (pgr_file_each_in(XLOGDIR, oldest_segment, &segment) && segment != 0)
 			XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, known.oldest);
@@ -284,8 +277,7 @@ static void
 look_at_slots(PgrObservation *out)
 {
 	StaticAssertStmt(sizeof(NameData) == PGR_NAME_SIZE, "a slot's name, padded with zeros, is copied as it is");
-	if (ReplicationSlotCtl != NULL &&
-		LWLockConditionalAcquire(ReplicationSlotControlLock, LW_SHARED))
+	if (ReplicationSlotCtl != NULL && LWLockConditionalAcquire(ReplicationSlotControlLock, LW_SHARED))
 	{
 		known.n_slots = 0;
 		for (int i = 0; i < max_replication_slots && known.n_slots < PGR_OBSERVED_SLOTS; i++)
@@ -293,8 +285,7 @@ look_at_slots(PgrObservation *out)
 			ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 
 			/* A lost slot keeps no WAL: it is as good as absent. */
-			if (slot->in_use && SlotIsPhysical(slot) &&
-				slot->data.persistency == RS_PERSISTENT && !PgrSlotIsLost(slot))
+			if (slot->in_use && SlotIsPhysical(slot) && slot->data.persistency == RS_PERSISTENT && !PgrSlotIsLost(slot))
 				memcpy(known.slots[known.n_slots++], &slot->data.name, sizeof(NameData));
 		}
 		LWLockRelease(ReplicationSlotControlLock);
@@ -307,9 +298,8 @@ look_at_slots(PgrObservation *out)
 static int
 compare_receivers(const void *a, const void *b)
 {
-	const PgrObservedReceiver *left = a,
-			   *right = b;
-	int			order = strcmp(left->application_name, right->application_name);
+	const PgrObservedReceiver *left = a, *right = b;
+	int order = strcmp(left->application_name, right->application_name);
 
 	if (order != 0)
 		return order;
@@ -323,17 +313,18 @@ is_of_a_follower(const char *name)
 	return strncmp(name, PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0;
 }
 
-/* Of the cluster's own standbys, and of those that follow it; whoever else receives, and how many do, must not hide them. */
+/* Of the cluster's own standbys, and of those that follow it; whoever else receives, and how many do, must not hide
+ * them. */
 static void
 look_at_receivers(PgrObservation *out)
 {
 	for (int i = 0; WalSndCtl != NULL && i < max_wal_senders && out->n_receivers < PGR_OBSERVED_RECEIVERS; i++)
 	{
-		WalSnd	   *sender = &WalSndCtl->walsnds[i];
+		WalSnd *sender = &WalSndCtl->walsnds[i];
 		PgrObservedReceiver *receiver = &out->receivers[out->n_receivers];
 		PgrSyncReader *reader;
 		WalSndState state;
-		pid_t		pid;
+		pid_t pid;
 
 		SpinLockAcquire(&sender->mutex);
 		pid = sender->pid;
@@ -359,8 +350,8 @@ has_consent(const PgrObservation *out)
 	ControlFileData control;
 
 	if (known.consent == CONSENT_UNKNOWN && pgr_control_read(XLOG_CONTROL_FILE, &control))
-		known.consent = pgr_consent_given(out->system_identifier, control.checkPointCopy.time) ?
-			CONSENT_GIVEN : CONSENT_MISSING;
+		known.consent =
+			pgr_consent_given(out->system_identifier, control.checkPointCopy.time) ? CONSENT_GIVEN : CONSENT_MISSING;
 	return known.consent == CONSENT_GIVEN;
 }
 
@@ -372,14 +363,14 @@ static bool
 is_pristine(const PgrObservation *out)
 {
 	return (out->timeline == 1 && PgrNextOid() <= FirstNormalObjectId) ||
-		(out->identity_length == 0 && has_consent(out));
+		   (out->identity_length == 0 && has_consent(out));
 }
 
 static uint32
 flags_now(const PgrObservation *out)
 {
-	char		why[PGR_TASK_DETAIL_SIZE];
-	uint32		flags = 0;
+	char why[PGR_TASK_DETAIL_SIZE];
+	uint32 flags = 0;
 
 	if (pg_atomic_read_u32(&pgr_work->foreign_label) != 0)
 		flags |= PGR_FLAG_BACKUP_LABEL;
@@ -400,7 +391,7 @@ static void
 observe_server(void *argument)
 {
 	PgrObservation *out = argument;
-	TimeLineID	timeline;
+	TimeLineID timeline;
 
 	out->system_identifier = GetSystemIdentifier();
 	out->phase = phase_now(GetXLogReplayRecPtr(&timeline));
@@ -420,7 +411,7 @@ void
 pgr_observe(PgrObservation *out)
 {
 	PgrUpstream upstream;
-	char		error[256];
+	char error[256];
 
 	memset(out, 0, offsetof(PgrObservation, slots));
 	look_at_identity(out);
@@ -450,6 +441,6 @@ bool
 pgr_observed_the_same(const PgrObservation *a, const PgrObservation *b)
 {
 	return memcmp(a, b, offsetof(PgrObservation, slots)) == 0 &&
-		memcmp(a->slots, b->slots, a->n_slots * sizeof(a->slots[0])) == 0 &&
-		memcmp(a->receivers, b->receivers, a->n_receivers * sizeof(a->receivers[0])) == 0;
+		   memcmp(a->slots, b->slots, a->n_slots * sizeof(a->slots[0])) == 0 &&
+		   memcmp(a->receivers, b->receivers, a->n_receivers * sizeof(a->receivers[0])) == 0;
 }

@@ -35,27 +35,25 @@ static bool
 number_is_free(TimeLineID wanted, char *error, size_t error_size)
 {
 	const TimeLineID *number;
-	int			n = pgr_histories(&number);
+	int n = pgr_histories(&number);
 
 	if (n < 0)
 	{
-		snprintf(error, error_size, "could not read directory \"%s\": %s",
-				 XLOGDIR, strerror(errno));
+		snprintf(error, error_size, "could not read directory \"%s\": %s", XLOGDIR, strerror(errno));
 		return false;
 	}
 	for (int i = 0; i < n; i++)
 	{
-		TimeLineID	parent;
-		XLogRecPtr	fork;
-		char		path[MAXPGPATH];
+		TimeLineID parent;
+		XLogRecPtr fork;
+		char path[MAXPGPATH];
 
 		if (number[i] < wanted)
 			continue;
 		if (pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_REAL)
 		{
-			snprintf(error, error_size,
-					 "timeline %u cannot be used: a history of timeline %u exists in \"%s\"",
-					 wanted, number[i], XLOGDIR);
+			snprintf(error, error_size, "timeline %u cannot be used: a history of timeline %u exists in \"%s\"", wanted,
+					 number[i], XLOGDIR);
 			return false;
 		}
 		TLHistoryFilePath(path, number[i]);
@@ -69,8 +67,8 @@ place_placeholders(TimeLineID current, TimeLineID wanted, char *error, size_t er
 {
 	for (TimeLineID number = current + 1; number < wanted; number++)
 	{
-		char		path[MAXPGPATH];
-		char		text[256];
+		char path[MAXPGPATH];
+		char text[256];
 
 		TLHistoryFilePath(path, number);
 		if (pgr_file_exists(path))
@@ -94,14 +92,14 @@ static TimeLineID
 lost_timeline(TimeLineID current, XLogRecPtr replayed, TimeLineID wanted)
 {
 	const TimeLineID *number;
-	int			n = pgr_histories(&number);
-	TimeLineID	received_on = 0;
-	XLogRecPtr	received = GetWalRcvFlushRecPtr(NULL, &received_on);
+	int n = pgr_histories(&number);
+	TimeLineID received_on = 0;
+	XLogRecPtr received = GetWalRcvFlushRecPtr(NULL, &received_on);
 
 	for (int i = 0; i < n; i++)
 	{
-		TimeLineID	parent;
-		XLogRecPtr	fork;
+		TimeLineID parent;
+		XLogRecPtr fork;
 
 		if (number[i] > current && number[i] < wanted &&
 			pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_REAL && fork > replayed &&
@@ -115,7 +113,7 @@ lost_timeline(TimeLineID current, XLogRecPtr replayed, TimeLineID wanted)
 static bool
 make_signal_file(void)
 {
-	int			fd = open(PROMOTE_SIGNAL_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+	int fd = open(PROMOTE_SIGNAL_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
 
 	return fd >= 0 && close(fd) == 0;
 }
@@ -131,10 +129,8 @@ pgr_promotion_withdraw(void)
 bool
 pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, size_t error_size)
 {
-	TimeLineID	current = 0,
-				lost;
-	XLogRecPtr	replayed,
-				received = GetWalRcvFlushRecPtr(NULL, NULL);
+	TimeLineID current = 0, lost;
+	XLogRecPtr replayed, received = GetWalRcvFlushRecPtr(NULL, NULL);
 
 	if (!RecoveryInProgress())
 	{
@@ -149,8 +145,8 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	}
 	if (timeline - current > PGR_HISTORIES_MAX)
 	{
-		snprintf(error, error_size, "timeline %u is more than %d above this server's timeline %u",
-				 timeline, PGR_HISTORIES_MAX, current);
+		snprintf(error, error_size, "timeline %u is more than %d above this server's timeline %u", timeline,
+				 PGR_HISTORIES_MAX, current);
 		return false;
 	}
 	pgr_promotion_withdraw();

@@ -23,4 +23,4 @@ extern bool pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char
  */
 extern void pgr_promotion_withdraw(void);
 
-#endif							/* PGR_PROMOTE_H */
+#endif /* PGR_PROMOTE_H */

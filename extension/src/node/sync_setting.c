@@ -31,14 +31,14 @@
 bool
 pgr_sync_standbys_are_wrong(int n_nodes, bool witness, int standbys, char *why, size_t size)
 {
-	int			minority = (n_nodes - 1) / 2;
-	int			most = n_nodes - 1 - (witness ? 1 : 0);
+	int minority = (n_nodes - 1) / 2;
+	int most = n_nodes - 1 - (witness ? 1 : 0);
 
 	if (standbys == 0 || n_nodes == 0 || (standbys >= minority && standbys <= most))
 		return false;
 	if (standbys < minority)
-		snprintf(why, size, "a majority of %d nodes can leave out %d, and with them every copy of a commit",
-				 n_nodes, minority);
+		snprintf(why, size, "a majority of %d nodes can leave out %d, and with them every copy of a commit", n_nodes,
+				 minority);
 	else
 		snprintf(why, size, "there are only %d nodes to wait for", most);
 	return true;
@@ -52,7 +52,7 @@ pgr_sync_standbys_are_wrong(int n_nodes, bool witness, int standbys, char *why, 
 static uint32
 rounds_with(PgrSyncReader *reader, uint64 stamp)
 {
-	uint32		rounds;
+	uint32 rounds;
 
 	if (pg_atomic_read_u64(&reader->stamp) != stamp)
 		return 0;
@@ -72,10 +72,10 @@ static bool
 look_at_sender(WalSnd *sender, uint64 stamp, PgrSyncSender *out)
 {
 	PgrSyncReader *reader;
-	pid_t		pid;
+	pid_t pid;
 	WalSndState state;
-	int			priority;
-	bool		has_read;
+	int priority;
+	bool has_read;
 
 	SpinLockAcquire(&sender->mutex);
 	pid = sender->pid;
@@ -122,8 +122,8 @@ void
 pgr_sync_look(PgrSyncReading *out)
 {
 	PgrSyncShared *sync = pgr_sync;
-	uint64		stamp;
-	uint64		read;
+	uint64 stamp;
+	uint64 read;
 
 	memset(out, 0, offsetof(PgrSyncReading, senders));
 	SpinLockAcquire(&sync->mutex);
@@ -147,7 +147,7 @@ bool
 pgr_sync_looks_the_same(const PgrSyncReading *a, const PgrSyncReading *b)
 {
 	return memcmp(a, b, offsetof(PgrSyncReading, senders)) == 0 &&
-		memcmp(a->senders, b->senders, a->n_senders * sizeof(a->senders[0])) == 0;
+		   memcmp(a->senders, b->senders, a->n_senders * sizeof(a->senders[0])) == 0;
 }
 
 /* No other process writes it. */
@@ -179,7 +179,7 @@ void
 pgr_sync_want(const char *text, bool again)
 {
 	PgrSyncShared *sync = pgr_sync;
-	bool		found;
+	bool found;
 
 	SpinLockAcquire(&sync->mutex);
 	found = is_in_the_file(sync, text);
@@ -191,8 +191,8 @@ pgr_sync_want(const char *text, bool again)
 		sync->generation = (uint32) pgr_sync_generation;
 		sync->asked = sync->written = 1;
 	}
-	else if (sync->asked == 0 || strcmp(sync->wanted, text) != 0 ||
-			 sync->failed == sync->asked || (again && sync->written == sync->asked))
+	else if (sync->asked == 0 || strcmp(sync->wanted, text) != 0 || sync->failed == sync->asked ||
+			 (again && sync->written == sync->asked))
 	{
 		strlcpy(sync->wanted, text, sizeof(sync->wanted));
 		sync->asked++;
@@ -212,7 +212,7 @@ pgr_sync_read_again(void)
 void
 pgr_sync_warn(const char *laggard)
 {
-	ereport(LOG,
-			(errmsg("pg_replica has written synchronous_standby_names, and %s does not use it yet", laggard),
-			 errhint("An error in the configuration files keeps the server from reading them, and a value on its command line wins over them.")));
+	ereport(LOG, (errmsg("pg_replica has written synchronous_standby_names, and %s does not use it yet", laggard),
+				  errhint("An error in the configuration files keeps the server from reading them, and a value on its "
+						  "command line wins over them.")));
 }

@@ -15,21 +15,21 @@
 /* The fields mirror docs/internals/border.md. */
 typedef struct PgrSyncSender
 {
-	char		name[PGR_NAME_SIZE];
-	bool		streams;
-	bool		counts;
-	bool		has_read;
+	char name[PGR_NAME_SIZE];
+	bool streams;
+	bool counts;
+	bool has_read;
 } PgrSyncSender;
 
 typedef struct PgrSyncReading
 {
-	uint64		asked;			/* another one: another text, or the same once more */
-	bool		written;
-	bool		overwritten;
-	uint32		generation;
-	uint32		postmaster;
-	uint32		checkpointer;
-	uint32		n_senders;
+	uint64 asked; /* another one: another text, or the same once more */
+	bool written;
+	bool overwritten;
+	uint32 generation;
+	uint32 postmaster;
+	uint32 checkpointer;
+	uint32 n_senders;
 
 	/* behind the counted ones there may be anything */
 	PgrSyncSender senders[PGR_SYNC_SENDERS];
@@ -51,7 +51,6 @@ extern void pgr_sync_read_again(void);
 extern void pgr_sync_warn(const char *laggard);
 
 /* Why so many standbys cannot be waited for with these nodes; false: they can. */
-extern bool pgr_sync_standbys_are_wrong(int n_nodes, bool witness, int standbys,
-										char *why, size_t size);
+extern bool pgr_sync_standbys_are_wrong(int n_nodes, bool witness, int standbys, char *why, size_t size);
 
-#endif							/* PGR_SYNC_H */
+#endif /* PGR_SYNC_H */

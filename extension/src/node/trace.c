@@ -36,18 +36,17 @@
 #define KIND_STATE 4
 #define RECORD_HEAD 5
 
-static int	trace_fd = -1;
+static int trace_fd = -1;
 static uint8 buffer[BUFFER_SIZE];
 static int32 buffered = 0;
 static int64 trace_size = 0;
 static int64 flushed_ms = 0;
-static int	events = 0;
+static int events = 0;
 
 static void
 give_up(const char *why)
 {
-	ereport(LOG,
-			(errmsg("pg_replica stops recording \"%s\": %s", pgr_trace_file, why)));
+	ereport(LOG, (errmsg("pg_replica stops recording \"%s\": %s", pgr_trace_file, why)));
 	close(trace_fd);
 	trace_fd = -1;
 }
@@ -55,11 +54,11 @@ give_up(const char *why)
 static void
 flush(void)
 {
-	int32		done = 0;
+	int32 done = 0;
 
 	while (trace_fd >= 0 && done < buffered)
 	{
-		ssize_t		n = write(trace_fd, buffer + done, buffered - done);
+		ssize_t n = write(trace_fd, buffer + done, buffered - done);
 
 		if (n > 0)
 			done += (int32) n;
@@ -74,7 +73,7 @@ put(const uint8 *bytes, int32 length)
 {
 	while (trace_fd >= 0 && length > 0)
 	{
-		int32		n = Min(length, BUFFER_SIZE - buffered);
+		int32 n = Min(length, BUFFER_SIZE - buffered);
 
 		memcpy(buffer + buffered, bytes, n);
 		buffered += n;
@@ -88,7 +87,7 @@ put(const uint8 *bytes, int32 length)
 static void
 record(uint8 kind, const uint8 *bytes, int32 length)
 {
-	uint8		head[RECORD_HEAD];
+	uint8 head[RECORD_HEAD];
 
 	head[0] = kind;
 	pgr_store_u32(head + 1, (uint32) length);
@@ -132,8 +131,8 @@ name_of(char *path, int life)
 static void
 keep_former_lives(void)
 {
-	char		from[MAXPGPATH];
-	char		to[MAXPGPATH];
+	char from[MAXPGPATH];
+	char to[MAXPGPATH];
 
 	for (int life = FORMER_LIVES; life > 0; life--)
 	{
@@ -148,7 +147,7 @@ void
 pgr_trace_begin(bool child)
 {
 	static const uint8 head[] = {'P', 'G', 'R', 'T', 'R', 'A', 'C', 'E', 0, 0, 0, VERSION};
-	char		text[256];
+	char text[256];
 
 	if (pgr_trace_file[0] == '\0')
 		return;

@@ -22,4 +22,4 @@ extern void pgr_trace_state(const uint8 *state, int32 length);
 extern void pgr_trace_rest(int64 now);
 extern void pgr_trace_end(void);
 
-#endif							/* PGR_TRACE_H */
+#endif /* PGR_TRACE_H */

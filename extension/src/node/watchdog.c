@@ -31,12 +31,12 @@
 
 typedef struct Watch
 {
-	uint32		pid;			/* of the worker that seems to be stuck */
-	int64		heartbeat_ms;	/* at which it seems to be stuck */
-	int64		suspected_ms;	/* 0: not suspected */
-	int64		thawed_ms;		/* 0: SIGCONT was not sent */
-	int64		told_ms;		/* 0: SIGTERM was not sent */
-	bool		logged;
+	uint32 pid;			/* of the worker that seems to be stuck */
+	int64 heartbeat_ms; /* at which it seems to be stuck */
+	int64 suspected_ms; /* 0: not suspected */
+	int64 thawed_ms;	/* 0: SIGCONT was not sent */
+	int64 told_ms;		/* 0: SIGTERM was not sent */
+	bool logged;
 } Watch;
 
 static void
@@ -50,9 +50,8 @@ static void
 tell_to_leave(Watch *watch, int64 now)
 {
 	if (!watch->logged)
-		ereport(LOG,
-				(errmsg("pg_replica node worker (PID %u) has been stuck for %lld ms and is told to leave",
-						watch->pid, (long long) (now - watch->heartbeat_ms))));
+		ereport(LOG, (errmsg("pg_replica node worker (PID %u) has been stuck for %lld ms and is told to leave",
+							 watch->pid, (long long) (now - watch->heartbeat_ms))));
 	watch->logged = true;
 	watch->told_ms = now;
 	pg_atomic_write_u32(&pgr_worker->leave_now, 1);
@@ -88,12 +87,12 @@ static int64
 look(Watch *watch, int64 begun)
 {
 	PgrWorkerShared *worker = pgr_worker;
-	int64		heartbeat = (int64) pg_atomic_read_u64(&worker->heartbeat_ms);
-	uint32		pid;
-	int64		now = pgr_now_ms();
-	int64		period = PGR_STUCK_AFTER_MS;
-	bool		storing = pg_atomic_read_u32(&worker->storing) != 0;
-	int64		limit = storing ? Max(PATIENCE_WITH_DISK_MS, period) : period;
+	int64 heartbeat = (int64) pg_atomic_read_u64(&worker->heartbeat_ms);
+	uint32 pid;
+	int64 now = pgr_now_ms();
+	int64 period = PGR_STUCK_AFTER_MS;
+	bool storing = pg_atomic_read_u32(&worker->storing) != 0;
+	int64 limit = storing ? Max(PATIENCE_WITH_DISK_MS, period) : period;
 
 	pg_read_barrier();
 	pid = pg_atomic_read_u32(&worker->pid);
@@ -114,24 +113,24 @@ look(Watch *watch, int64 begun)
 void
 pgr_watchdog_main(Datum argument)
 {
-	int64		begun = pgr_now_ms();
-	Watch		watch;
+	int64 begun = pgr_now_ms();
+	Watch watch;
 
 	memset(&watch, 0, sizeof(watch));
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
 	while (!ShutdownRequestPending)
 	{
-		int64		pause = pgr_config.valid ? look(&watch, begun) : IDLE_MS;
-		uint64		count;
+		int64 pause = pgr_config.valid ? look(&watch, begun) : IDLE_MS;
+		uint64 count;
 
-		(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH |
-								 (pgr_config.valid ? WL_SOCKET_READABLE : 0),
-								 pgr_stuck_fd, (long) pause, PG_WAIT_EXTENSION);
+		(void) WaitLatchOrSocket(
+			MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH | (pgr_config.valid ? WL_SOCKET_READABLE : 0),
+			pgr_stuck_fd, (long) pause, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		/* Before the next look, so that a timer that runs out during it is not missed. */
 		if (read(pgr_stuck_fd, &count, sizeof(count)) < 0)
-			(void) 0;			/* it was something else */
+			(void) 0; /* it was something else */
 		CHECK_FOR_INTERRUPTS();
 	}
 

@@ -41,7 +41,7 @@
 #define FAREWELL_MAX_S 1
 
 PgrWorkerShared *pgr_worker = NULL;
-int			pgr_stuck_fd = -1;
+int pgr_stuck_fd = -1;
 
 static volatile sig_atomic_t leave = false;
 static volatile sig_atomic_t reload = false;
@@ -63,8 +63,7 @@ pgr_worker_init(void)
 	pgr_stuck_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
 	if (pgr_stuck_fd < 0)
 		ereport(FATAL,
-				(errcode_for_file_access(),
-				 errmsg("pg_replica could not create the timer of its watchdog: %m")));
+				(errcode_for_file_access(), errmsg("pg_replica could not create the timer of its watchdog: %m")));
 }
 
 void
@@ -83,7 +82,7 @@ pgr_worker_register(void)
 static void
 on_terminate(SIGNAL_ARGS)
 {
-	int			saved = errno;
+	int saved = errno;
 
 	if (parent == 0 && pg_atomic_read_u32(&pgr_worker->leave_now) != 0)
 	{
@@ -139,8 +138,8 @@ worker_goes_on(void)
 	CHECK_FOR_INTERRUPTS();
 	if (reload)
 	{
-		char		error[256];
-		bool		had_former = pgr_auth_has_former();
+		char error[256];
+		bool had_former = pgr_auth_has_former();
 
 		reload = false;
 		if (!pgr_guarded(read_settings, NULL, error, sizeof(error)))
@@ -164,16 +163,14 @@ worker_goes_on(void)
 static bool
 wait_patiently(int64 for_ms)
 {
-	int64		until = pgr_now_ms() + for_ms;
+	int64 until = pgr_now_ms() + for_ms;
 
 	while (worker_goes_on())
 	{
-		struct pollfd fds[2] = {
-			{.fd = pgr_wake_fd, .events = POLLIN},
-			{.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH], .events = POLLIN}
-		};
-		int64		now = pgr_now_ms();
-		uint64		count;
+		struct pollfd fds[2] = {{.fd = pgr_wake_fd, .events = POLLIN},
+								{.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH], .events = POLLIN}};
+		int64 now = pgr_now_ms();
+		uint64 count;
 
 		if (now >= until)
 			return true;
@@ -194,8 +191,8 @@ wait_patiently(int64 for_ms)
 static int64
 back_off(void)
 {
-	uint32		failures = pg_atomic_read_u32(&pgr_worker->failures);
-	int64		pause = BACK_OFF_MIN_MS;
+	uint32 failures = pg_atomic_read_u32(&pgr_worker->failures);
+	int64 pause = BACK_OFF_MIN_MS;
 
 	if (failures <= 1)
 		return 0;
@@ -232,8 +229,8 @@ set_up_signals(void)
 void
 pgr_node_worker_main(Datum argument)
 {
-	char		problem[640];
-	int64		started;
+	char problem[640];
+	int64 started;
 
 	set_up_signals();
 	on_proc_exit(on_worker_exit, (Datum) 0);
@@ -256,10 +253,10 @@ pgr_node_worker_main(Datum argument)
 	if (!pgr_loop_run(false, worker_goes_on, problem, sizeof(problem)))
 	{
 		count_failure(started);
-		ereport(LOG,
-				(errmsg("pg_replica node worker leaves: %s", problem),
-				 PostmasterIsAlive() ?
-				 errdetail("It starts anew from what is on disk. Without it this node does not vote, and if it is the primary its lease runs out.") : 0));
+		ereport(LOG, (errmsg("pg_replica node worker leaves: %s", problem),
+					  PostmasterIsAlive() ? errdetail("It starts anew from what is on disk. Without it this node does "
+													  "not vote, and if it is the primary its lease runs out.")
+										  : 0));
 	}
 
 	/* 0 would mean: never start it again. */
@@ -269,11 +266,12 @@ pgr_node_worker_main(Datum argument)
 char *
 pgr_worker_is_missing(void)
 {
-	int64		published;
-	int64		now = pgr_now_ms();
+	int64 published;
+	int64 now = pgr_now_ms();
 
 	if (pgr_worker == NULL)
-		return "pg_replica is not in shared_preload_libraries, or pg_replica.node_name and pg_replica.nodes are not set";
+		return "pg_replica is not in shared_preload_libraries, or pg_replica.node_name and pg_replica.nodes are not "
+			   "set";
 	if (!pgr_config.valid)
 		return "the configuration is not valid, see pg_replica.check()";
 	if (pg_atomic_read_u32(&pgr_worker->pid) == 0)
@@ -305,7 +303,7 @@ static void
 set_up_child_signals(void)
 {
 	struct sigaction action;
-	sigset_t	none;
+	sigset_t none;
 
 	memset(&action, 0, sizeof(action));
 	sigemptyset(&action.sa_mask);
@@ -328,7 +326,7 @@ set_up_child_signals(void)
 void
 pgr_worker_voter_child_main(void)
 {
-	char		problem[640];
+	char problem[640];
 
 	parent = getppid();
 	MyProcPid = getpid();
@@ -339,11 +337,9 @@ pgr_worker_voter_child_main(void)
 
 	/* The parent may have died before this was in force: then getppid() tells. */
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (child_goes_on() && pgr_config.valid &&
-		!pgr_loop_run(true, child_goes_on, problem, sizeof(problem)))
+	if (child_goes_on() && pgr_config.valid && !pgr_loop_run(true, child_goes_on, problem, sizeof(problem)))
 	{
-		ereport(LOG,
-				(errmsg("pg_replica's voter during the work on the data directory leaves: %s", problem)));
+		ereport(LOG, (errmsg("pg_replica's voter during the work on the data directory leaves: %s", problem)));
 		_exit(1);
 	}
 	_exit(0);

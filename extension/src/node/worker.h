@@ -12,12 +12,12 @@
 /* It survives the worker and crash restarts. */
 typedef struct PgrWorkerShared
 {
-	pg_atomic_uint32 pid;		/* 0: no worker runs */
-	pg_atomic_uint64 heartbeat_ms;	/* CLOCK_BOOTTIME of the loop's last turn */
-	pg_atomic_uint32 storing;	/* 1 while the worker waits for its disk */
-	pg_atomic_uint32 leave_now; /* SIGTERM means: leave from wherever you are */
-	pg_atomic_uint32 starts;	/* worker starts since the postmaster started */
-	pg_atomic_uint32 failures;	/* in quick succession, for the back-off */
+	pg_atomic_uint32 pid;		   /* 0: no worker runs */
+	pg_atomic_uint64 heartbeat_ms; /* CLOCK_BOOTTIME of the loop's last turn */
+	pg_atomic_uint32 storing;	   /* 1 while the worker waits for its disk */
+	pg_atomic_uint32 leave_now;	   /* SIGTERM means: leave from wherever you are */
+	pg_atomic_uint32 starts;	   /* worker starts since the postmaster started */
+	pg_atomic_uint32 failures;	   /* in quick succession, for the back-off */
 } PgrWorkerShared;
 
 extern PgrWorkerShared *pgr_worker;
@@ -32,7 +32,7 @@ extern void pgr_worker_register(void);
  * A timer that runs out when the loop has not turned for PGR_STUCK_AFTER_MS:
  * each turn puts it off, so that nobody has to wake up to find that all is well.
  */
-extern int	pgr_stuck_fd;
+extern int pgr_stuck_fd;
 #define PGR_STUCK_AFTER_MS Max(pgr_election_timeout / 2, 100)
 
 /* Why the worker's word cannot be had; NULL: it can. */
@@ -50,4 +50,4 @@ extern PGDLLEXPORT void pgr_watchdog_main(Datum argument);
  */
 extern void pgr_worker_voter_child_main(void) pg_attribute_noreturn();
 
-#endif							/* PGR_WORKER_H */
+#endif /* PGR_WORKER_H */

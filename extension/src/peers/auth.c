@@ -16,8 +16,8 @@
 
 typedef struct Secret
 {
-	uint8		bytes[PGR_SECRET_MAX];
-	size_t		length;			/* 0: there is none */
+	uint8 bytes[PGR_SECRET_MAX];
+	size_t length; /* 0: there is none */
 } Secret;
 
 static Secret current;
@@ -27,8 +27,8 @@ static pg_hmac_ctx *context = NULL;
 static ssize_t
 read_all(int fd, uint8 *into, size_t capacity)
 {
-	size_t		length = 0;
-	ssize_t		n;
+	size_t length = 0;
+	ssize_t n;
 
 	while (length < capacity)
 	{
@@ -52,10 +52,10 @@ read_all(int fd, uint8 *into, size_t capacity)
 static const char *
 read_secret(const char *path, Secret *secret, char *problem, size_t size)
 {
-	uint8		content[PGR_SECRET_MAX + 2];
+	uint8 content[PGR_SECRET_MAX + 2];
 	struct stat status;
-	ssize_t		length = -1;
-	int			fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	ssize_t length = -1;
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 
 	if (fd < 0 && errno == ENOENT)
 	{
@@ -80,7 +80,8 @@ read_secret(const char *path, Secret *secret, char *problem, size_t size)
 	{
 		snprintf(problem, size, "others can read or change it: mode %04o, owner %u",
 				 (unsigned) (status.st_mode & 07777), (unsigned) status.st_uid);
-		return "Give the file to the server's user or to root, with mode 0600, or 0640 for root and the server's group.";
+		return "Give the file to the server's user or to root, with mode 0600, or 0640 for root and the server's "
+			   "group.";
 	}
 	/* A line end is what editors add, not what the operator chose. */
 	while (length > 0 && (content[length - 1] == '\n' || content[length - 1] == '\r'))
@@ -100,8 +101,8 @@ read_secret(const char *path, Secret *secret, char *problem, size_t size)
 static const char *
 read_secrets(const char *path, Secret secrets[2], char *problem, size_t size)
 {
-	char		path_of_former[MAXPGPATH];
-	char		of_former[256];
+	char path_of_former[MAXPGPATH];
+	char of_former[256];
 	const char *fix = read_secret(path, &secrets[0], problem, size);
 
 	snprintf(path_of_former, sizeof(path_of_former), "%s.former", path);
@@ -116,7 +117,7 @@ read_secrets(const char *path, Secret secrets[2], char *problem, size_t size)
 const char *
 pgr_auth_examine(const char *path, char *problem, size_t size)
 {
-	Secret		secrets[2] = {0};
+	Secret secrets[2] = {0};
 	const char *fix = read_secrets(path, secrets, problem, size);
 
 	explicit_bzero(secrets, sizeof(secrets));
@@ -126,9 +127,9 @@ pgr_auth_examine(const char *path, char *problem, size_t size)
 bool
 pgr_auth_load(const char *path, char *problem, size_t size)
 {
-	Secret		secrets[2] = {0};
-	char		why[384];
-	bool		good = read_secrets(path, secrets, why, sizeof(why)) == NULL;
+	Secret secrets[2] = {0};
+	char why[384];
+	bool good = read_secrets(path, secrets, why, sizeof(why)) == NULL;
 
 	if (good)
 	{
@@ -173,35 +174,28 @@ have_context(void)
 }
 
 bool
-pgr_auth_secret_mac(bool with_former, const char *label, const uint8 *data, size_t length,
-					uint8 mac[PGR_MAC_SIZE])
+pgr_auth_secret_mac(bool with_former, const char *label, const uint8 *data, size_t length, uint8 mac[PGR_MAC_SIZE])
 {
 	const Secret *secret = with_former ? &former : &current;
 
-	return secret->length > 0 && have_context() &&
-		pg_hmac_init(context, secret->bytes, secret->length) == 0 &&
-		pg_hmac_update(context, (const uint8 *) label, strlen(label) + 1) == 0 &&
-		pg_hmac_update(context, data, length) == 0 &&
-		pg_hmac_final(context, mac, PGR_MAC_SIZE) == 0;
+	return secret->length > 0 && have_context() && pg_hmac_init(context, secret->bytes, secret->length) == 0 &&
+		   pg_hmac_update(context, (const uint8 *) label, strlen(label) + 1) == 0 &&
+		   pg_hmac_update(context, data, length) == 0 && pg_hmac_final(context, mac, PGR_MAC_SIZE) == 0;
 }
 
 bool
-pgr_auth_session_mac(const uint8 key[PGR_MAC_SIZE],
-					 const uint8 *head, size_t head_length,
-					 const uint8 *body, size_t body_length,
-					 uint8 mac[PGR_MAC_SIZE])
+pgr_auth_session_mac(const uint8 key[PGR_MAC_SIZE], const uint8 *head, size_t head_length, const uint8 *body,
+					 size_t body_length, uint8 mac[PGR_MAC_SIZE])
 {
-	return have_context() &&
-		pg_hmac_init(context, key, PGR_MAC_SIZE) == 0 &&
-		pg_hmac_update(context, head, head_length) == 0 &&
-		pg_hmac_update(context, body, body_length) == 0 &&
-		pg_hmac_final(context, mac, PGR_MAC_SIZE) == 0;
+	return have_context() && pg_hmac_init(context, key, PGR_MAC_SIZE) == 0 &&
+		   pg_hmac_update(context, head, head_length) == 0 && pg_hmac_update(context, body, body_length) == 0 &&
+		   pg_hmac_final(context, mac, PGR_MAC_SIZE) == 0;
 }
 
 bool
 pgr_auth_equal(const uint8 *a, const uint8 *b, size_t length)
 {
-	uint8		difference = 0;
+	uint8 difference = 0;
 
 	for (size_t i = 0; i < length; i++)
 		difference |= a[i] ^ b[i];

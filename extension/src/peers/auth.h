@@ -34,14 +34,12 @@ extern bool pgr_auth_secret_mac(bool with_former, const char *label, const uint8
 								uint8 mac[PGR_MAC_SIZE]);
 
 /* MAC of head and body under a session key. */
-extern bool pgr_auth_session_mac(const uint8 key[PGR_MAC_SIZE],
-								 const uint8 *head, size_t head_length,
-								 const uint8 *body, size_t body_length,
-								 uint8 mac[PGR_MAC_SIZE]);
+extern bool pgr_auth_session_mac(const uint8 key[PGR_MAC_SIZE], const uint8 *head, size_t head_length,
+								 const uint8 *body, size_t body_length, uint8 mac[PGR_MAC_SIZE]);
 
 /* Takes the same time wherever the difference is. */
 extern bool pgr_auth_equal(const uint8 *a, const uint8 *b, size_t length);
 
 extern bool pgr_auth_nonce(uint8 nonce[PGR_NONCE_SIZE]);
 
-#endif							/* PGR_AUTH_H */
+#endif /* PGR_AUTH_H */

@@ -17,9 +17,9 @@
 static bool
 reserve(uint8 **buffer, int32 *capacity, int32 *at, int32 *length, int32 more, int32 limit)
 {
-	int32		used = *length - *at;
-	int32		wanted = Max(*capacity, IN_MIN);
-	uint8	   *grown;
+	int32 used = *length - *at;
+	int32 wanted = Max(*capacity, IN_MIN);
+	uint8 *grown;
 
 	if (*at > 0)
 	{
@@ -47,8 +47,7 @@ pgr_buffer_flush(PgrConnection *c)
 {
 	while (c->out_at < c->out_length && !c->ended)
 	{
-		ssize_t		n = send(c->fd, c->out + c->out_at, c->out_length - c->out_at,
-							 MSG_NOSIGNAL | MSG_DONTWAIT);
+		ssize_t n = send(c->fd, c->out + c->out_at, c->out_length - c->out_at, MSG_NOSIGNAL | MSG_DONTWAIT);
 
 		if (n > 0)
 			c->out_at += n;
@@ -84,8 +83,8 @@ pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length)
 void
 pgr_buffer_read(PgrConnection *c)
 {
-	int32		limit = PGR_FRAME_SIZE(PGR_FRAME_PAYLOAD_MAX);
-	int32		wanted = IN_MIN;
+	int32 limit = PGR_FRAME_SIZE(PGR_FRAME_PAYLOAD_MAX);
+	int32 wanted = IN_MIN;
 
 	/* Memory is given only to whom we believe, and only as frames need it. */
 	if (c->state != PGR_CONNECTION_ESTABLISHED)
@@ -100,8 +99,7 @@ pgr_buffer_read(PgrConnection *c)
 	}
 	for (;;)
 	{
-		ssize_t		n = recv(c->fd, c->in + c->in_length,
-							 Min(c->in_capacity - c->in_length, READ_PER_TURN), MSG_DONTWAIT);
+		ssize_t n = recv(c->fd, c->in + c->in_length, Min(c->in_capacity - c->in_length, READ_PER_TURN), MSG_DONTWAIT);
 
 		if (n > 0)
 			c->in_length += n;

@@ -18,22 +18,22 @@
 #define COMPLAIN_MAX_MS 600000
 
 PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-int			pgr_connections_used;
-static PgrConnection *frame_in_use = NULL;	/* whose was taken last */
-PgrPeer		pgr_peers[PGR_MAX_NODES];
-int64		pgr_connections_start_number;
+int pgr_connections_used;
+static PgrConnection *frame_in_use = NULL; /* whose was taken last */
+PgrPeer pgr_peers[PGR_MAX_NODES];
+int64 pgr_connections_start_number;
 
 static PgrNetEvent events[EVENTS_MAX];
-static int	n_events = 0;
-static int	next_event = 0;
-static int	next_connection = 0;	/* whose frame is taken next */
+static int n_events = 0;
+static int next_event = 0;
+static int next_connection = 0; /* whose frame is taken next */
 static int32 lent_size = 0;
 
 /* Complaints about strangers share one limit. */
 static PgrPeer strangers;
 
 /* The node whose version is in the finding; -1: none. */
-static int	of_other_version = -1;
+static int of_other_version = -1;
 
 void
 pgr_connections_init(int64 start_number)
@@ -55,7 +55,7 @@ pgr_connections_report(PgrNetEventKind kind, int node, int64 refused_ms)
 	if (next_event == n_events)
 		next_event = n_events = 0;
 	if (n_events == EVENTS_MAX)
-		return;					/* the loop takes them all each turn */
+		return; /* the loop takes them all each turn */
 	memset(&events[n_events], 0, sizeof(events[n_events]));
 	events[n_events].kind = kind;
 	events[n_events].refused_ms = refused_ms;
@@ -71,21 +71,20 @@ pgr_connections_report(PgrNetEventKind kind, int node, int64 refused_ms)
 void
 pgr_connections_complain(const PgrConnection *c, int64 now, const char *what)
 {
-	PgrPeer    *limit = c->outgoing ? &pgr_peers[c->node] : &strangers;
-	char		host[64] = "unknown address";
-	char		port[16] = "";
-	char		more[64] = "";
+	PgrPeer *limit = c->outgoing ? &pgr_peers[c->node] : &strangers;
+	char host[64] = "unknown address";
+	char port[16] = "";
+	char more[64] = "";
 
-	if (limit->complain_every_ms == 0 ||
-		now - limit->complained_ms > 2 * (int64) limit->complain_every_ms)
+	if (limit->complain_every_ms == 0 || now - limit->complained_ms > 2 * (int64) limit->complain_every_ms)
 		limit->complain_every_ms = COMPLAIN_MIN_MS;
 	if (limit->complained_ms != 0 && now - limit->complained_ms < limit->complain_every_ms)
 	{
 		limit->complaints++;
 		return;
 	}
-	(void) getnameinfo((const struct sockaddr *) &c->remote.address, c->remote.length,
-					   host, sizeof(host), port, sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV);
+	(void) getnameinfo((const struct sockaddr *) &c->remote.address, c->remote.length, host, sizeof(host), port,
+					   sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV);
 	if (limit->complaints > 0)
 		snprintf(more, sizeof(more), " (%d more since the last such line)", limit->complaints);
 	if (limit->complained_ms != 0)
@@ -93,13 +92,10 @@ pgr_connections_complain(const PgrConnection *c, int64 now, const char *what)
 	limit->complained_ms = now;
 	limit->complaints = 0;
 	if (c->outgoing)
-		ereport(LOG,
-				(errmsg("pg_replica cannot talk to node \"%s\" at %s port %s: %s%s",
-						pgr_config.nodes[c->node].name, host, port, what, more)));
+		ereport(LOG, (errmsg("pg_replica cannot talk to node \"%s\" at %s port %s: %s%s",
+							 pgr_config.nodes[c->node].name, host, port, what, more)));
 	else
-		ereport(LOG,
-				(errmsg("pg_replica closed a connection from %s port %s: %s%s",
-						host, port, what, more)));
+		ereport(LOG, (errmsg("pg_replica closed a connection from %s port %s: %s%s", host, port, what, more)));
 }
 
 /* Closes and forgets; what that means for others is the caller's to say. */
@@ -126,14 +122,14 @@ pgr_connections_drop(PgrConnection *c)
 static void
 lose(PgrConnection *c, int64 now)
 {
-	bool		was_established = c->state == PGR_CONNECTION_ESTABLISHED;
-	bool		outgoing = c->outgoing;
-	int			node = c->node;
+	bool was_established = c->state == PGR_CONNECTION_ESTABLISHED;
+	bool outgoing = c->outgoing;
+	int node = c->node;
 
 	pgr_connections_drop(c);
 	if (outgoing)
 	{
-		PgrPeer    *peer = &pgr_peers[node];
+		PgrPeer *peer = &pgr_peers[node];
 
 		peer->dial_at_ms = now + peer->retry_ms;
 		peer->retry_ms = Min(peer->retry_ms * 2, PGR_NET_RETRY_MAX_MS);
@@ -152,8 +148,7 @@ pgr_connections_send(int node, const uint8 *payload, int32 length)
 {
 	PgrConnection *c = &pgr_connections[node];
 
-	if (c->state != PGR_CONNECTION_ESTABLISHED || c->ended ||
-		c->out_length - c->out_at > PGR_NET_QUEUE_MAX ||
+	if (c->state != PGR_CONNECTION_ESTABLISHED || c->ended || c->out_length - c->out_at > PGR_NET_QUEUE_MAX ||
 		length < 1 || length > PGR_FRAME_PAYLOAD_MAX)
 		return false;
 	if (!pgr_buffer_room(c, PGR_FRAME_SIZE(length)) ||
@@ -175,7 +170,7 @@ pgr_connections_flush_all(void)
 void
 pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n)
 {
-	PgrPeer    *peer = &pgr_peers[node];
+	PgrPeer *peer = &pgr_peers[node];
 
 	n = Min(n, PGR_ADDRESSES_PER_NODE);
 	memcpy(peer->addresses, addresses, n * sizeof(PgrAddress));
@@ -186,8 +181,8 @@ pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n)
 static void
 dialled(PgrConnection *c, int64 now)
 {
-	int			error = 0;
-	socklen_t	length = sizeof(error);
+	int error = 0;
+	socklen_t length = sizeof(error);
 
 	if (getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &length) != 0)
 		error = errno;
@@ -206,7 +201,7 @@ dialled(PgrConnection *c, int64 now)
 static void
 dial(int node, int64 now)
 {
-	PgrPeer    *peer = &pgr_peers[node];
+	PgrPeer *peer = &pgr_peers[node];
 	PgrConnection *c = &pgr_connections[node];
 
 	if (c->state != PGR_CONNECTION_UNUSED || peer->n_addresses == 0 || now < peer->dial_at_ms)
@@ -259,7 +254,7 @@ pgr_connections_tick(int64 now)
 int64
 pgr_connections_next_tick(void)
 {
-	int64		next = Min(pgr_listen_next_tick(), pgr_probe_next_tick());
+	int64 next = Min(pgr_listen_next_tick(), pgr_probe_next_tick());
 
 	for (int i = 0; i < pgr_connections_used; i++)
 	{
@@ -269,8 +264,8 @@ pgr_connections_next_tick(void)
 			return 0;
 		if (c->state != PGR_CONNECTION_UNUSED && c->state != PGR_CONNECTION_ESTABLISHED)
 			next = Min(next, c->deadline_ms);
-		if (i < pgr_config.n_nodes && i != pgr_config.self &&
-			c->state == PGR_CONNECTION_UNUSED && pgr_peers[i].n_addresses > 0)
+		if (i < pgr_config.n_nodes && i != pgr_config.self && c->state == PGR_CONNECTION_UNUSED &&
+			pgr_peers[i].n_addresses > 0)
 			next = Min(next, pgr_peers[i].dial_at_ms);
 	}
 	return next;
@@ -281,7 +276,7 @@ static bool
 holds_frame(const PgrConnection *c)
 {
 	const uint8 *at = c->in + c->in_at;
-	int32		available = c->in_length - c->in_at;
+	int32 available = c->in_length - c->in_at;
 
 	if (available < PGR_FRAME_HEAD)
 		return false;
@@ -291,7 +286,7 @@ holds_frame(const PgrConnection *c)
 int
 pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader)
 {
-	int			n = pgr_listen_poll_set(fds, max);
+	int n = pgr_listen_poll_set(fds, max);
 
 	n += pgr_probe_poll_set(fds + n, max - n);
 	for (int i = 0; i < pgr_connections_used && n < max; i++)
@@ -323,7 +318,7 @@ pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader)
 static void
 note_other_version(int node, const char *problem)
 {
-	char		text[PGR_FINDING_SIZE];
+	char text[PGR_FINDING_SIZE];
 
 	of_other_version = node;
 	text[0] = '\0';
@@ -363,9 +358,8 @@ on_readable(PgrConnection *c, int64 now)
 		pgr_probe_cancel(c->node);
 		pgr_addresses_reached(c->node, &c->remote);
 		pgr_finding_set(PGR_FINDING_SECRET, "");
-		ereport(DEBUG1,
-				(errmsg_internal("pg_replica speaks version %u of the protocol with node \"%s\"",
-								 c->version, pgr_config.nodes[c->node].name)));
+		ereport(DEBUG1, (errmsg_internal("pg_replica speaks version %u of the protocol with node \"%s\"", c->version,
+										 pgr_config.nodes[c->node].name)));
 		pgr_connections_report(PGR_NET_CONNECTED, c->node, 0);
 	}
 	else if (c->ended && before == PGR_CONNECTION_PROVED)
@@ -374,7 +368,8 @@ on_readable(PgrConnection *c, int64 now)
 		if (pgr_peers[c->node].former_secret)
 			return;
 		pgr_finding_set(PGR_FINDING_SECRET, "another node does not accept this node's secret");
-		pgr_connections_complain(c, now, "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
+		pgr_connections_complain(
+			c, now, "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
 	}
 }
 
@@ -408,10 +403,9 @@ pgr_connections_handle(const struct pollfd *fds, int n, int64 now)
 	for (int i = 0; i < n; i++)
 	{
 		/* Nobody said whether those that can wait have something. */
-		short		revents = fds[i].events == POLLRDHUP ? POLLIN : fds[i].revents;
+		short revents = fds[i].events == POLLRDHUP ? POLLIN : fds[i].revents;
 
-		if (revents == 0 || pgr_listen_handle(&fds[i], now) ||
-			pgr_probe_handle(&fds[i], now))
+		if (revents == 0 || pgr_listen_handle(&fds[i], now) || pgr_probe_handle(&fds[i], now))
 			continue;
 		for (int k = 0; k < pgr_connections_used; k++)
 		{
@@ -431,12 +425,12 @@ static bool
 take_frame(PgrConnection *c, PgrNetEvent *event)
 {
 	const char *problem;
-	int32		size;
+	int32 size;
 
 	if (c->state != PGR_CONNECTION_ESTABLISHED || c->outgoing)
 		return false;
-	switch (pgr_frame_decode(c->in + c->in_at, c->in_length - c->in_at, c->key, c->sequence,
-							 &size, &event->payload, &event->length, &problem))
+	switch (pgr_frame_decode(c->in + c->in_at, c->in_length - c->in_at, c->key, c->sequence, &size, &event->payload,
+							 &event->length, &problem))
 	{
 		case PGR_FRAME_COMPLETE:
 			event->kind = PGR_NET_MESSAGE;

@@ -19,18 +19,18 @@
 
 typedef enum PgrNetEventKind
 {
-	PGR_NET_CONNECTED,			/* what we send arrives from now on */
-	PGR_NET_LOST,				/* the connection ended, or its host still refuses others */
+	PGR_NET_CONNECTED, /* what we send arrives from now on */
+	PGR_NET_LOST,	   /* the connection ended, or its host still refuses others */
 	PGR_NET_MESSAGE
 } PgrNetEventKind;
 
 typedef struct PgrNetEvent
 {
 	PgrNetEventKind kind;
-	char		name[PGR_NAME_SIZE];	/* of the node */
-	const uint8 *payload;		/* valid until the next call of this module */
-	int32		length;
-	int64		refused_ms;		/* so long have the Raft port and the Postgres port both refused */
+	char name[PGR_NAME_SIZE]; /* of the node */
+	const uint8 *payload;	  /* valid until the next call of this module */
+	int32 length;
+	int64 refused_ms; /* so long have the Raft port and the Postgres port both refused */
 } PgrNetEvent;
 
 /* start_number: of this voting process, told to the other nodes. */
@@ -58,7 +58,7 @@ extern int64 pgr_connections_next_tick(void);
  * Who is patient is woken by messages of the leader only (-1: of nobody).  The
  * others are read whenever it wakes up.
  */
-extern int	pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader);
+extern int pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader);
 extern void pgr_connections_handle(const struct pollfd *fds, int n, int64 now);
 extern bool pgr_connections_next(PgrNetEvent *event);
 
@@ -75,4 +75,4 @@ extern void pgr_handshake_meet_anew(void);
 
 extern void pgr_connections_close(void);
 
-#endif							/* PGR_CONNECTIONS_H */
+#endif /* PGR_CONNECTIONS_H */

@@ -13,10 +13,10 @@
  * for a huge query, and compiling that takes a hundred times longer than running
  * it; and it waits in between, while it reads its own files.
  */
-#define COMMON_OPTIONS \
+#define COMMON_OPTIONS                                                                \
 	"-c jit=off -c search_path=pg_catalog -c role=none -c client_min_messages=error " \
-	"-c standard_conforming_strings=on " \
-	"-c statement_timeout=0 -c lock_timeout=0 -c idle_session_timeout=0 " \
+	"-c standard_conforming_strings=on "                                              \
+	"-c statement_timeout=0 -c lock_timeout=0 -c idle_session_timeout=0 "             \
 	"-c idle_in_transaction_session_timeout=0 -c default_transaction_isolation=read\\ committed"
 #define SESSION_OPTIONS COMMON_OPTIONS " -c default_transaction_read_only=off"
 
@@ -32,8 +32,7 @@ extern char **environ;
 static bool
 is_needed(const char *variable)
 {
-	return pgr_passfile[0] == '\0' &&
-		(strcmp(variable, "PGPASSWORD") == 0 || strcmp(variable, "PGPASSFILE") == 0);
+	return pgr_passfile[0] == '\0' && (strcmp(variable, "PGPASSWORD") == 0 || strcmp(variable, "PGPASSFILE") == 0);
 }
 
 /* Not PGBACKREST_REPO1_PATH and the like: operators' commands need other programs' variables. */
@@ -41,8 +40,8 @@ static bool
 is_of_libpq(const char *variable)
 {
 	return strncmp(variable, "PG", 2) == 0 &&
-		(strchr(variable, '_') == NULL || strcmp(variable, "PGCONNECT_TIMEOUT") == 0 ||
-		 strcmp(variable, "PG_COLOR") == 0);
+		   (strchr(variable, '_') == NULL || strcmp(variable, "PGCONNECT_TIMEOUT") == 0 ||
+			strcmp(variable, "PG_COLOR") == 0);
 }
 
 /*
@@ -52,12 +51,12 @@ is_of_libpq(const char *variable)
 void
 pgr_conninfo_forget_environment(void)
 {
-	char	  **entry = environ;
+	char **entry = environ;
 
 	while (entry != NULL && *entry != NULL)
 	{
-		char		name[64];
-		size_t		length = strcspn(*entry, "=");
+		char name[64];
+		size_t length = strcspn(*entry, "=");
 
 		strlcpy(name, *entry, Min(length + 1, sizeof(name)));
 		/* The others move up. */
@@ -70,7 +69,7 @@ pgr_conninfo_forget_environment(void)
 static bool
 append_setting(char *out, size_t size, const char *name, const char *value)
 {
-	size_t		used = strlen(out);
+	size_t used = strlen(out);
 
 	if (value == NULL || value[0] == '\0')
 		return true;
@@ -130,84 +129,75 @@ static bool
 append_host(char *out, size_t size, int node)
 {
 	const char *host = pgr_config.nodes[node].host;
-	PgrAddress	addresses[PGR_ADDRESSES_PER_NODE];
-	char		hosts[PGR_ADDRESSES_PER_NODE * (PGR_HOST_SIZE + 1)] = "";
-	char		numbers[PGR_ADDRESSES_PER_NODE * (PGR_ADDRESS_TEXT_SIZE + 1)] = "";
-	int			n = pgr_addresses_of(node, addresses, PGR_ADDRESSES_PER_NODE);
+	PgrAddress addresses[PGR_ADDRESSES_PER_NODE];
+	char hosts[PGR_ADDRESSES_PER_NODE * (PGR_HOST_SIZE + 1)] = "";
+	char numbers[PGR_ADDRESSES_PER_NODE * (PGR_ADDRESS_TEXT_SIZE + 1)] = "";
+	int n = pgr_addresses_of(node, addresses, PGR_ADDRESSES_PER_NODE);
 
 	for (int i = 0; i < n; i++)
 	{
-		char		text[PGR_ADDRESS_TEXT_SIZE];
+		char text[PGR_ADDRESS_TEXT_SIZE];
 
-		if (!pgr_address_text(&addresses[i], text, sizeof(text)) ||
-			!append_listed(hosts, sizeof(hosts), host) ||
+		if (!pgr_address_text(&addresses[i], text, sizeof(text)) || !append_listed(hosts, sizeof(hosts), host) ||
 			!append_listed(numbers, sizeof(numbers), text))
 			return false;
 	}
-	return append_setting(out, size, "host", n > 0 ? hosts : host) &&
-		append_setting(out, size, "hostaddr", numbers);
+	return append_setting(out, size, "host", n > 0 ? hosts : host) && append_setting(out, size, "hostaddr", numbers);
 }
 
 /* What is the same to all servers. */
 static bool
 append_manners(char *out, size_t size, const char *dbname, const char *options)
 {
-	char		limit[16];
+	char limit[16];
 
 	snprintf(limit, sizeof(limit), "%d", pgr_connect_limit_ms() / 1000);
-	return append_setting(out, size, "connect_timeout", limit) &&
-		append_setting(out, size, "keepalives_idle", "5") &&
-		append_setting(out, size, "keepalives_interval", "2") &&
-		append_setting(out, size, "keepalives_count", "3") &&
-		append_setting(out, size, "options", dbname != NULL ? options : NULL) &&
-		/* Paths are bytes, in whatever encoding. */
-		append_setting(out, size, "client_encoding", dbname != NULL ? "SQL_ASCII" : NULL);
+	return append_setting(out, size, "connect_timeout", limit) && append_setting(out, size, "keepalives_idle", "5") &&
+		   append_setting(out, size, "keepalives_interval", "2") &&
+		   append_setting(out, size, "keepalives_count", "3") &&
+		   append_setting(out, size, "options", dbname != NULL ? options : NULL) &&
+		   /* Paths are bytes, in whatever encoding. */
+		   append_setting(out, size, "client_encoding", dbname != NULL ? "SQL_ASCII" : NULL);
 }
 
-/* User and password file may be others there.  What is read-only is told by the server, so the options say nothing of it. */
+/* User and password file may be others there.  What is read-only is told by the server, so the options say nothing of
+ * it. */
 bool
 pgr_conninfo_elsewhere(char *out, size_t size, const char *where, const char *host, const char *port,
 					   const char *dbname, const char *application_name)
 {
-	return strlcpy(out, pgr_conninfo_options, size) < size &&
-		append_setting(out, size, "user", pgr_replication_user) &&
-		append_setting(out, size, "passfile", pgr_passfile) &&
-		append_setting(out, size, "target_session_attrs", "read-write") &&
-		strlcat(out, " ", size) < size && strlcat(out, where, size) < size &&
-		append_setting(out, size, "host", host) &&
-		append_setting(out, size, "port", port) &&
-		append_setting(out, size, "dbname", dbname) &&
-		append_setting(out, size, "application_name", application_name) &&
-		append_manners(out, size, dbname, COMMON_OPTIONS MORE_OPTIONS);
+	return strlcpy(out, pgr_conninfo_options, size) < size && append_setting(out, size, "user", pgr_replication_user) &&
+		   append_setting(out, size, "passfile", pgr_passfile) &&
+		   append_setting(out, size, "target_session_attrs", "read-write") && strlcat(out, " ", size) < size &&
+		   strlcat(out, where, size) < size && append_setting(out, size, "host", host) &&
+		   append_setting(out, size, "port", port) && append_setting(out, size, "dbname", dbname) &&
+		   append_setting(out, size, "application_name", application_name) &&
+		   append_manners(out, size, dbname, COMMON_OPTIONS MORE_OPTIONS);
 }
 
 bool
-pgr_conninfo(char *out, size_t size, int node, const char *dbname,
-			 const char *application_name)
+pgr_conninfo(char *out, size_t size, int node, const char *dbname, const char *application_name)
 {
-	char		port[16];
+	char port[16];
 
 	/* Of a parameter that is given twice libpq takes the last: ours. */
-	if (strlcpy(out, pgr_conninfo_options, size) >= size || node < 0 ||
-		node >= pgr_config.n_nodes)
+	if (strlcpy(out, pgr_conninfo_options, size) >= size || node < 0 || node >= pgr_config.n_nodes)
 		return false;
 	snprintf(port, sizeof(port), "%d", pgr_config.nodes[node].port);
-	return append_host(out, size, node) &&
-		append_setting(out, size, "port", port) &&
-		append_setting(out, size, "user", pgr_replication_user) &&
-		append_setting(out, size, "passfile", pgr_passfile) &&
-		append_setting(out, size, "dbname", dbname) &&
-		append_setting(out, size, "application_name", application_name) &&
-		append_manners(out, size, dbname, SESSION_OPTIONS MORE_OPTIONS);
+	return append_host(out, size, node) && append_setting(out, size, "port", port) &&
+		   append_setting(out, size, "user", pgr_replication_user) &&
+		   append_setting(out, size, "passfile", pgr_passfile) && append_setting(out, size, "dbname", dbname) &&
+		   append_setting(out, size, "application_name", application_name) &&
+		   append_manners(out, size, dbname, SESSION_OPTIONS MORE_OPTIONS);
 }
 
 /* Ours come last. */
 bool
 pgr_conninfo_add_option(char *conninfo, size_t size, const char *name, const char *value)
 {
-	char		option[128];
-	char	   *at = NULL;
-	size_t		length;
+	char option[128];
+	char *at = NULL;
+	size_t length;
 
 	for (char *next = conninfo; (next = strstr(next, " options='")) != NULL; next++)
 		at = next + strlen(" options='");

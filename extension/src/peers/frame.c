@@ -8,22 +8,20 @@
 #include "peers/frame.h"
 
 bool
-pgr_frame_encode(uint8 *out, const uint8 key[PGR_MAC_SIZE], uint64 sequence,
-				 const uint8 *payload, int32 length)
+pgr_frame_encode(uint8 *out, const uint8 key[PGR_MAC_SIZE], uint64 sequence, const uint8 *payload, int32 length)
 {
 	if (length < 1 || length > PGR_FRAME_PAYLOAD_MAX)
 		return false;
 	pgr_store_u32(out, (uint32) length);
 	pgr_store_u64(out + 4, sequence);
 	memcpy(out + PGR_FRAME_HEAD, payload, length);
-	return pgr_auth_session_mac(key, out, PGR_FRAME_HEAD, payload, length,
-								out + PGR_FRAME_HEAD + length);
+	return pgr_auth_session_mac(key, out, PGR_FRAME_HEAD, payload, length, out + PGR_FRAME_HEAD + length);
 }
 
 int32
 pgr_frame_size(const uint8 *head)
 {
-	uint32		length = pgr_load_u32(head);
+	uint32 length = pgr_load_u32(head);
 
 	if (length < 1 || length > PGR_FRAME_PAYLOAD_MAX)
 		return -1;
@@ -31,12 +29,10 @@ pgr_frame_size(const uint8 *head)
 }
 
 PgrFrameResult
-pgr_frame_decode(const uint8 *in, int32 available,
-				 const uint8 key[PGR_MAC_SIZE], uint64 sequence,
-				 int32 *size, const uint8 **payload, int32 *length,
-				 const char **problem)
+pgr_frame_decode(const uint8 *in, int32 available, const uint8 key[PGR_MAC_SIZE], uint64 sequence, int32 *size,
+				 const uint8 **payload, int32 *length, const char **problem)
 {
-	uint8		mac[PGR_MAC_SIZE];
+	uint8 mac[PGR_MAC_SIZE];
 
 	*size = PGR_FRAME_HEAD;
 	*problem = "";

@@ -24,12 +24,12 @@
 #include "base/bytes.h"
 #include "peers/internal.h"
 
-#define MAGIC_HELLO 0x50475231	/* "PGR1" */
-#define MAGIC_CHALLENGE 0x50475232	/* "PGR2" */
+#define MAGIC_HELLO 0x50475231	   /* "PGR1" */
+#define MAGIC_CHALLENGE 0x50475232 /* "PGR2" */
 
 PgrNetVersions pgr_handshake_versions = {.oldest = 1, .newest = 1};
-bool		pgr_handshake_welcomes_others = false;
-uint32		pgr_handshake_list = 0;
+bool pgr_handshake_welcomes_others = false;
+uint32 pgr_handshake_list = 0;
 
 #define LABEL_DIALLER "pg_replica dialler 1"
 #define LABEL_LISTENER "pg_replica listener 1"
@@ -40,7 +40,7 @@ uint32		pgr_handshake_list = 0;
 #define HELLO_OLDEST 6
 #define HELLO_FROM 8
 #define HELLO_TO (HELLO_FROM + PGR_NAME_SIZE)
-#define HELLO_LIST (HELLO_TO + PGR_NAME_SIZE / 2)	/* no name is that long */
+#define HELLO_LIST (HELLO_TO + PGR_NAME_SIZE / 2) /* no name is that long */
 #define HELLO_START (HELLO_TO + PGR_NAME_SIZE)
 #define HELLO_NONCE (HELLO_START + 8)
 
@@ -66,7 +66,7 @@ typedef enum Verdict
 bool
 pgr_handshake_begin(PgrConnection *c)
 {
-	uint8	   *hello = c->transcript;
+	uint8 *hello = c->transcript;
 
 	memset(hello, 0, PGR_NET_HELLO_SIZE);
 	pgr_store_u32(hello, MAGIC_HELLO);
@@ -100,7 +100,7 @@ node_of_name(const uint8 *name)
 static void
 note_start_number(const PgrConnection *c, int64 number)
 {
-	PgrPeer    *peer = &pgr_peers[c->node];
+	PgrPeer *peer = &pgr_peers[c->node];
 
 	/*
 	 * A node that comes back with a smaller number is an old copy of itself,
@@ -108,11 +108,11 @@ note_start_number(const PgrConnection *c, int64 number)
 	 * is for people and for the core.
 	 */
 	if (number < peer->start_number)
-		ereport(WARNING,
-				(errmsg("node \"%s\" came back with start number %lld, but had %lld before",
-						pgr_config.nodes[c->node].name,
-						(long long) number, (long long) peer->start_number),
-				 errhint("Its state directory was lost or replaced by an older copy; never run two copies of one node.")));
+		ereport(
+			WARNING,
+			(errmsg("node \"%s\" came back with start number %lld, but had %lld before", pgr_config.nodes[c->node].name,
+					(long long) number, (long long) peer->start_number),
+			 errhint("Its state directory was lost or replaced by an older copy; never run two copies of one node.")));
 	peer->start_number = number;
 }
 
@@ -124,7 +124,8 @@ other_version(PgrConnection *c, uint16 theirs)
 
 	c->version = PGR_NET_NO_VERSION;
 	snprintf(text, sizeof(text),
-			 "it speaks version %u of the protocol of pg_replica, this node %u to %u; install a newer release of pg_replica %s",
+			 "it speaks version %u of the protocol of pg_replica, this node %u to %u; install a newer release of "
+			 "pg_replica %s",
 			 theirs, pgr_handshake_versions.oldest, pgr_handshake_versions.newest,
 			 theirs < pgr_handshake_versions.oldest ? "there" : "here");
 	return text;
@@ -134,8 +135,8 @@ static Verdict
 judge_hello(PgrConnection *c, const char **problem)
 {
 	const uint8 *hello = c->transcript;
-	uint16		newest = pgr_load_u16(hello + HELLO_NEWEST);
-	uint16		oldest = pgr_load_u16(hello + HELLO_OLDEST);
+	uint16 newest = pgr_load_u16(hello + HELLO_NEWEST);
+	uint16 oldest = pgr_load_u16(hello + HELLO_OLDEST);
 
 	*problem = NULL;
 	if (newest < pgr_handshake_versions.oldest || oldest > pgr_handshake_versions.newest || oldest > newest)
@@ -171,8 +172,8 @@ judge_hello(PgrConnection *c, const char **problem)
 static bool
 on_hello(PgrConnection *c, const uint8 *hello, const char **problem)
 {
-	uint8	   *challenge = c->transcript + PGR_NET_HELLO_SIZE;
-	Verdict		verdict;
+	uint8 *challenge = c->transcript + PGR_NET_HELLO_SIZE;
+	Verdict verdict;
 
 	if (pgr_load_u32(hello) != MAGIC_HELLO)
 	{
@@ -185,10 +186,10 @@ on_hello(PgrConnection *c, const uint8 *hello, const char **problem)
 	memset(challenge, 0, PGR_NET_CHALLENGE_SIZE);
 	pgr_store_u32(challenge, MAGIC_CHALLENGE);
 	/* what was agreed on; to somebody who is refused, what he would have to speak */
-	pgr_store_u16(challenge + CHALLENGE_VERSION,
-				  verdict != VERDICT_OTHER_VERSION ? c->version :
-				  pgr_load_u16(hello + HELLO_NEWEST) < pgr_handshake_versions.oldest ?
-				  pgr_handshake_versions.oldest : pgr_handshake_versions.newest);
+	pgr_store_u16(challenge + CHALLENGE_VERSION, verdict != VERDICT_OTHER_VERSION ? c->version
+												 : pgr_load_u16(hello + HELLO_NEWEST) < pgr_handshake_versions.oldest
+													 ? pgr_handshake_versions.oldest
+													 : pgr_handshake_versions.newest);
 	challenge[CHALLENGE_VERDICT + 1] = (uint8) verdict;
 	pgr_store_u64(challenge + CHALLENGE_START, (uint64) pgr_connections_start_number);
 	if (!pgr_auth_nonce(challenge + CHALLENGE_NONCE))
@@ -227,8 +228,8 @@ verdict_text(int verdict)
 static bool
 on_challenge(PgrConnection *c, const uint8 *challenge, const char **problem)
 {
-	uint8		proof[PGR_MAC_SIZE];
-	uint16		version = pgr_load_u16(challenge + CHALLENGE_VERSION);
+	uint8 proof[PGR_MAC_SIZE];
+	uint16 version = pgr_load_u16(challenge + CHALLENGE_VERSION);
 
 	if (pgr_load_u32(challenge) != MAGIC_CHALLENGE)
 		*problem = verdict_text(-1);
@@ -270,7 +271,7 @@ pgr_handshake_older_of(const PgrConnection *c)
 static bool
 dialler_proves_itself(PgrConnection *c, const uint8 *proof)
 {
-	uint8		expected[PGR_MAC_SIZE];
+	uint8 expected[PGR_MAC_SIZE];
 
 	c->former_secret = false;
 	if (make_proof(c, LABEL_DIALLER, expected) && pgr_auth_equal(proof, expected, PGR_MAC_SIZE))
@@ -282,7 +283,7 @@ dialler_proves_itself(PgrConnection *c, const uint8 *proof)
 static bool
 on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 {
-	uint8		expected[PGR_MAC_SIZE];
+	uint8 expected[PGR_MAC_SIZE];
 	PgrConnection *older;
 
 	if (!dialler_proves_itself(c, proof))
@@ -290,8 +291,7 @@ on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 		*problem = "it does not know the secret";
 		return false;
 	}
-	if (!make_proof(c, LABEL_LISTENER, expected) ||
-		!make_proof(c, LABEL_SESSION, c->key) ||
+	if (!make_proof(c, LABEL_LISTENER, expected) || !make_proof(c, LABEL_SESSION, c->key) ||
 		!pgr_buffer_queue(c, expected, PGR_MAC_SIZE))
 	{
 		*problem = "the proof could not be made or sent";
@@ -315,10 +315,9 @@ on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 static bool
 on_proof_of_listener(PgrConnection *c, const uint8 *proof, const char **problem)
 {
-	uint8		expected[PGR_MAC_SIZE];
+	uint8 expected[PGR_MAC_SIZE];
 
-	if (!make_proof(c, LABEL_LISTENER, expected) ||
-		!make_proof(c, LABEL_SESSION, c->key) ||
+	if (!make_proof(c, LABEL_LISTENER, expected) || !make_proof(c, LABEL_SESSION, c->key) ||
 		!pgr_auth_equal(proof, expected, PGR_MAC_SIZE))
 	{
 		*problem = "it does not know the secret";
@@ -353,12 +352,12 @@ expected_size(PgrConnectionState state)
 bool
 pgr_handshake_advance(PgrConnection *c, const char **problem)
 {
-	int32		size;
+	int32 size;
 
 	while ((size = expected_size(c->state)) > 0 && c->in_length - c->in_at >= size)
 	{
 		const uint8 *message = c->in + c->in_at;
-		bool		good = false;
+		bool good = false;
 
 		c->in_at += size;
 		if (c->state == PGR_CONNECTION_ACCEPTED)

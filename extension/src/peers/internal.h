@@ -24,66 +24,66 @@
 typedef enum PgrConnectionState
 {
 	PGR_CONNECTION_UNUSED,
-	PGR_CONNECTION_DIALLING,	/* connect() is under way */
-	PGR_CONNECTION_GREETED,		/* we said hello, and expect a challenge */
-	PGR_CONNECTION_PROVED,		/* we proved ourselves, and expect a proof */
-	PGR_CONNECTION_ACCEPTED,	/* a stranger, who should say hello */
-	PGR_CONNECTION_CHALLENGED,	/* a stranger, who should prove himself */
+	PGR_CONNECTION_DIALLING,   /* connect() is under way */
+	PGR_CONNECTION_GREETED,	   /* we said hello, and expect a challenge */
+	PGR_CONNECTION_PROVED,	   /* we proved ourselves, and expect a proof */
+	PGR_CONNECTION_ACCEPTED,   /* a stranger, who should say hello */
+	PGR_CONNECTION_CHALLENGED, /* a stranger, who should prove himself */
 	PGR_CONNECTION_ESTABLISHED
 } PgrConnectionState;
 
 /* Of the protocol between two nodes; a test lets them differ. */
 typedef struct PgrNetVersions
 {
-	uint16		oldest;
-	uint16		newest;
+	uint16 oldest;
+	uint16 newest;
 } PgrNetVersions;
 
-#define PGR_NET_NO_VERSION (-1)	/* none that both speak */
+#define PGR_NET_NO_VERSION (-1) /* none that both speak */
 
 typedef struct PgrConnection
 {
 	PgrConnectionState state;
-	int			fd;
-	bool		outgoing;
-	bool		ended;			/* nothing more will arrive or leave */
-	int			node;			/* -1: a stranger, or on no list */
-	int64		since_ms;
-	int64		deadline_ms;	/* of the handshake */
-	PgrAddress	remote;
-	int			version;		/* of what follows the challenge */
-	bool		former_secret;	/* both prove themselves with the one that is being replaced */
-	uint8		transcript[PGR_NET_TRANSCRIPT_SIZE];
-	uint8		key[PGR_MAC_SIZE];
-	uint64		sequence;		/* of the next frame */
+	int fd;
+	bool outgoing;
+	bool ended; /* nothing more will arrive or leave */
+	int node;	/* -1: a stranger, or on no list */
+	int64 since_ms;
+	int64 deadline_ms; /* of the handshake */
+	PgrAddress remote;
+	int version;		/* of what follows the challenge */
+	bool former_secret; /* both prove themselves with the one that is being replaced */
+	uint8 transcript[PGR_NET_TRANSCRIPT_SIZE];
+	uint8 key[PGR_MAC_SIZE];
+	uint64 sequence; /* of the next frame */
 
 	/* received and not yet used: [in_at, in_length) */
-	uint8	   *in;
-	int32		in_capacity;
-	int32		in_at;
-	int32		in_length;
+	uint8 *in;
+	int32 in_capacity;
+	int32 in_at;
+	int32 in_length;
 
 	/* to be sent: [out_at, out_length) */
-	uint8	   *out;
-	int32		out_capacity;
-	int32		out_at;
-	int32		out_length;
+	uint8 *out;
+	int32 out_capacity;
+	int32 out_at;
+	int32 out_length;
 } PgrConnection;
 
 /* What we know of a node that outlives a connection to it. */
 typedef struct PgrPeer
 {
-	PgrAddress	addresses[PGR_ADDRESSES_PER_NODE];
-	int			n_addresses;
-	int			next_address;
-	PgrAddress	reached;		/* last address that answered; length 0: none */
-	int64		dial_at_ms;
-	int			retry_ms;
-	int64		start_number;	/* highest seen */
-	bool		former_secret;	/* it refused our new one: it may not have it yet */
-	int64		complained_ms;
-	int			complain_every_ms;
-	int			complaints;		/* not logged since */
+	PgrAddress addresses[PGR_ADDRESSES_PER_NODE];
+	int n_addresses;
+	int next_address;
+	PgrAddress reached; /* last address that answered; length 0: none */
+	int64 dial_at_ms;
+	int retry_ms;
+	int64 start_number; /* highest seen */
+	bool former_secret; /* it refused our new one: it may not have it yet */
+	int64 complained_ms;
+	int complain_every_ms;
+	int complaints; /* not logged since */
 } PgrPeer;
 
 /*
@@ -91,7 +91,7 @@ typedef struct PgrPeer
  * made; pgr_connections_used is behind the last one in use.
  */
 extern PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-extern int	pgr_connections_used;
+extern int pgr_connections_used;
 extern PgrPeer pgr_peers[PGR_MAX_NODES];
 extern int64 pgr_connections_start_number;
 
@@ -113,7 +113,7 @@ extern void pgr_buffer_read(PgrConnection *c);
 /* peers/handshake.c */
 extern PgrNetVersions pgr_handshake_versions;
 extern bool pgr_handshake_welcomes_others;
-extern uint32 pgr_handshake_list;		/* of join() and found() alone: which list of servers was asked for */
+extern uint32 pgr_handshake_list; /* of join() and found() alone: which list of servers was asked for */
 extern bool pgr_handshake_begin(PgrConnection *c);
 
 /* False: "problem" says why the connection must be closed. */
@@ -126,7 +126,7 @@ extern const char *pgr_handshake_name(const PgrConnection *c);
 /* peers/listen.c */
 extern void pgr_listen_tick(int64 now);
 extern int64 pgr_listen_next_tick(void);
-extern int	pgr_listen_poll_set(struct pollfd *fds, int max);
+extern int pgr_listen_poll_set(struct pollfd *fds, int max);
 extern bool pgr_listen_handle(const struct pollfd *fd, int64 now);
 extern void pgr_listen_close(void);
 
@@ -135,7 +135,7 @@ extern void pgr_probe_begin(int node, int64 now);
 extern void pgr_probe_cancel(int node);
 extern void pgr_probe_tick(int64 now);
 extern int64 pgr_probe_next_tick(void);
-extern int	pgr_probe_poll_set(struct pollfd *fds, int max);
+extern int pgr_probe_poll_set(struct pollfd *fds, int max);
 extern bool pgr_probe_handle(const struct pollfd *fd, int64 now);
 
-#endif							/* PGR_NET_INTERNAL_H */
+#endif /* PGR_NET_INTERNAL_H */

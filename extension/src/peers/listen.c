@@ -22,25 +22,25 @@
 
 typedef struct Listener
 {
-	char		name[PGR_HOST_SIZE];
-	bool		optional;		/* half of "*": the host may lack one family */
-	PgrAddress	address;		/* length 0: not numeric */
-	int			fd;				/* -1: not listening */
+	char name[PGR_HOST_SIZE];
+	bool optional;		/* half of "*": the host may lack one family */
+	PgrAddress address; /* length 0: not numeric */
+	int fd;				/* -1: not listening */
 } Listener;
 
 static Listener listeners[LISTENERS_MAX];
-static int	n_listeners = -1;	/* -1: the setting was not looked at yet */
+static int n_listeners = -1; /* -1: the setting was not looked at yet */
 static int64 try_at_ms = 0;
 static int64 pause_until_ms = 0;
 static int64 logged_ms = 0;
-static int	retry_ms = RETRY_MIN_MS;
+static int retry_ms = RETRY_MIN_MS;
 
 static void
 add(const char *name, const char *host, bool optional)
 {
 	struct addrinfo hints;
 	struct addrinfo *found = NULL;
-	Listener   *listener = &listeners[n_listeners];
+	Listener *listener = &listeners[n_listeners];
 
 	if (n_listeners == LISTENERS_MAX)
 		return;
@@ -67,9 +67,9 @@ add(const char *name, const char *host, bool optional)
 static void
 read_setting(void)
 {
-	char	   *copy = strdup(pgr_listen_addresses);
-	char	   *rest = copy;
-	char	   *name;
+	char *copy = strdup(pgr_listen_addresses);
+	char *rest = copy;
+	char *name;
 
 	n_listeners = 0;
 	while (copy != NULL && (name = strsep(&rest, ", ")) != NULL)
@@ -96,12 +96,11 @@ read_setting(void)
 static int
 start_listening(Listener *listener)
 {
-	int			one = 1;
-	int			error;
-	int			fd;
+	int one = 1;
+	int error;
+	int fd;
 
-	fd = socket(listener->address.address.ss_family,
-				SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	fd = socket(listener->address.address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return errno;
 	(void) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
@@ -121,27 +120,29 @@ start_listening(Listener *listener)
 static void
 complain(int64 now, const char *name, int error)
 {
-	char		text[PGR_FINDING_SIZE];
+	char text[PGR_FINDING_SIZE];
 
-	snprintf(text, sizeof(text), "cannot listen for other nodes on address \"%s\", port %d: %s",
-			 name, pgr_config.listen_port,
+	snprintf(text, sizeof(text), "cannot listen for other nodes on address \"%s\", port %d: %s", name,
+			 pgr_config.listen_port,
 			 error != 0 ? strerror(error) : "it is not a numeric address, \"*\" or \"localhost\"");
 	pgr_finding_set(PGR_FINDING_LISTEN, text);
 	if (logged_ms != 0 && now - logged_ms < LOG_EVERY_MS)
 		return;
 	logged_ms = now;
-	ereport(LOG,
-			(errmsg("pg_replica %s", text),
-			 errhint("Free the port, or change pg_replica.listen_addresses or pg_replica.port and restart. Trying again.")));
+	ereport(
+		LOG,
+		(errmsg("pg_replica %s", text),
+		 errhint(
+			 "Free the port, or change pg_replica.listen_addresses or pg_replica.port and restart. Trying again.")));
 }
 
 /* Tries what does not listen yet, and says when to try again. */
 void
 pgr_listen_tick(int64 now)
 {
-	int			failed_error = 0;
+	int failed_error = 0;
 	const char *failed_name = NULL;
-	int			listening = 0;
+	int listening = 0;
 
 	if (now < try_at_ms)
 		return;
@@ -149,8 +150,8 @@ pgr_listen_tick(int64 now)
 		read_setting();
 	for (int i = 0; i < n_listeners; i++)
 	{
-		Listener   *listener = &listeners[i];
-		int			error = 0;
+		Listener *listener = &listeners[i];
+		int error = 0;
 
 		if (listener->fd < 0)
 		{
@@ -189,7 +190,7 @@ pgr_listen_next_tick(void)
 int
 pgr_listen_poll_set(struct pollfd *fds, int max)
 {
-	int			n = 0;
+	int n = 0;
 
 	if (pause_until_ms > 0 && pgr_now_ms() < pause_until_ms)
 		return 0;
@@ -224,12 +225,12 @@ static PgrConnection *
 place_for_stranger(void)
 {
 	PgrConnection *victim = NULL;
-	bool		victim_is_node = true;
+	bool victim_is_node = true;
 
 	for (int i = PGR_MAX_NODES; i < PGR_NET_CONNECTIONS; i++)
 	{
 		PgrConnection *c = &pgr_connections[i];
-		bool		is_node;
+		bool is_node;
 
 		if (c->state == PGR_CONNECTION_UNUSED)
 			return c;
@@ -272,7 +273,7 @@ welcome(int fd, const PgrAddress *remote, int64 now)
 bool
 pgr_listen_handle(const struct pollfd *polled, int64 now)
 {
-	int			i;
+	int i;
 
 	for (i = 0; i < n_listeners; i++)
 		if (listeners[i].fd == polled->fd)
@@ -281,13 +282,12 @@ pgr_listen_handle(const struct pollfd *polled, int64 now)
 		return false;
 	for (int n = 0; n < ACCEPTS_PER_TURN; n++)
 	{
-		PgrAddress	remote;
-		socklen_t	length = sizeof(remote.address);
-		int			fd;
+		PgrAddress remote;
+		socklen_t length = sizeof(remote.address);
+		int fd;
 
 		memset(&remote, 0, sizeof(remote));
-		fd = accept4(polled->fd, (struct sockaddr *) &remote.address, &length,
-					 SOCK_NONBLOCK | SOCK_CLOEXEC);
+		fd = accept4(polled->fd, (struct sockaddr *) &remote.address, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd < 0)
 		{
 			/* Without descriptors or memory, asking again at once helps nobody. */

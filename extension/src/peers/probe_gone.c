@@ -25,12 +25,12 @@ typedef enum Answer
 
 typedef struct Probe
 {
-	bool		active;
-	int64		until_ms;
-	int64		next_ms;		/* of the next round */
-	int64		refused_since_ms;	/* both ports, without a break; 0: no */
-	int			fd[2];			/* to the Raft port, to the Postgres port */
-	Answer		answer[2];
+	bool active;
+	int64 until_ms;
+	int64 next_ms;			/* of the next round */
+	int64 refused_since_ms; /* both ports, without a break; 0: no */
+	int fd[2];				/* to the Raft port, to the Postgres port */
+	Answer answer[2];
 } Probe;
 
 static Probe probes[PGR_MAX_NODES];
@@ -57,8 +57,8 @@ pgr_probe_cancel(int node)
 static void
 ask(Probe *probe, int i, int node, int port)
 {
-	PgrAddress	address = pgr_peers[node].reached;
-	int			fd;
+	PgrAddress address = pgr_peers[node].reached;
+	int fd;
 
 	pgr_socket_with_port(&address, port);
 	probe->answer[i] = ANSWER_OTHER;
@@ -83,7 +83,7 @@ ask(Probe *probe, int i, int node, int port)
 static void
 conclude(int node, int64 now)
 {
-	Probe	   *probe = &probes[node];
+	Probe *probe = &probes[node];
 
 	if (probe->answer[0] == ANSWER_OTHER || probe->answer[1] == ANSWER_OTHER)
 		probe->refused_since_ms = 0;
@@ -102,7 +102,7 @@ conclude(int node, int64 now)
 static void
 ask_both(int node, int64 now)
 {
-	Probe	   *probe = &probes[node];
+	Probe *probe = &probes[node];
 
 	close_fds(probe);
 	probe->next_ms = now + PROBE_EVERY_MS;
@@ -114,7 +114,7 @@ ask_both(int node, int64 now)
 void
 pgr_probe_begin(int node, int64 now)
 {
-	Probe	   *probe = &probes[node];
+	Probe *probe = &probes[node];
 
 	if (probe->active || pgr_peers[node].reached.length == 0)
 		return;
@@ -130,14 +130,13 @@ pgr_probe_tick(int64 now)
 {
 	for (int node = 0; node < PGR_MAX_NODES; node++)
 	{
-		Probe	   *probe = &probes[node];
+		Probe *probe = &probes[node];
 
 		if (!probe->active)
 			continue;
 		if (now >= probe->until_ms)
 			pgr_probe_cancel(node);
-		else if (now >= probe->next_ms &&
-				 probe->answer[0] != ANSWER_PENDING && probe->answer[1] != ANSWER_PENDING)
+		else if (now >= probe->next_ms && probe->answer[0] != ANSWER_PENDING && probe->answer[1] != ANSWER_PENDING)
 			ask_both(node, now);
 	}
 }
@@ -145,7 +144,7 @@ pgr_probe_tick(int64 now)
 int64
 pgr_probe_next_tick(void)
 {
-	int64		next = PG_INT64_MAX;
+	int64 next = PG_INT64_MAX;
 
 	for (int node = 0; node < PGR_MAX_NODES; node++)
 	{
@@ -164,7 +163,7 @@ pgr_probe_next_tick(void)
 int
 pgr_probe_poll_set(struct pollfd *fds, int max)
 {
-	int			n = 0;
+	int n = 0;
 
 	for (int node = 0; node < PGR_MAX_NODES; node++)
 	{
@@ -187,12 +186,12 @@ pgr_probe_handle(const struct pollfd *fd, int64 now)
 {
 	for (int node = 0; node < PGR_MAX_NODES; node++)
 	{
-		Probe	   *probe = &probes[node];
+		Probe *probe = &probes[node];
 
 		for (int i = 0; probe->active && i < 2; i++)
 		{
-			int			error = 0;
-			socklen_t	length = sizeof(error);
+			int error = 0;
+			socklen_t length = sizeof(error);
 
 			if (probe->fd[i] != fd->fd)
 				continue;

@@ -18,13 +18,13 @@
 #include "state/node_table.h"
 
 #define RESOLVE_INTERVAL_MS 30000
-#define RESOLVE_SOON_MS		1000
-#define RESOLVE_FAILED_MS	2000
+#define RESOLVE_SOON_MS 1000
+#define RESOLVE_FAILED_MS 2000
 
 static struct timespec
 duration_of(int ms)
 {
-	return (struct timespec) {ms / 1000, (ms % 1000) * 1000000L};
+	return (struct timespec){ms / 1000, (ms % 1000) * 1000000L};
 }
 
 static void
@@ -54,8 +54,7 @@ static bool
 resolve(int node)
 {
 	PgrAddressesShared *shared = pgr_addresses;
-	struct addrinfo hints,
-			   *list = NULL;
+	struct addrinfo hints, *list = NULL;
 	PgrResolved found;
 
 	memset(&hints, 0, sizeof(hints));
@@ -92,7 +91,7 @@ pgr_resolver_loop(void)
 	pgr_addresses_recall();
 	for (;;)
 	{
-		bool		all = true;
+		bool all = true;
 
 		pg_atomic_write_u32(&pgr_addresses->resolve_asked, 0);
 		pgr_nodes_keep();

@@ -26,19 +26,17 @@ pgr_socket_same_host(const PgrAddress *a, const PgrAddress *b)
 		return false;
 	if (a->address.ss_family == AF_INET)
 		return memcmp(&((const struct sockaddr_in *) &a->address)->sin_addr,
-					  &((const struct sockaddr_in *) &b->address)->sin_addr,
-					  sizeof(struct in_addr)) == 0;
+					  &((const struct sockaddr_in *) &b->address)->sin_addr, sizeof(struct in_addr)) == 0;
 	return memcmp(&((const struct sockaddr_in6 *) &a->address)->sin6_addr,
-				  &((const struct sockaddr_in6 *) &b->address)->sin6_addr,
-				  sizeof(struct in6_addr)) == 0;
+				  &((const struct sockaddr_in6 *) &b->address)->sin6_addr, sizeof(struct in6_addr)) == 0;
 }
 
 void
 pgr_socket_set_options(int fd)
 {
-	int			on = 1;
-	int			idle_s = 1;
-	int			count = 3;
+	int on = 1;
+	int idle_s = 1;
+	int count = 3;
 	unsigned int unacknowledged_ms = Max(2 * pgr_election_timeout, 1000);
 
 	(void) setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));

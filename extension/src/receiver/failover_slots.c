@@ -54,11 +54,11 @@ pgr_failover_slots_init(void)
 static XLogRecPtr
 flushed_by(pid_t walsender)
 {
-	XLogRecPtr	flushed = InvalidXLogRecPtr;
+	XLogRecPtr flushed = InvalidXLogRecPtr;
 
 	for (int i = 0; i < max_wal_senders; i++)
 	{
-		WalSnd	   *sender = &WalSndCtl->walsnds[i];
+		WalSnd *sender = &WalSndCtl->walsnds[i];
 
 		SpinLockAcquire(&sender->mutex);
 		if (sender->pid == walsender && sender->state == WALSNDSTATE_STREAMING)
@@ -71,8 +71,8 @@ flushed_by(pid_t walsender)
 static int
 newest_first(const void *a, const void *b)
 {
-	XLogRecPtr	x = *(const XLogRecPtr *) a;
-	XLogRecPtr	y = *(const XLogRecPtr *) b;
+	XLogRecPtr x = *(const XLogRecPtr *) a;
+	XLogRecPtr y = *(const XLogRecPtr *) b;
 
 	return x < y ? 1 : x > y ? -1 : 0;
 }
@@ -94,12 +94,12 @@ is_listed(char names[][PGR_NAME_SIZE], int n, const char *name)
 static XLogRecPtr
 confirmed_by_majority(void)
 {
-	XLogRecPtr	own = GetFlushRecPtr(NULL);
-	XLogRecPtr	others[PGR_SLOT_WISHES];
-	char		voters[PGR_SLOT_WISHES][PGR_NAME_SIZE];
-	int			n_voters;
-	int			needed = (int) pgr_slots_of_voters(voters, &n_voters) - 1;
-	int			n = 0;
+	XLogRecPtr own = GetFlushRecPtr(NULL);
+	XLogRecPtr others[PGR_SLOT_WISHES];
+	char voters[PGR_SLOT_WISHES][PGR_NAME_SIZE];
+	int n_voters;
+	int needed = (int) pgr_slots_of_voters(voters, &n_voters) - 1;
+	int n = 0;
 
 	if (needed < 0)
 		return InvalidXLogRecPtr;
@@ -109,7 +109,7 @@ confirmed_by_majority(void)
 	for (int i = 0; i < max_replication_slots && n < n_voters; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		pid_t		walsender;
+		pid_t walsender;
 
 		if (!slot->in_use || !is_listed(voters, n_voters, NameStr(slot->data.name)))
 			continue;
@@ -129,7 +129,7 @@ confirmed_by_majority(void)
 static bool
 is_waited_for(void)
 {
-	bool		found = false;
+	bool found = false;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots && !found; i++)
@@ -146,7 +146,7 @@ is_waited_for(void)
 static long
 advance(void)
 {
-	XLogRecPtr	confirmed = confirmed_by_majority();
+	XLogRecPtr confirmed = confirmed_by_majority();
 
 	if (confirmed > MyReplicationSlot->data.restart_lsn)
 	{
@@ -198,10 +198,9 @@ pgr_failover_slots_main(Datum argument)
 	BackgroundWorkerUnblockSignals();
 	while (!ShutdownRequestPending)
 	{
-		long		pause = look();
+		long pause = look();
 
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 pause, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -233,8 +232,7 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 		pg_atomic_exchange_u32(&pgr_gate->slotsync_pid, MyProcPid);
 	}
 	if (pgr_gate_upstream(&upstream) &&
-		pgr_conninfo(conninfo, size, pgr_node_number(upstream.node), PGR_DATABASE,
-					 "pg_replica slotsync worker"))
+		pgr_conninfo(conninfo, size, pgr_node_number(upstream.node), PGR_DATABASE, "pg_replica slotsync worker"))
 		return true;
 	*why = pstrdup("this node follows no primary now");
 	return false;
@@ -249,8 +247,8 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 void
 pgr_slotsync_connected(void)
 {
-	char		names[PGR_SLOT_WISHES][NAMEDATALEN];
-	int			n = 0;
+	char names[PGR_SLOT_WISHES][NAMEDATALEN];
+	int n = 0;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots && n < PGR_SLOT_WISHES; i++)
@@ -264,16 +262,17 @@ pgr_slotsync_connected(void)
 	for (int i = 0; i < n; i++)
 	{
 		ReplicationSlotDrop(names[i], true);
-		ereport(LOG,
-				(errmsg("pg_replica dropped slot \"%s\", which this node had as primary: it is copied from the primary now",
-						names[i])));
+		ereport(
+			LOG,
+			(errmsg("pg_replica dropped slot \"%s\", which this node had as primary: it is copied from the primary now",
+					names[i])));
 	}
 }
 
 void
 pgr_slotsync_end(void)
 {
-	pid_t		pid = pg_atomic_read_u32(&pgr_gate->slotsync_pid);
+	pid_t pid = pg_atomic_read_u32(&pgr_gate->slotsync_pid);
 
 	/* It may be waiting for a host that never answers, and would not ask the new primary. */
 	if (pid != 0)

@@ -22,4 +22,4 @@ extern void pgr_slotsync_connected(void);
 /* In the node worker, after the gate was closed. */
 extern void pgr_slotsync_end(void);
 
-#endif							/* PGR_FAILOVER_SLOTS_H */
+#endif /* PGR_FAILOVER_SLOTS_H */

@@ -61,7 +61,7 @@ pgr_gate_init(void)
 static pid_t
 walreceiver_pid(void)
 {
-	pid_t		pid;
+	pid_t pid;
 
 	SpinLockAcquire(&WalRcv->mutex);
 	pid = WalRcv->pid;
@@ -73,7 +73,7 @@ walreceiver_pid(void)
 static void
 end_connecting(void)
 {
-	pid_t		pid = pg_atomic_read_u32(&pgr_gate->connecting_pid);
+	pid_t pid = pg_atomic_read_u32(&pgr_gate->connecting_pid);
 
 	if (pid != 0 && pid == walreceiver_pid())
 		(void) kill(pid, SIGTERM);
@@ -107,7 +107,7 @@ pgr_gate_close(void)
 bool
 pgr_gate_is_drained(void)
 {
-	pid_t		sender = pg_atomic_read_u32(&pgr_gate->sender_pid);
+	pid_t sender = pg_atomic_read_u32(&pgr_gate->sender_pid);
 
 	/* A WAL receiver that died inside a send is no longer Postgres's. */
 	return sender == 0 || pgr_is_before_start || WalRcv == NULL || sender != walreceiver_pid();
@@ -116,10 +116,8 @@ pgr_gate_is_drained(void)
 static bool
 is_same_connection(const PgrUpstream *a, const PgrUpstream *b)
 {
-	return strcmp(a->node, b->node) == 0 &&
-		strcmp(a->slot, b->slot) == 0 &&
-		strcmp(a->application_name, b->application_name) == 0 &&
-		a->timeline == b->timeline;
+	return strcmp(a->node, b->node) == 0 && strcmp(a->slot, b->slot) == 0 &&
+		   strcmp(a->application_name, b->application_name) == 0 && a->timeline == b->timeline;
 }
 
 void
@@ -153,11 +151,11 @@ bool
 pgr_gate_is_streaming(void)
 {
 	PgrGateShared *gate = pgr_gate;
-	uint64		epoch = pg_atomic_read_u64(&gate->epoch);
+	uint64 epoch = pg_atomic_read_u64(&gate->epoch);
 
 	return pgr_gate_epoch_is_open(epoch) && !pgr_is_before_start && WalRcv != NULL &&
-		pg_atomic_read_u64(&gate->streaming_epoch) == epoch &&
-		pg_atomic_read_u32(&gate->streaming_pid) == (uint32) walreceiver_pid();
+		   pg_atomic_read_u64(&gate->streaming_epoch) == epoch &&
+		   pg_atomic_read_u32(&gate->streaming_pid) == (uint32) walreceiver_pid();
 }
 
 /*
@@ -171,11 +169,10 @@ void
 pgr_gate_tend(void)
 {
 	static uint64 epoch = 0;
-	static int	ended = 0;
+	static int ended = 0;
 	PgrGateShared *gate = pgr_gate;
 
-	if (pgr_is_before_start || WalRcv == NULL ||
-		pg_atomic_read_u32(&gate->connecting_pid) == 0)
+	if (pgr_is_before_start || WalRcv == NULL || pg_atomic_read_u32(&gate->connecting_pid) == 0)
 		return;
 	if (epoch != pg_atomic_read_u64(&gate->epoch))
 	{

@@ -21,16 +21,16 @@
 /* From whom this node may receive WAL. */
 typedef struct PgrUpstream
 {
-	char		node[PGR_NAME_SIZE];
-	char		slot[PGR_NAME_SIZE];	/* empty: stream without a slot */
-	char		application_name[PGR_NAME_SIZE];
-	uint32		timeline;
-	int64		term;
+	char node[PGR_NAME_SIZE];
+	char slot[PGR_NAME_SIZE]; /* empty: stream without a slot */
+	char application_name[PGR_NAME_SIZE];
+	uint32 timeline;
+	int64 term;
 } PgrUpstream;
 
 typedef struct PgrGateShared
 {
-	slock_t		mutex;			/* protects upstream */
+	slock_t mutex; /* protects upstream */
 	PgrUpstream upstream;
 
 	/* odd: open.  Raised by every closing and every opening. */
@@ -104,4 +104,4 @@ extern void pgr_gate_tend(void);
 /* Copies whom the gate is open to; false, and an empty name, if closed. */
 extern bool pgr_gate_upstream(PgrUpstream *out);
 
-#endif							/* PGR_GATE_H */
+#endif /* PGR_GATE_H */

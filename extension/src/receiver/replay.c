@@ -31,16 +31,16 @@
 #include "state/shared_memory.h"
 
 #define REPLAY_SIGNAL (SIGRTMIN + 7)
-#define WAIT_CLASS(event) ((event) & 0xFF000000U)
+#define WAIT_CLASS(event) ((event) &0xFF000000U)
 
 PgrReplayShared *pgr_replay = NULL;
 
 /* In the startup process: a delay, and what it was before it was told to hurry. */
 typedef struct Delay
 {
-	int		   *setting;
-	int			before;
-	bool		lowered;
+	int *setting;
+	int before;
+	bool lowered;
 } Delay;
 
 static Delay delays[] = {{&max_standby_streaming_delay}, {&max_standby_archive_delay}};
@@ -66,8 +66,8 @@ adjust(Delay *delay, bool hurries)
 static void
 on_replay_signal(int signal_number)
 {
-	bool		hurries = pg_atomic_read_u32(&pgr_replay->hurries) != 0;
-	int			saved = errno;
+	bool hurries = pg_atomic_read_u32(&pgr_replay->hurries) != 0;
+	int saved = errno;
 
 	if (!PgrAmStartup())
 		return;
@@ -104,28 +104,25 @@ nothing_is_received(void)
 		since_ms = 0;
 	else if (since_ms == 0)
 		since_ms = pgr_now_ms();
-	return !pgr_gate_is_open() ||
-		(since_ms != 0 && pgr_now_ms() - since_ms > pgr_election_timeout);
+	return !pgr_gate_is_open() || (since_ms != 0 && pgr_now_ms() - since_ms > pgr_election_timeout);
 }
 
 /* Of the auxiliary processes only the startup process waits like this. */
 static bool
 waits_for_query(const PGPROC *proc)
 {
-	uint32		event = *(const volatile uint32 *) &proc->wait_event_info;
+	uint32 event = *(const volatile uint32 *) &proc->wait_event_info;
 
-	return event == WAIT_EVENT_RECOVERY_CONFLICT_SNAPSHOT ||
-		event == WAIT_EVENT_RECOVERY_CONFLICT_TABLESPACE ||
-		WAIT_CLASS(event) == PG_WAIT_LOCK ||
-		WAIT_CLASS(event) == PGR_WAIT_BUFFER_PIN;
+	return event == WAIT_EVENT_RECOVERY_CONFLICT_SNAPSHOT || event == WAIT_EVENT_RECOVERY_CONFLICT_TABLESPACE ||
+		   WAIT_CLASS(event) == PG_WAIT_LOCK || WAIT_CLASS(event) == PGR_WAIT_BUFFER_PIN;
 }
 
 void
 pgr_replay_tend(void)
 {
 	PgrReplayShared *replay = pgr_replay;
-	bool		hurries = nothing_is_received();
-	uint32		told = pg_atomic_read_u32(&replay->told_pid);
+	bool hurries = nothing_is_received();
+	uint32 told = pg_atomic_read_u32(&replay->told_pid);
 
 	if (pgr_is_before_start || ProcGlobal == NULL || !RecoveryInProgress() || (!hurries && told == 0))
 		return;
@@ -133,13 +130,14 @@ pgr_replay_tend(void)
 	pg_atomic_write_u32(&replay->told_pid, 0);
 	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
 	{
-		PGPROC	   *proc = &ProcGlobal->allProcs[MaxBackends + i];
-		uint32		pid = (uint32) *(volatile int *) &proc->pid;
+		PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
+		uint32 pid = (uint32) * (volatile int *) &proc->pid;
 
 		if (pid == 0 || !(pid == told || (hurries && waits_for_query(proc))))
 			continue;
 		if (pid != told)
-			ereport(LOG, (errmsg("pg_replica lets replay cancel the queries that it conflicts with, until this node streams again")));
+			ereport(LOG, (errmsg("pg_replica lets replay cancel the queries that it conflicts with, until this node "
+								 "streams again")));
 		if (hurries)
 			pg_atomic_write_u32(&replay->told_pid, pid);
 		if (!hurries || pid != told || waits_for_query(proc))

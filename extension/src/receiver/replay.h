@@ -12,8 +12,8 @@
 
 typedef struct PgrReplayShared
 {
-	pg_atomic_uint32 hurries;	/* 1: no query is waited for */
-	pg_atomic_uint32 told_pid;	/* the startup process that was told so, or 0 */
+	pg_atomic_uint32 hurries;  /* 1: no query is waited for */
+	pg_atomic_uint32 told_pid; /* the startup process that was told so, or 0 */
 } PgrReplayShared;
 
 extern PgrReplayShared *pgr_replay;
@@ -24,4 +24,4 @@ extern void pgr_replay_init(void);
 /* For the node worker, now and then, and when the gate was closed. */
 extern void pgr_replay_tend(void);
 
-#endif							/* PGR_REPLAY_H */
+#endif /* PGR_REPLAY_H */

@@ -34,10 +34,10 @@
 #include "state/node_table.h"
 #include "wal/timeline_history.h"
 
-#define WAIT_STEP_MS		50
-#define LOG_INTERVAL_MS		10000
-#define PAUSE_LIMIT_MS		1000
-#define LOOK_FOR_ROOM_MS	100
+#define WAIT_STEP_MS 50
+#define LOG_INTERVAL_MS 10000
+#define PAUSE_LIMIT_MS 1000
+#define LOOK_FOR_ROOM_MS 100
 
 static WalReceiverFunctionsType original;
 static WalReceiverFunctionsType wrapped;
@@ -57,15 +57,13 @@ leave_if_closed(void)
 	if (pg_atomic_read_u64(&pgr_gate->epoch) == my_epoch)
 		return;
 	ereport(FATAL,
-			(errcode(ERRCODE_ADMIN_SHUTDOWN),
-			 errmsg("pg_replica ended streaming from node \"%s\"", my_upstream.node)));
+			(errcode(ERRCODE_ADMIN_SHUTDOWN), errmsg("pg_replica ended streaming from node \"%s\"", my_upstream.node)));
 }
 
 static void
 pause_ms(long ms)
 {
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-					 ms, PG_WAIT_EXTENSION);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, ms, PG_WAIT_EXTENSION);
 	ResetLatch(MyLatch);
 	PgrWalReceiverInterrupts();
 }
@@ -78,7 +76,7 @@ wait_until_open(void)
 
 	for (;;)
 	{
-		uint64		epoch = pg_atomic_read_u64(&gate->epoch);
+		uint64 epoch = pg_atomic_read_u64(&gate->epoch);
 
 		if (pgr_gate_epoch_is_open(epoch))
 		{
@@ -120,7 +118,8 @@ leave_if_room_is_short(void)
 	if (pgr_receiver_lacks_room())
 		ereport(FATAL,
 				(errcode(ERRCODE_DISK_FULL),
-				 errmsg("pg_replica receives no more WAL until there is room on the disk of \"%s\", or replay goes on", XLOGDIR)));
+				 errmsg("pg_replica receives no more WAL until there is room on the disk of \"%s\", or replay goes on",
+						XLOGDIR)));
 }
 
 /*
@@ -132,9 +131,9 @@ static bool
 pause_before_attempt(void)
 {
 	PgrGateShared *gate = pgr_gate;
-	uint32		attempts = pg_atomic_read_u32(&gate->attempts);
-	int64		pause = attempts == 0 ? 0 : Min(PAUSE_LIMIT_MS, 20 << Min(attempts, 10));
-	int64		due = (int64) pg_atomic_read_u64(&gate->attempt_ms) + pause;
+	uint32 attempts = pg_atomic_read_u32(&gate->attempts);
+	int64 pause = attempts == 0 ? 0 : Min(PAUSE_LIMIT_MS, 20 << Min(attempts, 10));
+	int64 due = (int64) pg_atomic_read_u64(&gate->attempt_ms) + pause;
 
 	while (pgr_now_ms() < due)
 	{
@@ -151,7 +150,7 @@ pause_before_attempt(void)
 static void
 note_failure(const char *error)
 {
-	char		text[PGR_FINDING_SIZE];
+	char text[PGR_FINDING_SIZE];
 
 	snprintf(text, sizeof(text), "this node cannot stream from node \"%s\": %s", my_upstream.node, error);
 	for (char *at = text; *at != '\0'; at++)
@@ -164,23 +163,21 @@ static void
 report_failure(const char *error)
 {
 	PgrGateShared *gate = pgr_gate;
-	int64		now = pgr_now_ms();
+	int64 now = pgr_now_ms();
 
 	note_failure(error ? error : "no reason given");
 	if (now - (int64) pg_atomic_read_u64(&gate->last_log_ms) < LOG_INTERVAL_MS)
 		return;
 	pg_atomic_write_u64(&gate->last_log_ms, now);
-	ereport(LOG,
-			(errmsg("could not connect to node \"%s\" for streaming: %s",
-					my_upstream.node, error ? error : "no reason given"),
-			 errhint("The connection is tried again for as long as \"%s\" is the primary.",
-					 my_upstream.node)));
+	ereport(LOG, (errmsg("could not connect to node \"%s\" for streaming: %s", my_upstream.node,
+						 error ? error : "no reason given"),
+				  errhint("The connection is tried again for as long as \"%s\" is the primary.", my_upstream.node)));
 }
 
 static WalReceiverConn *
 slotsync_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 {
-	char		actual[PGR_CONNINFO_SIZE];
+	char actual[PGR_CONNINFO_SIZE];
 	WalReceiverConn *connection;
 
 	if (!pgr_slotsync_conninfo(actual, sizeof(actual), err))
@@ -196,7 +193,7 @@ slotsync_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 static WalReceiverConn *
 connect_to_upstream(PGR_WALRCV_CONNECT_ARGUMENTS)
 {
-	char		actual[PGR_CONNINFO_SIZE];
+	char actual[PGR_CONNINFO_SIZE];
 	WalReceiverConn *connection = NULL;
 
 	pgr_conninfo_forget_environment();
@@ -251,7 +248,7 @@ gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 static char *
 gate_identify_system(WalReceiverConn *conn, TimeLineID *primary_tli)
 {
-	char	   *identifier;
+	char *identifier;
 
 	if (!PgrAmWalReceiver())
 		return (original.walrcv_identify_system)(conn, primary_tli);
@@ -259,10 +256,9 @@ gate_identify_system(WalReceiverConn *conn, TimeLineID *primary_tli)
 	identifier = (original.walrcv_identify_system)(conn, primary_tli);
 	upstream_timeline = *primary_tli;
 	if (upstream_timeline != my_upstream.timeline)
-		ereport(FATAL,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("node \"%s\" is on timeline %u, but it was confirmed for timeline %u",
-						my_upstream.node, upstream_timeline, my_upstream.timeline)));
+		ereport(FATAL, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+						errmsg("node \"%s\" is on timeline %u, but it was confirmed for timeline %u", my_upstream.node,
+							   upstream_timeline, my_upstream.timeline)));
 	return identifier;
 }
 
@@ -272,14 +268,13 @@ gate_identify_system(WalReceiverConn *conn, TimeLineID *primary_tli)
  * number was never used.  Both can be had from the upstream's own history.
  */
 static void
-history_from_descendant(WalReceiverConn *conn, TimeLineID tli,
-						char **filename, char **content, int *size)
+history_from_descendant(WalReceiverConn *conn, TimeLineID tli, char **filename, char **content, int *size)
 {
-	char	   *history;
-	char	   *name;
-	int			length;
-	size_t		cut;
-	char		expected[MAXFNAMELEN];
+	char *history;
+	char *name;
+	int length;
+	size_t cut;
+	char expected[MAXFNAMELEN];
 
 	(original.walrcv_readtimelinehistoryfile)(conn, upstream_timeline, &name, &history, &length);
 	TLHistoryFileName(expected, tli);
@@ -296,8 +291,7 @@ history_from_descendant(WalReceiverConn *conn, TimeLineID tli,
 }
 
 static void
-gate_readtimelinehistoryfile(WalReceiverConn *conn, TimeLineID tli,
-							 char **filename, char **content, int *size)
+gate_readtimelinehistoryfile(WalReceiverConn *conn, TimeLineID tli, char **filename, char **content, int *size)
 {
 	MemoryContext context = CurrentMemoryContext;
 	volatile bool missing = false;
@@ -332,26 +326,28 @@ static void
 leave_lost_timeline(TimeLineID wanted, List *history)
 {
 	TimeLineID *line = palloc(list_length(history) * sizeof(TimeLineID));
-	TimeLineID	replayed_on;
-	ListCell   *cell;
-	int			n = 0;
+	TimeLineID replayed_on;
+	ListCell *cell;
+	int n = 0;
 
 	(void) GetXLogReplayRecPtr(&replayed_on);
 	if (tliInHistory(wanted, history) || !tliInHistory(replayed_on, history))
 		return;
-	foreach(cell, history)
+	foreach (cell, history)
 		line[n++] = ((TimeLineHistoryEntry *) lfirst(cell))->tli;
 	if (pgr_strange_histories_remove(replayed_on, line, n) > 0 && pgr_restart_request(PGR_RESTART_FAST))
-		ereport(FATAL,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("pg_replica restarts this server, because it waits for timeline %u, which node \"%s\" does not have",
-						wanted, my_upstream.node)));
+		ereport(
+			FATAL,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg(
+				 "pg_replica restarts this server, because it waits for timeline %u, which node \"%s\" does not have",
+				 wanted, my_upstream.node)));
 }
 
 static void
 note_fork(TimeLineID timeline)
 {
-	List	   *history;
+	List *history;
 
 	my_timeline = timeline;
 	my_fork = InvalidXLogRecPtr;
@@ -371,20 +367,20 @@ note_fork(TimeLineID timeline)
 static void
 leave_if_past_fork(void)
 {
-	TimeLineID	replayed_on;
-	XLogRecPtr	replayed;
+	TimeLineID replayed_on;
+	XLogRecPtr replayed;
 
 	if (XLogRecPtrIsInvalid(my_fork))
 		return;
 	replayed = GetXLogReplayRecPtr(&replayed_on);
 	if (replayed_on != my_timeline || replayed <= my_fork)
 		return;
-	ereport(FATAL,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this node replayed timeline %u up to %X/%X, past %X/%X where timeline %u of node \"%s\" left it",
-					my_timeline, LSN_FORMAT_ARGS(replayed), LSN_FORMAT_ARGS(my_fork),
-					upstream_timeline, my_upstream.node),
-			 errhint("The leader has it rewound.")));
+	ereport(
+		FATAL,
+		(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+		 errmsg("this node replayed timeline %u up to %X/%X, past %X/%X where timeline %u of node \"%s\" left it",
+				my_timeline, LSN_FORMAT_ARGS(replayed), LSN_FORMAT_ARGS(my_fork), upstream_timeline, my_upstream.node),
+		 errhint("The leader has it rewound.")));
 }
 
 static bool
@@ -465,8 +461,7 @@ pgr_wal_receiver_wrap(void)
 {
 	load_file("libpqwalreceiver", false);
 	if (WalReceiverFunctions == NULL)
-		ereport(FATAL,
-				(errmsg("pg_replica needs libpqwalreceiver, which did not initialize")));
+		ereport(FATAL, (errmsg("pg_replica needs libpqwalreceiver, which did not initialize")));
 	original = *WalReceiverFunctions;
 	wrapped = original;
 	wrapped.walrcv_connect = gate_connect;

@@ -39,8 +39,8 @@ count_set(const char *directory, const char *name, void *argument)
 int
 pgr_abandoned_wal_count(uint64 *bytes)
 {
-	char		directory[MAXPGPATH];
-	int			sets = 0;
+	char directory[MAXPGPATH];
+	int sets = 0;
 
 	pgr_abandoned_wal_directory(directory, sizeof(directory));
 	(void) pgr_file_each_in(directory, count_set, &sets);
@@ -51,8 +51,7 @@ pgr_abandoned_wal_count(uint64 *bytes)
 static bool
 is_earlier(const struct timespec *one, const struct timespec *other)
 {
-	return one->tv_sec < other->tv_sec ||
-		(one->tv_sec == other->tv_sec && one->tv_nsec < other->tv_nsec);
+	return one->tv_sec < other->tv_sec || (one->tv_sec == other->tv_sec && one->tv_nsec < other->tv_nsec);
 }
 
 /* Only the newest sets are kept (P10). */
@@ -61,15 +60,15 @@ drop_old_sets(const char *directory)
 {
 	for (;;)
 	{
-		DIR		   *handle = opendir(directory);
+		DIR *handle = opendir(directory);
 		struct dirent *entry;
-		char		oldest[MAXPGPATH] = "";
+		char oldest[MAXPGPATH] = "";
 		struct timespec oldest_time = {0, 0};
-		int			n = 0;
+		int n = 0;
 
 		while (handle != NULL && (entry = readdir(handle)) != NULL)
 		{
-			char		path[MAXPGPATH];
+			char path[MAXPGPATH];
 			struct stat status;
 
 			snprintf(path, sizeof(path), "%s/%s", directory, entry->d_name);
@@ -91,22 +90,21 @@ drop_old_sets(const char *directory)
 typedef struct Keeping
 {
 	const char *to;
-	XLogSegNo	first;
-	XLogSegNo	last;			/* later ones are only room for WAL */
-	int			segment_size;
-	uint64		room;
-	uint64		bytes;
-	int			left_out;
+	XLogSegNo first;
+	XLogSegNo last; /* later ones are only room for WAL */
+	int segment_size;
+	uint64 room;
+	uint64 bytes;
+	int left_out;
 } Keeping;
 
 static bool
 keep_segment(const char *directory, const char *name, void *argument)
 {
-	Keeping    *keeping = argument;
-	char		from[MAXPGPATH],
-				to[MAXPGPATH];
-	TimeLineID	timeline;
-	XLogSegNo	segment;
+	Keeping *keeping = argument;
+	char from[MAXPGPATH], to[MAXPGPATH];
+	TimeLineID timeline;
+	XLogSegNo segment;
 
 	if (IsXLogFileName(name))
 	{
@@ -126,8 +124,7 @@ keep_segment(const char *directory, const char *name, void *argument)
 	snprintf(to, sizeof(to), "%s/%s", keeping->to, name);
 	if (pgr_file_copy(from, to))
 		return true;
-	ereport(LOG, (errcode_for_file_access(),
-				  errmsg("pg_replica could not keep \"%s\" as \"%s\": %m", name, to)));
+	ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not keep \"%s\" as \"%s\": %m", name, to)));
 	(void) unlink(to);
 	return false;
 }
@@ -140,19 +137,16 @@ keep_segment(const char *directory, const char *name, void *argument)
 void
 pgr_abandoned_wal_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRecPtr end, int segment_size)
 {
-	Keeping		keeping = {0};
-	char		parent[MAXPGPATH],
-				directory[MAXPGPATH];
+	Keeping keeping = {0};
+	char parent[MAXPGPATH], directory[MAXPGPATH];
 
 	pgr_abandoned_wal_directory(parent, sizeof(parent));
-	snprintf(directory, sizeof(directory), "%s/%u-%X-%X", parent,
-			 timeline, LSN_FORMAT_ARGS(fork));
+	snprintf(directory, sizeof(directory), "%s/%u-%X-%X", parent, timeline, LSN_FORMAT_ARGS(fork));
 	(void) mkdir(parent, S_IRWXU);
 	if (mkdir(directory, S_IRWXU) != 0 && errno != EEXIST)
 	{
 		ereport(LOG, (errcode_for_file_access(),
-					  errmsg("pg_replica could not make directory \"%s\" for the rewound WAL: %m",
-							 directory)));
+					  errmsg("pg_replica could not make directory \"%s\" for the rewound WAL: %m", directory)));
 		return;
 	}
 	keeping.to = directory;
@@ -163,29 +157,27 @@ pgr_abandoned_wal_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XL
 	(void) pgr_file_each_in(wal, keep_segment, &keeping);
 	(void) pgr_file_fsync(directory);
 	drop_old_sets(parent);
-	ereport(LOG,
-			(errmsg("pg_replica kept the rewound WAL in \"%s\" (%llu bytes)", directory,
-					(unsigned long long) keeping.bytes),
-			 keeping.left_out == 0 ? 0 :
-			 errdetail("%d segments more were left out: there was room for %llu bytes.",
-					   keeping.left_out, (unsigned long long) keeping.room)));
+	ereport(LOG, (errmsg("pg_replica kept the rewound WAL in \"%s\" (%llu bytes)", directory,
+						 (unsigned long long) keeping.bytes),
+				  keeping.left_out == 0 ? 0
+										: errdetail("%d segments more were left out: there was room for %llu bytes.",
+													keeping.left_out, (unsigned long long) keeping.room)));
 }
 
 void
 pgr_abandoned_wal_keep_rewound(const char *control_path, const char *wal, TimeLineID timeline, XLogRecPtr fork)
 {
 	ControlFileData control;
-	XLogRecPtr	end;
+	XLogRecPtr end;
 
 	if (!pgr_control_read(control_path, &control))
 		return;
 	/* Behind its last checkpoint, if it crashed, or was shut down while it recovered. */
 	end = Max(pgr_wal_end_behind(timeline, fork, &control), Max(control.checkPoint, control.minRecoveryPoint));
-	ereport(LOG,
-			(errmsg("pg_replica rewinds this node from %X/%X to %X/%X on timeline %u",
-					LSN_FORMAT_ARGS(end), LSN_FORMAT_ARGS(fork), timeline),
-			 errdetail("%llu bytes of its WAL are not part of the cluster's history.",
-					   (unsigned long long) (end > fork ? end - fork : 0))));
+	ereport(LOG, (errmsg("pg_replica rewinds this node from %X/%X to %X/%X on timeline %u", LSN_FORMAT_ARGS(end),
+						 LSN_FORMAT_ARGS(fork), timeline),
+				  errdetail("%llu bytes of its WAL are not part of the cluster's history.",
+							(unsigned long long) (end > fork ? end - fork : 0))));
 	pgr_unarchived_wal_keep(wal, fork, control.xlog_seg_size);
 	pgr_abandoned_wal_keep(wal, timeline, fork, end, control.xlog_seg_size);
 }

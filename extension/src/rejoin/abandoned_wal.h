@@ -12,13 +12,14 @@
  * its own, and removes the oldest sets.
  */
 extern void pgr_abandoned_wal_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRecPtr end,
-							   int segment_size);
+								   int segment_size);
 
 /* Before a rewind: the same up to the end of the WAL, which it logs; and what is still to be archived. */
-extern void pgr_abandoned_wal_keep_rewound(const char *control_path, const char *wal,
-							 TimeLineID timeline, XLogRecPtr fork);
+extern void pgr_abandoned_wal_keep_rewound(const char *control_path, const char *wal, TimeLineID timeline,
+										   XLogRecPtr fork);
 
-/* rejoin/unarchived_wal.c: before the WAL in "wal" is taken away: copies what of it before "fork" is still to be archived. */
+/* rejoin/unarchived_wal.c: before the WAL in "wal" is taken away: copies what of it before "fork" is still to be
+ * archived. */
 extern void pgr_unarchived_wal_keep(const char *wal, XLogRecPtr fork, int segment_size);
 
 /*
@@ -29,6 +30,6 @@ extern void pgr_old_wal_make_room(XLogRecPtr fork);
 
 /* Any process: where the sets are, and how many. */
 extern void pgr_abandoned_wal_directory(char *path, size_t size);
-extern int	pgr_abandoned_wal_count(uint64 *bytes);
+extern int pgr_abandoned_wal_count(uint64 *bytes);
 
-#endif							/* PGR_REWOUND_H */
+#endif /* PGR_REWOUND_H */

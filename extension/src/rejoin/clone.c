@@ -34,8 +34,8 @@
 static bool
 wal_directory_option(char *out, size_t size)
 {
-	char		target[PATH_MAX];
-	char		directory[PATH_MAX + 32];
+	char target[PATH_MAX];
+	char directory[PATH_MAX + 32];
 
 	out[0] = '\0';
 	if (!pgr_file_exists(XLOGDIR))
@@ -55,11 +55,13 @@ static char useless[PGR_WHY_SIZE];
 static void
 watch_for_links(const char *line, void *argument)
 {
-	char		path[PGR_WHY_SIZE / 2];
+	char path[PGR_WHY_SIZE / 2];
 
 	if (pgr_is_left_out(line, path, sizeof(path)))
-		snprintf(useless, sizeof(useless), "\"%s\" is a symbolic link there, which PostgreSQL does not copy: "
-				 "put the directory in its place, or use a tablespace", path);
+		snprintf(useless, sizeof(useless),
+				 "\"%s\" is a symbolic link there, which PostgreSQL does not copy: "
+				 "put the directory in its place, or use a tablespace",
+				 path);
 }
 
 static const char *
@@ -74,15 +76,15 @@ static bool
 copy_from(const char *node, const PgrTablespaces *tablespaces)
 {
 	static char mappings[PGR_TABLESPACES_MAX][2 * MAXPGPATH + 64];
-	char		target[MAXPGPATH + 32];
-	char		server[PGR_CONNINFO_SIZE + 32];
-	char		wal[PATH_MAX + 64];
-	char		rate[32];
-	char	   *arguments[10 + PGR_TABLESPACES_MAX] = {target, server, "--wal-method=stream",
-		"--checkpoint=fast", "--progress", "--no-password", "--no-sync"};
-	int			n = 7;
-	PgrProgram		tool = {.name = "pg_basebackup", .arguments = arguments, .line = watch_for_links,
-	.reason_to_end = reason_to_end};
+	char target[MAXPGPATH + 32];
+	char server[PGR_CONNINFO_SIZE + 32];
+	char wal[PATH_MAX + 64];
+	char rate[32];
+	char *arguments[10 + PGR_TABLESPACES_MAX] = {
+		target, server, "--wal-method=stream", "--checkpoint=fast", "--progress", "--no-password", "--no-sync"};
+	int n = 7;
+	PgrProgram tool = {
+		.name = "pg_basebackup", .arguments = arguments, .line = watch_for_links, .reason_to_end = reason_to_end};
 
 	strlcpy(server, "--dbname=", sizeof(server));
 	if (!pgr_other_cluster_conninfo(server + strlen(server), PGR_CONNINFO_SIZE, node, NULL, "pg_replica_clone"))
@@ -126,7 +128,7 @@ copy_by_command(const PgrJob *job, const PgrTablespaces *tablespaces)
 	if (tablespaces->n > 0)
 		return pgr_progress_failed("pg_replica.clone_command is not used, because the data has tablespaces");
 	return pgr_other_files_are_few(job->source) && pgr_clone_by_command(job) &&
-		pgr_linked_files_fetch(job->source, true);
+		   pgr_linked_files_fetch(job->source, true);
 }
 
 static bool
@@ -138,7 +140,7 @@ copy_data(const PgrJob *job, const char *from, const PgrTablespaces *tablespaces
 	pgr_source_refusal = PGR_REFUSAL_NONE;
 	/* A standby has what is not replicated only as it was when it was cloned itself. */
 	return !pgr_order_is_new() && copy_from(from, tablespaces) &&
-		pgr_linked_files_fetch(job->source, from != job->source);
+		   pgr_linked_files_fetch(job->source, from != job->source);
 }
 
 bool
@@ -168,8 +170,8 @@ pgr_clone_attempt(PgrJob *job)
 		pgr_progress_phase(PGR_PHASE_SWAPPING);
 		pgr_archive_status_from_source(PGR_CLONE_DIRECTORY, true);
 		/* The copy has the modes of the source's files. */
-		if (!pgr_file_tree_set_modes(PGR_CLONE_DIRECTORY) || !pgr_file_tree_set_modes(PGR_CLONE_DIRECTORY "/" XLOGDIR "/.") ||
-			!pgr_tablespaces_set_modes(&tablespaces))
+		if (!pgr_file_tree_set_modes(PGR_CLONE_DIRECTORY) ||
+			!pgr_file_tree_set_modes(PGR_CLONE_DIRECTORY "/" XLOGDIR "/.") || !pgr_tablespaces_set_modes(&tablespaces))
 			return pgr_progress_failed_to("set permissions of", PGR_CLONE_DIRECTORY);
 		if (!pgr_wal_sizes_fit(PGR_CLONE_DIRECTORY "/" XLOG_CONTROL_FILE))
 			return false;
@@ -200,8 +202,7 @@ pgr_clone_attempt(PgrJob *job)
 	}
 	if (job->step == PGR_STEP_RETURNING)
 	{
-		if (!pgr_tablespaces_return(PGR_CLONE_DIRECTORY) ||
-			!pgr_swap_into_data_directory(PGR_CLONE_DIRECTORY))
+		if (!pgr_tablespaces_return(PGR_CLONE_DIRECTORY) || !pgr_swap_into_data_directory(PGR_CLONE_DIRECTORY))
 			return false;
 		pgr_job_file_step(job, PGR_STEP_FINISHING);
 	}

@@ -44,8 +44,7 @@ end_group(int signal_number)
 static bool
 can_still_be_cloned(const PgrJob *job)
 {
-	return job->work == PGR_WORK_REWIND &&
-		(job->step <= PGR_STEP_STAGED || job->step == PGR_STEP_REWINDING);
+	return job->work == PGR_WORK_REWIND && (job->step <= PGR_STEP_STAGED || job->step == PGR_STEP_REWINDING);
 }
 
 static void
@@ -74,8 +73,8 @@ static void
 take_order(PgrJob *job)
 {
 	PgrWorkShared *work = pgr_work;
-	uint32		number;
-	char		problem[512];
+	uint32 number;
+	char problem[512];
 
 	if (!pgr_order_is_new())
 		return;
@@ -97,11 +96,10 @@ take_order(PgrJob *job)
 static void
 pause_before_next(const PgrJob *job)
 {
-	bool		refused = pgr_source_refusal != PGR_REFUSAL_NONE;
+	bool refused = pgr_source_refusal != PGR_REFUSAL_NONE;
 	/* Another source has refused nothing yet. */
-	uint32		attempts = refused ? Max(refusals, 1) : job->failures;
-	int64		until = pgr_now_ms() + Min(refused ? REFUSED_PAUSE_LIMIT_MS : PAUSE_LIMIT_MS,
-										   1000 << Min(attempts - 1, 6));
+	uint32 attempts = refused ? Max(refusals, 1) : job->failures;
+	int64 until = pgr_now_ms() + Min(refused ? REFUSED_PAUSE_LIMIT_MS : PAUSE_LIMIT_MS, 1000 << Min(attempts - 1, 6));
 
 	pgr_progress_phase(PGR_PHASE_WAITING);
 	while (pgr_now_ms() < until && !pgr_order_is_new())
@@ -111,7 +109,7 @@ pause_before_next(const PgrJob *job)
 static void
 count_failure(PgrJob *job)
 {
-	char		problem[512];
+	char problem[512];
 
 	if (pgr_source_refusal != PGR_REFUSAL_NONE && job->step != PGR_STEP_REWINDING)
 	{
@@ -120,12 +118,10 @@ count_failure(PgrJob *job)
 	}
 	refusals = 0;
 	job->failures++;
-	if (can_still_be_cloned(job) &&
-		(job->step == PGR_STEP_REWINDING || job->failures >= REWIND_ATTEMPTS))
+	if (can_still_be_cloned(job) && (job->step == PGR_STEP_REWINDING || job->failures >= REWIND_ATTEMPTS))
 	{
-		ereport(LOG,
-				(errmsg("pg_replica clones this node, because rewinding it failed %s",
-						job->step == PGR_STEP_REWINDING ? "half-way" : "repeatedly")));
+		ereport(LOG, (errmsg("pg_replica clones this node, because rewinding it failed %s",
+							 job->step == PGR_STEP_REWINDING ? "half-way" : "repeatedly")));
 		clone_instead(job, 1);
 	}
 	if (!pgr_job_file_write(job, problem, sizeof(problem)))
@@ -136,13 +132,12 @@ count_failure(PgrJob *job)
 static bool
 leave_standby(PgrJob *job)
 {
-	char		problem[512];
+	char problem[512];
 
 	if (job->standby[0] == '\0' || job->step >= PGR_STEP_REMOVING)
 		return false;
-	ereport(LOG,
-			(errmsg("pg_replica takes the copy from node \"%s\", because node \"%s\" did not give one",
-					job->source, job->standby)));
+	ereport(LOG, (errmsg("pg_replica takes the copy from node \"%s\", because node \"%s\" did not give one",
+						 job->source, job->standby)));
 	job->standby[0] = '\0';
 	if (!pgr_job_file_write(job, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
@@ -158,8 +153,8 @@ leave_standby(PgrJob *job)
 static bool
 leave_source(PgrJob *job)
 {
-	int			node = pgr_node_number(job->source);
-	char		problem[512];
+	int node = pgr_node_number(job->source);
+	char problem[512];
 
 	if (!(pgr_source_refusal == PGR_REFUSAL_LOST && refusals >= SOURCE_ATTEMPTS) &&
 		!(pgr_source_refusal == PGR_REFUSAL_DENIED && refusals >= DENIED_ATTEMPTS))
@@ -189,13 +184,12 @@ leave_source(PgrJob *job)
 static void
 finish(const PgrJob *job)
 {
-	char		problem[512];
+	char problem[512];
 
 	pgr_progress_phase(PGR_PHASE_FINISHING);
 	if (!pgr_label_accept())
 		ereport(FATAL, (errmsg("pg_replica could not write \"%s\": %m", PGR_LABEL_FILE)));
-	if (job->identity_length > 0 &&
-		!pgr_identity_write(job->identity, job->identity_length, problem, sizeof(problem)))
+	if (job->identity_length > 0 && !pgr_identity_write(job->identity, job->identity_length, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica could not finish its work: %s", problem)));
 	if (!pgr_state_directory_remove(PGR_STORE_WORK, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica could not finish its work: %s", problem)));
@@ -205,9 +199,9 @@ void
 pgr_job_main(void)
 {
 	PgrWorkShared *work = pgr_work;
-	PgrJob	job;
-	bool		found;
-	char		problem[512];
+	PgrJob job;
+	bool found;
+	char problem[512];
 
 	(void) signal(SIGTERM, end_group);
 	pgr_conninfo_forget_environment();

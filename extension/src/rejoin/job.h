@@ -10,4 +10,4 @@
 /* Never returns; ends with 0 when the work is done and the job file is gone. */
 extern void pgr_job_main(void) pg_attribute_noreturn();
 
-#endif							/* PGR_HELPER_H */
+#endif /* PGR_HELPER_H */

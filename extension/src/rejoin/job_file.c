@@ -17,16 +17,16 @@
 static bool
 line_value(const char *text, const char *name, char *out, size_t size)
 {
-	size_t		length = strlen(name);
+	size_t length = strlen(name);
 
 	for (const char *line = text; line != NULL && *line != '\0';)
 	{
 		const char *end = strchr(line, '\n');
-		size_t		whole = end ? (size_t) (end - line) : strlen(line);
+		size_t whole = end ? (size_t) (end - line) : strlen(line);
 
 		if (whole > length && strncmp(line, name, length) == 0 && line[length] == ' ')
 		{
-			size_t		value = whole - length - 1;
+			size_t value = whole - length - 1;
 
 			if (value >= size)
 				return false;
@@ -43,10 +43,8 @@ line_value(const char *text, const char *name, char *out, size_t size)
 static bool
 parse_fork(const char *text, PgrJob *job)
 {
-	char		line[64];
-	unsigned int timeline,
-				high,
-				low;
+	char line[64];
+	unsigned int timeline, high, low;
 
 	if (!line_value(text, "fork", line, sizeof(line)))
 		return true;
@@ -60,13 +58,12 @@ parse_fork(const char *text, PgrJob *job)
 static bool
 parse(const char *text, PgrJob *job)
 {
-	char		number[16];
-	char		identity[2 * PGR_IDENTITY_MAX + 1];
-	int			length;
+	char number[16];
+	char identity[2 * PGR_IDENTITY_MAX + 1];
+	int length;
 
 	memset(job, 0, sizeof(*job));
-	if (pgr_text_format_of(text, "work") != FORMAT ||
-		strstr(text, "\nend\n") == NULL ||
+	if (pgr_text_format_of(text, "work") != FORMAT || strstr(text, "\nend\n") == NULL ||
 		!line_value(text, "node", job->node, sizeof(job->node)) ||
 		!line_value(text, "source", job->source, sizeof(job->source)))
 		return false;
@@ -84,25 +81,23 @@ parse(const char *text, PgrJob *job)
 	(void) line_value(text, "standby", job->standby, sizeof(job->standby));
 	if (line_value(text, "identity", identity, sizeof(identity)))
 	{
-		length = pgr_text_from_hex(identity, strlen(identity), job->identity,
-								sizeof(job->identity));
+		length = pgr_text_from_hex(identity, strlen(identity), job->identity, sizeof(job->identity));
 		if (length < 0)
 			return false;
 		job->identity_length = length;
 	}
-	return parse_fork(text, job) &&
-		(job->work == PGR_WORK_REWIND || job->work == PGR_WORK_CLONE) &&
-		job->step <= PGR_STEP_REWINDING;
+	return parse_fork(text, job) && (job->work == PGR_WORK_REWIND || job->work == PGR_WORK_CLONE) &&
+		   job->step <= PGR_STEP_REWINDING;
 }
 
 bool
 pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size)
 {
-	int32		length;
-	bool		missing;
-	char	   *text = (char *) pgr_state_directory_read(PGR_STORE_WORK, &length, &missing, problem, size);
-	char		copy[JOB_FILE_SIZE];
-	bool		good;
+	int32 length;
+	bool missing;
+	char *text = (char *) pgr_state_directory_read(PGR_STORE_WORK, &length, &missing, problem, size);
+	char copy[JOB_FILE_SIZE];
+	bool good;
 
 	*found = false;
 	if (text == NULL)
@@ -117,7 +112,8 @@ pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size)
 		good = parse(copy, job);
 		if (pgr_text_format_of(copy, "work") > FORMAT)
 			snprintf(problem, size,
-					 "the file \"%s/%s\" has format %d, this release of pg_replica reads %d: a newer release wrote it; install that release again",
+					 "the file \"%s/%s\" has format %d, this release of pg_replica reads %d: a newer release wrote it; "
+					 "install that release again",
 					 pgr_state_dir, PGR_STORE_WORK, pgr_text_format_of(copy, "work"), FORMAT);
 	}
 	free(text);
@@ -127,12 +123,12 @@ pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size)
 bool
 pgr_job_file_write(const PgrJob *job, char *problem, size_t size)
 {
-	char		text[JOB_FILE_SIZE];
-	char		identity[2 * PGR_IDENTITY_MAX + 1];
-	char		why[PGR_WHY_SIZE];
-	char		fork[64] = "";
-	char		standby[PGR_NAME_SIZE + 16] = "";
-	int			length;
+	char text[JOB_FILE_SIZE];
+	char identity[2 * PGR_IDENTITY_MAX + 1];
+	char why[PGR_WHY_SIZE];
+	char fork[64] = "";
+	char standby[PGR_NAME_SIZE + 16] = "";
+	int length;
 
 	strlcpy(why, job->why, sizeof(why));
 	for (char *at = why; *at != '\0'; at++)
@@ -143,21 +139,20 @@ pgr_job_file_write(const PgrJob *job, char *problem, size_t size)
 		snprintf(fork, sizeof(fork), "fork %u %X/%X\n", job->timeline, LSN_FORMAT_ARGS(job->fork));
 	if (job->standby[0] != '\0')
 		snprintf(standby, sizeof(standby), "standby %s\n", job->standby);
-	length = snprintf(text, sizeof(text),
-					  "pg_replica work %d\nnode %s\nwork %d\nstep %d\nsource %s\nfailures %u\n"
-					  "identity %s\nwhy %s\n%s%send\n",
-					  FORMAT, job->node, job->work, job->step, job->source,
-					  job->failures, identity, why, fork, standby);
+	length =
+		snprintf(text, sizeof(text),
+				 "pg_replica work %d\nnode %s\nwork %d\nstep %d\nsource %s\nfailures %u\n"
+				 "identity %s\nwhy %s\n%s%send\n",
+				 FORMAT, job->node, job->work, job->step, job->source, job->failures, identity, why, fork, standby);
 	return pgr_state_directory_replace(PGR_STORE_WORK, text, length, problem, size);
 }
 
 void
 pgr_job_file_step(PgrJob *job, PgrStep step)
 {
-	char		problem[512];
+	char problem[512];
 
 	job->step = step;
 	if (!pgr_job_file_write(job, problem, sizeof(problem)))
-		ereport(FATAL,
-				(errmsg("pg_replica cannot go on with its work: %s", problem)));
+		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
 }

@@ -32,11 +32,11 @@
 
 typedef struct Divergence
 {
-	bool		found;
-	TimeLineID	timeline;
-	XLogRecPtr	at;
-	bool		needless;		/* pg_rewind sees nothing to do */
-	bool		copies;			/* it has read all that it needs, and begins to change the data */
+	bool found;
+	TimeLineID timeline;
+	XLogRecPtr at;
+	bool needless; /* pg_rewind sees nothing to do */
+	bool copies;   /* it has read all that it needs, and begins to change the data */
 } Divergence;
 
 /* Its own lines begin with its name; others are what the source mentions. */
@@ -44,12 +44,9 @@ static void
 watch_for_divergence(const char *line, void *argument)
 {
 	Divergence *divergence = argument;
-	unsigned int high,
-				low,
-				timeline;
+	unsigned int high, low, timeline;
 
-	if (sscanf(line, "pg_rewind: servers diverged at WAL location %X/%X on timeline %u",
-			   &high, &low, &timeline) == 3)
+	if (sscanf(line, "pg_rewind: servers diverged at WAL location %X/%X on timeline %u", &high, &low, &timeline) == 3)
 	{
 		divergence->found = true;
 		divergence->at = ((uint64) high << 32) | low;
@@ -66,13 +63,12 @@ static void
 other_libraries(char *out, size_t size)
 {
 	const char *value = GetConfigOption("shared_preload_libraries", true, false);
-	char		list[1024];
-	char	   *rest;
+	char list[1024];
+	char *rest;
 
 	out[0] = '\0';
 	strlcpy(list, value != NULL ? value : "", sizeof(list));
-	for (char *name = strtok_r(list, ", \"", &rest); name != NULL;
-		 name = strtok_r(NULL, ", \"", &rest))
+	for (char *name = strtok_r(list, ", \"", &rest); name != NULL; name = strtok_r(NULL, ", \"", &rest))
 	{
 		if (strstr(name, "pg_replica") != NULL || strchr(name, '\'') != NULL)
 			continue;
@@ -114,8 +110,8 @@ limit_of_origins(void)
 static bool
 write_settings(const ControlFileData *control)
 {
-	char		libraries[1024];
-	char		text[8192];
+	char libraries[1024];
+	char text[8192];
 
 	other_libraries(libraries, sizeof(libraries));
 	snprintf(text, sizeof(text),
@@ -126,10 +122,9 @@ write_settings(const ControlFileData *control)
 			 "wal_log_hints = on\nfull_page_writes = on\nwal_keep_size = %d\n"
 			 "min_wal_size = 2GB\nmax_wal_size = 2GB\n"
 			 "track_commit_timestamp = %s\nlogging_collector = off\nlog_destination = 'stderr'\n",
-			 libraries, setting_or_empty("dynamic_library_path"),
-			 control->MaxConnections, control->max_worker_processes, control->max_wal_senders,
-			 control->max_prepared_xacts, control->max_locks_per_xact,
-			 setting_or_empty("max_replication_slots"), limit_of_origins(), INT_MAX,
+			 libraries, setting_or_empty("dynamic_library_path"), control->MaxConnections,
+			 control->max_worker_processes, control->max_wal_senders, control->max_prepared_xacts,
+			 control->max_locks_per_xact, setting_or_empty("max_replication_slots"), limit_of_origins(), INT_MAX,
 			 control->track_commit_timestamp ? "on" : "off");
 	return pgr_file_write(PGR_REWIND_DIRECTORY "/postgresql.conf", text, strlen(text));
 }
@@ -139,8 +134,8 @@ static bool
 finish_recovery(const char *directory)
 {
 	ControlFileData control;
-	char	   *arguments[] = {"--single", "-D", unconstify(char *, directory), "template1", NULL};
-	PgrProgram		tool = {"postgres", arguments, true, NULL, NULL, ""};
+	char *arguments[] = {"--single", "-D", unconstify(char *, directory), "template1", NULL};
+	PgrProgram tool = {"postgres", arguments, true, NULL, NULL, ""};
 
 	if (!pgr_control_read(STAGED_CONTROL, &control))
 		return pgr_progress_failed("could not read \"%s\": %s", STAGED_CONTROL, strerror(errno));
@@ -162,21 +157,23 @@ static bool
 found_nothing(const char *source)
 {
 	return pgr_progress_failed("pg_rewind from node \"%s\" finds nothing to rewind, which cannot be: "
-						   "the source has had no checkpoint on its timeline yet", source);
+							   "the source has had no checkpoint on its timeline yet",
+							   source);
 }
 
 static bool
 run_pg_rewind(const char *directory, const char *source, const char *has_wal, Divergence *divergence)
 {
-	bool		only_look = has_wal == NULL;
-	char		target[MAXPGPATH + 32];
-	char		server[PGR_CONNINFO_SIZE + 32];
-	char	   *arguments[] = {target, server, "--no-ensure-shutdown", "--progress", "--no-sync",
-		only_look ? "--dry-run" : NULL, NULL};
-	PgrProgram		tool = {"pg_rewind", arguments, only_look, watch_for_divergence, divergence, ""};
+	bool only_look = has_wal == NULL;
+	char target[MAXPGPATH + 32];
+	char server[PGR_CONNINFO_SIZE + 32];
+	char *arguments[] = {
+		target, server, "--no-ensure-shutdown", "--progress", "--no-sync", only_look ? "--dry-run" : NULL, NULL};
+	PgrProgram tool = {"pg_rewind", arguments, only_look, watch_for_divergence, divergence, ""};
 
 	strlcpy(server, "--source-server=", sizeof(server));
-	if (!pgr_other_cluster_conninfo(server + strlen(server), PGR_CONNINFO_SIZE, source, PGR_DATABASE, "pg_replica_rewind") ||
+	if (!pgr_other_cluster_conninfo(server + strlen(server), PGR_CONNINFO_SIZE, source, PGR_DATABASE,
+									"pg_replica_rewind") ||
 		(!only_look && !pgr_conninfo_add_option(server, sizeof(server), PGR_HAS_WAL, has_wal)))
 		return pgr_progress_failed("node \"%s\" is not in pg_replica.nodes", source);
 	snprintf(target, sizeof(target), "--target-pgdata=%s", directory);
@@ -213,7 +210,7 @@ correct_control(const ControlFileData *before)
 static bool
 fsync_tablespace(const char *directory, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s/" TABLESPACE_VERSION_DIRECTORY, directory, name);
 	return !pgr_file_exists(path) || pgr_file_tree_fsync(path);
@@ -226,7 +223,7 @@ is_on_disk(void)
 	pgr_progress_phase(PGR_PHASE_SWAPPING);
 	return (pgr_file_tree_fsync(PGR_REWIND_DIRECTORY) && pgr_file_tree_fsync(PGR_REWIND_DIRECTORY "/" XLOGDIR "/.") &&
 			pgr_file_each_in(PGR_REWIND_DIRECTORY "/pg_tblspc", fsync_tablespace, NULL)) ||
-		pgr_progress_failed_to("fsync", PGR_REWIND_DIRECTORY);
+		   pgr_progress_failed_to("fsync", PGR_REWIND_DIRECTORY);
 }
 
 /*
@@ -239,7 +236,7 @@ rewind_for_good(PgrJob *job, const char *directory, Divergence *divergence)
 {
 	ControlFileData control;
 	PgrCommonWal common = {.timeline = divergence->timeline};
-	char		has_wal[64];
+	char has_wal[64];
 
 	if (!pgr_control_read(STAGED_CONTROL, &control))
 		return pgr_progress_failed_to("read", STAGED_CONTROL);
@@ -314,7 +311,7 @@ keep_lost_wal(const char *control_path, const char *wal, const Divergence *diver
 static bool
 keep_before_rewind(const PgrJob *job)
 {
-	Divergence	divergence = {0};
+	Divergence divergence = {0};
 
 	pgr_progress_phase(PGR_PHASE_SAVING);
 	if (!ask_for_fork(job, XLOG_CONTROL_FILE, &divergence))
@@ -326,9 +323,9 @@ keep_before_rewind(const PgrJob *job)
 static bool
 rewind_staged_data(PgrJob *job)
 {
-	char		directory[MAXPGPATH];
-	Divergence	divergence = {0};
-	bool		looked;
+	char directory[MAXPGPATH];
+	Divergence divergence = {0};
+	bool looked;
 
 	snprintf(directory, sizeof(directory), "%s/%s", DataDir, PGR_REWIND_DIRECTORY);
 	pgr_progress_phase(PGR_PHASE_SAVING);
@@ -365,8 +362,7 @@ pgr_rewind_attempt(PgrJob *job)
 	if (job->step == PGR_STEP_STAGING)
 	{
 		/* From here on this is nobody's data (rule A9). */
-		if (!pgr_identity_remove() ||
-			!pgr_swap_out_of_data_directory(PGR_REWIND_DIRECTORY) ||
+		if (!pgr_identity_remove() || !pgr_swap_out_of_data_directory(PGR_REWIND_DIRECTORY) ||
 			!pgr_tablespaces_set_aside(PGR_REWIND_DIRECTORY))
 			return false;
 		pgr_job_file_step(job, PGR_STEP_STAGED);
@@ -381,8 +377,7 @@ pgr_rewind_attempt(PgrJob *job)
 	pgr_progress_phase(PGR_PHASE_SWAPPING);
 	if (job->step == PGR_STEP_RETURNING)
 	{
-		if (!pgr_tablespaces_return(PGR_REWIND_DIRECTORY) ||
-			!pgr_swap_into_data_directory(PGR_REWIND_DIRECTORY))
+		if (!pgr_tablespaces_return(PGR_REWIND_DIRECTORY) || !pgr_swap_into_data_directory(PGR_REWIND_DIRECTORY))
 			return false;
 		pgr_job_file_step(job, PGR_STEP_FINISHING);
 	}

@@ -26,9 +26,8 @@
 #include "rejoin/work.h"
 
 /* Files at the top that Postgres makes for a start. */
-static const char *const data_files[] = {
-	"backup_label", "backup_manifest", "tablespace_map", "backup_label.old", "tablespace_map.old"
-};
+static const char *const data_files[] = {"backup_label", "backup_manifest", "tablespace_map", "backup_label.old",
+										 "tablespace_map.old"};
 
 static bool
 is_symlink(const char *path)
@@ -49,7 +48,7 @@ is_directory(const char *path)
 static bool
 remove_entry(const char *directory, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	/* Where a link points, or something is mounted, may be the top of a file system. */
 	if (strcmp(name, "lost+found") == 0)
@@ -62,7 +61,7 @@ remove_entry(const char *directory, const char *name, void *argument)
 static bool
 copy_content(const char *from, const char *to)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/.", to);
 	if (!pgr_file_exists(path) && mkdir(to, pg_dir_create_mode) != 0)
@@ -89,7 +88,7 @@ move(const char *from, const char *to)
 typedef struct Move
 {
 	const char *to;
-	bool		(*is_wanted) (const char *name);
+	bool (*is_wanted)(const char *name);
 } Move;
 
 static bool
@@ -102,8 +101,7 @@ static bool
 move_entry(const char *directory, const char *name, void *argument)
 {
 	const Move *moving = argument;
-	char		from[MAXPGPATH],
-				to[MAXPGPATH];
+	char from[MAXPGPATH], to[MAXPGPATH];
 
 	if (!moving->is_wanted(name))
 		return true;
@@ -115,9 +113,9 @@ move_entry(const char *directory, const char *name, void *argument)
 }
 
 static bool
-move_entries(const char *from, const char *to, bool (*is_wanted) (const char *))
+move_entries(const char *from, const char *to, bool (*is_wanted)(const char *))
 {
-	Move		moving = {to, is_wanted};
+	Move moving = {to, is_wanted};
 
 	if (!pgr_file_each_in(from, move_entry, &moving))
 		return pgr_progress_failed_to("move what is in", from);
@@ -149,9 +147,9 @@ make_directory(const char *path)
 static bool
 move_wal_aside(const char *directory)
 {
-	char		target[PATH_MAX];
-	char		inner[PATH_MAX + 32];
-	char		path[MAXPGPATH];
+	char target[PATH_MAX];
+	char inner[PATH_MAX + 32];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, XLOGDIR);
 	if (realpath(XLOGDIR, target) == NULL)
@@ -167,8 +165,7 @@ move_wal_aside(const char *directory)
 static bool
 copy_into(const char *directory, const char *name)
 {
-	char		temporary[MAXPGPATH],
-				path[MAXPGPATH];
+	char temporary[MAXPGPATH], path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	snprintf(temporary, sizeof(temporary), "%s.new", path);
@@ -186,8 +183,8 @@ is_moved_as_a_whole(const char *name)
 static bool
 move_directory_out(const char *directory, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
-	bool		is_base = strcmp(name, "base") == 0;
+	char path[MAXPGPATH];
+	bool is_base = strcmp(name, "base") == 0;
 
 	snprintf(path, sizeof(path), "%s/%s", (const char *) argument, name);
 	if (!is_moved_as_a_whole(name) || (is_base && !pgr_file_exists(PGR_FIRST_DATABASE)))
@@ -198,12 +195,11 @@ move_directory_out(const char *directory, const char *name, void *argument)
 bool
 pgr_swap_out_of_data_directory(const char *to)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/global", to);
-	if (!make_directory(to) || !make_directory(path) ||
-		!copy_into(to, "PG_VERSION") || !copy_into(to, XLOG_CONTROL_FILE) ||
-		!move_entries("global", path, is_not_control) || !move_wal_aside(to) ||
+	if (!make_directory(to) || !make_directory(path) || !copy_into(to, "PG_VERSION") ||
+		!copy_into(to, XLOG_CONTROL_FILE) || !move_entries("global", path, is_not_control) || !move_wal_aside(to) ||
 		!pgr_file_each_in(".", move_directory_out, unconstify(char *, to)))
 		return false;
 	for (size_t i = 0; i < lengthof(data_files); i++)
@@ -224,9 +220,8 @@ pgr_swap_out_of_data_directory(const char *to)
 static bool
 return_wal(const char *from)
 {
-	char		path[MAXPGPATH];
-	char		inner[PATH_MAX],
-				outer[PATH_MAX];
+	char path[MAXPGPATH];
+	char inner[PATH_MAX], outer[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/%s", from, XLOGDIR);
 	if (!pgr_file_exists(XLOGDIR))
@@ -255,7 +250,7 @@ return_wal(const char *from)
 static bool
 replace(const char *from, const char *path, const char *name)
 {
-	char		old[MAXPGPATH];
+	char old[MAXPGPATH];
 
 	if (is_symlink(name) && is_directory(name) && is_directory(path))
 		return copy_content(path, name);
@@ -271,19 +266,19 @@ replace(const char *from, const char *path, const char *name)
 static bool
 take_over(const char *from, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", from, name);
 	if (is_moved_as_a_whole(name))
 		return move(path, name);
 	return pgr_own_files_is_data_directory(name) || strcmp(name, "PG_VERSION") == 0 || pgr_is_own_file(name) ||
-		replace(from, path, name);
+		   replace(from, path, name);
 }
 
 bool
 pgr_swap_into_data_directory(const char *from)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	pgr_own_files_find();
 	if (!return_wal(from) || !pgr_file_each_in(from, take_over, NULL))
@@ -312,7 +307,7 @@ static bool
 remove_old_wal(const char *directory, const char *name, void *argument)
 {
 	return (!pgr_own_files_is_wal_entry(name) && strcmp(name, PGR_REWIND_DIRECTORY) != 0) ||
-		remove_entry(directory, name, argument);
+		   remove_entry(directory, name, argument);
 }
 
 static bool
@@ -325,7 +320,7 @@ remove_but_control(const char *directory, const char *name, void *argument)
 static bool
 remove_old_directory(const char *directory, const char *name, void *argument)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	if (!is_moved_as_a_whole(name))
 		return true;
@@ -347,8 +342,7 @@ pgr_swap_remove_old_data(void)
 		if (!pgr_file_tree_remove(data_files[i]))
 			return pgr_progress_failed_to("remove", data_files[i]);
 	/* What comes back after a power failure would be in the way of what moves in. */
-	if (pgr_file_exists(XLOGDIR "/.") &&
-		(!pgr_file_each_in(XLOGDIR, remove_old_wal, NULL) || !pgr_file_fsync(XLOGDIR)))
+	if (pgr_file_exists(XLOGDIR "/.") && (!pgr_file_each_in(XLOGDIR, remove_old_wal, NULL) || !pgr_file_fsync(XLOGDIR)))
 		return pgr_progress_failed_to("empty", XLOGDIR);
 	if (!pgr_file_each_in("global", remove_but_control, NULL) || !pgr_file_fsync("global"))
 		return pgr_progress_failed_to("empty", "global");

@@ -38,7 +38,7 @@ clone_name(char *out, size_t size)
 static void
 clone_directory(char *out, size_t size, const char *place)
 {
-	char		name[2 * PGR_NAME_SIZE];
+	char name[2 * PGR_NAME_SIZE];
 
 	clone_name(name, sizeof(name));
 	snprintf(out, size, "%s/%s", place, name);
@@ -54,8 +54,8 @@ version_directory(char *out, size_t size, const char *place)
 static bool
 follow(const char *directory, const char *name, char *out, size_t size)
 {
-	char		path[MAXPGPATH];
-	ssize_t		length;
+	char path[MAXPGPATH];
+	ssize_t length;
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	length = readlink(path, out, size - 1);
@@ -71,15 +71,15 @@ follow(const char *directory, const char *name, char *out, size_t size)
  */
 static struct
 {
-	char		oid[16];
-	char		place[MAXPGPATH];
-}			made[2 * PGR_TABLESPACES_MAX];
-static int	n_made;
+	char oid[16];
+	char place[MAXPGPATH];
+} made[2 * PGR_TABLESPACES_MAX];
+static int n_made;
 
 static bool
 make_clone_directory(const char *oid, const char *place)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	if (n_made == lengthof(made))
 		return pgr_progress_failed("this node's data has more than %d tablespaces", PGR_TABLESPACES_MAX);
@@ -91,8 +91,10 @@ make_clone_directory(const char *oid, const char *place)
 		n_made++;
 		return true;
 	}
-	return pgr_progress_failed("tablespace %s cannot be at \"%s\" on this node (%s): make that directory for the server's user, "
-						   "or a link to another one at %s/%s", oid, place, strerror(errno), LINKS, oid);
+	return pgr_progress_failed(
+		"tablespace %s cannot be at \"%s\" on this node (%s): make that directory for the server's user, "
+		"or a link to another one at %s/%s",
+		oid, place, strerror(errno), LINKS, oid);
 }
 
 /*
@@ -105,14 +107,14 @@ data_is_fresh(void)
 	ControlFileData control;
 
 	return !pgr_control_read(XLOG_CONTROL_FILE, &control) ||
-		(control.checkPointCopy.ThisTimeLineID == 1 && control.checkPointCopy.nextOid <= FirstNormalObjectId);
+		   (control.checkPointCopy.ThisTimeLineID == 1 && control.checkPointCopy.nextOid <= FirstNormalObjectId);
 }
 
 static bool
 make_beside_old(const char *directory, const char *name, void *argument)
 {
-	bool	   *good = argument;
-	char		place[MAXPGPATH];
+	bool *good = argument;
+	char place[MAXPGPATH];
 
 	if (follow(directory, name, place, sizeof(place)))
 		*good = make_clone_directory(name, place);
@@ -124,7 +126,7 @@ static bool
 each_old_entry(PgrEntryVisit visit, void *argument)
 {
 	return (!pgr_file_exists(LINKS) || pgr_file_each_in(LINKS, visit, argument)) &&
-		(!pgr_file_exists(STAGED_LINKS) || pgr_file_each_in(STAGED_LINKS, visit, argument));
+		   (!pgr_file_exists(STAGED_LINKS) || pgr_file_each_in(STAGED_LINKS, visit, argument));
 }
 
 /* OID, whether the source sees a directory that this node has just made, location. */
@@ -154,20 +156,24 @@ take_tablespace(char *const *values, void *argument)
 static bool
 ask_source(const char *source, bool look_for_shared, PgrTablespaces *found)
 {
-	char		name[2 * PGR_NAME_SIZE];
-	char		seen[256] = "false";
-	char		sql[512];
-	PgrQuery	query;
-	bool		answered;
+	char name[2 * PGR_NAME_SIZE];
+	char seen[256] = "false";
+	char sql[512];
+	PgrQuery query;
+	bool answered;
 
 	clone_name(name, sizeof(name));
 	if (look_for_shared)
-		snprintf(seen, sizeof(seen), "exists (select from pg_ls_dir('" LINKS "/' || oid::text, true, false) "
-				 "as name where name = '%s')", name);
-	snprintf(sql, sizeof(sql), "select oid, %s, pg_tablespace_location(oid) from pg_tablespace "
-			 "where pg_tablespace_location(oid) like '/%%'", seen);
+		snprintf(seen, sizeof(seen),
+				 "exists (select from pg_ls_dir('" LINKS "/' || oid::text, true, false) "
+				 "as name where name = '%s')",
+				 name);
+	snprintf(sql, sizeof(sql),
+			 "select oid, %s, pg_tablespace_location(oid) from pg_tablespace "
+			 "where pg_tablespace_location(oid) like '/%%'",
+			 seen);
 	answered = pgr_source_connect(&query, source, PGR_SQL_IN_WAL_SENDER) &&
-		(pgr_query_ask(&query, sql, take_tablespace, found) || pgr_source_failed(&query, source));
+			   (pgr_query_ask(&query, sql, take_tablespace, found) || pgr_source_failed(&query, source));
 	if (found->too_many)
 		return pgr_progress_failed("node \"%s\" has more than %d tablespaces", source, PGR_TABLESPACES_MAX);
 	if (answered)
@@ -187,11 +193,10 @@ ask_source(const char *source, bool look_for_shared, PgrTablespaces *found)
 static bool
 is_same_directory(const char *one, const char *other)
 {
-	struct stat first,
-				second;
+	struct stat first, second;
 
-	return stat(one, &first) == 0 && stat(other, &second) == 0 &&
-		first.st_dev == second.st_dev && first.st_ino == second.st_ino;
+	return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev &&
+		   first.st_ino == second.st_ino;
 }
 
 static bool
@@ -221,10 +226,10 @@ other_in_place(const PgrTablespace *tablespace, const PgrTablespaces *found, boo
 static bool
 choose_place(PgrTablespace *tablespace, const PgrTablespaces *found)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 	const char *other;
-	int			i = 0;
-	bool		linked;
+	int i = 0;
+	bool linked;
 
 	while (i < n_made && strcmp(made[i].oid, tablespace->oid) != 0)
 		i++;
@@ -233,23 +238,25 @@ choose_place(PgrTablespace *tablespace, const PgrTablespaces *found)
 		strlcpy(tablespace->place, made[i].place, sizeof(tablespace->place));
 	other = other_in_place(tablespace, found, true);
 	if (other != NULL)
-		return pgr_progress_failed("tablespaces %s and %s cannot both be at \"%s\" on this node: link another directory at %s/%s",
-							   other, tablespace->oid, tablespace->place, LINKS, tablespace->oid);
+		return pgr_progress_failed(
+			"tablespaces %s and %s cannot both be at \"%s\" on this node: link another directory at %s/%s", other,
+			tablespace->oid, tablespace->place, LINKS, tablespace->oid);
 	version_directory(path, sizeof(path), tablespace->place);
 	if (((!linked && other_in_place(tablespace, found, false) == NULL) || data_is_fresh()) && pgr_file_exists(path))
 		return pgr_progress_failed("\"%s\" belongs to no tablespace of this node: remove it if no server uses it, "
-							   "or link another directory at %s/%s", path, LINKS, tablespace->oid);
+								   "or link another directory at %s/%s",
+								   path, LINKS, tablespace->oid);
 	return linked || make_clone_directory(tablespace->oid, tablespace->place);
 }
 
 bool
 pgr_tablespaces_forget(void)
 {
-	bool		removed = true;
+	bool removed = true;
 
 	while (n_made > 0)
 	{
-		char		path[MAXPGPATH];
+		char path[MAXPGPATH];
 
 		clone_directory(path, sizeof(path), made[--n_made].place);
 		if (!pgr_file_tree_remove(path))
@@ -279,7 +286,7 @@ take_places_of_primary(const char *primary, PgrTablespaces *found)
 static bool
 find_places(const char *source, const char *primary, PgrTablespaces *found)
 {
-	bool		good = true;
+	bool good = true;
 
 	memset(found, 0, sizeof(*found));
 	n_made = 0;
@@ -290,7 +297,8 @@ find_places(const char *source, const char *primary, PgrTablespaces *found)
 		return false;
 	if (found->shared[0] != '\0')
 		return pgr_progress_failed("the directory of tablespace %s on node \"%s\" is linked in this node's %s, too: "
-							   "link another directory there", found->shared, source, LINKS);
+								   "link another directory there",
+								   found->shared, source, LINKS);
 	for (int i = 0; i < found->n; i++)
 		if (!choose_place(&found->all[i], found))
 			return false;
@@ -316,8 +324,9 @@ none_is_replaced(const PgrTablespaces *found)
 		const char *old = other_in_place(&found->all[i], found, false);
 
 		if (old != NULL)
-			return pgr_progress_failed("only a clone can put tablespace %s in the place of tablespace %s, which the source does not have",
-								   found->all[i].oid, old);
+			return pgr_progress_failed(
+				"only a clone can put tablespace %s in the place of tablespace %s, which the source does not have",
+				found->all[i].oid, old);
 	}
 	return true;
 }
@@ -326,8 +335,8 @@ bool
 pgr_tablespaces_allow_rewind(const char *source)
 {
 	static PgrTablespaces found;
-	bool		allowed = pgr_tablespaces_find(source, source, &found) && pgr_source_refusal == PGR_REFUSAL_NONE &&
-		none_is_replaced(&found);
+	bool allowed = pgr_tablespaces_find(source, source, &found) && pgr_source_refusal == PGR_REFUSAL_NONE &&
+				   none_is_replaced(&found);
 
 	return pgr_tablespaces_forget() && allowed;
 }
@@ -336,7 +345,7 @@ pgr_tablespaces_allow_rewind(const char *source)
 static bool
 append_path(char *out, size_t size, const char *path)
 {
-	size_t		used = strlen(out);
+	size_t used = strlen(out);
 
 	for (; *path != '\0' && used + 3 < size; path++)
 	{
@@ -351,22 +360,22 @@ append_path(char *out, size_t size, const char *path)
 bool
 pgr_tablespace_mapping(const PgrTablespace *tablespace, char *out, size_t size)
 {
-	char		copy[MAXPGPATH];
+	char copy[MAXPGPATH];
 
 	clone_directory(copy, sizeof(copy), tablespace->place);
 	strlcpy(out, "--tablespace-mapping=", size);
 	return append_path(out, size, tablespace->location) && strlcat(out, "=", size) < size &&
-		append_path(out, size, copy);
+		   append_path(out, size, copy);
 }
 
 bool
 pgr_tablespaces_set_modes(const PgrTablespaces *found)
 {
-	bool		good = true;
+	bool good = true;
 
 	for (int i = 0; i < found->n; i++)
 	{
-		char		path[MAXPGPATH];
+		char path[MAXPGPATH];
 
 		clone_directory(path, sizeof(path), found->all[i].place);
 		good = good && pgr_file_tree_set_modes(path);
@@ -379,7 +388,7 @@ pgr_tablespaces_fsync(const PgrTablespaces *found)
 {
 	for (int i = 0; i < found->n; i++)
 	{
-		char		path[MAXPGPATH];
+		char path[MAXPGPATH];
 
 		clone_directory(path, sizeof(path), found->all[i].place);
 		if (!pgr_file_tree_fsync(path) || !pgr_file_fsync_parent(path))
@@ -393,8 +402,8 @@ pgr_tablespaces_fsync(const PgrTablespaces *found)
 static bool
 remove_old(const char *directory, const char *name, void *argument)
 {
-	char		place[MAXPGPATH];
-	char		path[MAXPGPATH];
+	char place[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	if (!follow(directory, name, place, sizeof(place)))
 		return true;
@@ -418,8 +427,7 @@ pgr_tablespaces_remove_old_data(void)
 static bool
 exchange_link(const char *directory, const char *name, const char *target, const char *beside)
 {
-	char		path[MAXPGPATH],
-				new_link[MAXPGPATH];
+	char path[MAXPGPATH], new_link[MAXPGPATH];
 
 	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	snprintf(new_link, sizeof(new_link), "%s/tablespace", beside);
@@ -432,11 +440,7 @@ exchange_link(const char *directory, const char *name, const char *target, const
 static bool
 set_aside(const char *directory, const char *name, void *argument)
 {
-	char		place[MAXPGPATH],
-				aside[MAXPGPATH],
-				from[MAXPGPATH],
-				to[MAXPGPATH],
-				own[2 * PGR_NAME_SIZE];
+	char place[MAXPGPATH], aside[MAXPGPATH], from[MAXPGPATH], to[MAXPGPATH], own[2 * PGR_NAME_SIZE];
 
 	clone_name(own, sizeof(own));
 	if (!follow(directory, name, place, sizeof(place)) || strcmp(last_dir_separator(place) + 1, own) == 0)
@@ -448,14 +452,14 @@ set_aside(const char *directory, const char *name, void *argument)
 		(!pgr_file_tree_remove(aside) || mkdir(aside, pg_dir_create_mode) != 0 || rename(from, to) != 0))
 		return pgr_progress_failed_to("move", from);
 	return !pgr_file_exists(to) ||
-		(((pgr_file_fsync(aside) && pgr_file_fsync(place)) || pgr_progress_failed_to("fsync", place)) &&
-		 exchange_link(directory, name, aside, argument));
+		   (((pgr_file_fsync(aside) && pgr_file_fsync(place)) || pgr_progress_failed_to("fsync", place)) &&
+			exchange_link(directory, name, aside, argument));
 }
 
 bool
 pgr_tablespaces_set_aside(const char *in)
 {
-	char		directory[MAXPGPATH];
+	char directory[MAXPGPATH];
 
 	snprintf(directory, sizeof(directory), "%s/" LINKS, in);
 	return !pgr_file_exists(directory) || pgr_file_each_in(directory, set_aside, unconstify(char *, in));
@@ -465,12 +469,8 @@ pgr_tablespaces_set_aside(const char *in)
 static bool
 return_one(const char *directory, const char *name, void *argument)
 {
-	char		copy[MAXPGPATH],
-				place[MAXPGPATH],
-				from[MAXPGPATH],
-				to[MAXPGPATH],
-				own[2 * PGR_NAME_SIZE];
-	char	   *slash;
+	char copy[MAXPGPATH], place[MAXPGPATH], from[MAXPGPATH], to[MAXPGPATH], own[2 * PGR_NAME_SIZE];
+	char *slash;
 
 	clone_name(own, sizeof(own));
 	if (!follow(directory, name, copy, sizeof(copy)))
@@ -492,7 +492,7 @@ return_one(const char *directory, const char *name, void *argument)
 bool
 pgr_tablespaces_return(const char *from)
 {
-	char		directory[MAXPGPATH];
+	char directory[MAXPGPATH];
 
 	snprintf(directory, sizeof(directory), "%s/" LINKS, from);
 	return !pgr_file_exists(directory) || pgr_file_each_in(directory, return_one, unconstify(char *, from));

@@ -9,17 +9,17 @@
 
 typedef struct PgrTablespace
 {
-	char		oid[16];
-	char		location[MAXPGPATH];	/* on the source */
-	char		place[MAXPGPATH];	/* on this node */
+	char oid[16];
+	char location[MAXPGPATH]; /* on the source */
+	char place[MAXPGPATH];	  /* on this node */
 } PgrTablespace;
 
 typedef struct PgrTablespaces
 {
 	PgrTablespace all[PGR_TABLESPACES_MAX];
-	int			n;
-	char		shared[16];		/* OID of one whose place on the source is one of ours */
-	bool		too_many;
+	int n;
+	char shared[16]; /* OID of one whose place on the source is one of ours */
+	bool too_many;
 } PgrTablespaces;
 
 /*
@@ -58,4 +58,4 @@ extern bool pgr_tablespaces_return(const char *from);
  */
 extern bool pgr_tablespaces_set_aside(const char *in);
 
-#endif							/* PGR_TABLESPACE_H */
+#endif /* PGR_TABLESPACE_H */

@@ -30,31 +30,31 @@
 
 typedef enum PgrStep
 {
-	PGR_STEP_ORDERED = 0,		/* nothing was touched */
-	PGR_STEP_STAGING = 1,		/* rewind: the data moves into the other directory */
-	PGR_STEP_STAGED = 2,		/* rewind: it is there, and as it was */
-	PGR_STEP_REMOVING = 3,		/* clone: it is complete, the old data is removed */
-	PGR_STEP_RETURNING = 4,		/* the new data moves into the data directory */
-	PGR_STEP_FINISHING = 5,		/* it is there */
-	PGR_STEP_REWINDING = 6		/* between 2 and 4: pg_rewind changes it */
+	PGR_STEP_ORDERED = 0,	/* nothing was touched */
+	PGR_STEP_STAGING = 1,	/* rewind: the data moves into the other directory */
+	PGR_STEP_STAGED = 2,	/* rewind: it is there, and as it was */
+	PGR_STEP_REMOVING = 3,	/* clone: it is complete, the old data is removed */
+	PGR_STEP_RETURNING = 4, /* the new data moves into the data directory */
+	PGR_STEP_FINISHING = 5, /* it is there */
+	PGR_STEP_REWINDING = 6	/* between 2 and 4: pg_rewind changes it */
 } PgrStep;
 
 /* The file "work" in the state directory. */
 typedef struct PgrJob
 {
-	char		node[PGR_NAME_SIZE];	/* whose work this is */
-	PgrWork		work;
-	PgrStep		step;
-	char		source[PGR_NAME_SIZE];	/* the primary */
-	char		standby[PGR_NAME_SIZE]; /* from which a clone takes its copy, or empty */
-	uint32		failures;		/* of this kind of work */
-	uint32		identity_length;
-	uint8		identity[PGR_IDENTITY_MAX];
-	char		why[PGR_WHY_SIZE];
+	char node[PGR_NAME_SIZE]; /* whose work this is */
+	PgrWork work;
+	PgrStep step;
+	char source[PGR_NAME_SIZE];	 /* the primary */
+	char standby[PGR_NAME_SIZE]; /* from which a clone takes its copy, or empty */
+	uint32 failures;			 /* of this kind of work */
+	uint32 identity_length;
+	uint8 identity[PGR_IDENTITY_MAX];
+	char why[PGR_WHY_SIZE];
 
 	/* Of a rewind, if it is known: where the cluster's history left the timeline that this node is on. */
-	TimeLineID	timeline;
-	XLogRecPtr	fork;			/* 0: not known */
+	TimeLineID timeline;
+	XLogRecPtr fork; /* 0: not known */
 } PgrJob;
 
 /* rejoin/job_file.c; *found is false if there is none. */
@@ -92,9 +92,9 @@ extern PgrRefusal pgr_source_refusal;
 
 typedef enum PgrConnectionKind
 {
-	PGR_SESSION,				/* as pg_rewind's */
-	PGR_SQL_IN_WAL_SENDER,		/* of which clients cannot take all */
-	PGR_WAL_SENDER				/* as pg_basebackup's */
+	PGR_SESSION,		   /* as pg_rewind's */
+	PGR_SQL_IN_WAL_SENDER, /* of which clients cannot take all */
+	PGR_WAL_SENDER		   /* as pg_basebackup's */
 } PgrConnectionKind;
 
 /* False with a logged reason. */
@@ -134,10 +134,10 @@ extern bool pgr_is_left_out(const char *line, char *out, size_t size);
 /* rejoin/common_wal.c: of one timeline, from "first" up to, not including, "end". */
 typedef struct PgrCommonWal
 {
-	TimeLineID	timeline;
-	int			segment_size;
-	XLogSegNo	first;
-	XLogSegNo	end;
+	TimeLineID timeline;
+	int segment_size;
+	XLogSegNo first;
+	XLogSegNo end;
 } PgrCommonWal;
 
 /* Before a rewind, with timeline and segment size: what is told to the source (PGR_HAS_WAL). */
@@ -160,9 +160,9 @@ extern bool pgr_clone_attempt(PgrJob *job);
 extern void pgr_progress_phase(PgrWorkPhase phase);
 
 /* Logs why an attempt failed, shows it to the cluster, and answers false. */
-extern bool pgr_progress_failed(const char *format,...) pg_attribute_printf(1, 2);
+extern bool pgr_progress_failed(const char *format, ...) pg_attribute_printf(1, 2);
 
 /* The same, of something to do with a path, with errno's reason. */
 extern bool pgr_progress_failed_to(const char *what, const char *path);
 
-#endif							/* PGR_WORK_H */
+#endif /* PGR_WORK_H */

@@ -25,28 +25,28 @@
 /* Behind what a restart in place adds to the arguments: how many settings that are. */
 #define KEPT_COUNT "pg_replica.settings_kept="
 
-int			pgr_failed_starts = 0;
-bool		pgr_start_pauses = false;
+int pgr_failed_starts = 0;
+bool pgr_start_pauses = false;
 
-static char **saved_argv = NULL;	/* n_arguments entries, and room for what a restart adds */
-static int	n_arguments = 0;
+static char **saved_argv = NULL; /* n_arguments entries, and room for what a restart adds */
+static int n_arguments = 0;
 static char **saved_environ = NULL; /* n_environ entries, and room for what a restart adds */
-static int	n_environ = 0;
+static int n_environ = 0;
 
 /* What the restart that led to this start added: "name=value". */
 static const char *added[PGR_KEPT_MAX];
-static int	n_added = 0;
-static int	saved_stdout = -1;
-static int	saved_stderr = -1;
+static int n_added = 0;
+static int saved_stdout = -1;
+static int saved_stderr = -1;
 
 /* The value of the last "-D", or NULL. */
 static const char *
 data_directory_option(char **argv)
 {
-	PgrOptions	options = {.words = argv + 1};
+	PgrOptions options = {.words = argv + 1};
 	const char *directory = NULL;
 	const char *value;
-	char		letter;
+	char letter;
 
 	while ((letter = pgr_command_line_next_option(&options, &value)) != 0)
 		if (letter == 'D')
@@ -62,7 +62,7 @@ static void
 take_off_additions(void)
 {
 	const char *last = n_arguments > 2 ? saved_argv[n_arguments - 1] : "";
-	int			n = 0;
+	int n = 0;
 
 	if (strncmp(last, KEPT_COUNT, strlen(KEPT_COUNT)) == 0)
 	{
@@ -82,7 +82,7 @@ take_off_additions(void)
 const char *
 pgr_restart_added(const char *name)
 {
-	size_t		length = strlen(name);
+	size_t length = strlen(name);
 
 	for (int i = 0; i < n_added; i++)
 		if (strncmp(added[i], name, length) == 0 && added[i][length] == '=')
@@ -108,12 +108,12 @@ pgr_restart_directory(void)
 static bool
 is_given_relative(const char *name)
 {
-	bool		relative = false;
+	bool relative = false;
 
 	for (int i = 1; i < n_arguments; i++)
 	{
 		const char *text = saved_argv[i];
-		size_t		at = 0;
+		size_t at = 0;
 
 		if (strcmp(text, "-c") == 0 || strcmp(text, "--") == 0)
 			continue;
@@ -130,8 +130,8 @@ is_given_relative(const char *name)
 static void
 add_argument(const char *option, const char *name, const char *value)
 {
-	size_t		size = strlen(name) + strlen(value) + 2;
-	char	   *argument = malloc(size);
+	size_t size = strlen(name) + strlen(value) + 2;
+	char *argument = malloc(size);
 
 	if (argument == NULL)
 		ereport(FATAL, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
@@ -151,13 +151,13 @@ save_arguments(void)
 {
 	static const char *const places[] = {"config_file", "hba_file", "ident_file", "data_directory"};
 	const char *directory;
-	bool		moves;
+	bool moves;
 
-	saved_argv = pgr_command_line_strings("/proc/self/cmdline", 2 * (PGR_KEPT_MAX + lengthof(places) + 2), &n_arguments);
+	saved_argv =
+		pgr_command_line_strings("/proc/self/cmdline", 2 * (PGR_KEPT_MAX + lengthof(places) + 2), &n_arguments);
 	if (saved_argv == NULL || n_arguments == 0)
-		ereport(FATAL,
-				(errmsg("pg_replica could not read \"/proc/self/cmdline\": %m"),
-				 errdetail("It is needed to restart the server in place.")));
+		ereport(FATAL, (errmsg("pg_replica could not read \"/proc/self/cmdline\": %m"),
+						errdetail("It is needed to restart the server in place.")));
 	take_off_additions();
 	directory = pgr_restart_directory();
 	moves = directory != NULL && !is_absolute_path(directory);
@@ -172,8 +172,8 @@ save_arguments(void)
 static void
 add_to_arguments(const char *const *settings)
 {
-	char		count[16];
-	int			n;
+	char count[16];
+	int n;
 
 	for (n = 0; settings[n] != NULL; n++)
 	{
@@ -187,9 +187,7 @@ add_to_arguments(const char *const *settings)
 }
 
 /* Of ours, in the environment of a server that has restarted itself. */
-static const char *const variables[] = {
-	PGR_LOCK_VARIABLE, CRASH_VARIABLE, FAILURE_VARIABLE
-};
+static const char *const variables[] = {PGR_LOCK_VARIABLE, CRASH_VARIABLE, FAILURE_VARIABLE};
 
 static bool
 is_our_variable(const char *text)
@@ -206,10 +204,9 @@ read_former_starts(void)
 {
 	const char *starts = getenv(CRASH_VARIABLE);
 	const char *failure = getenv(FAILURE_VARIABLE);
-	int			pauses = 0;
-	uint32		high,
-				low;
-	int			length = 0;
+	int pauses = 0;
+	uint32 high, low;
+	int length = 0;
 
 	if (starts != NULL)
 		(void) sscanf(starts, "%d %d", &pgr_failed_starts, &pauses);
@@ -222,7 +219,7 @@ read_former_starts(void)
 static void
 save_environment(void)
 {
-	int			count = 0;
+	int count = 0;
 
 	saved_environ = pgr_command_line_strings("/proc/self/environ", lengthof(variables), &count);
 	if (saved_environ == NULL)
@@ -236,8 +233,8 @@ save_environment(void)
 static void
 add_variable(const char *name, const char *value)
 {
-	size_t		size = strlen(name) + strlen(value) + 2;
-	char	   *text = malloc(size);
+	size_t size = strlen(name) + strlen(value) + 2;
+	char *text = malloc(size);
 
 	if (text == NULL)
 		return;
@@ -251,14 +248,14 @@ static void
 add_to_environment(void)
 {
 	struct stat status;
-	char		text[PGR_FAILURE_SIZE + 32];
-	char		failure[PGR_FAILURE_SIZE];
-	XLogRecPtr	position = pgr_restart_failure_get(failure, sizeof(failure));
+	char text[PGR_FAILURE_SIZE + 32];
+	char failure[PGR_FAILURE_SIZE];
+	XLogRecPtr position = pgr_restart_failure_get(failure, sizeof(failure));
 
 	if (pgr_data_lock_fd >= 0 && fstat(pgr_data_lock_fd, &status) == 0)
 	{
-		snprintf(text, sizeof(text), "%d:%llu:%llu", pgr_data_lock_fd,
-				 (unsigned long long) status.st_dev, (unsigned long long) status.st_ino);
+		snprintf(text, sizeof(text), "%d:%llu:%llu", pgr_data_lock_fd, (unsigned long long) status.st_dev,
+				 (unsigned long long) status.st_ino);
 		(void) fcntl(pgr_data_lock_fd, F_SETFD, 0);
 		add_variable(PGR_LOCK_VARIABLE, text);
 	}
@@ -285,7 +282,7 @@ pgr_restart_exec_prepare(void)
 static void
 close_descriptors(void)
 {
-	int			kept = pgr_data_lock_fd;
+	int kept = pgr_data_lock_fd;
 
 #ifdef SYS_close_range
 	if (kept < 0 && syscall(SYS_close_range, 3, ~0U, 0) == 0)
@@ -303,16 +300,16 @@ close_descriptors(void)
 static bool
 a_stop_waits(void)
 {
-	sigset_t	waiting;
+	sigset_t waiting;
 
-	return sigpending(&waiting) == 0 &&
-		(sigismember(&waiting, SIGTERM) == 1 || sigismember(&waiting, SIGINT) == 1 || sigismember(&waiting, SIGQUIT) == 1);
+	return sigpending(&waiting) == 0 && (sigismember(&waiting, SIGTERM) == 1 || sigismember(&waiting, SIGINT) == 1 ||
+										 sigismember(&waiting, SIGQUIT) == 1);
 }
 
 static void
 execute(void)
 {
-	sigset_t	kept;
+	sigset_t kept;
 	static const char failure[] = "pg_replica could not re-execute the server: the server stops\n";
 
 	if (saved_stdout >= 0)
@@ -354,8 +351,8 @@ close_data_directory(void)
 
 	if (stat(DataDir, &status) == 0 && (status.st_mode & (S_IWGRP | S_IRWXO)) != 0 &&
 		chmod(DataDir, pg_dir_create_mode) == 0)
-		ereport(LOG,
-				(errmsg("pg_replica took permissions on data directory \"%s\" back, with which no server starts", DataDir)));
+		ereport(LOG, (errmsg("pg_replica took permissions on data directory \"%s\" back, with which no server starts",
+							 DataDir)));
 }
 
 void

@@ -34,20 +34,17 @@
 #define GOOD_START_MS 60000
 
 PgrRestartShared *pgr_restart = NULL;
-void		(*pgr_restart_before_exec) (void) = NULL;
+void (*pgr_restart_before_exec)(void) = NULL;
 
 static char *notify_socket = NULL;
 static pid_t postmaster_pid = 0;
 static volatile pid_t stop_sender = 0;
-static struct sigaction old_term,
-			old_int,
-			old_quit;
+static struct sigaction old_term, old_int, old_quit;
 
 static void
 on_operator_stop(int signal_number, siginfo_t *info, void *context)
 {
-	struct sigaction *old = signal_number == SIGTERM ? &old_term :
-		signal_number == SIGINT ? &old_int : &old_quit;
+	struct sigaction *old = signal_number == SIGTERM ? &old_term : signal_number == SIGINT ? &old_int : &old_quit;
 
 	if (getpid() == postmaster_pid)
 	{
@@ -90,10 +87,9 @@ static void
 on_restart_request(int signal_number, siginfo_t *info, void *context)
 {
 	PgrRestartShared *restart = pgr_restart;
-	int			saved = errno;
+	int saved = errno;
 
-	if (getpid() == postmaster_pid &&
-		(uint32) info->si_pid == pg_atomic_read_u32(&restart->requester_pid) &&
+	if (getpid() == postmaster_pid && (uint32) info->si_pid == pg_atomic_read_u32(&restart->requester_pid) &&
 		pg_atomic_read_u32(&restart->mode) != PGR_RESTART_NONE)
 		shut_down(pg_atomic_read_u32(&restart->mode));
 	errno = saved;
@@ -108,21 +104,20 @@ static void
 on_fast_limit(int signal_number, siginfo_t *info, void *context)
 {
 	PgrRestartShared *restart = pgr_restart;
-	int			saved = errno;
+	int saved = errno;
 
 	if (getpid() == postmaster_pid && pgr_restart_is_under_way())
 	{
 		pg_atomic_write_u32(&restart->mode, PGR_RESTART_IMMEDIATE);
 		shut_down(PGR_RESTART_IMMEDIATE);
 	}
-	else if (getpid() == postmaster_pid && pgr_commits_wait() &&
-			 pg_atomic_read_u32(&restart->operator_stop) == SIGINT)
+	else if (getpid() == postmaster_pid && pgr_commits_wait() && pg_atomic_read_u32(&restart->operator_stop) == SIGINT)
 		old_quit.sa_handler(SIGQUIT);
 	errno = saved;
 }
 
 static void
-install(int signal_number, void (*handler) (int, siginfo_t *, void *), struct sigaction *old)
+install(int signal_number, void (*handler)(int, siginfo_t *, void *), struct sigaction *old)
 {
 	struct sigaction action;
 
@@ -144,9 +139,9 @@ static void
 judge_start(bool crashed)
 {
 	PgrRestartShared *restart = pgr_restart;
-	int64		ready = (int64) pg_atomic_read_u64(&restart->ready_ms);
-	int64		failed = (int64) pg_atomic_read_u64(&restart->failed_ms);
-	bool		good = failed == 0 && (ready != 0 || !crashed);
+	int64 ready = (int64) pg_atomic_read_u64(&restart->ready_ms);
+	int64 failed = (int64) pg_atomic_read_u64(&restart->failed_ms);
+	bool good = failed == 0 && (ready != 0 || !crashed);
 
 	if (ready != 0 && (good ? pgr_now_ms() : failed) - ready >= GOOD_START_MS)
 		pgr_failed_starts = 0;
@@ -172,8 +167,7 @@ has_crashed(int code)
 {
 	PgrRestartShared *restart = pgr_restart;
 
-	if (code != 1 || pg_atomic_read_u32(&restart->operator_stop) != 0 ||
-		!pg_atomic_read_u32(&restart->began))
+	if (code != 1 || pg_atomic_read_u32(&restart->operator_stop) != 0 || !pg_atomic_read_u32(&restart->began))
 		return false;
 	return true;
 }
@@ -181,8 +175,8 @@ has_crashed(int code)
 static void
 restart_at_exit(int code, Datum argument)
 {
-	sigset_t	stops;
-	bool		crashed;
+	sigset_t stops;
+	bool crashed;
 
 	if (getpid() != postmaster_pid)
 		return;
@@ -200,9 +194,8 @@ restart_at_exit(int code, Datum argument)
 	sigprocmask(SIG_BLOCK, &stops, NULL);
 	if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
 	{
-		ereport(LOG,
-				(errmsg("pg_replica leaves the server stopped: process %d sent signal %u",
-						(int) stop_sender, pg_atomic_read_u32(&pgr_restart->operator_stop))));
+		ereport(LOG, (errmsg("pg_replica leaves the server stopped: process %d sent signal %u", (int) stop_sender,
+							 pg_atomic_read_u32(&pgr_restart->operator_stop))));
 		return;
 	}
 	if (crashed)
@@ -221,11 +214,13 @@ restart_at_exit(int code, Datum argument)
 void
 pgr_restart_note_crash(void)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	restart_after_crash = pgr_loaded_file_is_gone(path, sizeof(path));
 	if (restart_after_crash)
-		ereport(LOG, (errmsg("pg_replica lets the server recover without starting it again, because file \"%s\" is gone", path)));
+		ereport(LOG,
+				(errmsg("pg_replica lets the server recover without starting it again, because file \"%s\" is gone",
+						path)));
 }
 
 void
@@ -255,7 +250,7 @@ XLogRecPtr
 pgr_restart_failure_get(char *text, size_t size)
 {
 	PgrRestartShared *restart = pgr_restart;
-	XLogRecPtr	position;
+	XLogRecPtr position;
 
 	SpinLockAcquire(&restart->mutex);
 	position = restart->failure_position;
@@ -267,7 +262,7 @@ pgr_restart_failure_get(char *text, size_t size)
 int64
 pgr_restart_failure_pause_ms(void)
 {
-	int64		pause = 10000;
+	int64 pause = 10000;
 
 	for (int i = 0; i < pgr_failed_starts && pause < PGR_FAILURE_PAUSE_MAX_MS; i++)
 		pause *= 2;
@@ -277,9 +272,9 @@ pgr_restart_failure_pause_ms(void)
 void
 pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed)
 {
-	char		text[PGR_FAILURE_SIZE];
-	XLogRecPtr	position = pgr_restart_failure_get(text, sizeof(text));
-	int64		ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
+	char text[PGR_FAILURE_SIZE];
+	XLogRecPtr position = pgr_restart_failure_get(text, sizeof(text));
+	int64 ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
 
 	if (text[0] == '\0' || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
 		return;
@@ -346,17 +341,16 @@ bool
 pgr_restart_is_under_way(void)
 {
 	return pg_atomic_read_u32(&pgr_restart->mode) != PGR_RESTART_NONE &&
-		pg_atomic_read_u32(&pgr_restart->operator_stop) == 0;
+		   pg_atomic_read_u32(&pgr_restart->operator_stop) == 0;
 }
 
 bool
 pgr_restart_server_is_stopping(void)
 {
-	uint32		stop = pg_atomic_read_u32(&pgr_restart->operator_stop);
+	uint32 stop = pg_atomic_read_u32(&pgr_restart->operator_stop);
 
 	/* SIGTERM lets the clients go on for as long as they like. */
-	return stop == SIGINT || stop == SIGQUIT ||
-		pg_atomic_read_u32(&pgr_restart->accepted) != 0;
+	return stop == SIGINT || stop == SIGQUIT || pg_atomic_read_u32(&pgr_restart->accepted) != 0;
 }
 
 /*
@@ -369,7 +363,7 @@ sessions_remain(void)
 {
 	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
 	{
-		PGPROC	   *proc = &ProcGlobal->allProcs[i];
+		PGPROC *proc = &ProcGlobal->allProcs[i];
 
 		if (proc->pid != 0 && proc->pid != MyProcPid && proc->databaseId != InvalidOid &&
 			BackendPidGetProc(proc->pid) == proc)
@@ -383,8 +377,7 @@ pgr_restart_watch(void)
 {
 	PgrRestartShared *restart = pgr_restart;
 
-	if (!pgr_restart_is_under_way() ||
-		pg_atomic_read_u32(&restart->mode) == PGR_RESTART_IMMEDIATE)
+	if (!pgr_restart_is_under_way() || pg_atomic_read_u32(&restart->mode) == PGR_RESTART_IMMEDIATE)
 		return false;
 	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&restart->requested_ms) > FAST_LIMIT_MS)
 	{

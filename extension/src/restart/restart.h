@@ -16,10 +16,10 @@
 /* What the files say for the next start, and this server does not have. */
 typedef struct PgrNextStart
 {
-	uint32		version;		/* another one for other content; 0: nobody has looked yet */
-	uint32		n_settings;
-	char		settings[PGR_WAITING_MAX][NAMEDATALEN];
-	char		obstacle[512];	/* why they would not come into force; "": nothing is known */
+	uint32 version; /* another one for other content; 0: nobody has looked yet */
+	uint32 n_settings;
+	char settings[PGR_WAITING_MAX][NAMEDATALEN];
+	char obstacle[512]; /* why they would not come into force; "": nothing is known */
 } PgrNextStart;
 
 typedef enum PgrRestartMode
@@ -31,21 +31,21 @@ typedef enum PgrRestartMode
 
 typedef struct PgrRestartShared
 {
-	pg_atomic_uint32 mode;		/* PgrRestartMode that was asked for */
+	pg_atomic_uint32 mode;			/* PgrRestartMode that was asked for */
 	pg_atomic_uint32 requester_pid; /* the only sender SIGUSR2 is taken from */
-	pg_atomic_uint32 accepted;	/* the postmaster has begun to shut down for it */
+	pg_atomic_uint32 accepted;		/* the postmaster has begun to shut down for it */
 	pg_atomic_uint32 operator_stop; /* the signal with which somebody else stops the server */
 	pg_atomic_uint32 reads_files;	/* as an operator's restart: what waits for one comes into force */
 	pg_atomic_uint64 files_kept;	/* when the copies of files_for_restart.c were made last: a TimestampTz */
 	pg_atomic_uint64 requested_ms;
-	pg_atomic_uint32 began;		/* this start has come as far as its first process */
-	pg_atomic_uint64 ready_ms;	/* since when the server is open for clients; 0: it never was */
-	pg_atomic_uint32 startup_pid;	/* the startup process, as soon as it has said something */
-	pg_atomic_uint64 failed_ms; /* when it could not go on; 0: it could, in this start */
-	pg_atomic_uint32 failure_waited;	/* it has waited before it ended */
-	slock_t		mutex;			/* protects the next */
-	XLogRecPtr	failure_position;
-	char		failure[PGR_FAILURE_SIZE];
+	pg_atomic_uint32 began;			 /* this start has come as far as its first process */
+	pg_atomic_uint64 ready_ms;		 /* since when the server is open for clients; 0: it never was */
+	pg_atomic_uint32 startup_pid;	 /* the startup process, as soon as it has said something */
+	pg_atomic_uint64 failed_ms;		 /* when it could not go on; 0: it could, in this start */
+	pg_atomic_uint32 failure_waited; /* it has waited before it ended */
+	slock_t mutex;					 /* protects the next */
+	XLogRecPtr failure_position;
+	char failure[PGR_FAILURE_SIZE];
 	PgrNextStart next_start;
 } PgrRestartShared;
 
@@ -60,7 +60,7 @@ extern void pgr_restart_init(void);
  * else has it.
  */
 extern void pgr_data_lock(void);
-extern int	pgr_data_lock_fd;
+extern int pgr_data_lock_fd;
 
 /* Tells the next image which descriptor it is. */
 #define PGR_LOCK_VARIABLE "PG_REPLICA_DATA_LOCK"
@@ -105,7 +105,7 @@ extern void pgr_restart_note_ready(void);
 extern bool pgr_restart_has_failed(void);
 
 /* How many starts have failed, one after the other, before this one; and whether that is a reason to wait with it. */
-extern int	pgr_failed_starts;
+extern int pgr_failed_starts;
 extern bool pgr_start_pauses;
 
 /*
@@ -133,7 +133,7 @@ extern void pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed);
 extern void pgr_restart_exec_prepare(void);
 
 /* Called before it does, if there is one: it may wait. */
-extern void (*pgr_restart_before_exec) (void);
+extern void (*pgr_restart_before_exec)(void);
 
 /* Re-executes the postmaster now.  Returns only if that is impossible, or if a stop waits to be served. */
 extern void pgr_restart_exec(void);
@@ -148,4 +148,4 @@ extern bool pgr_restart_has_added(void);
 /* Where the server was told to look for its data, or its configuration; NULL: nowhere. */
 extern const char *pgr_restart_directory(void);
 
-#endif							/* PGR_RESTART_H */
+#endif /* PGR_RESTART_H */

@@ -40,24 +40,24 @@
 /* Settings as text: "name=value", each with its zero byte. */
 typedef struct Kept
 {
-	int			n;
-	size_t		used;
-	char		text[256 * 1024];
+	int n;
+	size_t used;
+	char text[256 * 1024];
 } Kept;
 
 /* Of each setting that needs a restart: what it was before this extension had a say. */
 static struct
 {
 	const char *name;
-	char	   *value;
-	GucSource	source;
-}			planned[1024];
-static int	n_planned = 0;
+	char *value;
+	GucSource source;
+} planned[1024];
+static int n_planned = 0;
 
 void
 pgr_settings_note_planned(void)
 {
-	int			count;
+	int count;
 	struct config_generic **all = pgr_all_settings(&count);
 
 	for (int i = 0; i < count && n_planned < lengthof(planned); i++)
@@ -98,9 +98,9 @@ planned_value(const char *name)
 bool
 pgr_waits_for_restart(const struct config_generic *setting)
 {
-	bool		marked = (setting->status & GUC_PENDING_RESTART) != 0;
-	bool		kept = pgr_restart_added(setting->name) != NULL;
-	GucSource	source = setting->source;
+	bool marked = (setting->status & GUC_PENDING_RESTART) != 0;
+	bool kept = pgr_restart_added(setting->name) != NULL;
+	GucSource source = setting->source;
 
 	if (setting->context != PGC_POSTMASTER)
 		return false;
@@ -141,16 +141,14 @@ pgr_settings_is_ours(const char *argument)
 bool
 pgr_settings_replaced(char *file, size_t file_size, char *error, size_t error_size)
 {
-	char	   *text,
-			   *lines[2],
-			   *rest;
+	char *text, *lines[2], *rest;
 
 	if (strcmp(ConfigFileName, our_file()) != 0)
 		return false;
 	text = rest = pgr_file_read(our_file(), SAVED_LIMIT, NULL);
 	for (int i = 0; i < lengthof(lines); i++)
 	{
-		char	   *line = rest == NULL ? NULL : strsep(&rest, "\n");
+		char *line = rest == NULL ? NULL : strsep(&rest, "\n");
 
 		lines[i] = line != NULL && strlen(line) > 2 ? line + 2 : "";
 	}
@@ -164,7 +162,7 @@ pgr_settings_replaced(char *file, size_t file_size, char *error, size_t error_si
 static void
 take_reason(const char *line, void *argument)
 {
-	char	   *reason = argument;
+	char *reason = argument;
 	const char *text = strstr(line, ":  ");
 
 	if (reason[0] == '\0' && text != NULL)
@@ -175,11 +173,15 @@ take_reason(const char *line, void *argument)
 static bool
 can_be_read(const char *file, char *reason)
 {
-	char		option[MAXPGPATH + sizeof(OPTION)];
-	char		directory[MAXPGPATH + 32];
-	char	   *arguments[] = {"-D", DataDir, "-c", option, "-c", directory, "-C", "data_directory", NULL};
-	PgrProgram		tool = {.name = "postgres", .arguments = arguments, .silent = true,
-	.line = take_reason, .argument = reason, .lock_fd = &pgr_data_lock_fd};
+	char option[MAXPGPATH + sizeof(OPTION)];
+	char directory[MAXPGPATH + 32];
+	char *arguments[] = {"-D", DataDir, "-c", option, "-c", directory, "-C", "data_directory", NULL};
+	PgrProgram tool = {.name = "postgres",
+					   .arguments = arguments,
+					   .silent = true,
+					   .line = take_reason,
+					   .argument = reason,
+					   .lock_fd = &pgr_data_lock_fd};
 
 	reason[0] = '\0';
 	snprintf(option, sizeof(option), OPTION "%s", file);
@@ -211,7 +213,7 @@ add_setting(StringInfo out, const char *name, const char *value)
 static void
 add_settings_of(StringInfo out, bool automatic)
 {
-	int			count;
+	int count;
 	struct config_generic **all = pgr_all_settings(&count);
 
 	for (int i = 0; i < count; i++)
@@ -254,18 +256,19 @@ replace_auto_file(const char *reason)
 	add_settings_of(&out, true);
 	if (!pgr_file_write(PG_AUTOCONF_FILENAME, out.data, out.len))
 		return false;
-	ereport(LOG,
-			(errmsg("pg_replica wrote \"%s\" anew, with the settings that were in force, because it could not be read: %s",
-					PG_AUTOCONF_FILENAME, reason),
-			 errdetail("What it held before is in \"%s/%s\".", DataDir, AUTO_FILE_ASIDE)));
+	ereport(
+		LOG,
+		(errmsg("pg_replica wrote \"%s\" anew, with the settings that were in force, because it could not be read: %s",
+				PG_AUTOCONF_FILENAME, reason),
+		 errdetail("What it held before is in \"%s/%s\".", DataDir, AUTO_FILE_ASIDE)));
 	return true;
 }
 
 void
 pgr_settings_reloaded(void)
 {
-	char		file[MAXPGPATH];
-	char		reason[PGR_SETTINGS_ERROR_SIZE];
+	char file[MAXPGPATH];
+	char reason[PGR_SETTINGS_ERROR_SIZE];
 	StringInfoData out;
 
 	if (!pgr_settings_replaced(file, sizeof(file), reason, sizeof(reason)) || reason[0] == '\0' ||
@@ -283,8 +286,8 @@ static const char *
 file_for_restart(void)
 {
 	static char file[MAXPGPATH];
-	char		reason[PGR_SETTINGS_ERROR_SIZE];
-	char		other[PGR_SETTINGS_ERROR_SIZE];
+	char reason[PGR_SETTINGS_ERROR_SIZE];
+	char other[PGR_SETTINGS_ERROR_SIZE];
 
 	if (!pgr_settings_replaced(file, sizeof(file), other, sizeof(other)))
 		strlcpy(file, ConfigFileName, sizeof(file));
@@ -293,8 +296,10 @@ file_for_restart(void)
 	if (!can_be_read(our_file(), other) &&
 		(!replace_auto_file(other) || can_be_read(file, reason) || !can_be_read(our_file(), other)))
 		return file;
-	ereport(LOG,
-			(errmsg("pg_replica restarts the server with the settings that it has, because of its configuration file: %s", reason)));
+	ereport(
+		LOG,
+		(errmsg("pg_replica restarts the server with the settings that it has, because of its configuration file: %s",
+				reason)));
 	return our_file();
 }
 
@@ -303,8 +308,8 @@ static Kept *kept;
 static void
 keep(const char *name, const char *value)
 {
-	size_t		room = sizeof(kept->text) - kept->used;
-	size_t		length = strlen(name) + 1 + strlen(value);
+	size_t room = sizeof(kept->text) - kept->used;
+	size_t length = strlen(name) + 1 + strlen(value);
 
 	if (length >= room || kept->n >= PGR_KEPT_MAX - 1)
 		return;
@@ -320,9 +325,10 @@ keep(const char *name, const char *value)
 static bool
 is_place_that_moves(const struct config_generic *setting)
 {
-	static const char *const places[][2] = {{"data_directory", ""}, {"hba_file", "/pg_hba.conf"}, {"ident_file", "/pg_ident.conf"}};
+	static const char *const places[][2] = {
+		{"data_directory", ""}, {"hba_file", "/pg_hba.conf"}, {"ident_file", "/pg_ident.conf"}};
 	const char *directory = pgr_restart_directory();
-	char		usual[MAXPGPATH];
+	char usual[MAXPGPATH];
 
 	if ((setting->status & GUC_IS_IN_FILE) != 0)
 		return false;
@@ -341,9 +347,9 @@ is_place_that_moves(const struct config_generic *setting)
 static bool
 find_waiting(void *file)
 {
-	bool		stays = pg_atomic_read_u32(&pgr_restart->reads_files) == 0;
-	PgrBefore	before;
-	int			count;
+	bool stays = pg_atomic_read_u32(&pgr_restart->reads_files) == 0;
+	PgrBefore before;
+	int count;
 	struct config_generic **all;
 
 	ConfigFileName = strdup(file);
@@ -373,10 +379,10 @@ static void
 leave_out_missing_directories(void)
 {
 	const char *all = GetConfigOption("unix_socket_directories", false, false);
-	char	   *copy = strdup(all);
-	char	   *rest;
-	char		left[MAXPGPATH] = "";
-	bool		missing = false;
+	char *copy = strdup(all);
+	char *rest;
+	char left[MAXPGPATH] = "";
+	bool missing = false;
 
 	for (char *name = copy == NULL ? NULL : strtok_r(copy, ",", &rest); name != NULL; name = strtok_r(NULL, ",", &rest))
 	{
@@ -404,14 +410,16 @@ leave_out_missing_directories(void)
 static void
 replace_lost_log_directory(void)
 {
-	char		log[MAXPGPATH];
+	char log[MAXPGPATH];
 
 	snprintf(log, sizeof(log), "%s/server_log", pgr_state_dir);
 	canonicalize_path(log);
 	if (!Logging_collector || MakePGDirectory(Log_directory) == 0 || access(Log_directory, W_OK | X_OK) == 0)
 		return;
-	ereport(LOG, (errmsg("pg_replica restarts the server with its log in directory \"%s\", because \"%s\" cannot be written: %m",
-						 log, Log_directory)));
+	ereport(
+		LOG,
+		(errmsg("pg_replica restarts the server with its log in directory \"%s\", because \"%s\" cannot be written: %m",
+				log, Log_directory)));
 	keep("log_directory", log);
 }
 
@@ -421,8 +429,8 @@ pgr_settings_for_restart(void)
 	static const char *settings[PGR_KEPT_MAX + 1];
 	const char *file = file_for_restart();
 	const char *at;
-	int			waiting;
-	int			n = 0;
+	int waiting;
+	int n = 0;
 
 	kept = mmap(NULL, sizeof(Kept), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (strcmp(file, our_file()) == 0)
@@ -431,7 +439,8 @@ pgr_settings_for_restart(void)
 		return settings;
 	/* whatever goes wrong there must not keep the server from starting */
 	if (!pgr_process_try_aside(find_waiting, unconstify(char *, file)))
-		ereport(LOG, (errmsg("pg_replica could not find out which settings wait for a restart: they come into force now")));
+		ereport(LOG,
+				(errmsg("pg_replica could not find out which settings wait for a restart: they come into force now")));
 	waiting = kept->n;
 	pgr_files_replace(use_copy);
 	pgr_libraries_replace(use_copy);
@@ -441,6 +450,9 @@ pgr_settings_for_restart(void)
 	for (int i = 0; i < kept->n; i++, at += strlen(at) + 1)
 		settings[n++] = at;
 	if (waiting > 0)
-		ereport(LOG, (errmsg("pg_replica restarts the server with the settings that it has: %d wait for an operator's restart", waiting)));
+		ereport(
+			LOG,
+			(errmsg("pg_replica restarts the server with the settings that it has: %d wait for an operator's restart",
+					waiting)));
 	return settings;
 }

@@ -39,4 +39,4 @@ extern void pgr_settings_reloaded(void);
  */
 extern bool pgr_settings_replaced(char *file, size_t file_size, char *error, size_t error_size);
 
-#endif							/* PGR_SETTINGS_H */
+#endif /* PGR_SETTINGS_H */

@@ -25,7 +25,7 @@ version_of(char provider, const char *locale, char *out, size_t size)
 	strlcpy(out, "unknown", size);
 	PG_TRY();
 	{
-		char	   *version = get_collation_actual_version(provider, locale);
+		char *version = get_collation_actual_version(provider, locale);
 
 		if (version != NULL)
 			strlcpy(out, version, size);
@@ -46,8 +46,8 @@ version_of(char provider, const char *locale, char *out, size_t size)
 void
 pgr_collation_look(void)
 {
-	char		libc[48];
-	char		icu[48] = "none";
+	char libc[48];
+	char icu[48] = "none";
 
 	version_of(COLLPROVIDER_LIBC, "en_US.UTF-8", libc, sizeof(libc));
 #ifdef USE_ICU

@@ -14,12 +14,12 @@
 
 #include "settings/problems.h"
 
-#define NAME_MAX_LENGTH 24		/* leaves room for _i<incarnation>_t<timeline> */
+#define NAME_MAX_LENGTH 24 /* leaves room for _i<incarnation>_t<timeline> */
 
 bool
 pgr_is_node_name(const char *name)
 {
-	size_t		length = strlen(name);
+	size_t length = strlen(name);
 
 	if (length == 0 || length > NAME_MAX_LENGTH)
 		return false;
@@ -28,15 +28,18 @@ pgr_is_node_name(const char *name)
 	return name[0] >= 'a' && name[0] <= 'z';
 }
 
-#define NAME_RULE "A name begins with a lower-case letter and has at most 24 lower-case letters, digits and underscores."
-#define NODE_RULE "Write each node as name=host:port/raftport, an IPv6 address in brackets: n1=10.0.0.1:5432/7432,n2=[fd00::2]:5432/7432."
+#define NAME_RULE \
+	"A name begins with a lower-case letter and has at most 24 lower-case letters, digits and underscores."
+#define NODE_RULE                                                               \
+	"Write each node as name=host:port/raftport, an IPv6 address in brackets: " \
+	"n1=10.0.0.1:5432/7432,n2=[fd00::2]:5432/7432."
 
 /* A port number at *text; moves *text behind it.  0 if there is none. */
 static int
 port_at(const char **text)
 {
-	char	   *end;
-	long		port;
+	char *end;
+	long port;
 
 	if (!isdigit((unsigned char) **text))
 		return 0;
@@ -54,7 +57,7 @@ static bool
 host_at(const char **text, char *host, size_t size)
 {
 	const char *begin = *text;
-	size_t		length;
+	size_t length;
 
 	if (*begin == '[')
 	{
@@ -79,8 +82,8 @@ host_at(const char **text, char *host, size_t size)
 bool
 pgr_nodes_is_host(const char *host)
 {
-	char		text[PGR_HOST_SIZE + 4];
-	char		copy[PGR_HOST_SIZE];
+	char text[PGR_HOST_SIZE + 4];
+	char copy[PGR_HOST_SIZE];
 	const char *at = text;
 
 	snprintf(text, sizeof(text), strchr(host, ':') != NULL ? "[%s]:" : "%s:", host);
@@ -113,7 +116,7 @@ static bool
 next_item(const char **at, char *item, size_t size, bool *fits)
 {
 	const char *begin = *at;
-	size_t		length = strcspn(begin, ",");
+	size_t length = strcspn(begin, ",");
 
 	if (*begin == '\0')
 		return false;
@@ -131,24 +134,23 @@ static void
 parse_nodes(PgrProblems *problems, PgrConfig *config)
 {
 	const char *at = pgr_nodes;
-	char		item[PGR_NAME_SIZE + PGR_HOST_SIZE + 32];
-	bool		fits;
+	char item[PGR_NAME_SIZE + PGR_HOST_SIZE + 32];
+	bool fits;
 
 	config->n_nodes = 0;
 	while (next_item(&at, item, sizeof(item), &fits))
 	{
-		PgrNode		node;
+		PgrNode node;
 
 		if (!fits || !parse_node(item, &node))
-			pgr_problem_add(problems, true, "pg_replica.nodes", item, NODE_RULE,
-							"an entry cannot be understood");
+			pgr_problem_add(problems, true, "pg_replica.nodes", item, NODE_RULE, "an entry cannot be understood");
 		else if (!pgr_is_node_name(node.name))
-			pgr_problem_add(problems, true, "pg_replica.nodes", item, NAME_RULE,
-							"\"%s\" is not a node name", node.name);
+			pgr_problem_add(problems, true, "pg_replica.nodes", item, NAME_RULE, "\"%s\" is not a node name",
+							node.name);
 		else if (config->n_nodes == PGR_MAX_NODES)
 			pgr_problem_add(problems, true, "pg_replica.nodes", item,
-							"Remove nodes from the list; clusters have 3 or 5.",
-							"there are more than %d nodes", PGR_MAX_NODES);
+							"Remove nodes from the list; clusters have 3 or 5.", "there are more than %d nodes",
+							PGR_MAX_NODES);
 		else
 			config->nodes[config->n_nodes++] = node;
 	}
@@ -157,9 +159,9 @@ parse_nodes(PgrProblems *problems, PgrConfig *config)
 int
 pgr_nodes_parse(const char *text, PgrNode *nodes, int max)
 {
-	char		item[PGR_NAME_SIZE + PGR_HOST_SIZE + 32];
-	bool		fits;
-	int			n = 0;
+	char item[PGR_NAME_SIZE + PGR_HOST_SIZE + 32];
+	bool fits;
+	int n = 0;
 
 	while (n < max && next_item(&text, item, sizeof(item), &fits))
 		if (fits && parse_node(item, &nodes[n]) && pgr_is_node_name(nodes[n].name))
@@ -171,12 +173,11 @@ static void
 check_pair(PgrProblems *problems, const PgrNode *one, const PgrNode *other)
 {
 	if (strcmp(one->name, other->name) == 0)
-		pgr_problem_add(problems, true, "pg_replica.nodes", one->name,
-						"Give each node a name of its own.", "two nodes have the same name");
+		pgr_problem_add(problems, true, "pg_replica.nodes", one->name, "Give each node a name of its own.",
+						"two nodes have the same name");
 	if (strcmp(one->host, other->host) != 0)
 		return;
-	if (one->raft_port == other->raft_port ||
-		one->raft_port == other->port || one->port == other->raft_port ||
+	if (one->raft_port == other->raft_port || one->raft_port == other->port || one->port == other->raft_port ||
 		one->port == other->port)
 		pgr_problem_add(problems, true, "pg_replica.nodes", one->host,
 						"Give each node on one host a Postgres port and a Raft port of its own.",
@@ -190,10 +191,9 @@ pgr_nodes_is_loopback(const char *addresses)
 
 	for (addresses += strspn(addresses, between); *addresses != '\0'; addresses += strspn(addresses, between))
 	{
-		size_t		length = strcspn(addresses, between);
+		size_t length = strcspn(addresses, between);
 
-		if (strncmp(addresses, "127.", 4) != 0 &&
-			!(length == 3 && strncmp(addresses, "::1", length) == 0) &&
+		if (strncmp(addresses, "127.", 4) != 0 && !(length == 3 && strncmp(addresses, "::1", length) == 0) &&
 			!(length == 9 && pg_strncasecmp(addresses, "localhost", length) == 0))
 			return false;
 		addresses += length;
@@ -208,7 +208,7 @@ check_nodes(PgrProblems *problems, PgrConfig *config)
 	config->listen_port = pgr_port;
 	for (int i = 0; i < config->n_nodes; i++)
 	{
-		PgrNode    *node = &config->nodes[i];
+		PgrNode *node = &config->nodes[i];
 
 		if (node->port == node->raft_port)
 			pgr_problem_add(problems, true, "pg_replica.nodes", node->name,
@@ -226,8 +226,7 @@ check_nodes(PgrProblems *problems, PgrConfig *config)
 		pgr_problem_add(problems, true, "pg_replica.node_name", "",
 						"Set it to the name that this server has in pg_replica.nodes.", "it is not set");
 	else if (!pgr_is_node_name(pgr_node_name))
-		pgr_problem_add(problems, true, "pg_replica.node_name", pgr_node_name, NAME_RULE,
-						"it is not a node name");
+		pgr_problem_add(problems, true, "pg_replica.node_name", pgr_node_name, NAME_RULE, "it is not a node name");
 	else if (config->self < 0 && pgr_nodes[0] != '\0')
 		pgr_problem_add(problems, true, "pg_replica.node_name", pgr_node_name,
 						"Use one of the names there, or add this server to the list on every node.",
@@ -243,8 +242,8 @@ check_nodes(PgrProblems *problems, PgrConfig *config)
 static void
 check_self(PgrProblems *problems, PgrConfig *config)
 {
-	PgrNode    *self = &config->nodes[config->self];
-	bool		remote = false;
+	PgrNode *self = &config->nodes[config->self];
+	bool remote = false;
 
 	for (int i = 0; i < config->n_nodes; i++)
 		if (!pgr_nodes_is_loopback(config->nodes[i].host))
@@ -255,8 +254,7 @@ check_self(PgrProblems *problems, PgrConfig *config)
 	if (self->port != PostPortNumber)
 		pgr_problem_add(problems, false, "pg_replica.nodes", self->name,
 						"Ignore this if the port is translated on the way; otherwise correct the list or \"port\".",
-						"the list says Postgres port %d, this server listens on %d",
-						self->port, PostPortNumber);
+						"the list says Postgres port %d, this server listens on %d", self->port, PostPortNumber);
 	if (remote && ListenAddresses != NULL && pgr_nodes_is_loopback(ListenAddresses))
 		pgr_problem_add(problems, false, "listen_addresses", ListenAddresses,
 						"Set listen_addresses to '*' or to this host's addresses.",

@@ -32,46 +32,44 @@
  */
 #define PGR_WORKERS 7
 
-PgrConfig	pgr_config = {.self = -1};
+PgrConfig pgr_config = {.self = -1};
 
-char	   *pgr_node_name = "";
-char	   *pgr_nodes = "";
-char	   *pgr_listen_addresses = "*";
-int			pgr_port = 0;
-char	   *pgr_secret_file = "";
-char	   *pgr_state_dir = "";
-char	   *pgr_replication_user = "postgres";
-char	   *pgr_passfile = "";
-char	   *pgr_conninfo_options = "";
-int			pgr_sync_mode PGR_HOT_DATA = PGR_SYNC_OFF;
-int			pgr_sync_standbys = 0;
-int			pgr_sync_generation PGR_HOT_DATA = 0;
-bool		pgr_witness = false;
-bool		pgr_allow_weaker_commit PGR_HOT_DATA = false;
-bool		pgr_allow_collation_mismatch = false;
-int			pgr_election_timeout = 1000;
-int			pgr_priority = 100;
-int			pgr_max_failover_lag = -1;
-int			pgr_clone_max_rate = 0;
-int			pgr_crash_restart_grace = 5000;
-bool		pgr_allow_other_replication = true;
-char	   *pgr_http_listen_at = "";
-char	   *pgr_expected_differences = "";
-char	   *pgr_health_check_command = "";
-int			pgr_health_check_grace = 10000;
-char	   *pgr_role_change_command = "";
-char	   *pgr_other_cluster = "";
-char	   *pgr_clone_command = "";
-char	   *pgr_trace_file = "";
-int			pgr_trace_size = 64;
-static int	pgr_settings_kept = 0;
+char *pgr_node_name = "";
+char *pgr_nodes = "";
+char *pgr_listen_addresses = "*";
+int pgr_port = 0;
+char *pgr_secret_file = "";
+char *pgr_state_dir = "";
+char *pgr_replication_user = "postgres";
+char *pgr_passfile = "";
+char *pgr_conninfo_options = "";
+int pgr_sync_mode PGR_HOT_DATA = PGR_SYNC_OFF;
+int pgr_sync_standbys = 0;
+int pgr_sync_generation PGR_HOT_DATA = 0;
+bool pgr_witness = false;
+bool pgr_allow_weaker_commit PGR_HOT_DATA = false;
+bool pgr_allow_collation_mismatch = false;
+int pgr_election_timeout = 1000;
+int pgr_priority = 100;
+int pgr_max_failover_lag = -1;
+int pgr_clone_max_rate = 0;
+int pgr_crash_restart_grace = 5000;
+bool pgr_allow_other_replication = true;
+char *pgr_http_listen_at = "";
+char *pgr_expected_differences = "";
+char *pgr_health_check_command = "";
+int pgr_health_check_grace = 10000;
+char *pgr_role_change_command = "";
+char *pgr_other_cluster = "";
+char *pgr_clone_command = "";
+char *pgr_trace_file = "";
+int pgr_trace_size = 64;
+static int pgr_settings_kept = 0;
 
-static const struct config_enum_entry sync_modes[] = {
-	{"off", PGR_SYNC_OFF, false},
-	{"quorum", PGR_SYNC_QUORUM, false},
-	{"quorum_available", PGR_SYNC_QUORUM_AVAILABLE, false},
-	{NULL, 0, false}
-};
+static const struct config_enum_entry sync_modes[] = {{"off", PGR_SYNC_OFF, false},
+													  {"quorum", PGR_SYNC_QUORUM, false},
+													  {"quorum_available", PGR_SYNC_QUORUM_AVAILABLE, false},
+													  {NULL, 0, false}};
 
 int64
 pgr_settings_max_lag_bytes(void)
@@ -86,11 +84,9 @@ pgr_settings_sync_mode_name(void)
 }
 
 static void
-define_text(const char *name, char **variable, const char *initial, int flags,
-			const char *description)
+define_text(const char *name, char **variable, const char *initial, int flags, const char *description)
 {
-	DefineCustomStringVariable(name, description, NULL, variable, initial,
-							   PGC_POSTMASTER, flags, NULL, NULL, NULL);
+	DefineCustomStringVariable(name, description, NULL, variable, initial, PGC_POSTMASTER, flags, NULL, NULL, NULL);
 }
 
 /*
@@ -114,46 +110,40 @@ settle(const char *name, char *given, const char *fix)
 	if (given == NULL)
 		return;
 	/* only asked about: a value that was set here could not be reloaded */
-	if (set_config_option(name, given, PGC_POSTMASTER, PGC_S_FILE,
-						  GUC_ACTION_SET, false, DEBUG5, false) == 0)
+	if (set_config_option(name, given, PGC_POSTMASTER, PGC_S_FILE, GUC_ACTION_SET, false, DEBUG5, false) == 0)
 		pgr_problem_rejected(name, given, fix);
 	pfree(given);
 }
 
 static void
-define_number(const char *name, int *variable, int initial, int least, int most,
-			  GucContext context, int flags, const char *description)
+define_number(const char *name, int *variable, int initial, int least, int most, GucContext context, int flags,
+			  const char *description)
 {
-	char	   *given = value_given(name);
+	char *given = value_given(name);
 	const char *unit = flags == GUC_UNIT_MS ? " ms" : flags == GUC_UNIT_KB ? " kB" : flags == GUC_UNIT_MB ? " MB" : "";
-	char		fix[64];
+	char fix[64];
 
-	DefineCustomIntVariable(name, description, NULL, variable, initial, least,
-							most, context, flags, NULL, NULL, NULL);
+	DefineCustomIntVariable(name, description, NULL, variable, initial, least, most, context, flags, NULL, NULL, NULL);
 	snprintf(fix, sizeof(fix), "Use a number from %d%s to %d%s.", least, unit, most, unit);
 	settle(name, given, fix);
 }
 
 static void
-define_flag(const char *name, bool *variable, bool initial, GucContext context,
-			const char *description)
+define_flag(const char *name, bool *variable, bool initial, GucContext context, const char *description)
 {
-	char	   *given = value_given(name);
+	char *given = value_given(name);
 
-	DefineCustomBoolVariable(name, description, NULL, variable, initial, context,
-							 0, NULL, NULL, NULL);
+	DefineCustomBoolVariable(name, description, NULL, variable, initial, context, 0, NULL, NULL, NULL);
 	settle(name, given, "Use on or off.");
 }
 
 static void
 define_synchronous(void)
 {
-	char	   *given = value_given("pg_replica.sync_mode");
+	char *given = value_given("pg_replica.sync_mode");
 
-	DefineCustomEnumVariable("pg_replica.sync_mode",
-							 "Whether commits wait for standbys.", NULL,
-							 &pgr_sync_mode, PGR_SYNC_OFF, sync_modes,
-							 PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomEnumVariable("pg_replica.sync_mode", "Whether commits wait for standbys.", NULL, &pgr_sync_mode,
+							 PGR_SYNC_OFF, sync_modes, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	settle("pg_replica.sync_mode", given, "Use off, quorum or quorum_available.");
 
 	define_number("pg_replica.sync_standbys", &pgr_sync_standbys, 0, 0, PGR_MAX_NODES - 1, PGC_SIGHUP, 0,
@@ -164,38 +154,34 @@ define_synchronous(void)
 	define_flag("pg_replica.allow_weaker_commit", &pgr_allow_weaker_commit, false, PGC_SUSET,
 				"Allows a session to wait for less than pg_replica.sync_mode demands, by its synchronous_commit.");
 
-	DefineCustomIntVariable("pg_replica.sync_generation",
-							"Written by pg_replica beside synchronous_standby_names; not for users.",
-							NULL, &pgr_sync_generation, 0, 0, INT_MAX, PGC_SIGHUP,
-							GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE,
-							NULL, NULL, NULL);
+	DefineCustomIntVariable(
+		"pg_replica.sync_generation", "Written by pg_replica beside synchronous_standby_names; not for users.", NULL,
+		&pgr_sync_generation, 0, 0, INT_MAX, PGC_SIGHUP, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
 }
 
 static void
 define_commands(void)
 {
-	DefineCustomStringVariable("pg_replica.role_change_command",
-							   "Shell command that is run when this server becomes the primary, and when it stops being the primary.",
-							   NULL, &pgr_role_change_command, "", PGC_SIGHUP,
-							   GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	DefineCustomStringVariable(
+		"pg_replica.role_change_command",
+		"Shell command that is run when this server becomes the primary, and when it stops being the primary.", NULL,
+		&pgr_role_change_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 	DefineCustomStringVariable("pg_replica.health_check_command",
-							   "Shell command that asks whether this primary serves the applications well.",
-							   NULL, &pgr_health_check_command, "", PGC_SIGHUP,
-							   GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
-	DefineCustomStringVariable("pg_replica.clone_command",
-							   "Shell command that fills an empty directory with a copy of the data, for example from a backup.",
-							   NULL, &pgr_clone_command, "", PGC_SIGHUP,
-							   GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
-	define_number("pg_replica.health_check_grace", &pgr_health_check_grace, 10000, 5000, 3600000,
-				  PGC_SIGHUP, GUC_UNIT_MS,
+							   "Shell command that asks whether this primary serves the applications well.", NULL,
+							   &pgr_health_check_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	DefineCustomStringVariable(
+		"pg_replica.clone_command",
+		"Shell command that fills an empty directory with a copy of the data, for example from a backup.", NULL,
+		&pgr_clone_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	define_number("pg_replica.health_check_grace", &pgr_health_check_grace, 10000, 5000, 3600000, PGC_SIGHUP,
+				  GUC_UNIT_MS,
 				  "How long pg_replica.health_check_command may fail before a standby is asked to take over.");
 }
 
 void
 pgr_settings_define(void)
 {
-	define_text("pg_replica.node_name", &pgr_node_name, "", 0,
-				"Name of this server in pg_replica.nodes.");
+	define_text("pg_replica.node_name", &pgr_node_name, "", 0, "Name of this server in pg_replica.nodes.");
 	define_text("pg_replica.nodes", &pgr_nodes, "", 0,
 				"The servers of the cluster: name=host:port/raftport, separated by commas.");
 	define_text("pg_replica.listen_addresses", &pgr_listen_addresses, "*", 0,
@@ -203,11 +189,11 @@ pgr_settings_define(void)
 	define_number("pg_replica.port", &pgr_port, 0, 0, 65535, PGC_POSTMASTER, 0,
 				  "Port on which this node listens for the other nodes; 0: as in pg_replica.nodes.");
 	DefineCustomStringVariable("pg_replica.http_listen",
-							   "Address and port for health checks and metrics over HTTP; empty: none.",
-							   NULL, &pgr_http_listen_at, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
+							   "Address and port for health checks and metrics over HTTP; empty: none.", NULL,
+							   &pgr_http_listen_at, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomStringVariable("pg_replica.expected_differences",
-							   "Where the nodes differ on purpose: names that check() gives to differences.",
-							   NULL, &pgr_expected_differences, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
+							   "Where the nodes differ on purpose: names that check() gives to differences.", NULL,
+							   &pgr_expected_differences, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
 	define_text("pg_replica.secret_file", &pgr_secret_file, "", 0,
 				"File with the secret that all nodes of the cluster share.");
 	define_text("pg_replica.state_dir", &pgr_state_dir, "", 0,
@@ -218,32 +204,29 @@ pgr_settings_define(void)
 				"Password file for the connections of the replication user.");
 	define_text("pg_replica.conninfo_options", &pgr_conninfo_options, "", GUC_SUPERUSER_ONLY,
 				"What libpq is told besides for connections to other nodes: sslmode=verify-full sslrootcert=...");
-	define_number("pg_replica.election_timeout", &pgr_election_timeout, 1000, 200, 60000,
-				  PGC_POSTMASTER, GUC_UNIT_MS,
+	define_number("pg_replica.election_timeout", &pgr_election_timeout, 1000, 200, 60000, PGC_POSTMASTER, GUC_UNIT_MS,
 				  "Silence of the leader after which another one is elected; the same on all nodes.");
 	define_number("pg_replica.priority", &pgr_priority, 100, 0, 1000, PGC_SIGHUP, 0,
 				  "Of equally good nodes, the one with the highest priority becomes primary.");
-	define_number("pg_replica.max_failover_lag", &pgr_max_failover_lag, -1, -1, INT_MAX,
-				  PGC_SIGHUP, GUC_UNIT_KB,
+	define_number("pg_replica.max_failover_lag", &pgr_max_failover_lag, -1, -1, INT_MAX, PGC_SIGHUP, GUC_UNIT_KB,
 				  "Largest loss of WAL with which a node is promoted automatically; -1: no limit.");
-	define_number("pg_replica.clone_max_rate", &pgr_clone_max_rate, 0, 0, 1024 * 1024,
-				  PGC_SIGHUP, GUC_UNIT_KB,
+	define_number("pg_replica.clone_max_rate", &pgr_clone_max_rate, 0, 0, 1024 * 1024, PGC_SIGHUP, GUC_UNIT_KB,
 				  "Largest amount per second that this node takes from another to be cloned; 0: no limit.");
-	define_number("pg_replica.crash_restart_grace", &pgr_crash_restart_grace, 5000, 0, 600000,
-				  PGC_SIGHUP, GUC_UNIT_MS,
+	define_number("pg_replica.crash_restart_grace", &pgr_crash_restart_grace, 5000, 0, 600000, PGC_SIGHUP, GUC_UNIT_MS,
 				  "How long a crashed primary whose node still answers may take to come back.");
-	DefineCustomStringVariable("pg_replica.other_cluster",
-							   "Where another cluster is, which this one can follow: host=... port=..., as libpq has it.",
-							   NULL, &pgr_other_cluster, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	DefineCustomStringVariable(
+		"pg_replica.other_cluster",
+		"Where another cluster is, which this one can follow: host=... port=..., as libpq has it.", NULL,
+		&pgr_other_cluster, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 	define_text("pg_replica.trace_file", &pgr_trace_file, "", 0,
 				"File in which this node records what its core is told and answers, for a replay.");
 	define_number("pg_replica.trace_size", &pgr_trace_size, 64, 1, 1024, PGC_POSTMASTER, GUC_UNIT_MB,
 				  "Largest size of pg_replica.trace_file; the last three former ones are kept.");
 
-	DefineCustomIntVariable("pg_replica.settings_kept",
-							"How many settings before this one a restart in place has put on the command line; not for users.",
-							NULL, &pgr_settings_kept, 0, 0, INT_MAX, PGC_POSTMASTER,
-							GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
+	DefineCustomIntVariable(
+		"pg_replica.settings_kept",
+		"How many settings before this one a restart in place has put on the command line; not for users.", NULL,
+		&pgr_settings_kept, 0, 0, INT_MAX, PGC_POSTMASTER, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
 	define_synchronous();
 	define_flag("pg_replica.allow_collation_mismatch", &pgr_allow_collation_mismatch, false, PGC_SIGHUP,
 				"Lets this node be promoted although it sorts text otherwise than the last primary did.");
@@ -268,11 +251,11 @@ pgr_settings_needed(PgrNeed *needs)
 
 	if (!pgr_control_read(XLOG_CONTROL_FILE, &control))
 		return false;
-	needs[0] = (PgrNeed) {"max_connections", control.MaxConnections};
-	needs[1] = (PgrNeed) {"max_worker_processes", control.max_worker_processes};
-	needs[2] = (PgrNeed) {"max_wal_senders", control.max_wal_senders};
-	needs[3] = (PgrNeed) {"max_prepared_transactions", control.max_prepared_xacts};
-	needs[4] = (PgrNeed) {"max_locks_per_transaction", control.max_locks_per_xact};
+	needs[0] = (PgrNeed){"max_connections", control.MaxConnections};
+	needs[1] = (PgrNeed){"max_worker_processes", control.max_worker_processes};
+	needs[2] = (PgrNeed){"max_wal_senders", control.max_wal_senders};
+	needs[3] = (PgrNeed){"max_prepared_transactions", control.max_prepared_xacts};
+	needs[4] = (PgrNeed){"max_locks_per_transaction", control.max_locks_per_xact};
 	return true;
 }
 
@@ -283,7 +266,7 @@ change(StringInfo changes, const char *name, const char *value)
 	const char *before = GetConfigOption(name, true, false);
 
 	if (before == NULL)
-		return;					/* not a setting of this version */
+		return; /* not a setting of this version */
 	if (strcmp(before, value) != 0)
 	{
 		appendStringInfo(changes, "%s%s = '%s'", changes->len > 0 ? ", " : "", name, value);
@@ -317,8 +300,8 @@ force(StringInfo changes, const char *name, const char *value)
 static void
 force_number(StringInfo changes, const char *name, int more, const PgrNeed *needs, int n_needs)
 {
-	int			planned = atoi(GetConfigOption(name, false, false));
-	int			value = planned + more;
+	int planned = atoi(GetConfigOption(name, false, false));
+	int value = planned + more;
 
 	for (int i = 0; i < n_needs; i++)
 		if (strcmp(needs[i].setting, name) == 0)
@@ -375,8 +358,8 @@ void
 pgr_settings_force(void)
 {
 	StringInfoData changes;
-	PgrNeed		needs[PGR_NEEDS];
-	int			n_needs = pgr_settings_needed(needs) ? PGR_NEEDS : 0;
+	PgrNeed needs[PGR_NEEDS];
+	int n_needs = pgr_settings_needed(needs) ? PGR_NEEDS : 0;
 
 	initStringInfo(&changes);
 
@@ -411,7 +394,8 @@ pgr_settings_force(void)
 	/* Each node streams with one, and is cloned with two and a slot beside its own. */
 	force_number(&changes, "max_wal_senders", 2 * PGR_MAX_NODES, needs, n_needs);
 	force_number(&changes, "max_replication_slots", 2 * PGR_MAX_NODES, needs, n_needs);
-	force_number(&changes, "max_worker_processes", PGR_WORKERS + (pgr_settings_allow_failover_slots() ? 1 : 0), needs, n_needs);
+	force_number(&changes, "max_worker_processes", PGR_WORKERS + (pgr_settings_allow_failover_slots() ? 1 : 0), needs,
+				 n_needs);
 	force_number(&changes, "max_connections", 0, needs, n_needs);
 	force_number(&changes, "max_prepared_transactions", 0, needs, n_needs);
 	force_number(&changes, "max_locks_per_transaction", 0, needs, n_needs);

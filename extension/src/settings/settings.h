@@ -8,7 +8,7 @@
 #include "base/compat.h"
 
 #define PGR_MAX_NODES 16
-#define PGR_NAME_SIZE		64
+#define PGR_NAME_SIZE 64
 #define PGR_HOST_SIZE 256
 
 /* The database that a node opens on another. */
@@ -25,20 +25,20 @@
 
 typedef struct PgrNode
 {
-	char		name[PGR_NAME_SIZE];
-	char		host[PGR_HOST_SIZE];	/* IPv6 without its brackets */
-	int			port;			/* Postgres */
-	int			raft_port;
+	char name[PGR_NAME_SIZE];
+	char host[PGR_HOST_SIZE]; /* IPv6 without its brackets */
+	int port;				  /* Postgres */
+	int raft_port;
 } PgrNode;
 
 typedef struct PgrConfig
 {
-	bool		configured;		/* node_name or nodes is set */
-	bool		valid;			/* and at start nothing was wrong with it */
-	int			n_nodes;
-	PgrNode		nodes[PGR_MAX_NODES];
-	int			self;			/* index of this node, or -1 */
-	int			listen_port;	/* where to listen for other nodes */
+	bool configured; /* node_name or nodes is set */
+	bool valid;		 /* and at start nothing was wrong with it */
+	int n_nodes;
+	PgrNode nodes[PGR_MAX_NODES];
+	int self;		 /* index of this node, or -1 */
+	int listen_port; /* where to listen for other nodes */
 } PgrConfig;
 
 typedef enum PgrSyncMode
@@ -58,36 +58,36 @@ extern PgrConfig pgr_config;
 extern char *pgr_node_name;
 extern char *pgr_nodes;
 extern char *pgr_listen_addresses;
-extern int	pgr_port;
+extern int pgr_port;
 extern char *pgr_secret_file;
 extern char *pgr_state_dir;
 extern char *pgr_replication_user;
 extern char *pgr_passfile;
 extern char *pgr_conninfo_options;
-extern int	pgr_sync_mode;
-extern int	pgr_sync_standbys;	/* 0: as many as a minority of the nodes */
-extern int	pgr_sync_generation;	/* of the settings file, see fence/sync_readers.h */
+extern int pgr_sync_mode;
+extern int pgr_sync_standbys;	/* 0: as many as a minority of the nodes */
+extern int pgr_sync_generation; /* of the settings file, see fence/sync_readers.h */
 extern bool pgr_witness;
 extern bool pgr_allow_weaker_commit;
 extern bool pgr_allow_collation_mismatch;
-extern int	pgr_election_timeout;
-extern int	pgr_priority;
-extern int	pgr_max_failover_lag;	/* kB, -1: no limit */
-extern int	pgr_clone_max_rate; /* kB per second, 0: no limit */
-extern int	pgr_crash_restart_grace;
+extern int pgr_election_timeout;
+extern int pgr_priority;
+extern int pgr_max_failover_lag; /* kB, -1: no limit */
+extern int pgr_clone_max_rate;	 /* kB per second, 0: no limit */
+extern int pgr_crash_restart_grace;
 extern bool pgr_allow_other_replication;
 extern char *pgr_expected_differences;
-extern char *pgr_http_listen_at;	/* empty: nowhere */
-extern char *pgr_health_check_command;	/* empty: none */
-extern int	pgr_health_check_grace;
-extern char *pgr_role_change_command;	/* empty: none */
-extern char *pgr_other_cluster;	/* empty: none */
-extern char *pgr_clone_command; /* empty: none */
+extern char *pgr_http_listen_at;	   /* empty: nowhere */
+extern char *pgr_health_check_command; /* empty: none */
+extern int pgr_health_check_grace;
+extern char *pgr_role_change_command; /* empty: none */
+extern char *pgr_other_cluster;		  /* empty: none */
+extern char *pgr_clone_command;		  /* empty: none */
 extern char *pgr_trace_file;
-extern int	pgr_trace_size;	/* MB */
+extern int pgr_trace_size; /* MB */
 
-extern void pgr_settings_define(void);	/* in _PG_init: the settings */
-extern void pgr_settings_force(void); /* in _PG_init: settings of the server */
+extern void pgr_settings_define(void); /* in _PG_init: the settings */
+extern void pgr_settings_force(void);  /* in _PG_init: settings of the server */
 
 /*
  * Every start is a standby's, and a standby does not start with less room
@@ -98,7 +98,7 @@ extern void pgr_settings_force(void); /* in _PG_init: settings of the server */
 typedef struct PgrNeed
 {
 	const char *setting;
-	int			least;
+	int least;
 } PgrNeed;
 
 /* False if the control file cannot be read. */
@@ -119,13 +119,13 @@ extern bool pgr_nodes_is_host(const char *host);
 extern bool pgr_nodes_is_loopback(const char *addresses);
 
 /* A list as pg_replica.nodes has it; what cannot be understood is left out. */
-extern int	pgr_nodes_parse(const char *text, PgrNode *nodes, int max);
+extern int pgr_nodes_parse(const char *text, PgrNode *nodes, int max);
 
 /* settings/collation.c: the libraries that this server sorts text by, in one text. */
-extern void pgr_collation_look(void);	/* in _PG_init */
+extern void pgr_collation_look(void); /* in _PG_init */
 extern const char *pgr_collation_versions(void);
 
 /* Largest tolerated loss in bytes, -1: no limit. */
 extern int64 pgr_settings_max_lag_bytes(void);
 
-#endif							/* PGR_CONFIG_H */
+#endif /* PGR_CONFIG_H */

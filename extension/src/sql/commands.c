@@ -36,19 +36,15 @@ PG_FUNCTION_INFO_V1(pgr_sql_promote_cluster);
 static Datum
 request_within(int timeout_ms, const char *verb, int n_arguments, const char **arguments)
 {
-	char		reply[PGR_REPLY_SIZE];
-	char	   *missing = pgr_worker_is_missing();
+	char reply[PGR_REPLY_SIZE];
+	char *missing = pgr_worker_is_missing();
 
 	if (missing != NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot ask this node for a %s: %s", verb, missing),
-				 errhint("Ask another node of the cluster, or see pg_replica.check().")));
-	if (!pgr_mailbox_ask(verb, n_arguments, arguments,
-						 timeout_ms, reply, sizeof(reply)))
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("%s was refused: %s", verb, reply)));
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+						errmsg("cannot ask this node for a %s: %s", verb, missing),
+						errhint("Ask another node of the cluster, or see pg_replica.check().")));
+	if (!pgr_mailbox_ask(verb, n_arguments, arguments, timeout_ms, reply, sizeof(reply)))
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("%s was refused: %s", verb, reply)));
 	return PointerGetDatum(cstring_to_text(reply));
 }
 
@@ -65,7 +61,7 @@ request(const char *verb, int n_arguments, const char **arguments)
 static const char *
 node_named(FunctionCallInfo fcinfo, int argument)
 {
-	char	   *name = PG_ARGISNULL(argument) ? "" : text_to_cstring(PG_GETARG_TEXT_PP(argument));
+	char *name = PG_ARGISNULL(argument) ? "" : text_to_cstring(PG_GETARG_TEXT_PP(argument));
 	StringInfoData known;
 
 	initStringInfo(&known);
@@ -74,11 +70,9 @@ node_named(FunctionCallInfo fcinfo, int argument)
 	for (int i = 0; pgr_worker != NULL && i < pgr_config.n_nodes; i++)
 		if (pgr_config.nodes[i].name[0] != '\0')
 			appendStringInfo(&known, "%s%s", known.len == 0 ? "" : ", ", pgr_config.nodes[i].name);
-	ereport(ERROR,
-			(errcode(ERRCODE_UNDEFINED_OBJECT),
-			 errmsg("there is no node \"%s\"", name),
-			 known.len > 0 ? errhint("The nodes are %s.", known.data) : 0));
-	return NULL;				/* not reached */
+	ereport(ERROR, (errcode(ERRCODE_UNDEFINED_OBJECT), errmsg("there is no node \"%s\"", name),
+					known.len > 0 ? errhint("The nodes are %s.", known.data) : 0));
+	return NULL; /* not reached */
 }
 
 static bool
@@ -115,7 +109,7 @@ Datum
 pgr_sql_switchover(PG_FUNCTION_ARGS)
 {
 	const char *arguments[] = {node_named(fcinfo, 0), "allow_loss"};
-	bool		dry_run = PG_NARGS() > 2 && is_true(fcinfo, 2);	/* 1.0.0 has two arguments */
+	bool dry_run = PG_NARGS() > 2 && is_true(fcinfo, 2); /* 1.0.0 has two arguments */
 
 	if (dry_run)
 		return request("can_take_over", 1, arguments);
@@ -127,7 +121,7 @@ Datum
 pgr_sql_restart(PG_FUNCTION_ARGS)
 {
 	const char *options[2];
-	int			n = 0;
+	int n = 0;
 
 	if (is_true(fcinfo, 0))
 		options[n++] = "dry_run";
@@ -140,7 +134,7 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_pause(PG_FUNCTION_ARGS)
 {
-	Datum		reply = request("pause", 0, NULL);
+	Datum reply = request("pause", 0, NULL);
 
 	pgr_check_warn_of_unlogged_tables();
 	return reply;

@@ -29,18 +29,18 @@
 
 static struct
 {
-	char		restore_command[192];
-	char		recovery_target[192];
-	char		apply_delay[32];
-	PgrNeed		need;			/* a setting below it, if there is one */
-	char		less[32];
-}			overridden;
+	char restore_command[192];
+	char recovery_target[192];
+	char apply_delay[32];
+	PgrNeed need; /* a setting below it, if there is one */
+	char less[32];
+} overridden;
 
 /* Of workers and WAL senders there are more than the operator planned, anyway. */
 static void
 note_what_is_too_little(void)
 {
-	PgrNeed		needs[PGR_NEEDS];
+	PgrNeed needs[PGR_NEEDS];
 
 	if (!pgr_settings_needed(needs))
 		return;
@@ -58,21 +58,19 @@ note_what_is_too_little(void)
 static void
 note_overridden(void)
 {
-	static const char *const targets[] = {"recovery_target", "recovery_target_lsn",
-		"recovery_target_name", "recovery_target_time", "recovery_target_xid"};
+	static const char *const targets[] = {"recovery_target", "recovery_target_lsn", "recovery_target_name",
+										  "recovery_target_time", "recovery_target_xid"};
 	const char *value = GetConfigOption("restore_command", true, false);
 
 	note_what_is_too_little();
-	strlcpy(overridden.restore_command, value ? value : "",
-			sizeof(overridden.restore_command));
+	strlcpy(overridden.restore_command, value ? value : "", sizeof(overridden.restore_command));
 	strlcpy(overridden.apply_delay, GetConfigOption("recovery_min_apply_delay", false, false),
 			sizeof(overridden.apply_delay));
 	for (int i = 0; i < lengthof(targets); i++)
 	{
 		value = GetConfigOption(targets[i], true, false);
 		if (value != NULL && value[0] != '\0')
-			snprintf(overridden.recovery_target, sizeof(overridden.recovery_target),
-					 "%s = '%s'", targets[i], value);
+			snprintf(overridden.recovery_target, sizeof(overridden.recovery_target), "%s = '%s'", targets[i], value);
 	}
 }
 
@@ -80,13 +78,14 @@ static void
 check_secret(PgrProblems *problems)
 {
 	const char *name = "pg_replica.secret_file";
-	char		problem[320];
+	char problem[320];
 	const char *fix;
 
 	if (pgr_secret_file[0] == '\0')
 	{
 		pgr_problem_add(problems, true, name, "",
-						"Make a file with a long random text, the same on all nodes, readable only by the server's user, and name it here.",
+						"Make a file with a long random text, the same on all nodes, readable only by the server's "
+						"user, and name it here.",
 						"it is not set");
 		return;
 	}
@@ -98,18 +97,17 @@ check_secret(PgrProblems *problems)
 static bool
 is_inside(const char *path, const char *directory)
 {
-	size_t		length = strlen(directory);
+	size_t length = strlen(directory);
 
-	return strncmp(path, directory, length) == 0 &&
-		(path[length] == '/' || path[length] == '\0');
+	return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
 }
 
 /* The state directory does not exist: can it be made, and where would it be? */
 static bool
 check_parent(PgrProblems *problems, char *real)
 {
-	char		parent[MAXPGPATH];
-	char	   *slash;
+	char parent[MAXPGPATH];
+	char *slash;
 
 	strlcpy(parent, pgr_state_dir, sizeof(parent));
 	canonicalize_path(parent);
@@ -123,8 +121,7 @@ check_parent(PgrProblems *problems, char *real)
 
 	pgr_problem_add(problems, true, "pg_replica.state_dir", pgr_state_dir,
 					"Make it, with mode 0700, and give it to the server's user.",
-					"the directory does not exist and cannot be made in \"%s\": %s",
-					parent, strerror(errno));
+					"the directory does not exist and cannot be made in \"%s\": %s", parent, strerror(errno));
 	return false;
 }
 
@@ -132,8 +129,8 @@ static void
 check_state_directory(PgrProblems *problems)
 {
 	const char *name = "pg_replica.state_dir";
-	char		real[PATH_MAX];
-	char		data[PATH_MAX];
+	char real[PATH_MAX];
+	char data[PATH_MAX];
 	struct stat info;
 
 	if (pgr_state_dir[0] != '/')
@@ -146,25 +143,23 @@ check_state_directory(PgrProblems *problems)
 	if (realpath(pgr_state_dir, real) == NULL)
 	{
 		if (errno != ENOENT)
-			pgr_problem_add(problems, true, name, pgr_state_dir,
-							"Make the path reachable for the server's user.",
+			pgr_problem_add(problems, true, name, pgr_state_dir, "Make the path reachable for the server's user.",
 							"the directory cannot be reached: %s", strerror(errno));
 		if (errno != ENOENT || !check_parent(problems, real))
 			return;
 	}
 	else if (stat(real, &info) != 0 || !S_ISDIR(info.st_mode))
-		pgr_problem_add(problems, true, name, pgr_state_dir, "Name a directory.",
-						"it is not a directory");
+		pgr_problem_add(problems, true, name, pgr_state_dir, "Name a directory.", "it is not a directory");
 	else if (info.st_uid != geteuid() || (info.st_mode & 0077) != 0)
-		pgr_problem_add(problems, true, name, pgr_state_dir,
-						"Give the directory to the server's user, with mode 0700.",
-						"the directory has owner %u and mode %04o",
-						(unsigned) info.st_uid, (unsigned) (info.st_mode & 07777));
+		pgr_problem_add(problems, true, name, pgr_state_dir, "Give the directory to the server's user, with mode 0700.",
+						"the directory has owner %u and mode %04o", (unsigned) info.st_uid,
+						(unsigned) (info.st_mode & 07777));
 
 	if (DataDir != NULL && realpath(DataDir, data) != NULL && is_inside(real, data))
-		pgr_problem_add(problems, true, name, pgr_state_dir,
-						"Use a directory outside: rewinding or cloning this node would overwrite its vote with another node's.",
-						"the directory is inside the data directory");
+		pgr_problem_add(
+			problems, true, name, pgr_state_dir,
+			"Use a directory outside: rewinding or cloning this node would overwrite its vote with another node's.",
+			"the directory is inside the data directory");
 }
 
 static void
@@ -175,16 +170,14 @@ check_passfile(PgrProblems *problems)
 	if (pgr_passfile[0] == '\0')
 		return;
 	if (pgr_passfile[0] != '/')
-		pgr_problem_add(problems, true, "pg_replica.passfile", pgr_passfile,
-						"Set an absolute path.", "it is not an absolute path");
-	else if (stat(pgr_passfile, &info) != 0 || !S_ISREG(info.st_mode) ||
-			 access(pgr_passfile, R_OK) != 0)
+		pgr_problem_add(problems, true, "pg_replica.passfile", pgr_passfile, "Set an absolute path.",
+						"it is not an absolute path");
+	else if (stat(pgr_passfile, &info) != 0 || !S_ISREG(info.st_mode) || access(pgr_passfile, R_OK) != 0)
 		pgr_problem_add(problems, true, "pg_replica.passfile", pgr_passfile,
 						"Put a password file there that the server's user can read, or leave the setting empty.",
 						"it is not a file that the server can read");
 	else if ((info.st_mode & 0077) != 0)
-		pgr_problem_add(problems, true, "pg_replica.passfile", pgr_passfile,
-						"Set its mode to 0600.",
+		pgr_problem_add(problems, true, "pg_replica.passfile", pgr_passfile, "Set its mode to 0600.",
 						"the file has mode %04o, and libpq ignores it if others can read it",
 						(unsigned) (info.st_mode & 07777));
 }
@@ -209,9 +202,10 @@ check_http(PgrProblems *problems)
 	PgrHttpAddress addresses[PGR_HTTP_ADDRESSES];
 
 	if (pgr_http_listen_at[0] != '\0' && pgr_http_addresses(pgr_http_listen_at, addresses) == 0)
-		pgr_problem_add(problems, false, "pg_replica.http_listen", pgr_http_listen_at,
-						"Write *:8008, or this server's numeric address and a port: 10.0.0.1:8008, [fd00::1]:8008. Then reload.",
-						"it is no address with a port, so health checks are not answered");
+		pgr_problem_add(
+			problems, false, "pg_replica.http_listen", pgr_http_listen_at,
+			"Write *:8008, or this server's numeric address and a port: 10.0.0.1:8008, [fd00::1]:8008. Then reload.",
+			"it is no address with a port, so health checks are not answered");
 }
 
 static void
@@ -221,8 +215,8 @@ check_server(PgrProblems *problems)
 	const char *sync_slots = GetConfigOption("sync_replication_slots", true, false);
 	const char *feedback = GetConfigOption("hot_standby_feedback", false, false);
 	const char *setting;
-	char		file[MAXPGPATH];
-	char		reason[PGR_SETTINGS_ERROR_SIZE];
+	char file[MAXPGPATH];
+	char reason[PGR_SETTINGS_ERROR_SIZE];
 
 	if (sync_slots != NULL && strcmp(sync_slots, "on") == 0 &&
 		!(pgr_settings_allow_failover_slots() && strcmp(feedback, "on") == 0))
@@ -231,10 +225,10 @@ check_server(PgrProblems *problems)
 						"it has no effect: wal_level is %s and hot_standby_feedback is %s",
 						GetConfigOption("wal_level", false, false), feedback);
 	if (pgr_settings_replaced(file, sizeof(file), reason, sizeof(reason)) && reason[0] != '\0')
-		pgr_problem_add(problems, false, "config_file", file,
-						"Mend the file and reload.",
-						"it could not be read when the server restarted itself, and the settings are those from before: %s",
-						reason);
+		pgr_problem_add(
+			problems, false, "config_file", file, "Mend the file and reload.",
+			"it could not be read when the server restarted itself, and the settings are those from before: %s",
+			reason);
 	for (int i = 0; pgr_file_replaced(i, &setting, file, sizeof(file)); i++)
 		if (file[0] != '\0')
 			pgr_problem_add(problems, false, setting, file, "Mend the file and reload.",
@@ -269,8 +263,8 @@ check_synchronous(PgrProblems *problems, const PgrConfig *config)
 {
 	struct config_generic *names = pgr_find_setting("synchronous_standby_names");
 	const char *value = GetConfigOption("synchronous_standby_names", true, false);
-	char		why[128];
-	char		number[16];
+	char why[128];
+	char number[16];
 
 	snprintf(number, sizeof(number), "%d", pgr_sync_standbys);
 	if (pgr_sync_standbys_are_wrong(config->n_nodes, pgr_witness, pgr_sync_standbys, why, sizeof(why)))
@@ -282,13 +276,13 @@ check_synchronous(PgrProblems *problems, const PgrConfig *config)
 	{
 		if (pgr_sync_is_by_hand(value))
 			pgr_problem_add(problems, false, "synchronous_standby_names", value,
-							"Remove it, here and on the other nodes, unless a standby outside of the cluster is meant: ALTER SYSTEM RESET synchronous_standby_names, then reload.",
+							"Remove it, here and on the other nodes, unless a standby outside of the cluster is meant: "
+							"ALTER SYSTEM RESET synchronous_standby_names, then reload.",
 							"commits wait for the standbys that it lists, although pg_replica.sync_mode is off");
 		return;
 	}
 	if (names->source == PGC_S_ARGV)
-		pgr_problem_add(problems, true, "synchronous_standby_names", value,
-						"Take it off the server's command line.",
+		pgr_problem_add(problems, true, "synchronous_standby_names", value, "Take it off the server's command line.",
 						"the command line wins over what pg_replica sets");
 	else if (value[0] != '\0' && pgr_sync_generation == 0)
 		pgr_problem_add(problems, false, "synchronous_standby_names", value,
@@ -300,16 +294,15 @@ check_synchronous(PgrProblems *problems, const PgrConfig *config)
 static void
 fatal_first(PgrProblems *problems)
 {
-	int			front = 0;
+	int front = 0;
 
 	for (int i = 0; i < problems->n; i++)
 	{
-		PgrProblem	problem = problems->out[i];
+		PgrProblem problem = problems->out[i];
 
 		if (!problem.fatal)
 			continue;
-		memmove(&problems->out[front + 1], &problems->out[front],
-				sizeof(PgrProblem) * (i - front));
+		memmove(&problems->out[front + 1], &problems->out[front], sizeof(PgrProblem) * (i - front));
 		problems->out[front++] = problem;
 	}
 }
@@ -329,7 +322,7 @@ pgr_configuration_check_files(PgrProblems *problems)
 static int
 examine(PgrConfig *config, PgrProblem *out, int max)
 {
-	PgrProblems	problems = {.out = out, .n = 0, .max = max};
+	PgrProblems problems = {.out = out, .n = 0, .max = max};
 
 	pgr_problems_add_rejected(&problems);
 	pgr_nodes_configure(&problems, config);
@@ -357,7 +350,7 @@ void
 pgr_configuration_load(void)
 {
 	PgrProblem *problems;
-	int			n;
+	int n;
 
 	pgr_config.configured = pgr_node_name[0] != '\0' || pgr_nodes[0] != '\0';
 	if (!pgr_config.configured)
@@ -380,31 +373,33 @@ pgr_configuration_load(void)
 		if (problem->fatal)
 			pgr_config.valid = false;
 		/* LOG, because log_min_messages = error hides a WARNING */
-		ereport(LOG,
-				(errmsg("pg_replica %s: %s: %s",
-						problem->fatal ? "is not configured correctly" : "notes about the configuration",
-						problem->setting, problem->problem),
-				 problem->value[0] && !may_hold_secret(problem->setting) ? errdetail("The value is \"%s\".", problem->value) : 0,
-				 errhint("%s", problem->fix)));
+		ereport(LOG, (errmsg("pg_replica %s: %s: %s",
+							 problem->fatal ? "is not configured correctly" : "notes about the configuration",
+							 problem->setting, problem->problem),
+					  problem->value[0] && !may_hold_secret(problem->setting)
+						  ? errdetail("The value is \"%s\".", problem->value)
+						  : 0,
+					  errhint("%s", problem->fix)));
 	}
 	pfree(problems);
 
 	if (!pgr_config.valid)
-		ereport(LOG,
-				(errmsg("pg_replica is not configured correctly: this server starts as a read-only standby and takes no part in the cluster"),
-				 errhint("Mend what the lines above name and restart the server.")));
+		ereport(LOG, (errmsg("pg_replica is not configured correctly: this server starts as a read-only standby and "
+							 "takes no part in the cluster"),
+					  errhint("Mend what the lines above name and restart the server.")));
 }
 
 int
 pgr_configuration_problems(PgrProblem *out, int max)
 {
 	static PgrConfig scratch;
-	PgrProblems	problems = {.out = out, .n = 0, .max = max};
+	PgrProblems problems = {.out = out, .n = 0, .max = max};
 
 	if (!pgr_config.configured)
 	{
 		pgr_problem_add(&problems, true, "shared_preload_libraries", "",
-						"Add pg_replica to shared_preload_libraries, set pg_replica.node_name and pg_replica.nodes, and restart the server.",
+						"Add pg_replica to shared_preload_libraries, set pg_replica.node_name and pg_replica.nodes, "
+						"and restart the server.",
 						"pg_replica is not preloaded, or not configured");
 		return problems.n;
 	}

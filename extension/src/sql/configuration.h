@@ -7,18 +7,18 @@
 
 #include "settings/problems.h"
 
-extern void pgr_configuration_load(void);	/* in _PG_init: fill pgr_config, log */
+extern void pgr_configuration_load(void); /* in _PG_init: fill pgr_config, log */
 
 /*
  * Look at everything again and list what is wrong, most important first.
  * Returns how many; never throws, callable from any process.
  */
-extern int	pgr_configuration_problems(PgrProblem *out, int max);
+extern int pgr_configuration_problems(PgrProblem *out, int max);
 
 /* The part that is about files and directories. */
 extern void pgr_configuration_check_files(PgrProblems *problems);
 
 /* sql/rejoin_needs.c: in a session; what other nodes will need of this server. */
-extern int	pgr_rejoin_problems(PgrProblem *out, int max);
+extern int pgr_rejoin_problems(PgrProblem *out, int max);
 
-#endif							/* PGR_CONFIGURATION_H */
+#endif /* PGR_CONFIGURATION_H */

@@ -37,14 +37,14 @@ PG_FUNCTION_INFO_V1(pgr_sql_rules);
 static char *
 value_of(const PgrTable *table, int row, Form_pg_attribute attribute)
 {
-	char	   *value = pgr_table_value(table, row, NameStr(attribute->attname));
+	char *value = pgr_table_value(table, row, NameStr(attribute->attname));
 
 	if (value[0] == '\0')
 		return NULL;
 	if (attribute->atttypid == TIMESTAMPTZOID)
 	{
-		TimestampTz moment = strtoll(value, NULL, 10) * 1000 -
-			(POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY;
+		TimestampTz moment =
+			strtoll(value, NULL, 10) * 1000 - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY;
 
 		return pstrdup(timestamptz_to_str(moment));
 	}
@@ -54,7 +54,7 @@ value_of(const PgrTable *table, int row, Form_pg_attribute attribute)
 static char **
 row_of(const PgrTable *table, int row, TupleDesc shape)
 {
-	char	  **values = palloc0(sizeof(char *) * shape->natts);
+	char **values = palloc0(sizeof(char *) * shape->natts);
 
 	if (row < table->n_rows)
 		for (int i = 0; i < shape->natts; i++)
@@ -67,15 +67,14 @@ show_table(FunctionCallInfo fcinfo, const char *name)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	AttInMetadata *types;
-	PgrTable	table;
+	PgrTable table;
 
 	InitMaterializedSRF(fcinfo, 0);
 	types = TupleDescGetAttInMetadata(result->setDesc);
 	if (!pgr_table_find(name, &table))
 		return (Datum) 0;
 	for (int i = 0; i < table.n_rows; i++)
-		tuplestore_puttuple(result->setResult,
-							BuildTupleFromCStrings(types, row_of(&table, i, result->setDesc)));
+		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(types, row_of(&table, i, result->setDesc)));
 	return (Datum) 0;
 }
 
@@ -109,25 +108,24 @@ put(char **values, TupleDesc shape, const char *column, char *value)
 static void
 put_fence(char **values, TupleDesc shape)
 {
-	int64		left = ((int64) pg_atomic_read_u64(&pgr_fence->deadline) - pgr_now_ns()) / 1000000;
-	bool		is_open = pgr_fence_is_open();
-	char		why[PGR_REASON_SIZE];
+	int64 left = ((int64) pg_atomic_read_u64(&pgr_fence->deadline) - pgr_now_ns()) / 1000000;
+	bool is_open = pgr_fence_is_open();
+	char why[PGR_REASON_SIZE];
 
 	pgr_fence_reason(why, sizeof(why));
 	put(values, shape, "lease_left_ms", psprintf("%lld", (long long) Max(left, 0)));
 	put(values, shape, "fenced", is_open ? "false" : "true");
 	put(values, shape, "fence_reason", is_open || why[0] == '\0' ? NULL : pstrdup(why));
-	put(values, shape, "weaker_commits",
-		psprintf(UINT64_FORMAT, pg_atomic_read_u64(&pgr_fence->weaker_commits)));
+	put(values, shape, "weaker_commits", psprintf(UINT64_FORMAT, pg_atomic_read_u64(&pgr_fence->weaker_commits)));
 }
 
 Datum
 pgr_sql_status(PG_FUNCTION_ARGS)
 {
-	TupleDesc	shape;
-	PgrTable	table;
-	char	  **values;
-	char	   *missing = pgr_worker_is_missing();
+	TupleDesc shape;
+	PgrTable table;
+	char **values;
+	char *missing = pgr_worker_is_missing();
 
 	if (get_call_result_type(fcinfo, NULL, &shape) != TYPEFUNC_COMPOSITE)
 		elog(ERROR, "pg_replica.status() must return a record");

@@ -29,15 +29,15 @@ binding(char *out, size_t size)
 	/* Both processes and their children have the data directory as cwd. */
 	if (stat(".", &status) != 0)
 		return false;
-	snprintf(out, size, "pg_replica identity %d\nnode %s\ndirectory %llu\ncontent ",
-			 FORMAT, pgr_node_name, (unsigned long long) status.st_ino);
+	snprintf(out, size, "pg_replica identity %d\nnode %s\ndirectory %llu\ncontent ", FORMAT, pgr_node_name,
+			 (unsigned long long) status.st_ino);
 	return true;
 }
 
 static uint32
 checksum(const char *text, size_t length)
 {
-	pg_crc32c	crc;
+	pg_crc32c crc;
 
 	INIT_CRC32C(crc);
 	COMP_CRC32C(crc, text, length);
@@ -49,7 +49,7 @@ checksum(const char *text, size_t length)
 static bool
 is_bound_here(const char *text)
 {
-	char		here[256];
+	char here[256];
 	const char *lines = strchr(text, '\n');
 	const char *expected;
 
@@ -62,25 +62,22 @@ is_bound_here(const char *text)
 size_t
 pgr_identity_read(uint8 *out, size_t capacity)
 {
-	char		expected[256];
-	size_t		prefix,
-				length;
-	char	   *text = pgr_file_read(PGR_IDENTITY_FILE, IDENTITY_LIMIT, &length);
-	char	   *end;
+	char expected[256];
+	size_t prefix, length;
+	char *text = pgr_file_read(PGR_IDENTITY_FILE, IDENTITY_LIMIT, &length);
+	char *end;
 	unsigned int crc;
-	int			content = 0;
+	int content = 0;
 
 	if (text == NULL)
 		return 0;
 	/* Whoever took it for no identity would have the data cloned away. */
 	if (pgr_text_format_of(text, "identity") > FORMAT && is_bound_here(text))
-		ereport(FATAL,
-				(errmsg("the file \"%s/%s\" has format %d, this release of pg_replica reads %d",
-						DataDir, PGR_IDENTITY_FILE, pgr_text_format_of(text, "identity"), FORMAT),
-				 errhint("A newer release of pg_replica wrote it; install that release again.")));
+		ereport(FATAL, (errmsg("the file \"%s/%s\" has format %d, this release of pg_replica reads %d", DataDir,
+							   PGR_IDENTITY_FILE, pgr_text_format_of(text, "identity"), FORMAT),
+						errhint("A newer release of pg_replica wrote it; install that release again.")));
 	end = strstr(text, "\nchecksum ");
-	if (end != NULL && binding(expected, sizeof(expected)) &&
-		sscanf(end, "\nchecksum %8x\n", &crc) == 1 &&
+	if (end != NULL && binding(expected, sizeof(expected)) && sscanf(end, "\nchecksum %8x\n", &crc) == 1 &&
 		crc == checksum(text, end - text))
 	{
 		prefix = strlen(expected);
@@ -94,13 +91,12 @@ pgr_identity_read(uint8 *out, size_t capacity)
 bool
 pgr_identity_write(const uint8 *content, size_t length, char *error, size_t error_size)
 {
-	char		text[256 + 2 * PGR_IDENTITY_MAX + 32];
-	size_t		used;
+	char text[256 + 2 * PGR_IDENTITY_MAX + 32];
+	size_t used;
 
 	if (length > PGR_IDENTITY_MAX)
 	{
-		snprintf(error, error_size, "an identity of %zu bytes is longer than %d",
-				 length, PGR_IDENTITY_MAX);
+		snprintf(error, error_size, "an identity of %zu bytes is longer than %d", length, PGR_IDENTITY_MAX);
 		return false;
 	}
 	if (!binding(text, 256))
@@ -113,8 +109,7 @@ pgr_identity_write(const uint8 *content, size_t length, char *error, size_t erro
 	snprintf(text + used, sizeof(text) - used, "\nchecksum %08x\n", checksum(text, used));
 	if (!pgr_file_write(PGR_IDENTITY_FILE, text, strlen(text)))
 	{
-		snprintf(error, error_size, "could not write file \"%s/%s\": %s",
-				 DataDir, PGR_IDENTITY_FILE, strerror(errno));
+		snprintf(error, error_size, "could not write file \"%s/%s\": %s", DataDir, PGR_IDENTITY_FILE, strerror(errno));
 		return false;
 	}
 	return true;

@@ -10,8 +10,8 @@
 #ifndef PGR_IDENTITY_H
 #define PGR_IDENTITY_H
 
-#define PGR_IDENTITY_FILE	"pg_replica.identity"
-#define PGR_IDENTITY_MAX	1024	/* bytes of content */
+#define PGR_IDENTITY_FILE "pg_replica.identity"
+#define PGR_IDENTITY_MAX 1024 /* bytes of content */
 
 /*
  * Content of the identity file, 0 bytes if it is absent, damaged, or bound to
@@ -20,10 +20,9 @@
 extern size_t pgr_identity_read(uint8 *out, size_t capacity);
 
 /* Durable when it returns true; otherwise *error says why. */
-extern bool pgr_identity_write(const uint8 *content, size_t length,
-							   char *error, size_t error_size);
+extern bool pgr_identity_write(const uint8 *content, size_t length, char *error, size_t error_size);
 
 /* From now on this directory has no identity; durable when it returns true. */
 extern bool pgr_identity_remove(void);
 
-#endif							/* PGR_IDENTITY_H */
+#endif /* PGR_IDENTITY_H */

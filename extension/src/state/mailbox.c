@@ -49,7 +49,7 @@ pgr_mailbox_init(void)
 static bool
 move(PgrRequest *slot, PgrRequestState from, PgrRequestState to)
 {
-	uint32		expected = from;
+	uint32 expected = from;
 
 	return pg_atomic_compare_exchange_u32(&slot->state, &expected, to);
 }
@@ -58,12 +58,12 @@ move(PgrRequest *slot, PgrRequestState from, PgrRequestState to)
 static PgrRequest *
 claim(int64 expires_ms)
 {
-	int64		now = pgr_now_ms();
+	int64 now = pgr_now_ms();
 
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
 		PgrRequest *slot = &pgr_mailbox->slots[i];
-		uint32		state = pg_atomic_read_u32(&slot->state);
+		uint32 state = pg_atomic_read_u32(&slot->state);
 
 		if (state != PGR_REQUEST_FREE && now < (int64) pg_atomic_read_u64(&slot->expires_ms))
 			continue;
@@ -78,14 +78,14 @@ claim(int64 expires_ms)
 static bool
 fill(PgrRequest *slot, const char *verb, int n_arguments, const char **arguments)
 {
-	size_t		at = 0;
+	size_t at = 0;
 
 	if (n_arguments > PGR_ARGUMENTS_MAX || strlen(verb) >= sizeof(slot->verb))
 		return false;
 	strlcpy(slot->verb, verb, sizeof(slot->verb));
 	for (int i = 0; i < n_arguments; i++)
 	{
-		size_t		size = strlen(arguments[i]) + 1;
+		size_t size = strlen(arguments[i]) + 1;
 
 		if (size > sizeof(slot->arguments) - at)
 			return false;
@@ -106,12 +106,12 @@ wait_for_answer(PgrRequest *slot, int64 until)
 {
 	while (pg_atomic_read_u32(&slot->state) != PGR_REQUEST_ANSWERED)
 	{
-		int64		now = pgr_now_ms();
+		int64 now = pgr_now_ms();
 
 		if (now >= until)
 			return;
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 (long) Min(until - now, 1000), PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, (long) Min(until - now, 1000),
+						 PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -125,8 +125,7 @@ withdraw(PgrRequest *slot)
 
 /* NULL: "refusal" says why it could not be posted. */
 static PgrRequest *
-post(const char *verb, int n_arguments, const char **arguments,
-	 int64 until_ms, char *refusal, size_t size)
+post(const char *verb, int n_arguments, const char **arguments, int64 until_ms, char *refusal, size_t size)
 {
 	PgrRequest *slot = claim(until_ms + EXPIRES_AFTER_MS);
 
@@ -162,12 +161,11 @@ collect(PgrRequest *slot, bool *ok, char *reply, size_t size)
 }
 
 bool
-pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments,
-				int timeout_ms, char *reply, size_t size)
+pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments, int timeout_ms, char *reply, size_t size)
 {
-	int64		until = pgr_now_ms() + timeout_ms;
+	int64 until = pgr_now_ms() + timeout_ms;
 	PgrRequest *slot = post(verb, n_arguments, arguments, until, reply, size);
-	bool		ok = false;
+	bool ok = false;
 
 	if (slot == NULL)
 		return false;
@@ -185,7 +183,8 @@ pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments,
 	if (collect(slot, &ok, reply, size))
 		return ok;
 	withdraw(slot);
-	snprintf(reply, size, "the node worker gave no answer within %d ms; the request may still take effect, see pg_replica.status()",
+	snprintf(reply, size,
+			 "the node worker gave no answer within %d ms; the request may still take effect, see pg_replica.status()",
 			 timeout_ms);
 	return false;
 }
@@ -194,7 +193,7 @@ PgrRequest *
 pgr_mailbox_take(void)
 {
 	static uint64 seen = 0;
-	uint64		asked = pg_atomic_read_u64(&pgr_mailbox->asked);
+	uint64 asked = pg_atomic_read_u64(&pgr_mailbox->asked);
 
 	/* The slots are large; usually nobody has asked. */
 	if (asked == seen)
@@ -204,8 +203,7 @@ pgr_mailbox_take(void)
 	{
 		PgrRequest *slot = &pgr_mailbox->slots[i];
 
-		if (pg_atomic_read_u32(&slot->state) == PGR_REQUEST_ASKED &&
-			move(slot, PGR_REQUEST_ASKED, PGR_REQUEST_TAKEN))
+		if (pg_atomic_read_u32(&slot->state) == PGR_REQUEST_ASKED && move(slot, PGR_REQUEST_ASKED, PGR_REQUEST_TAKEN))
 		{
 			pg_read_barrier();
 			return slot;
@@ -246,18 +244,17 @@ pgr_mailbox_answer(uint64 id, bool ok, const char *text, int32 length)
 bool
 pgr_mailbox_owes_answer(void)
 {
-	int64		now = pgr_now_ms();
+	int64 now = pgr_now_ms();
 
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
 		PgrRequest *slot = &pgr_mailbox->slots[i];
-		PGPROC	   *asker = &ProcGlobal->allProcs[slot->asker];
+		PGPROC *asker = &ProcGlobal->allProcs[slot->asker];
 
 		/* The answer is sent when the session waits for what its client says next. */
-		if (now < (int64) pg_atomic_read_u64(&slot->expires_ms) &&
-			asker->databaseId != InvalidOid && kill(slot->asker_pid, 0) == 0 &&
-			(pg_atomic_read_u32(&slot->state) != PGR_REQUEST_FREE ||
-			 asker->wait_event_info != WAIT_EVENT_CLIENT_READ))
+		if (now < (int64) pg_atomic_read_u64(&slot->expires_ms) && asker->databaseId != InvalidOid &&
+			kill(slot->asker_pid, 0) == 0 &&
+			(pg_atomic_read_u32(&slot->state) != PGR_REQUEST_FREE || asker->wait_event_info != WAIT_EVENT_CLIENT_READ))
 			return true;
 	}
 	return false;
@@ -284,16 +281,15 @@ pgr_mailbox_disown(void)
 void
 pgr_published_write(PgrPublished *published, const uint8 *data, int32 length)
 {
-	uint64		version = pg_atomic_read_u64(&published->version) | 1;
+	uint64 version = pg_atomic_read_u64(&published->version) | 1;
 
 	if (length > PGR_PUBLISHED_SIZE)
 	{
 		static bool said = false;
 
 		if (!said)
-			ereport(LOG,
-					(errmsg("pg_replica cannot show its state: it takes %d bytes, more than %d",
-							(int) length, PGR_PUBLISHED_SIZE)));
+			ereport(LOG, (errmsg("pg_replica cannot show its state: it takes %d bytes, more than %d", (int) length,
+								 PGR_PUBLISHED_SIZE)));
 		said = true;
 		return;
 	}
@@ -309,11 +305,11 @@ pgr_published_write(PgrPublished *published, const uint8 *data, int32 length)
 uint8 *
 pgr_published_read(PgrPublished *published, int32 *length)
 {
-	uint8	   *copy = palloc(PGR_PUBLISHED_SIZE);
+	uint8 *copy = palloc(PGR_PUBLISHED_SIZE);
 
 	for (int i = 0; i < READ_ATTEMPTS; i++)
 	{
-		uint64		version = pg_atomic_read_u64(&published->version);
+		uint64 version = pg_atomic_read_u64(&published->version);
 
 		pg_read_barrier();
 		*length = (int32) Min(published->length, PGR_PUBLISHED_SIZE);

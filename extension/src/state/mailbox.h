@@ -10,15 +10,15 @@
 #include "settings/settings.h"
 
 #define PGR_MAILBOX_SLOTS 16
-#define PGR_REQUEST_WITHIN_MS Max(10000, 10 * pgr_election_timeout)	/* the core answers earlier */
+#define PGR_REQUEST_WITHIN_MS Max(10000, 10 * pgr_election_timeout) /* the core answers earlier */
 #define PGR_VERB_SIZE 32
 #define PGR_ARGUMENTS_MAX 8
 #define PGR_ARGUMENTS_SIZE 1024
 #define PGR_REPLY_SIZE 2048
 #define PGR_PUBLISHED_SIZE (128 * 1024)
-#define PGR_PUBLISHED_PAGES 2	/* what moves, what is settled */
-#define PGR_PUBLISHED_MOVING 0	/* written once per election timeout at least */
-#define PGR_PUBLISHED_FINDINGS 2	/* what check() found last, by its own worker */
+#define PGR_PUBLISHED_PAGES 2	 /* what moves, what is settled */
+#define PGR_PUBLISHED_MOVING 0	 /* written once per election timeout at least */
+#define PGR_PUBLISHED_FINDINGS 2 /* what check() found last, by its own worker */
 #define PGR_PUBLISHED_TABLES 3
 /* Texts, for the comparison of nodes (state/facts.h). */
 #define PGR_PUBLISHED_SETTINGS 3
@@ -29,30 +29,30 @@
 typedef enum PgrRequestState
 {
 	PGR_REQUEST_FREE = 0,
-	PGR_REQUEST_WRITING,			/* a session fills it */
-	PGR_REQUEST_ASKED,				/* the worker has not seen it yet */
-	PGR_REQUEST_TAKEN,				/* the core has it */
-	PGR_REQUEST_ANSWERED			/* the session reads it */
+	PGR_REQUEST_WRITING, /* a session fills it */
+	PGR_REQUEST_ASKED,	 /* the worker has not seen it yet */
+	PGR_REQUEST_TAKEN,	 /* the core has it */
+	PGR_REQUEST_ANSWERED /* the session reads it */
 } PgrRequestState;
 
 typedef struct PgrRequest
 {
-	pg_atomic_uint32 state;		/* PgrRequestState */
-	pg_atomic_uint64 expires_ms;	/* later, anybody may free the slot */
-	uint64		id;
-	int			asker;			/* index of the session's PGPROC */
-	int			asker_pid;
-	int			n_arguments;
-	char		verb[PGR_VERB_SIZE];
-	char		arguments[PGR_ARGUMENTS_SIZE];	/* each ended by a zero byte */
-	bool		ok;
-	char		reply[PGR_REPLY_SIZE];
+	pg_atomic_uint32 state;		 /* PgrRequestState */
+	pg_atomic_uint64 expires_ms; /* later, anybody may free the slot */
+	uint64 id;
+	int asker; /* index of the session's PGPROC */
+	int asker_pid;
+	int n_arguments;
+	char verb[PGR_VERB_SIZE];
+	char arguments[PGR_ARGUMENTS_SIZE]; /* each ended by a zero byte */
+	bool ok;
+	char reply[PGR_REPLY_SIZE];
 } PgrRequest;
 
 typedef struct PgrMailbox
 {
 	pg_atomic_uint64 next_id;
-	pg_atomic_uint64 asked;		/* how many requests were put into slots */
+	pg_atomic_uint64 asked; /* how many requests were put into slots */
 	PgrRequest slots[PGR_MAILBOX_SLOTS];
 } PgrMailbox;
 
@@ -63,9 +63,9 @@ typedef struct PgrMailbox
 typedef struct PgrPublished
 {
 	pg_atomic_uint64 version;
-	pg_atomic_uint64 at_ms;		/* 0: nothing was ever published */
-	uint32		length;
-	uint8		data[PGR_PUBLISHED_SIZE];
+	pg_atomic_uint64 at_ms; /* 0: nothing was ever published */
+	uint32 length;
+	uint8 data[PGR_PUBLISHED_SIZE];
 } PgrPublished;
 
 extern PgrMailbox *pgr_mailbox;
@@ -75,8 +75,8 @@ extern PgrPublished *pgr_published; /* PGR_PUBLISHED_ALL of them; PGR_PUBLISHED_
 extern void pgr_mailbox_init(void);
 
 /* Session side: asks and waits, interruptibly.  False: "reply" says why not. */
-extern bool pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments,
-							int timeout_ms, char *reply, size_t size);
+extern bool pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments, int timeout_ms, char *reply,
+							size_t size);
 
 /* Worker side: the next unseen request, or NULL. */
 extern PgrRequest *pgr_mailbox_take(void);
@@ -96,4 +96,4 @@ extern void pgr_published_write(PgrPublished *published, const uint8 *data, int3
 /* A consistent copy in a palloc'd buffer; NULL if there is none. */
 extern uint8 *pgr_published_read(PgrPublished *published, int32 *length);
 
-#endif							/* PGR_MAILBOX_H */
+#endif /* PGR_MAILBOX_H */

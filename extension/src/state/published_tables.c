@@ -14,7 +14,7 @@
 static char *
 take_string(PgrReader *from)
 {
-	int32		length;
+	int32 length;
 	const uint8 *taken = pgr_take_bytes(from, &length);
 
 	return taken == NULL ? pstrdup("") : pnstrdup((const char *) taken, length);
@@ -23,7 +23,7 @@ take_string(PgrReader *from)
 static char **
 take_strings(PgrReader *from, int *count)
 {
-	char	  **strings;
+	char **strings;
 
 	*count = pgr_take_count(from, 4);
 	strings = palloc0(sizeof(char *) * Max(*count, 1));
@@ -35,24 +35,24 @@ take_strings(PgrReader *from, int *count)
 static bool
 find_on(PgrPublished *page, const char *name, PgrTable *table)
 {
-	int32		length;
-	uint8	   *data = pgr_published_read(page, &length);
-	PgrReader	reader = {data, data != NULL ? length : 0, 0, false};
-	int32		count;
+	int32 length;
+	uint8 *data = pgr_published_read(page, &length);
+	PgrReader reader = {data, data != NULL ? length : 0, 0, false};
+	int32 count;
 
 	if (data == NULL)
 		return false;
 	count = pgr_take_count(&reader, 12);
 	for (int i = 0; i < count && !reader.bad; i++)
 	{
-		char	   *found = take_string(&reader);
+		char *found = take_string(&reader);
 
 		table->columns = take_strings(&reader, &table->n_columns);
 		table->n_rows = pgr_take_count(&reader, 4);
 		table->rows = palloc0(sizeof(char **) * Max(table->n_rows, 1));
 		for (int k = 0; k < table->n_rows; k++)
 		{
-			int			n;
+			int n;
 
 			table->rows[k] = take_strings(&reader, &n);
 			if (n != table->n_columns)

@@ -8,10 +8,10 @@
 /* All values are texts; an empty one stands for nothing. */
 typedef struct PgrTable
 {
-	int			n_columns;
-	char	  **columns;
-	int			n_rows;
-	char	 ***rows;
+	int n_columns;
+	char **columns;
+	int n_rows;
+	char ***rows;
 } PgrTable;
 
 /* Empty where the table has no such column. */
@@ -27,4 +27,4 @@ pgr_table_value(const PgrTable *table, int row, const char *column)
 /* The last one of that name, palloc'd; false, and an empty table: there is none. */
 extern bool pgr_table_find(const char *name, PgrTable *table);
 
-#endif							/* PGR_PUBLISHED_H */
+#endif /* PGR_PUBLISHED_H */

@@ -17,17 +17,15 @@ pgr_shared_part(size_t size)
 {
 	static char *memory = NULL;
 	static size_t used = 0;
-	char	   *part;
+	char *part;
 
 	if (memory == NULL)
 	{
-		void	   *mapped = mmap(NULL, MAPPED_SIZE, PROT_READ | PROT_WRITE,
-								  MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+		void *mapped = mmap(NULL, MAPPED_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
 		if (mapped == MAP_FAILED)
-			ereport(FATAL,
-					(errcode(ERRCODE_OUT_OF_MEMORY),
-					 errmsg("pg_replica could not map %d bytes of shared memory: %m", MAPPED_SIZE)));
+			ereport(FATAL, (errcode(ERRCODE_OUT_OF_MEMORY),
+							errmsg("pg_replica could not map %d bytes of shared memory: %m", MAPPED_SIZE)));
 		memory = mapped;
 	}
 	if (size > MAPPED_SIZE - used)

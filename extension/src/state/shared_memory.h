@@ -15,4 +15,4 @@
 /* In _PG_init: the part of one module, all zero; FATAL if there is no memory. */
 extern void *pgr_shared_part(size_t size);
 
-#endif							/* PGR_SHARED_H */
+#endif /* PGR_SHARED_H */

@@ -19,19 +19,19 @@
 #define TEMPORARY_PREFIX ".new."
 #define ROOM_PIECE (32 * 1024)
 
-static int	directory_fd = -1;
-static int	lock_fd = -1;
+static int directory_fd = -1;
+static int lock_fd = -1;
 static char directory_path[MAXPGPATH];
-static int	failure = 0;		/* errno of the last one */
+static int failure = 0; /* errno of the last one */
 
 static bool
 failed(char *problem, size_t size, const char *what, const char *name)
 {
-	int			saved = errno;
+	int saved = errno;
 
 	failure = saved;
-	snprintf(problem, size, "could not %s \"%s%s%s\": %s", what, directory_path,
-			 name[0] ? "/" : "", name, strerror(saved));
+	snprintf(problem, size, "could not %s \"%s%s%s\": %s", what, directory_path, name[0] ? "/" : "", name,
+			 strerror(saved));
 	errno = saved;
 	return false;
 }
@@ -39,22 +39,20 @@ failed(char *problem, size_t size, const char *what, const char *name)
 bool
 pgr_state_directory_name_is_valid(const char *name)
 {
-	size_t		length = strlen(name);
+	size_t length = strlen(name);
 
 	if (length == 0 || length >= PGR_STORE_NAME_MAX || name[0] == '.')
 		return false;
 	return strspn(name, "abcdefghijklmnopqrstuvwxyz"
-				  "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") == length;
+						"ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") == length;
 }
 
 static bool
 is_of_host(const char *name)
 {
-	return strcmp(name, PGR_STORE_LOCK) == 0 ||
-		strcmp(name, PGR_STORE_START_NUMBER) == 0 ||
-		strcmp(name, PGR_STORE_WORK) == 0 ||
-		strcmp(name, PGR_STORE_ADDRESSES) == 0 ||
-		strcmp(name, PGR_STORE_COPIED_SLOTS) == 0;
+	return strcmp(name, PGR_STORE_LOCK) == 0 || strcmp(name, PGR_STORE_START_NUMBER) == 0 ||
+		   strcmp(name, PGR_STORE_WORK) == 0 || strcmp(name, PGR_STORE_ADDRESSES) == 0 ||
+		   strcmp(name, PGR_STORE_COPIED_SLOTS) == 0;
 }
 
 static bool
@@ -70,10 +68,10 @@ refuse_name(const char *name, char *problem, size_t size)
 static bool
 make_directory(const char *directory, char *problem, size_t size)
 {
-	char		parent[MAXPGPATH];
-	char	   *slash;
-	int			fd;
-	bool		done;
+	char parent[MAXPGPATH];
+	char *slash;
+	int fd;
+	bool done;
 
 	if (mkdir(directory, S_IRWXU) != 0 && errno != EEXIST)
 		return failed(problem, size, "make directory", "");
@@ -96,7 +94,7 @@ bool
 pgr_state_directory_open(const char *directory, char *problem, size_t size)
 {
 	struct stat status;
-	int			fd;
+	int fd;
 
 	strlcpy(directory_path, directory, sizeof(directory_path));
 	if (directory_fd >= 0)
@@ -133,8 +131,8 @@ pgr_state_directory_open(const char *directory, char *problem, size_t size)
 static void
 remove_leftovers(void)
 {
-	int			fd = openat(directory_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR		   *listing = fd < 0 ? NULL : fdopendir(fd);
+	int fd = openat(directory_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *listing = fd < 0 ? NULL : fdopendir(fd);
 	struct dirent *entry;
 
 	if (listing == NULL)
@@ -158,19 +156,17 @@ remove_leftovers(void)
 bool
 pgr_state_directory_lock(char *problem, size_t size)
 {
-	int			fd;
+	int fd;
 
 	if (lock_fd >= 0)
 		return true;
-	fd = openat(directory_fd, PGR_STORE_LOCK,
-				O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
+	fd = openat(directory_fd, PGR_STORE_LOCK, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
 	if (fd < 0)
 		return failed(problem, size, "open", PGR_STORE_LOCK);
 	if (flock(fd, LOCK_EX | LOCK_NB) != 0)
 	{
 		if (errno == EWOULDBLOCK)
-			snprintf(problem, size,
-					 "another process votes with the state directory \"%s\"", directory_path);
+			snprintf(problem, size, "another process votes with the state directory \"%s\"", directory_path);
 		else
 			failed(problem, size, "lock", PGR_STORE_LOCK);
 		close(fd);
@@ -184,12 +180,11 @@ pgr_state_directory_lock(char *problem, size_t size)
 static bool
 write_all(int fd, const void *content, int32 length, int64 offset)
 {
-	int32		written = 0;
+	int32 written = 0;
 
 	while (written < length)
 	{
-		ssize_t		n = pwrite(fd, (const char *) content + written,
-							   length - written, offset + written);
+		ssize_t n = pwrite(fd, (const char *) content + written, length - written, offset + written);
 
 		if (n < 0 && errno == EINTR)
 			continue;
@@ -213,8 +208,8 @@ static bool
 gave_up_room(void)
 {
 	struct stat status;
-	int			fd;
-	bool		done;
+	int fd;
+	bool done;
 
 	/* Only whoever votes needs it. */
 	if (lock_fd < 0 || (failure != ENOSPC && failure != EDQUOT))
@@ -223,25 +218,22 @@ gave_up_room(void)
 	if (fd < 0)
 		return false;
 	/* Its end is that of the file, since inodes may be what is missing. */
-	done = fstat(fd, &status) == 0 &&
-		(status.st_size > ROOM_PIECE ? ftruncate(fd, status.st_size - ROOM_PIECE) :
-		 unlinkat(directory_fd, PGR_STORE_ROOM, 0)) == 0;
+	done = fstat(fd, &status) == 0 && (status.st_size > ROOM_PIECE ? ftruncate(fd, status.st_size - ROOM_PIECE)
+																   : unlinkat(directory_fd, PGR_STORE_ROOM, 0)) == 0;
 	close(fd);
 	return done;
 }
 
 static bool
-replace_file(const char *name, const void *content, int32 length,
-			 char *problem, size_t size)
+replace_file(const char *name, const void *content, int32 length, char *problem, size_t size)
 {
-	char		temporary[PGR_STORE_NAME_MAX + 8];
-	int			fd;
+	char temporary[PGR_STORE_NAME_MAX + 8];
+	int fd;
 
 	if (refuse_name(name, problem, size))
 		return false;
 	snprintf(temporary, sizeof(temporary), TEMPORARY_PREFIX "%s", name);
-	fd = openat(directory_fd, temporary,
-				O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
+	fd = openat(directory_fd, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
 	if (fd < 0)
 		return failed(problem, size, "create", temporary);
 	if (!write_all(fd, content, length, 0) || fsync(fd) != 0)
@@ -264,8 +256,7 @@ replace_file(const char *name, const void *content, int32 length,
 }
 
 bool
-pgr_state_directory_replace(const char *name, const void *content, int32 length,
-				  char *problem, size_t size)
+pgr_state_directory_replace(const char *name, const void *content, int32 length, char *problem, size_t size)
 {
 	do
 	{
@@ -277,13 +268,12 @@ pgr_state_directory_replace(const char *name, const void *content, int32 length,
 }
 
 static bool
-append_to_file(const char *name, int64 offset, const void *content,
-			   int32 length, char *problem, size_t size)
+append_to_file(const char *name, int64 offset, const void *content, int32 length, char *problem, size_t size)
 {
 	struct stat status;
-	bool		made = false;
-	bool		done;
-	int			fd;
+	bool made = false;
+	bool done;
+	int fd;
 
 	if (refuse_name(name, problem, size))
 		return false;
@@ -291,8 +281,7 @@ append_to_file(const char *name, int64 offset, const void *content,
 	if (fd < 0 && errno == ENOENT)
 	{
 		made = true;
-		fd = openat(directory_fd, name,
-					O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
+		fd = openat(directory_fd, name, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
 	}
 	if (fd < 0 || fstat(fd, &status) != 0)
 	{
@@ -303,9 +292,8 @@ append_to_file(const char *name, int64 offset, const void *content,
 	}
 	if (offset < 0 || offset > status.st_size || offset + length > PGR_STORE_FILE_MAX)
 	{
-		snprintf(problem, size,
-				 "\"%s/%s\" has %lld bytes, %d bytes at offset %lld do not fit",
-				 directory_path, name, (long long) status.st_size, (int) length, (long long) offset);
+		snprintf(problem, size, "\"%s/%s\" has %lld bytes, %d bytes at offset %lld do not fit", directory_path, name,
+				 (long long) status.st_size, (int) length, (long long) offset);
 		close(fd);
 		return false;
 	}
@@ -314,9 +302,8 @@ append_to_file(const char *name, int64 offset, const void *content,
 	 * Cut before writing: after a crash the file is then a beginning of the
 	 * new content, never the new content followed by a piece of the old.
 	 */
-	done = (offset == status.st_size || ftruncate(fd, offset) == 0) &&
-		write_all(fd, content, length, offset) && fsync(fd) == 0 &&
-		(!made || fsync(directory_fd) == 0);
+	done = (offset == status.st_size || ftruncate(fd, offset) == 0) && write_all(fd, content, length, offset) &&
+		   fsync(fd) == 0 && (!made || fsync(directory_fd) == 0);
 	if (!done)
 	{
 		failed(problem, size, "write", name);
@@ -329,8 +316,8 @@ append_to_file(const char *name, int64 offset, const void *content,
 }
 
 bool
-pgr_state_directory_append(const char *name, int64 offset, const void *content,
-				 int32 length, char *problem, size_t size)
+pgr_state_directory_append(const char *name, int64 offset, const void *content, int32 length, char *problem,
+						   size_t size)
 {
 	do
 	{
@@ -356,11 +343,11 @@ pgr_state_directory_remove(const char *name, char *problem, size_t size)
 static bool
 read_all(int fd, uint8 *content, int32 length)
 {
-	int32		at = 0;
+	int32 at = 0;
 
 	while (at < length)
 	{
-		ssize_t		n = read(fd, content + at, length - at);
+		ssize_t n = read(fd, content + at, length - at);
 
 		if (n < 0 && errno == EINTR)
 			continue;
@@ -376,12 +363,11 @@ read_all(int fd, uint8 *content, int32 length)
 }
 
 uint8 *
-pgr_state_directory_read(const char *name, int32 *length, bool *missing,
-			   char *problem, size_t size)
+pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *problem, size_t size)
 {
 	struct stat status;
-	uint8	   *content = NULL;
-	int			fd;
+	uint8 *content = NULL;
+	int fd;
 
 	*missing = false;
 	*length = 0;
@@ -397,9 +383,8 @@ pgr_state_directory_read(const char *name, int32 *length, bool *missing,
 	if (fstat(fd, &status) != 0)
 		failed(problem, size, "examine", name);
 	else if (!S_ISREG(status.st_mode) || status.st_size > PGR_STORE_FILE_MAX)
-		snprintf(problem, size,
-				 "\"%s/%s\" is not a file of at most %d bytes, so it is not one of ours",
-				 directory_path, name, PGR_STORE_FILE_MAX);
+		snprintf(problem, size, "\"%s/%s\" is not a file of at most %d bytes, so it is not one of ours", directory_path,
+				 name, PGR_STORE_FILE_MAX);
 	else if ((content = malloc(status.st_size + 1)) == NULL)
 		failed(problem, size, "find memory for", name);
 	else if (!read_all(fd, content, (int32) status.st_size))
@@ -420,18 +405,18 @@ pgr_state_directory_read(const char *name, int32 *length, bool *missing,
 int64
 pgr_state_directory_next_start(char *problem, size_t size)
 {
-	char		text[32];
-	int64		number = 0;
-	int32		length;
-	bool		missing;
-	uint8	   *content;
+	char text[32];
+	int64 number = 0;
+	int32 length;
+	bool missing;
+	uint8 *content;
 
 	content = pgr_state_directory_read(PGR_STORE_START_NUMBER, &length, &missing, problem, size);
 	if (content == NULL && !missing)
 		return 0;
 	if (content != NULL)
 	{
-		char	   *end;
+		char *end;
 
 		errno = 0;
 		number = strtoll((char *) content, &end, 10);
@@ -462,10 +447,10 @@ compare_names(const void *a, const void *b)
 static int
 list_names(char names[][PGR_STORE_NAME_MAX], char *problem, size_t size)
 {
-	int			fd = openat(directory_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR		   *listing = fd < 0 ? NULL : fdopendir(fd);
+	int fd = openat(directory_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *listing = fd < 0 ? NULL : fdopendir(fd);
 	struct dirent *entry;
-	int			count = 0;
+	int count = 0;
 
 	if (listing == NULL)
 	{
@@ -482,8 +467,8 @@ list_names(char names[][PGR_STORE_NAME_MAX], char *problem, size_t size)
 			continue;
 		if (count == PGR_STORE_FILES_MAX)
 		{
-			snprintf(problem, size, "\"%s\" holds more than %d files, so it is not ours alone",
-					 directory_path, PGR_STORE_FILES_MAX);
+			snprintf(problem, size, "\"%s\" holds more than %d files, so it is not ours alone", directory_path,
+					 PGR_STORE_FILES_MAX);
 			count = -1;
 			break;
 		}
@@ -506,8 +491,8 @@ list_names(char names[][PGR_STORE_NAME_MAX], char *problem, size_t size)
 static bool
 sync_file(const char *name, char *problem, size_t size)
 {
-	int			fd = openat(directory_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-	bool		done = fd >= 0 && fsync(fd) == 0;
+	int fd = openat(directory_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	bool done = fd >= 0 && fsync(fd) == 0;
 
 	if (!done)
 		failed(problem, size, "sync", name);
@@ -519,18 +504,18 @@ sync_file(const char *name, char *problem, size_t size)
 bool
 pgr_state_directory_each(PgrStateFileVisit visit, void *argument, char *problem, size_t size)
 {
-	char		names[PGR_STORE_FILES_MAX][PGR_STORE_NAME_MAX];
-	int			count = list_names(names, problem, size);
+	char names[PGR_STORE_FILES_MAX][PGR_STORE_NAME_MAX];
+	int count = list_names(names, problem, size);
 
 	if (count < 0)
 		return false;
 	qsort(names, count, PGR_STORE_NAME_MAX, compare_names);
 	for (int i = 0; i < count; i++)
 	{
-		int32		length;
-		bool		missing;
-		bool		go_on;
-		uint8	   *content;
+		int32 length;
+		bool missing;
+		bool go_on;
+		uint8 *content;
 
 		if (!sync_file(names[i], problem, size))
 			return false;
@@ -541,8 +526,8 @@ pgr_state_directory_each(PgrStateFileVisit visit, void *argument, char *problem,
 		free(content);
 		if (!go_on)
 		{
-			snprintf(problem, size, "the files in \"%s\" are larger than %d bytes together",
-					 directory_path, PGR_STORE_FILE_MAX);
+			snprintf(problem, size, "the files in \"%s\" are larger than %d bytes together", directory_path,
+					 PGR_STORE_FILE_MAX);
 			return false;
 		}
 	}

@@ -26,15 +26,14 @@ extern int64 pgr_state_directory_next_start(char *problem, size_t size);
  * Durable when they answer true: content, name and directory.  A failed
  * replacement leaves the old content.
  */
-extern bool pgr_state_directory_replace(const char *name, const void *content, int32 length,
-							  char *problem, size_t size);
-extern bool pgr_state_directory_append(const char *name, int64 offset, const void *content,
-							 int32 length, char *problem, size_t size);
+extern bool pgr_state_directory_replace(const char *name, const void *content, int32 length, char *problem,
+										size_t size);
+extern bool pgr_state_directory_append(const char *name, int64 offset, const void *content, int32 length, char *problem,
+									   size_t size);
 extern bool pgr_state_directory_remove(const char *name, char *problem, size_t size);
 
 /* malloc'd content, or NULL; *missing tells absence from failure. */
-extern uint8 *pgr_state_directory_read(const char *name, int32 *length, bool *missing,
-							 char *problem, size_t size);
+extern uint8 *pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *problem, size_t size);
 
 /* Is it a plain name that may be used in the directory? */
 extern bool pgr_state_directory_name_is_valid(const char *name);
@@ -54,7 +53,7 @@ extern bool pgr_state_directory_name_is_valid(const char *name);
 #define PGR_STORE_ROOM ".pg_replica_probe"
 
 /* Calls visit() for every file the core owns, in the order of their names. */
-typedef bool (*PgrStateFileVisit) (const char *name, const uint8 *content, int32 length, void *argument);
+typedef bool (*PgrStateFileVisit)(const char *name, const uint8 *content, int32 length, void *argument);
 extern bool pgr_state_directory_each(PgrStateFileVisit visit, void *argument, char *problem, size_t size);
 
-#endif							/* PGR_STORE_H */
+#endif /* PGR_STORE_H */

@@ -22,21 +22,20 @@
 #include "wal/archive_status.h"
 #include "wal/timeline_history.h"
 
-#define MOST_NUMBERS 100		/* at one go */
+#define MOST_NUMBERS 100 /* at one go */
 
 typedef struct Received
 {
-	const char *status;			/* directory */
-	XLogSegNo	end;			/* what begins here is received anew, or not written yet */
-	int			segment_size;
+	const char *status; /* directory */
+	XLogSegNo end;		/* what begins here is received anew, or not written yet */
+	int segment_size;
 } Received;
 
 static bool
 call_tried_archived(const char *directory, const char *entry, void *argument)
 {
 	const char *ending = strstr(entry, ".ready");
-	char		from[MAXPGPATH],
-				to[MAXPGPATH];
+	char from[MAXPGPATH], to[MAXPGPATH];
 
 	if (ending == NULL)
 		return true;
@@ -50,11 +49,11 @@ call_tried_archived(const char *directory, const char *entry, void *argument)
 static bool
 call_segment_archived(const char *directory, const char *name, void *argument)
 {
-	Received   *received = argument;
-	char		done[MAXPGPATH];
-	TimeLineID	timeline;
-	XLogSegNo	segment;
-	int			fd;
+	Received *received = argument;
+	char done[MAXPGPATH];
+	TimeLineID timeline;
+	XLogSegNo segment;
+	int fd;
 
 	if (!IsXLogFileName(name))
 		return true;
@@ -80,10 +79,8 @@ void
 pgr_archive_status_from_source(const char *data_directory, bool is_base_backup)
 {
 	ControlFileData control;
-	char		path[MAXPGPATH],
-				wal[MAXPGPATH],
-				status[MAXPGPATH];
-	Received	received = {.status = status,.end = PG_UINT64_MAX};
+	char path[MAXPGPATH], wal[MAXPGPATH], status[MAXPGPATH];
+	Received received = {.status = status, .end = PG_UINT64_MAX};
 
 	snprintf(path, sizeof(path), "%s/%s", data_directory, XLOG_CONTROL_FILE);
 	if (XLogArchiveMode != ARCHIVE_MODE_ON || !pgr_control_read(path, &control))
@@ -102,7 +99,7 @@ pgr_archive_status_from_source(const char *data_directory, bool is_base_backup)
 static bool
 has_status(const char *name, const char *ending)
 {
-	char		path[MAXPGPATH];
+	char path[MAXPGPATH];
 
 	StatusFilePath(path, name, ending);
 	return pgr_file_exists(path);
@@ -112,12 +109,12 @@ bool
 pgr_archive_status_lacks_number(bool tried, char *name)
 {
 	const TimeLineID *number;
-	int			n = pgr_histories(&number);
+	int n = pgr_histories(&number);
 
 	for (int i = 0; i < n; i++)
 	{
-		TimeLineID	parent;
-		XLogRecPtr	fork;
+		TimeLineID parent;
+		XLogRecPtr fork;
 
 		TLHistoryFileName(name, number[i]);
 		if (has_status(name, ".ready") == tried && !has_status(name, ".done") &&
@@ -131,7 +128,7 @@ pgr_archive_status_lacks_number(bool tried, char *name)
 void
 pgr_archive_status_numbers_are_others(void)
 {
-	char		name[MAXFNAMELEN];
+	char name[MAXFNAMELEN];
 
 	for (int i = 0; i < MOST_NUMBERS && pgr_archive_status_lacks_number(true, name); i++)
 		XLogArchiveForceDone(name);
@@ -139,18 +136,18 @@ pgr_archive_status_numbers_are_others(void)
 
 typedef struct Removal
 {
-	char		first_kept[MAXFNAMELEN];
+	char first_kept[MAXFNAMELEN];
 	const char *copies;
-	int			files;
+	int files;
 } Removal;
 
 /* As Postgres does, whatever timeline it is of; but no file is used again, since somebody may read it. */
 static bool
 remove_if_older(const char *directory, const char *name, void *argument)
 {
-	Removal    *removal = argument;
-	char		path[MAXPGPATH];
-	bool		archived;
+	Removal *removal = argument;
+	char path[MAXPGPATH];
+	bool archived;
 
 	if (!IsXLogFileName(name) || strcmp(name + 8, removal->first_kept + 8) >= 0)
 		return true;
@@ -172,7 +169,7 @@ remove_if_older(const char *directory, const char *name, void *argument)
 int
 pgr_archive_status_remove_archived(XLogRecPtr first, const char *copies)
 {
-	Removal		removal = {.copies = copies};
+	Removal removal = {.copies = copies};
 
 	XLogFileName(removal.first_kept, 1, first / wal_segment_size, wal_segment_size);
 	(void) pgr_file_each_in(XLOGDIR, remove_if_older, &removal);

@@ -27,6 +27,6 @@ extern void pgr_archive_status_numbers_are_others(void);
  * Removes the segments before this position that nobody has to archive any more,
  * or that are in the directory "copies" (NULL: there is none); how many.
  */
-extern int	pgr_archive_status_remove_archived(XLogRecPtr first, const char *copies);
+extern int pgr_archive_status_remove_archived(XLogRecPtr first, const char *copies);
 
-#endif							/* PGR_ARCHIVED_H */
+#endif /* PGR_ARCHIVED_H */

@@ -26,8 +26,8 @@
 static int
 open_segment(TimeLineID timeline, XLogRecPtr at, int flags)
 {
-	char		path[MAXPGPATH];
-	XLogSegNo	segment;
+	char path[MAXPGPATH];
+	XLogSegNo segment;
 
 	XLByteToSeg(at, segment, wal_segment_size);
 	XLogFilePath(path, timeline, segment, wal_segment_size);
@@ -38,24 +38,23 @@ open_segment(TimeLineID timeline, XLogRecPtr at, int flags)
 static bool
 reaches(int file, XLogRecPtr end)
 {
-	XLogRecPtr	page = (end - 1) - (end - 1) % XLOG_BLCKSZ;
+	XLogRecPtr page = (end - 1) - (end - 1) % XLOG_BLCKSZ;
 	XLogPageHeaderData header;
 
 	return pread(file, &header, sizeof(header), XLogSegmentOffset(page, wal_segment_size)) == sizeof(header) &&
-		header.xlp_magic == XLOG_PAGE_MAGIC && header.xlp_pageaddr == page;
+		   header.xlp_magic == XLOG_PAGE_MAGIC && header.xlp_pageaddr == page;
 }
 
 /* Makes the first bytes of one file those of another; true if they were not. */
 static bool
 copy_start(int whole, int part, size_t length)
 {
-	bool		differed = false;
+	bool differed = false;
 
 	for (size_t at = 0; at < length; at += XLOG_BLCKSZ)
 	{
-		char		expected[XLOG_BLCKSZ],
-					found[XLOG_BLCKSZ];
-		size_t		size = Min(XLOG_BLCKSZ, length - at);
+		char expected[XLOG_BLCKSZ], found[XLOG_BLCKSZ];
+		size_t size = Min(XLOG_BLCKSZ, length - at);
 
 		if (pread(whole, expected, size, at) != (ssize_t) size)
 			break;
@@ -71,14 +70,11 @@ copy_start(int whole, int part, size_t length)
 static bool
 complete(TimeLineID timeline)
 {
-	TimeLineID	writer,
-				older;
-	XLogRecPtr	fork,
-				older_fork;
-	int			whole,
-				part;
-	size_t		length;
-	bool		differed;
+	TimeLineID writer, older;
+	XLogRecPtr fork, older_fork;
+	int whole, part;
+	size_t length;
+	bool differed;
 
 	if (pgr_history_read(timeline, &writer, &fork) != PGR_HISTORY_REAL)
 		return false;
@@ -101,8 +97,8 @@ int
 pgr_segments_complete(void)
 {
 	const TimeLineID *timeline;
-	int			n = pgr_histories(&timeline);
-	int			completed = 0;
+	int n = pgr_histories(&timeline);
+	int completed = 0;
 
 	/* Ancestors come first: the older file may itself be one that was cut short. */
 	for (int i = 0; i < n; i++)

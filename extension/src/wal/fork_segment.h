@@ -10,6 +10,6 @@
  * The WAL receiver may go on writing meanwhile.  Needs no shared memory.
  * Returns how many were incomplete; what cannot be read stays as it is.
  */
-extern int	pgr_segments_complete(void);
+extern int pgr_segments_complete(void);
 
-#endif							/* PGR_SEGMENTS_H */
+#endif /* PGR_SEGMENTS_H */

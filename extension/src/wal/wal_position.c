@@ -18,10 +18,10 @@
 static bool
 read_wal(TimeLineID timeline, XLogRecPtr at, void *out, size_t length)
 {
-	char		path[MAXPGPATH];
-	XLogSegNo	segment;
-	int			fd;
-	bool		done;
+	char path[MAXPGPATH];
+	XLogSegNo segment;
+	int fd;
+	bool done;
 
 	XLByteToSeg(at, segment, wal_segment_size);
 	XLogFilePath(path, timeline, segment, wal_segment_size);
@@ -38,8 +38,7 @@ pgr_wal_record_after(XLogRecPtr at)
 {
 	if (at % XLOG_BLCKSZ != 0)
 		return at;
-	return at + (XLogSegmentOffset(at, wal_segment_size) == 0 ?
-				 SizeOfXLogLongPHD : SizeOfXLogShortPHD);
+	return at + (XLogSegmentOffset(at, wal_segment_size) == 0 ? SizeOfXLogLongPHD : SizeOfXLogShortPHD);
 }
 
 /*
@@ -50,8 +49,8 @@ pgr_wal_record_after(XLogRecPtr at)
 bool
 pgr_wal_record_follows(XLogRecPtr replayed, XLogRecPtr flushed, TimeLineID timeline)
 {
-	XLogRecPtr	at = pgr_wal_record_after(replayed);
-	uint32		length;
+	XLogRecPtr at = pgr_wal_record_after(replayed);
+	uint32 length;
 
 	if (at + sizeof(length) > flushed)
 		return false;
@@ -59,7 +58,7 @@ pgr_wal_record_follows(XLogRecPtr replayed, XLogRecPtr flushed, TimeLineID timel
 		return false;
 	while (length > 0)
 	{
-		uint32		here;
+		uint32 here;
 
 		at = pgr_wal_record_after(at);
 		here = Min(length, XLOG_BLCKSZ - at % XLOG_BLCKSZ);

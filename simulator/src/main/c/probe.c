@@ -10,18 +10,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-extern int	pgr_java_start(int64_t heap_bytes);
+extern int pgr_java_start(int64_t heap_bytes);
 extern int32_t pgr_probe_clones(int32_t rounds);
 extern int32_t pgr_probe_hashes(int32_t rounds);
 extern int32_t pgr_probe_spills(int32_t rounds);
 
 extern int32_t pgr_java_collections;
-int32_t		pgr_java_collections = 0;
+int32_t pgr_java_collections = 0;
 
 int
 main(int argc, char **argv)
 {
-	int32_t		damage;
+	int32_t damage;
 
 	if (argc != 3)
 		return 2;

@@ -21,11 +21,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FLAG_BYTES		0x80000000u
-#define FLAG_STATE		0x40000000u
-#define LENGTH_MASK		0x3fffffffu
-#define STATE_MAX		(16 * 1024 * 1024)
-#define GARBAGE			(4 * PGR_CORE_GARBAGE)
+#define FLAG_BYTES 0x80000000u
+#define FLAG_STATE 0x40000000u
+#define LENGTH_MASK 0x3fffffffu
+#define STATE_MAX (16 * 1024 * 1024)
+#define GARBAGE (4 * PGR_CORE_GARBAGE)
 
 static uint8_t input[4 * 1024 * 1024];
 static size_t input_start = 0;
@@ -41,11 +41,11 @@ static int64_t headroom_when_clean;
 static void
 flush(void)
 {
-	size_t		done = 0;
+	size_t done = 0;
 
 	while (done < output_end)
 	{
-		ssize_t		n = write(STDOUT_FILENO, output + done, output_end - done);
+		ssize_t n = write(STDOUT_FILENO, output + done, output_end - done);
 
 		if (n < 0 && errno != EINTR)
 			exit(3);
@@ -58,8 +58,8 @@ flush(void)
 static void
 give_up(const char *what, int answer)
 {
-	uint8_t		text[4096];
-	int			length = pgr_core_failure(text, sizeof(text));
+	uint8_t text[4096];
+	int length = pgr_core_failure(text, sizeof(text));
 
 	flush();
 	fprintf(stderr, "twin: %s: answer %d: %.*s\n", what, answer, length, text);
@@ -71,8 +71,8 @@ put(const uint8_t *bytes, size_t length)
 {
 	while (length > 0)
 	{
-		size_t		room = sizeof(output) - output_end;
-		size_t		n = length < room ? length : room;
+		size_t room = sizeof(output) - output_end;
+		size_t n = length < room ? length : room;
 
 		memcpy(output + output_end, bytes, n);
 		output_end += n;
@@ -86,7 +86,7 @@ put(const uint8_t *bytes, size_t length)
 static void
 put_number(uint64_t number, int width)
 {
-	uint8_t		bytes[8];
+	uint8_t bytes[8];
 
 	for (int i = 0; i < width; i++)
 		bytes[i] = (uint8_t) (number >> (8 * (width - 1 - i)));
@@ -99,11 +99,11 @@ get(uint8_t *bytes, size_t length)
 {
 	while (length > 0)
 	{
-		size_t		n = input_end - input_start;
+		size_t n = input_end - input_start;
 
 		if (n == 0)
 		{
-			ssize_t		got;
+			ssize_t got;
 
 			flush();
 			got = read(STDIN_FILENO, input, sizeof(input));
@@ -136,12 +136,12 @@ hash_word(uint64_t word)
 static void
 hash_bytes(const uint8_t *bytes, size_t length)
 {
-	uint64_t	rest = 0;
+	uint64_t rest = 0;
 
 	hash_word(length);
 	for (; length >= 8; bytes += 8, length -= 8)
 	{
-		uint64_t	word = 0;
+		uint64_t word = 0;
 
 		for (int i = 0; i < 8; i++)
 			word |= (uint64_t) bytes[i] << (8 * i);
@@ -157,7 +157,7 @@ hash_bytes(const uint8_t *bytes, size_t length)
 static void
 collect(void)
 {
-	int			answer = pgr_core_collect();
+	int answer = pgr_core_collect();
 
 	if (answer != PGR_CORE_OK)
 		give_up("collection", answer);
@@ -180,8 +180,8 @@ refused(int answer, uint32_t flags)
 static void
 step(uint32_t length, uint32_t flags)
 {
-	int			answer = pgr_core_step(event, length, reply, sizeof(reply));
-	int			state_length = 0;
+	int answer = pgr_core_step(event, length, reply, sizeof(reply));
+	int state_length = 0;
 
 	if (answer < 0)
 		refused(answer, flags);
@@ -209,8 +209,8 @@ step(uint32_t length, uint32_t flags)
 int
 main(void)
 {
-	uint8_t		head[4];
-	int			answer = pgr_core_init();
+	uint8_t head[4];
+	int answer = pgr_core_init();
 
 	if (answer != PGR_CORE_OK)
 		give_up("start", answer);
@@ -218,8 +218,8 @@ main(void)
 
 	while (get(head, sizeof(head)))
 	{
-		uint32_t	word = (uint32_t) head[0] << 24 | head[1] << 16 | head[2] << 8 | head[3];
-		uint32_t	length = word & LENGTH_MASK;
+		uint32_t word = (uint32_t) head[0] << 24 | head[1] << 16 | head[2] << 8 | head[3];
+		uint32_t length = word & LENGTH_MASK;
 
 		if (length > sizeof(event) || !get(event, length))
 		{

@@ -24,8 +24,8 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 
 /**
- * The archive of WAL is whole after a failover, also when the former primary had archived nothing for a while
- * (lesson 34). With {@code archive_mode = on} no standby does it in its place.
+ * The archive of WAL is whole after a failover, also when the former primary had archived nothing for a while (lesson
+ * 34). With {@code archive_mode = on} no standby does it in its place.
  */
 @Tag("cluster")
 @Timeout(200)
@@ -34,14 +34,17 @@ class ArchiveTest {
     private static final int SEGMENT_BYTES = 16 * 1024 * 1024;
 
     /** As a standby it removes WAL that is older than needed, archived or not, unless it is kept. */
-    @Test @Guards({P4, P11})
+    @Test
+    @Guards({P4, P11})
     void aFormerPrimaryThatFollowsArchivesWhatItHadNot() throws IOException {
-        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").set("wal_keep_size", "0")
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false")
+                .set("wal_keep_size", "0")
                 .set("min_wal_size", "32MB").start()) {
             var former = cluster.awaitPrimary();
             var segments = fillSegments(former);
             Await.condition("check() names the archive before a disk is full", Quorums.LIMIT,
-                    () -> former.sql("select problem from pg_replica.check() where setting = 'archiving' and not ok").column(0)
+                    () -> former.sql("select problem from pg_replica.check() where setting = 'archiving' and not ok")
+                            .column(0)
                             .stream().anyMatch(problem -> problem.startsWith("archive_command fails: ")),
                     former::describe);
             cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
@@ -55,16 +58,19 @@ class ArchiveTest {
                     () -> former.sql("select to_regclass('later') is not null").single().equals("t"), former::describe);
             Checks.checkpoint(former);
             awaitArchived(cluster, former, segments, openArchive(cluster, former));
-            Await.condition("no more WAL is kept than needed", Quorums.LIMIT, () -> ownSlots(former).equals("0"), former::describe);
+            Await.condition("no more WAL is kept than needed", Quorums.LIMIT, () -> ownSlots(former).equals("0"),
+                    former::describe);
         }
     }
 
     private static String ownSlots(Node node) {
-        return node.sql("select count(*) from pg_replication_slots where slot_name = 'pg_replica_" + node + "'").single();
+        return node.sql("select count(*) from pg_replication_slots where slot_name = 'pg_replica_" + node + "'")
+                .single();
     }
 
     /** It had one more commit than the others, so the segments are taken away from it. */
-    @Test @Guards({P4, P11})
+    @Test
+    @Guards({P4, P11})
     void aFormerPrimaryThatIsRewoundArchivesWhatItHadNot() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
             var former = cluster.awaitPrimary();
@@ -81,12 +87,14 @@ class ArchiveTest {
     }
 
     /**
-     * A new primary removes old WAL, and hands in before what it does not know to be archived. The others archived all that came
-     * with the copy of the data, and a command that replaces nothing would refuse it for ever.
+     * A new primary removes old WAL, and hands in before what it does not know to be archived. The others archived all
+     * that came with the copy of the data, and a command that replaces nothing would refuse it for ever.
      */
-    @Test @Guards({P4, P11})
+    @Test
+    @Guards({P4, P11})
     void aNewPrimaryArchivesNothingTwice() throws IOException {
-        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").set("wal_keep_size", "0")
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false")
+                .set("wal_keep_size", "0")
                 .set("min_wal_size", "32MB").start()) {
             var founder = cluster.awaitPrimary();
             openArchive(cluster, founder);
@@ -98,30 +106,38 @@ class ArchiveTest {
             cluster.awaitWhole();
             Checks.checkpoint(cloned);
             Await.condition("the archiver comes to the last segment", Quorums.LIMIT,
-                    () -> cloned.sql("select coalesce(last_archived_wal, '') >= '" + segments.getLast() + "' from pg_stat_archiver")
-                            .single().equals("t"), cloned::describe);
+                    () -> cloned
+                            .sql("select coalesce(last_archived_wal, '') >= '" + segments.getLast()
+                                    + "' from pg_stat_archiver")
+                            .single().equals("t"),
+                    cloned::describe);
             assertThat(cloned.sql("select failed_count from pg_stat_archiver").single()).isEqualTo("0");
         }
     }
 
     /**
-     * A restore finds the latest timeline number by number. Here ten are left out, and one of them was used by a node that
-     * nobody heard of: its history stays, and keeps nobody from handing in the others.
+     * A restore finds the latest timeline number by number. Here ten are left out, and one of them was used by a node
+     * that nobody heard of: its history stays, and keeps nobody from handing in the others.
      */
-    @Test @Guards({P4, P5})
+    @Test
+    @Guards({P4, P5})
     void noTimelineNumberIsMissing() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
             var survivor = cluster.others(cluster.awaitPrimary()).getFirst();
             var archive = openArchive(cluster, survivor);
             var used = Files.writeString(archive.resolve("00000005.history"), "of another node");
             cluster.others(survivor).forEach(Node::kill);
-            Await.condition(survivor + " goes on alone", Cluster.PRIMARY_LIMIT, () -> goesOnAlone(survivor), cluster::describe);
+            Await.condition(survivor + " goes on alone", Cluster.PRIMARY_LIMIT, () -> goesOnAlone(survivor),
+                    cluster::describe);
             assertThat(cluster.awaitPrimary()).isEqualTo(survivor);
             int latest = Checks.awaitStatus(survivor).server().orElseThrow().timeline();
             assertThat(latest).isGreaterThan(10);
             Await.condition("each number up to " + latest + " has a history", Quorums.LIMIT, () -> {
-                survivor.sql("create table if not exists filled (i int); insert into filled values (1); select pg_switch_wal()");
-                return IntStream.rangeClosed(3, latest).allMatch(number -> Files.exists(archive.resolve("%08X.history".formatted(number))));
+                survivor.sql(
+                        "create table if not exists filled (i int); insert into filled values (1); select "
+                                + "pg_switch_wal()");
+                return IntStream.rangeClosed(3, latest)
+                        .allMatch(number -> Files.exists(archive.resolve("%08X.history".formatted(number))));
             }, survivor::describe);
             assertThat(used).hasContent("of another node");
         }
@@ -161,7 +177,8 @@ class ArchiveTest {
     }
 
     private static String unarchived(Node node) {
-        return node.sql("select concat(ok, ': ', value) from pg_replica.check() where setting = 'unarchived WAL'").single();
+        return node.sql("select concat(ok, ': ', value) from pg_replica.check() where setting = 'unarchived WAL'")
+                .single();
     }
 
     private static boolean isLeft(Node node) {

@@ -31,12 +31,17 @@ class BrokenCoreTest {
     private static final Duration LIMIT = Duration.ofSeconds(15);
 
     /** A signal is the way of most deaths. */
-    @Test @Guards({P14, P11}) @Timeout(180)
+    @Test
+    @Guards({P14, P11})
+    @Timeout(180)
     void itDiesOfASignalAndTheServerAndItsClientsGoOn() throws Exception {
         die(Map.of("endless recursion", "SIGSEGV"));
     }
 
-    @Test @Guards({P14, P11}) @Timeout(300) @Tag("long")
+    @Test
+    @Guards({P14, P11})
+    @Timeout(300)
+    @Tag("long")
     void whateverItDiesOfTheServerAndItsClientsGoOn() throws Exception {
         var ways = new LinkedHashMap<String, String>();
         ways.put("division by zero", "SIGFPE");
@@ -69,20 +74,28 @@ class BrokenCoreTest {
             long mark = node.logMark();
             node.breakCore(way);
             node.awaitLog("pg_replica node worker leaves: ", mark, LIMIT);
-            assertThat(session.query("select 1", LIMIT).single()).as("a session of " + node + " after " + way).isEqualTo("1");
+            assertThat(session.query("select 1", LIMIT).single()).as("a session of " + node + " after " + way)
+                    .isEqualTo("1");
             Await.condition(node + " has another worker after " + way, LIMIT,
                     () -> node.worker().filter(another -> another != worker).isPresent(), node::describe);
             assertThat(node.logSince(mark)).contains(words)
-                    .doesNotContain("terminating any other active server processes").doesNotContain("was terminated by signal");
+                    .doesNotContain("terminating any other active server processes")
+                    .doesNotContain("was terminated by signal");
             assertThat(node.postmaster()).contains(postmaster);
-            // A worker that left several times in a row takes its time, and until it speaks nobody knows who will be primary.
+            // A worker that left several times in a row takes its time, and until it speaks nobody knows who will be
+            // primary.
             Await.condition("the new worker of " + node + " speaks after " + way, LIMIT,
                     () -> node.logSince(mark).split("worker leaves: ", 2)[1].contains("[term "), node::describe);
         }
     }
 
-    /** It had ordered new data, and did not come to the restart. At a later one the source may be gone, or no primary any more. */
-    @Test @Guards({P7, P11}) @Timeout(180)
+    /**
+     * It had ordered new data, and did not come to the restart. At a later one the source may be gone, or no primary
+     * any more.
+     */
+    @Test
+    @Guards({P7, P11})
+    @Timeout(180)
     void itsSuccessorCarriesOutWhatItHadOrdered() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var primary = cluster.awaitPrimary();
@@ -117,7 +130,10 @@ class BrokenCoreTest {
     }
 
     /** Nothing of it renews the lease, and nobody has to do anything about that. */
-    @Test @Guards({P14, P2}) @Timeout(180) @Tag("long")
+    @Test
+    @Guards({P14, P2})
+    @Timeout(180)
+    @Tag("long")
     void aCoreThatNeverReturnsLosesItsLease() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var former = cluster.awaitPrimary();
@@ -141,8 +157,12 @@ class BrokenCoreTest {
         }
     }
 
-    /** A postmaster with a crash waits five seconds for its children before it kills them, and serves nobody meanwhile. */
-    @Test @Guards({P14, P11}) @Timeout(180)
+    /**
+     * A postmaster with a crash waits five seconds for its children before it kills them, and serves nobody meanwhile.
+     */
+    @Test
+    @Guards({P14, P11})
+    @Timeout(180)
     void aCrashDoesNotWaitForACoreThatNeverReturns() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var node = cluster.awaitPrimary();

@@ -21,8 +21,11 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 @Timeout(200)
 class ByHandTest {
-    /** Safety rule A3: no appointment explains its timeline, so it takes no writes, and is cloned instead of rewound. */
-    @Test @Guards({P2, P5, P7})
+    /**
+     * Safety rule A3: no appointment explains its timeline, so it takes no writes, and is cloned instead of rewound.
+     */
+    @Test
+    @Guards({P2, P5, P7})
     void whoIsPromotedByHandTakesNoWritesAndIsCloned() throws Exception {
         SharedCluster.use(cluster -> {
             cluster.prepareLedger();

@@ -45,8 +45,8 @@ final class Checks {
     }
 
     /**
-     * P4: what is missing from the new primary had not reached any survivor, which can only be true of the last
-     * moments before the old one was cut off from them.
+     * P4: what is missing from the new primary had not reached any survivor, which can only be true of the last moments
+     * before the old one was cut off from them.
      */
     static void lossIsConfinedTo(List<Acknowledgement> missing, Node former, long fromNanos) {
         assertThat(missing).allSatisfy(row -> {
@@ -102,7 +102,8 @@ final class Checks {
     static void beginSegment(Cluster cluster, int bytes) {
         var primary = cluster.awaitPrimary();
         primary.sql("select pg_switch_wal()");
-        primary.sql("select pg_logical_emit_message(true, '', repeat('x', " + bytes / 100 + ")) from generate_series(1, 100)");
+        primary.sql("select pg_logical_emit_message(true, '', repeat('x', " + bytes / 100
+                + ")) from generate_series(1, 100)");
         cluster.others(primary).forEach(standby -> awaitReceived(standby, primary));
     }
 
@@ -141,7 +142,9 @@ final class Checks {
         node.awaitLog("starts the server again after a crash", mark, Duration.ofSeconds(30));
     }
 
-    /** Commits on the primary that no standby receives: its walsenders are frozen, so the clients alone know of them. */
+    /**
+     * Commits on the primary that no standby receives: its walsenders are frozen, so the clients alone know of them.
+     */
     static void commitUnreplicated(Node primary, int rows) {
         primary.freezeTitled("walsender");
         primary.sql("app", "create table if not exists unreplicated (i int)");
@@ -149,9 +152,8 @@ final class Checks {
     }
 
     /**
-     * Killed after commits that nobody else has, three of them after its last checkpoint, without the WAL that pg_rewind
-     * reads back to the checkpoint before all of them.
-     * Its cluster has a wal_keep_size of 0.
+     * Killed after commits that nobody else has, three of them after its last checkpoint, without the WAL that
+     * pg_rewind reads back to the checkpoint before all of them. Its cluster has a wal_keep_size of 0.
      */
     static void divergeTooFarForARewind(Node primary) throws IOException {
         commitUnreplicated(primary, 5);

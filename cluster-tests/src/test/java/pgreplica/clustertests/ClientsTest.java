@@ -35,16 +35,21 @@ class ClientsTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
     private Cluster cluster;
 
-    @BeforeEach void start() {
+    @BeforeEach
+    void start() {
         cluster = Cluster.of(3).start();
-        cluster.awaitPrimary().sql("app", "create table followed (client text, turn int); alter table followed owner to app");
+        cluster.awaitPrimary().sql("app",
+                "create table followed (client text, turn int); alter table followed owner to app");
     }
 
-    @AfterEach void stop() {
+    @AfterEach
+    void stop() {
         cluster.close();
     }
 
-    @Test @Guards(P11) @Tag("long")
+    @Test
+    @Guards(P11)
+    @Tag("long")
     void psqlFollows() {
         assertThat(psql("before")).isTrue();
         var former = cluster.awaitPrimary();
@@ -62,7 +67,8 @@ class ClientsTest {
                 cluster.uri(), "-c", "insert into followed values ('psql', " + number + ")")).ok();
     }
 
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void pgjdbcFollows() throws SQLException {
         var connection = jdbc();
         insert(connection, 0);
@@ -94,9 +100,12 @@ class ClientsTest {
                 cluster.blueprint().passwords().application());
     }
 
-    @Test @Guards(P11) @Tag("long")
+    @Test
+    @Guards(P11)
+    @Tag("long")
     void nodesPostgresPackageFollows(@TempDir Path directory) throws IOException {
-        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v node && command -v npm")).ok(), "Node.js is not installed");
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v node && command -v npm")).ok(),
+                "Node.js is not installed");
         Exec.run(List.of("npm", "install", "--prefix", directory.toString(), "--no-audit", "--no-fund", "postgres@3"));
         var script = directory.resolve("follow.mjs");
         try (var source = getClass().getResourceAsStream("/follow.mjs")) {
@@ -107,7 +116,8 @@ class ClientsTest {
         var environment = Map.of("HOSTS", hosts, "PASSWORD", cluster.blueprint().passwords().application(),
                 "READY", directory.resolve("ready").toString());
         var client = Thread.ofPlatform().start(() -> Exec.run(List.of("node", script.toString()), environment, ""));
-        Await.condition("the client has committed", LIMIT, () -> Files.exists(directory.resolve("ready")), cluster::describe);
+        Await.condition("the client has committed", LIMIT, () -> Files.exists(directory.resolve("ready")),
+                cluster::describe);
         killWhenReceived(cluster.awaitPrimary());
         Await.condition("the client has followed", LIMIT, () -> !client.isAlive(), cluster::describe);
         assertFollowed("node");

@@ -21,12 +21,17 @@ import pgreplica.harness.NodeStatus;
 @Tag("cluster")
 class ColdStartTest {
     /** A power cut, and a shutdown that is asked for. */
-    @Test @Guards({P2, P5, P11}) @Timeout(200)
+    @Test
+    @Guards({P2, P5, P11})
+    @Timeout(200)
     void nodesThatAreEqualAgreeOnOnePrimary() {
         startTogether(2);
     }
 
-    @Test @Guards({P2, P5, P11}) @Timeout(900) @Tag("long")
+    @Test
+    @Guards({P2, P5, P11})
+    @Timeout(900)
+    @Tag("long")
     void nodesThatAreEqualAgreeOnOnePrimaryEachTime() {
         startTogether(20);
     }

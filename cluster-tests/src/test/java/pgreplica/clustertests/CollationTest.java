@@ -24,10 +24,11 @@ class CollationTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     /**
-     * It would be preferred for its priority, and is passed over; members() and check() say why. Allowed by a reload, it
-     * is promoted, and says what is to be done; then it is the other two that sort otherwise.
+     * It would be preferred for its priority, and is passed over; members() and check() say why. Allowed by a reload,
+     * it is promoted, and says what is to be done; then it is the other two that sort otherwise.
      */
-    @Test @Guards({P11, P15})
+    @Test
+    @Guards({P11, P15})
     void whoSortsOtherwiseIsPromotedOnlyWhenThatIsAllowed() {
         try (var cluster = Cluster.of(3).create()) {
             var later = PgInstall.systemWithLaterLibc(cluster.blueprint().version());

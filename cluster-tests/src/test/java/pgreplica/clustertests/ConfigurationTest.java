@@ -26,7 +26,9 @@ import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.SqlFailure;
 
-/** Whatever is wrong with a node's settings is named where people look: in the server's log and in pg_replica.check(). */
+/**
+ * Whatever is wrong with a node's settings is named where people look: in the server's log and in pg_replica.check().
+ */
 @Tag("cluster")
 class ConfigurationTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
@@ -63,7 +65,8 @@ class ConfigurationTest {
                 new Mistake("pg_replica.secret_file", brief.toString(), "must have 16"),
                 new Mistake("pg_replica.state_dir", "", "it is not set"),
                 new Mistake("pg_replica.state_dir", "relative", "not an absolute path"),
-                new Mistake("pg_replica.state_dir", node.files().data().resolve("inside").toString(), "inside the data directory"),
+                new Mistake("pg_replica.state_dir", node.files().data().resolve("inside").toString(),
+                        "inside the data directory"),
                 new Mistake("pg_replica.state_dir", "/nowhere/deep/state", "does not exist and cannot be made"),
                 new Mistake("pg_replica.state_dir", closed.resolve("state").toString(), "cannot be reached"),
                 new Mistake("pg_replica.state_dir", shared.toString(), "mode 0755"),
@@ -80,7 +83,9 @@ class ConfigurationTest {
                 new Mistake("recovery_min_apply_delay", "1h", "it is not used", false));
     }
 
-    @Test @Guards(P12) @Timeout(400)
+    @Test
+    @Guards(P12)
+    @Timeout(400)
     void everyMistakeIsNamedInTheLogAndInCheck() throws IOException {
         try (var cluster = Cluster.of(1).start()) {
             var node = cluster.nodes().getFirst();
@@ -124,8 +129,12 @@ class ConfigurationTest {
         }
     }
 
-    /** Where it is to listen is taken, or is no address: it says so, goes on trying, and needs no other help than that. */
-    @Test @Guards(P12) @Timeout(180)
+    /**
+     * Where it is to listen is taken, or is no address: it says so, goes on trying, and needs no other help than that.
+     */
+    @Test
+    @Guards(P12)
+    @Timeout(180)
     void aPortThatCannotBeListenedOnIsNamed() throws IOException {
         try (var cluster = Cluster.of(1).start(); var taken = new ServerSocket(0)) {
             var node = cluster.nodes().getFirst();
@@ -145,7 +154,9 @@ class ConfigurationTest {
     }
 
     /** Nothing else ails a standby that the primary does not let in, and it only stays behind. */
-    @Test @Guards(P12) @Timeout(180)
+    @Test
+    @Guards(P12)
+    @Timeout(180)
     void aPasswordThatThePrimaryRefusesIsNamed() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var standby = cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst();
@@ -154,7 +165,8 @@ class ConfigurationTest {
             standby.stop();
             Files.writeString(passfile, right.replaceAll("[^:]+\n", "another\n"));
             standby.start().awaitAccepting(LIMIT);
-            Await.condition("check() names it", LIMIT, () -> problems(standby).contains("password authentication failed"), cluster::describe);
+            Await.condition("check() names it", LIMIT,
+                    () -> problems(standby).contains("password authentication failed"), cluster::describe);
             Files.writeString(passfile, right);
             cluster.awaitWhole();
             assertThat(problems(standby)).isEmpty();
@@ -166,7 +178,10 @@ class ConfigurationTest {
     }
 
     /** Only a start reads the files in earnest, and no operator chooses when a node restarts itself. */
-    @Test @Guards({P11, P12}) @Timeout(180) @Tag("essential")
+    @Test
+    @Guards({P11, P12})
+    @Timeout(180)
+    @Tag("essential")
     void aMistakeMadeUnderARunningServerStopsNoRestartInPlace() throws IOException {
         try (var cluster = Cluster.of(3).set("work_mem", "5MB").configInside().create()) {
             cluster.nodes().forEach(started -> started.launchedBy(Habits.pgCtl(started)));
@@ -187,10 +202,12 @@ class ConfigurationTest {
             node.awaitStreaming(Cluster.WHOLE_LIMIT);
             Files.writeString(node.files().config(), whole + "work_mem = '6MB'\n");
             node.sql("select pg_reload_conf()");
-            Await.condition("the mended file is read", LIMIT, () -> node.sql("show work_mem").single().equals("6MB"), node::describe);
+            Await.condition("the mended file is read", LIMIT, () -> node.sql("show work_mem").single().equals("6MB"),
+                    node::describe);
             assertThat(problems(node)).doesNotContain("syntax error").doesNotContain("invalid value");
             // It repeats the arguments with which the server restarted itself.
-            var restart = List.of(node.program("pg_ctl"), "restart", "--pgdata=" + node.files().data(), "--log=" + node.files().log());
+            var restart = List.of(node.program("pg_ctl"), "restart", "--pgdata=" + node.files().data(),
+                    "--log=" + node.files().log());
             Exec.run(cluster.blueprint().install().inItsSystem(Account.forServers().command(restart)));
             node.awaitStreaming(Cluster.WHOLE_LIMIT);
             assertThat(node.sql("show config_file").single()).isEqualTo(node.files().config().toString());
@@ -198,7 +215,9 @@ class ConfigurationTest {
     }
 
     /** A reload only says that it cannot read a new key; a start fails. */
-    @Test @Guards(P11) @Timeout(180)
+    @Test
+    @Guards(P11)
+    @Timeout(180)
     void whatKeepsARestartedServerFromStartingCostsNoVote() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -218,7 +237,9 @@ class ConfigurationTest {
     }
 
     /** A server that has the library loaded and nothing set is an ordinary server, and says so once. */
-    @Test @Timeout(120) @Tag("essential")
+    @Test
+    @Timeout(120)
+    @Tag("essential")
     void loadedButUnconfiguredSaysSoOnceAndDoesNothing() {
         try (var cluster = Cluster.of(1).plain().set("shared_preload_libraries", "pg_replica").start()) {
             var node = cluster.nodes().getFirst();

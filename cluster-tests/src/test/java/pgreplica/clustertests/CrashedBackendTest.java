@@ -19,12 +19,17 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 
-/** One backend is killed: Postgres recovers by itself, and has commits that no standby has. It gets the time for that. */
+/**
+ * One backend is killed: Postgres recovers by itself, and has commits that no standby has. It gets the time for that.
+ */
 @Tag("cluster")
 class CrashedBackendTest {
     private static final Duration LIMIT = Duration.ofSeconds(10);
 
-    @Test @Guards({P4, P11}) @Timeout(180) @Tag("essential")
+    @Test
+    @Guards({P4, P11})
+    @Timeout(180)
+    @Tag("essential")
     void inAsyncModeThePrimaryComesBackWithEveryAcknowledgedCommit() throws Exception {
         // It is frozen for an election, which takes several rounds on a busy machine.
         try (var cluster = Cluster.of(3).set("pg_replica.crash_restart_grace", "20s").start()) {
@@ -42,7 +47,8 @@ class CrashedBackendTest {
             // The postmaster waits for its walsenders as it would for the end of many processes. In this time another
             // leader is elected, which knows from the node worker's last word that this server will be back.
             Await.condition("another leader waits for " + primary, LIMIT,
-                    () -> marks.entrySet().stream().anyMatch(at -> at.getKey().logSince(at.getValue()).contains("rule 80:")),
+                    () -> marks.entrySet().stream()
+                            .anyMatch(at -> at.getKey().logSince(at.getValue()).contains("rule 80:")),
                     cluster::describe);
             primary.thaw();
 

@@ -21,7 +21,8 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.ProcessTable;
 
 /** A subscriber outside the cluster goes on after a failover (lesson 37): 17 and later. */
-@Tag("cluster") @Tag("essential")
+@Tag("cluster")
+@Tag("essential")
 @Timeout(200)
 class FailoverSlotsTest {
     private static final String DATABASE = "app";
@@ -29,7 +30,8 @@ class FailoverSlotsTest {
     /** On the primary: a session of the slot sync worker of a standby. */
     private static final String SYNCS_SLOTS = "application_name like '%slotsync worker'";
 
-    @Test @Guards({P3, P11})
+    @Test
+    @Guards({P3, P11})
     void aSubscriberHasAllThatThePrimaryHasAfterEachFailover() {
         try (var cluster = publisher("quorum").start(); var subscriber = Cluster.of(1).plain().start()) {
             var replica = subscribe(subscriber, cluster);
@@ -54,17 +56,19 @@ class FailoverSlotsTest {
             // Also to the one that was stopped: its own slots are still there, as they would not be after a rewind.
             awaitCopied(cluster);
             for (var node : cluster.nodes()) {
-                assertThat(node.sql("select * from pg_replica.check() where not ok").values()).as("check() on " + node).isEmpty();
+                assertThat(node.sql("select * from pg_replica.check() where not ok").values()).as("check() on " + node)
+                        .isEmpty();
             }
             copiesSlotsWhenAsked(cluster.others(cluster.awaitPrimary()).getFirst());
         }
     }
 
     /**
-     * The primary has a commit that no standby has. Had the subscriber got it, it would not only have a row too much: it
-     * would leave out what the next primary writes at the same place.
+     * The primary has a commit that no standby has. Had the subscriber got it, it would not only have a row too much:
+     * it would leave out what the next primary writes at the same place.
      */
-    @Test @Guards(P3)
+    @Test
+    @Guards(P3)
     void aSubscriberGetsNothingThatAFailoverLoses() {
         try (var cluster = publisher("off").start(); var subscriber = Cluster.of(1).plain().start()) {
             var replica = subscribe(subscriber, cluster);
@@ -72,12 +76,14 @@ class FailoverSlotsTest {
             insert(former, 1);
             awaitSame(replica, former);
             awaitCopied(cluster);
-            former.sql(DATABASE, "select pg_create_logical_replication_slot('another', 'test_decoding', failover => true)");
+            former.sql(DATABASE,
+                    "select pg_create_logical_replication_slot('another', 'test_decoding', failover => true)");
             former.freezeTitled("walsender replicator");
             insert(former, 2);
             // Were it handed out, both would have it well before.
             assertThatThrownBy(() -> former.sql(DATABASE, "set statement_timeout = '2s'; "
-                    + "select * from pg_logical_slot_get_changes('another', null, null)")).hasMessageContaining("statement timeout");
+                    + "select * from pg_logical_slot_get_changes('another', null, null)"))
+                    .hasMessageContaining("statement timeout");
             former.kill();
             var next = cluster.awaitPrimaryOtherThan(former);
             for (int i = 3; i < 10; i++) insert(next, i);
@@ -87,18 +93,22 @@ class FailoverSlotsTest {
     }
 
     /** Who waits for an answer of the frozen primary neither holds up the promotion nor stays there. */
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void aFrozenPrimaryHoldsUpNobody() {
         try (var cluster = publisher("quorum").start(); var subscriber = Cluster.of(1).plain().start()) {
             var replica = subscribe(subscriber, cluster);
             var former = cluster.awaitPrimary();
             awaitCopied(cluster);
             var writer = cluster.startWriter().awaitRows(50);
-            ProcessTable.signal("STOP", former.sql("select pid from pg_stat_activity where " + SYNCS_SLOTS).column(0).stream()
-                    .map(Long::valueOf).toList());
+            ProcessTable.signal("STOP",
+                    former.sql("select pid from pg_stat_activity where " + SYNCS_SLOTS).column(0).stream()
+                            .map(Long::valueOf).toList());
             for (var standby : cluster.others(former)) {
-                Await.condition(standby + " waits for an answer", Quorums.LIMIT, () -> standby.sql("select coalesce(max(wait_event), '') from "
-                        + "pg_stat_activity where backend_type = 'slotsync worker'").single().startsWith("Libpqwalreceiver"),
+                Await.condition(standby + " waits for an answer", Quorums.LIMIT,
+                        () -> standby.sql("select coalesce(max(wait_event), '') from "
+                                + "pg_stat_activity where backend_type = 'slotsync worker'").single()
+                                .startsWith("Libpqwalreceiver"),
                         standby::describe);
             }
             var logged = cluster.others(former).stream().collect(Collectors.toMap(node -> node, Node::logMark));

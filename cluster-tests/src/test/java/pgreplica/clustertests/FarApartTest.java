@@ -22,7 +22,9 @@ import pgreplica.harness.Writer;
 @Timeout(300)
 class FarApartTest {
     /** A quarter of the election timeout from a question to its answer, between servers as between their workers. */
-    @Test @Guards({P2, P4, P11}) @Tag("long")
+    @Test
+    @Guards({P2, P4, P11})
+    @Tag("long")
     void aQuarterOfTheElectionTimeoutApart() {
         try (var cluster = Cluster.of(3).create(); var links = new Links(cluster)) {
             var first = startFarApart(cluster, links, Duration.ofMillis(125));
@@ -42,7 +44,8 @@ class FarApartTest {
     }
 
     /** All limits follow from the one setting: a handshake takes two answers, a connection of Postgres four. */
-    @Test @Guards({P2, P11})
+    @Test
+    @Guards({P2, P11})
     void aLongElectionTimeoutIsEnough() {
         try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "6s").create();
                 var links = new Links(cluster)) {

@@ -78,7 +78,8 @@ final class FaultyDisk implements AutoCloseable {
         mount();
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         Exec.attempt(List.of("fsfreeze", "-u", mount.toString()));
         node.kill();
         try {

@@ -42,7 +42,8 @@ class FencingTest {
      * Its clients still reach it, and one of them writes the whole time (lesson 10). Another one only listens: it would
      * never be told, so its session is ended.
      */
-    @Test @Guards({P2, P11})
+    @Test
+    @Guards({P2, P11})
     void aPrimaryInTheMinorityRefusesWritesWithinItsLease() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).namespaces().start()) {
@@ -71,7 +72,9 @@ class FencingTest {
     }
 
     /** What it hears from the others is lost, what it says arrives: their timers alone would keep it for ever. */
-    @Test @Guards({P2, P11}) @Tag("long")
+    @Test
+    @Guards({P2, P11})
+    @Tag("long")
     void aPrimaryThatOnlyHearsNothingIsReplaced() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).namespaces().start()) {
@@ -89,7 +92,9 @@ class FencingTest {
         }
     }
 
-    @Test @Guards({P2, P11, P13}) @Tag("essential")
+    @Test
+    @Guards({P2, P11, P13})
+    @Tag("essential")
     void aFrozenPrimaryAcknowledgesNothingWhenItThaws() throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -121,10 +126,12 @@ class FencingTest {
 
     /**
      * The answer to a COMMIT waits in the send buffer for what follows it in the same query string. A backend that
-     * freezes there has passed every check of the commit; when it thaws alone, nobody stops it but itself. It leaves the
-     * buffer at the end, or with what does not fit in beside it.
+     * freezes there has passed every check of the commit; when it thaws alone, nobody stops it but itself. It leaves
+     * the buffer at the end, or with what does not fit in beside it.
      */
-    @ParameterizedTest @ValueSource(ints = {1, 20_000}) @Guards(P2)
+    @ParameterizedTest
+    @ValueSource(ints = {1, 20_000})
+    @Guards(P2)
     void anAnswerStillInTheBufferIsNotSentAfterTheThaw(int bytes) throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -135,7 +142,8 @@ class FencingTest {
             var client = CompletableFuture.supplyAsync(() -> commitAndWait(cluster, former, bytes));
             var backend = Await.value("a client waits behind its commit", LIMIT, () -> former.sql("app",
                     "select pid from pg_stat_activity where wait_event = 'PgSleep'"
-                    + " and (select count(*) from answered) = 2").column(0).stream().map(Long::valueOf).findFirst(),
+                            + " and (select count(*) from answered) = 2")
+                    .column(0).stream().map(Long::valueOf).findFirst(),
                     cluster::describe);
             long frozen = former.freeze();
             var promoted = cluster.awaitPrimaryOtherThan(former);
@@ -165,12 +173,13 @@ class FencingTest {
         return Exec.attempt(cluster.blueprint().install().command("psql", "-X", "-h", target.host(), "-p",
                 String.valueOf(target.port()), "-U", target.user(), "-d", target.database(), "-c",
                 "begin; insert into answered values (1); commit; do $$ begin while (pg_stat_file('" + obstacle(node)
-                + "', true)).size is not null loop perform pg_sleep(0.1); end loop; end $$; select repeat('x', "
-                + bytes + ")"));
+                        + "', true)).size is not null loop perform pg_sleep(0.1); end loop; end $$; select repeat('x', "
+                        + bytes + ")"));
     }
 
     /** A worker that was stopped by accident needs no more than to be told to go on. */
-    @Test @Guards({P2, P11, P14})
+    @Test
+    @Guards({P2, P11, P14})
     void aStoppedWorkerIsContinuedByTheWatchdog() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -189,7 +198,8 @@ class FencingTest {
      * With the watchdog stopped as well, nothing continues the worker. Nobody tells the backends either: their lease is
      * over, that is all. As soon as the watchdog runs, it brings the worker back, and that brings the node back.
      */
-    @Test @Guards({P2, P11, P14})
+    @Test
+    @Guards({P2, P11, P14})
     void aHungWorkerLosesTheLeaseAndIsBroughtBackByTheWatchdog() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();

@@ -25,8 +25,8 @@ import pgreplica.harness.wire.Target;
 final class Habits {
     private static final int FAILOVERS_AT_MOST = 6;
     private static final Duration SESSION_LIMIT = Duration.ofSeconds(30);
-    private static final List<String> DEBIANS_PLACES =
-            List.of("/usr/lib/postgresql/%s/lib", "/usr/share/postgresql/%s/extension");
+    private static final List<String> DEBIANS_PLACES = List.of("/usr/lib/postgresql/%s/lib",
+            "/usr/share/postgresql/%s/extension");
 
     private Habits() {}
 
@@ -38,7 +38,8 @@ final class Habits {
     /** As root of a process namespace, without any environment. */
     static Launch container() {
         return Launch.outside(server -> prefixed(
-                List.of("unshare", "--propagation", "slave", "--pid", "--fork", "--kill-child", "--mount-proc", "env", "-i"),
+                List.of("unshare", "--propagation", "slave", "--pid", "--fork", "--kill-child", "--mount-proc", "env",
+                        "-i"),
                 server));
     }
 
@@ -49,8 +50,10 @@ final class Habits {
 
     /** As in a container whose health check is a psql: none of it is meant for the server. */
     static Launch besideClients() {
-        return Launch.inside(server -> prefixed(List.of("env", "PGPASSWORD=of-clients", "PGSSLMODE=require", "PGSERVICE=clients",
-                "PGHOSTADDR=192.0.2.1", "PGOPTIONS=-c role=nobody", "PGTARGETSESSIONATTRS=standby", "PG_COLOR=always"), server));
+        return Launch.inside(
+                server -> prefixed(List.of("env", "PGPASSWORD=of-clients", "PGSSLMODE=require", "PGSERVICE=clients",
+                        "PGHOSTADDR=192.0.2.1", "PGOPTIONS=-c role=nobody", "PGTARGETSESSIONATTRS=standby",
+                        "PG_COLOR=always"), server));
     }
 
     static Launch pgCtl(Node node) {
@@ -72,8 +75,10 @@ final class Habits {
         var mounts = DEBIANS_PLACES.stream().map(place -> place.formatted(node.version()))
                 .map(place -> "mount -t overlay overlay -o lowerdir=" + build + ":" + place + " " + place + " && ")
                 .collect(Collectors.joining());
-        return prefixed(List.of("unshare", "--mount", "--propagation", "slave", "sh", "-c", mounts + "exec \"$@\"", "sh", "env",
-                "PG_CLUSTER_CONF_ROOT=" + node.files().home().resolve("debian"), program), List.of(arguments));
+        return prefixed(
+                List.of("unshare", "--mount", "--propagation", "slave", "sh", "-c", mounts + "exec \"$@\"", "sh", "env",
+                        "PG_CLUSTER_CONF_ROOT=" + node.files().home().resolve("debian"), program),
+                List.of(arguments));
     }
 
     /** For pg_replica.nodes: the nodes of the cluster at other hosts. */

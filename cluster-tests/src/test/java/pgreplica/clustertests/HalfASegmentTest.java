@@ -15,8 +15,8 @@ import pgreplica.harness.Node;
 
 /**
  * A standby receives the WAL segment in which its new primary's timeline began from the first byte, although it has
- * that part already, on the former timeline. Postgres reads the newer file wherever there is one, and gives up where
- * it ends: with half of it there, a standby could neither start nor be promoted.
+ * that part already, on the former timeline. Postgres reads the newer file wherever there is one, and gives up where it
+ * ends: with half of it there, a standby could neither start nor be promoted.
  */
 @Tag("cluster")
 @Timeout(200)
@@ -26,12 +26,14 @@ class HalfASegmentTest {
     private Cluster cluster;
     private Links links;
 
-    @AfterEach void down() {
+    @AfterEach
+    void down() {
         links.close();
         cluster.close();
     }
 
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void whoHasNoMoreStarts() {
         var primary = primaryOfHalfASegment();
         var standby = cluster.others(primary).getLast();
@@ -40,7 +42,9 @@ class HalfASegmentTest {
         connectAndCompare(primary);
     }
 
-    @Test @Guards({P2, P11}) @Tag("essential")
+    @Test
+    @Guards({P2, P11})
+    @Tag("essential")
     void whoHasNoMoreIsPromoted() {
         var primary = primaryOfHalfASegment();
         primary.kill();
@@ -80,6 +84,7 @@ class HalfASegmentTest {
         node.awaitAccepting(Cluster.PRIMARY_LIMIT);
         Await.condition(node + " has half a segment", Cluster.PRIMARY_LIMIT, () -> node.sql(
                 "select coalesce(max(written_lsn - receive_start_lsn), 0) between 1 and " + FILLED
-                + " from pg_stat_wal_receiver where receive_start_tli = " + timeline).single().equals("t"), node::describe);
+                        + " from pg_stat_wal_receiver where receive_start_tli = " + timeline)
+                .single().equals("t"), node::describe);
     }
 }

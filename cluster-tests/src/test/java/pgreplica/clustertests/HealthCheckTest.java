@@ -36,7 +36,8 @@ class HealthCheckTest {
               end if;
             end $$""";
 
-    @Test @Guards({P4, P11, P13})
+    @Test
+    @Guards({P4, P11, P13})
     void aPrimaryThatDoesNotServeWellHandsOverAndLosesNothing() {
         try (var cluster = cluster()) {
             var former = awaitPassing(cluster.awaitPrimary());
@@ -62,7 +63,8 @@ class HealthCheckTest {
     }
 
     /** A check that asks for what is nowhere must not send the cluster round in circles. */
-    @Test @Guards({P11, P13})
+    @Test
+    @Guards({P11, P13})
     void aCheckThatPassesNowhereCostsOneFailover() {
         try (var cluster = cluster()) {
             var former = awaitPassing(cluster.awaitPrimary());
@@ -89,7 +91,8 @@ class HealthCheckTest {
     }
 
     /** Nor is a command waited for that does not end. */
-    @Test @Guards({P11, P13})
+    @Test
+    @Guards({P11, P13})
     void aPrimaryThatNobodyCanReplaceGoesOn() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();

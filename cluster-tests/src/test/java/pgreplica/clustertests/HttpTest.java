@@ -52,8 +52,8 @@ class HttpTest {
     private static final Duration PATIENCE = Duration.ofSeconds(10);
     /** Less than the 5 s for which a slow client keeps its place. */
     private static final Duration AT_ONCE = Duration.ofSeconds(2);
-    private static final Pattern SAMPLE =
-            Pattern.compile("(pg_replica_[a-z_]+)(\\{[a-z_]+=\"[^\"]*\"(,[a-z_]+=\"[^\"]*\")*})? [0-9.e+]+");
+    private static final Pattern SAMPLE = Pattern
+            .compile("(pg_replica_[a-z_]+)(\\{[a-z_]+=\"[^\"]*\"(,[a-z_]+=\"[^\"]*\")*})? [0-9.e+]+");
 
     private final HttpClient client = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1)
             .connectTimeout(Duration.ofSeconds(2)).build();
@@ -61,7 +61,8 @@ class HttpTest {
     private List<Integer> ports;
 
     /** Each test leaves it whole, with whatever primary. */
-    @BeforeAll void start() {
+    @BeforeAll
+    void start() {
         cluster = Cluster.of(3).syncMode("quorum").create();
         ports = Ports.reserve(4, cluster.blueprint().home());
         for (var node : cluster.nodes()) node.reconfigure(Map.of("pg_replica.http_listen", "127.0.0.1:" + port(node)));
@@ -69,15 +70,18 @@ class HttpTest {
         cluster.awaitWhole().prepareLedger();
     }
 
-    @BeforeEach void awaitWhole() {
+    @BeforeEach
+    void awaitWhole() {
         cluster.awaitWhole();
     }
 
-    @AfterAll void stop() {
+    @AfterAll
+    void stop() {
         cluster.close();
     }
 
-    @Test @Guards({P11, P13})
+    @Test
+    @Guards({P11, P13})
     void exactlyThePrimarySaysThatItIs() throws Exception {
         var former = cluster.awaitPrimary();
         for (var node : cluster.nodes()) {
@@ -138,7 +142,8 @@ class HttpTest {
                 "pg_replica_member_last_heard_seconds{member=\"n2\"}");
     }
 
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void whatCheckFindsIsInTheMetrics() throws IOException, SqlFailure {
         var node = cluster.awaitPrimary();
         awaitMetric(node, "pg_replica_problems 0");
@@ -163,7 +168,8 @@ class HttpTest {
     }
 
     /** An alert that waits for a metric of another name never comes. */
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void theAlertsAskForMetricsThatThereAre() throws IOException {
         var node = cluster.awaitPrimary();
         var alerts = Files.readString(Path.of("../packaging/prometheus/alerts.yml"));
@@ -180,7 +186,8 @@ class HttpTest {
     }
 
     /** What the worker published last says otherwise for ever: it is the lease that counts (lesson 31). */
-    @Test @Guards({P13, P14})
+    @Test
+    @Guards({P13, P14})
     void aHungWorkersPrimaryIsNoneWhenItsLeaseIsOver() {
         var former = cluster.awaitPrimary();
         former.freezeTitled("pg_replica watchdog");
@@ -190,13 +197,15 @@ class HttpTest {
         assertThat(status(former, "/primary")).as("two say it at once").isEqualTo(503);
         assertThat(body(former, "/primary")).contains("\"fenced primary\"", "ran out");
         assertThat(status(former, "/health")).isEqualTo(200);
-        Await.condition(former + " tells of its worker", LIMIT, () -> status(former, "/liveness") == 503, cluster::describe);
+        Await.condition(former + " tells of its worker", LIMIT, () -> status(former, "/liveness") == 503,
+                cluster::describe);
         ProcessTable.signal("CONT", former.processesTitled("pg_replica watchdog"));
         Await.condition(former + " is well again", Cluster.WHOLE_LIMIT,
                 () -> status(former, "/liveness") == 200 && status(former, "/replica") == 200, cluster::describe);
     }
 
-    @Test @Guards({P12, P14})
+    @Test
+    @Guards({P12, P14})
     void noiseAndSlowClientsStopNobody() throws IOException {
         var primary = cluster.awaitPrimary();
         var processes = primary.processesTitled("pg_replica http");
@@ -204,8 +213,10 @@ class HttpTest {
         var slow = new ArrayList<Socket>();
         try {
             for (int i = 0; i < 300; i++) {
-                slow.add(open(primary, "GET /primary HTTP/1.1\r\nHost: slow".getBytes(java.nio.charset.StandardCharsets.US_ASCII)));
-                if (i % 30 == 0) assertThat(status(primary, "/primary", AT_ONCE)).as("beside %s slow clients", i).isEqualTo(200);
+                slow.add(open(primary,
+                        "GET /primary HTTP/1.1\r\nHost: slow".getBytes(java.nio.charset.StandardCharsets.US_ASCII)));
+                if (i % 30 == 0)
+                    assertThat(status(primary, "/primary", AT_ONCE)).as("beside %s slow clients", i).isEqualTo(200);
             }
             var random = new Random(4);
             for (int i = 0; i < 200; i++) {
@@ -245,7 +256,8 @@ class HttpTest {
     }
 
     /** As people have it for Patroni, but for the pace. */
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void haproxyFollowsThePrimary(@TempDir Path directory) throws Exception {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v haproxy")).ok(), "HAProxy is not installed");
         int port = ports.getLast();
@@ -270,7 +282,8 @@ class HttpTest {
             var former = cluster.awaitPrimary();
             Await.condition("a client writes", LIMIT, () -> writesThrough(port, "followed"), cluster::describe);
             former.kill();
-            Await.condition("a client writes again", LIMIT, () -> writesThrough(port, "followed_again"), cluster::describe);
+            Await.condition("a client writes again", LIMIT, () -> writesThrough(port, "followed_again"),
+                    cluster::describe);
             assertThat(cluster.awaitPrimaryOtherThan(former).sql("app", "select to_regclass('followed') is not null"
                     + " and to_regclass('followed_again') is not null").single()).isEqualTo("t");
             former.start();
@@ -281,9 +294,11 @@ class HttpTest {
     }
 
     private boolean writesThrough(int port, String table) {
-        return Exec.attempt(cluster.blueprint().install().command("psql", "-X", "-q", "-c", "create table if not exists " + table + " ()",
+        return Exec.attempt(cluster.blueprint().install().command("psql", "-X", "-q", "-c",
+                "create table if not exists " + table + " ()",
                 "-d", "postgresql://app:" + cluster.blueprint().passwords().application() + "@127.0.0.1:" + port
-                + "/app?connect_timeout=2")).ok();
+                        + "/app?connect_timeout=2"))
+                .ok();
     }
 
     // ---- questions

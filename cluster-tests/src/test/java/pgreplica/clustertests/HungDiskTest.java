@@ -32,17 +32,22 @@ class HungDiskTest {
 
     private static final Duration COMMITS_GO_ON_WITHIN = Duration.ofSeconds(4);
 
-    @BeforeAll static void mounting() {
+    @BeforeAll
+    static void mounting() {
         assumeTrue(Account.isRoot(), "mounting needs root");
     }
 
     /** First the primary's, then, as it is a standby, the same disk again. */
-    @Test @Guards({P2, P3, P11, P13}) @Tag("long")
+    @Test
+    @Guards({P2, P3, P11, P13})
+    @Tag("long")
     void aDataDirectoryWhoseDiskHangs() throws IOException {
         hangTwice("quorum");
     }
 
-    @Test @Guards({P2, P11, P13}) @Tag("long")
+    @Test
+    @Guards({P2, P11, P13})
+    @Tag("long")
     void aDataDirectoryWhoseDiskHangsInAsyncMode() throws IOException {
         hangTwice("off");
     }
@@ -60,7 +65,8 @@ class HungDiskTest {
                 var promoted = awaitReplaced(cluster, writer, former, hung);
                 assertThat(lastAppointment(promoted)).startsWith("replaces " + former + " (" + AILMENT + ")");
                 awaitAilment(promoted, former);
-                assertThat(promoted.sql("select state from pg_replica.members() where node = '" + former + "'").single())
+                assertThat(
+                        promoted.sql("select state from pg_replica.members() where node = '" + former + "'").single())
                         .as("its worker does not hang with it").isNotEqualTo("unreachable");
 
                 disk.goOn();
@@ -85,7 +91,8 @@ class HungDiskTest {
      * Its worker waits for the disk with the first vote that it must remember. As a follower it holds up nobody, not
      * even an election.
      */
-    @Test @Guards({P2, P3, P11, P13})
+    @Test
+    @Guards({P2, P3, P11, P13})
     void aStateDirectoryWhoseDiskHangs() throws IOException {
         try (var cluster = Quorums.of(3).create()) {
             var former = cluster.nodes().getFirst();
@@ -126,7 +133,9 @@ class HungDiskTest {
      * What is found first, the trial write or a commit that ends the server, depends on the moment. In both cases the
      * server ends, and it is the operator's to repair the disk and to start it.
      */
-    @Test @Guards({P3, P11, P13}) @Tag("long")
+    @Test
+    @Guards({P3, P11, P13})
+    @Tag("long")
     void aDataDirectoryThatTurnsReadOnly() throws IOException {
         try (var cluster = Quorums.of(3).create()) {
             var former = cluster.nodes().getFirst();

@@ -15,7 +15,8 @@ import pgreplica.harness.Cluster;
 @Tag("cluster")
 @Timeout(180)
 class HungPromotionTest {
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void anotherNodeTakesOverAndItComesBack() {
         try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "600ms").start()) {
             var primary = cluster.awaitPrimary();
@@ -26,7 +27,8 @@ class HungPromotionTest {
             stuck.reconfigure(Map.of("pg_replica.priority", "200"));
             stuck.sql("select pg_reload_conf()");
             Await.condition(stuck + " is preferred", Cluster.PRIMARY_LIMIT, () -> primary
-                    .sql("select priority from pg_replica.members() where node = '" + stuck + "'").single().equals("200"),
+                    .sql("select priority from pg_replica.members() where node = '" + stuck + "'").single()
+                    .equals("200"),
                     cluster::describe);
             primary.kill();
             stuck.awaitLog("rule 60:", mark, Cluster.PRIMARY_LIMIT);

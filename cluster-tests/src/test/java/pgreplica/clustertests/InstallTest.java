@@ -156,7 +156,8 @@ class InstallTest extends OnMachines {
     }
 
     private void awaitTwoAndAWitness() {
-        var members = "psql -XAtc \"select string_agg(node || ' ' || state, ', ' order by node) from pg_replica.members()\"";
+        var members = "psql -XAtc \"select string_agg(node || ' ' || state, ', ' order by node) from "
+                + "pg_replica.members()\"";
         Await.condition("all are there", LIMIT,
                 () -> machines.get(1).attempt("postgres", "/", members).output().strip()
                         .equals("db1 primary, db2 streaming, db3 witness"),
@@ -248,7 +249,8 @@ class InstallTest extends OnMachines {
     private void itStartsWithFreshData(String restart, String join) throws IOException {
         var db1 = machines.getFirst();
         asRoot(db1, "pg_ctlcluster 15 main stop");
-        asPostgres(db1, String.join("\n", Recipe.blocksIn("operations.md", "Start a server with fresh data").getFirst()));
+        asPostgres(db1,
+                String.join("\n", Recipe.blocksIn("operations.md", "Start a server with fresh data").getFirst()));
         asRoot(db1, restart);
         Await.condition("it is a standby with a copy of the data", LIMIT, () -> isWhole(db1), this::logs);
 

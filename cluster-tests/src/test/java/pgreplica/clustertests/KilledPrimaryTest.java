@@ -29,7 +29,9 @@ class KilledPrimaryTest {
     /** Asynchronous standbys follow within this time, also on a machine that does other things. */
     private static final long LAST_MOMENTS_NANOS = Duration.ofSeconds(1).toNanos();
 
-    @Test @Guards({P2, P4, P7, P11}) @Tag("essential")
+    @Test
+    @Guards({P2, P4, P7, P11})
+    @Tag("essential")
     void allProcessesKilled() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -51,7 +53,9 @@ class KilledPrimaryTest {
     }
 
     /** What the standbys have received and not replayed is half a gigabyte: whoever takes over replays it first. */
-    @Test @Guards({P3, P4, P11}) @Tag("long")
+    @Test
+    @Guards({P3, P4, P11})
+    @Tag("long")
     void theStandbysHaveMuchToReplay() {
         try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
             var primary = cluster.awaitPrimary();
@@ -61,7 +65,8 @@ class KilledPrimaryTest {
                     Cluster.WHOLE_LIMIT);
             standbys.forEach(standby -> Checks.awaitReceived(standby, primary));
             for (var standby : standbys) {
-                assertThat(Long.parseLong(standby.sql("select (pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn())::bigint").single()))
+                assertThat(Long.parseLong(
+                        standby.sql("select (pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn())::bigint").single()))
                         .as("bytes that " + standby + " has not replayed").isGreaterThan(500_000_000);
             }
             standbys.forEach(standby -> standby.sql("select pg_wal_replay_resume()"));
@@ -69,7 +74,8 @@ class KilledPrimaryTest {
             Await.condition("a standby has replayed it", Cluster.WHOLE_LIMIT, () -> cluster.primary().isPresent(),
                     cluster::describe);
             var promoted = cluster.awaitPrimaryOtherThan(primary);
-            assertThat(promoted.sql("app", "select count(*) from bulk", Cluster.WHOLE_LIMIT).single()).isEqualTo("500000");
+            assertThat(promoted.sql("app", "select count(*) from bulk", Cluster.WHOLE_LIMIT).single())
+                    .isEqualTo("500000");
             primary.start();
             cluster.awaitWhole();
             // Its content would take longer to compare than to write.
@@ -85,7 +91,8 @@ class KilledPrimaryTest {
         assertThat(standby.sql(said).values()).containsExactly(List.of("paused", "f"));
     }
 
-    @Test @Guards({P2, P4, P11})
+    @Test
+    @Guards({P2, P4, P11})
     void onlyThePostmasterKilledWhileABackendGoesOn() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -110,7 +117,9 @@ class KilledPrimaryTest {
     }
 
     /** Postgres answers the death of any process that has shared memory with a crash restart. */
-    @Test @Guards({P2, P11, P14}) @Tag("essential")
+    @Test
+    @Guards({P2, P11, P14})
+    @Tag("essential")
     void onlyTheWorkerKilled() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -130,7 +139,9 @@ class KilledPrimaryTest {
     }
 
     /** One survivor was down while the other received rows: the one with more WAL takes over, whichever it is. */
-    @ParameterizedTest @ValueSource(ints = {0, 1}) @Guards({P4, P11})
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1})
+    @Guards({P4, P11})
     void theSurvivorWithTheMostWalIsPromoted(int which) {
         try (var cluster = Cluster.of(3).create()) {
             // What is behind has the higher priority, which must not count against data.

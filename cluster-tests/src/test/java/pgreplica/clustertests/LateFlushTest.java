@@ -25,14 +25,16 @@ import pgreplica.harness.wire.Session;
  * A WAL receiver that is in the middle of a write when its node reports how far it is. What it holds is confirmed to
  * nobody, and flushed all the same, when the leader has long compared the position and told the node to follow.
  */
-@Tag("cluster") @Tag("quorum")
+@Tag("cluster")
+@Tag("quorum")
 @Timeout(180)
 class LateFlushTest {
     /**
      * n2's WAL receiver waits for its disk, n3 takes over without those bytes, and n2 gets past the fork. Nobody has it
      * rewound yet, because its worker hangs; n4 follows, and n5, whose WAL receiver hangs, would be the second.
      */
-    @Test @Guards({P3, P7, P11})
+    @Test
+    @Guards({P3, P7, P11})
     void whatIsFlushedAfterTheReportConfirmsNothing() throws Exception {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Quorums.of(5).create()) {
@@ -59,7 +61,8 @@ class LateFlushTest {
                 disk.goOn();
                 Await.condition("n2 finds itself past the fork, or n3 serves", Cluster.PRIMARY_LIMIT,
                         () -> n2.log().contains("The leader has it rewound.") || n3.isWritable(), cluster::describe);
-                assertThat(n3.isWritable()).as("served with one node that follows, where commits wait for two").isFalse();
+                assertThat(n3.isWritable()).as("served with one node that follows, where commits wait for two")
+                        .isFalse();
 
                 Quorums.thaw(n2, n5);
                 n1.start();
@@ -72,8 +75,8 @@ class LateFlushTest {
     }
 
     /**
-     * Ends with all walsenders of the primary stopped, and each standby with the same WAL. Hints are logged while nobody
-     * writes: what some had and n2 was just about to write would be no more than the others hold.
+     * Ends with all walsenders of the primary stopped, and each standby with the same WAL. Hints are logged while
+     * nobody writes: what some had and n2 was just about to write would be no more than the others hold.
      */
     private static void stopSending(Cluster cluster, Node primary) {
         Await.condition("the standbys of " + primary + " hold the same", Quorums.LIMIT, () -> {
@@ -95,12 +98,14 @@ class LateFlushTest {
             session.query("begin; create table unconfirmed as select generate_series(1, 20000)", Quorums.LIMIT);
             // The first message has whole records then: what ends within its first one leads nobody past the fork.
             Await.condition(primary + " has flushed 256 kB that nobody was sent", Quorums.LIMIT,
-                    () -> primary.sql("select pg_current_wal_flush_lsn() - sent_lsn > 256 * 1024" + sender).single().equals("t"),
+                    () -> primary.sql("select pg_current_wal_flush_lsn() - sent_lsn > 256 * 1024" + sender).single()
+                            .equals("t"),
                     primary::describe);
             var end = primary.sql("select pg_current_wal_flush_lsn()").single();
             ProcessTable.signal("CONT", List.of(Long.valueOf(primary.sql("select pid" + sender).single())));
             Await.condition(primary + " has sent " + end + " to " + standby, Quorums.LIMIT,
-                    () -> primary.sql("select sent_lsn >= '" + end + "'" + sender).single().equals("t"), primary::describe);
+                    () -> primary.sql("select sent_lsn >= '" + end + "'" + sender).single().equals("t"),
+                    primary::describe);
         }
     }
 }

@@ -44,7 +44,8 @@ final class Links implements AutoCloseable {
         return toServers.get(cluster.nodes().indexOf(node));
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         toServers.forEach(SlowLink::close);
         toWorkers.forEach(SlowLink::close);
     }

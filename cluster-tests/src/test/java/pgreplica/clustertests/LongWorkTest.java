@@ -31,7 +31,8 @@ class LongWorkTest {
     private static final Duration FIRST_PAUSE = Duration.ofSeconds(1);
 
     /** A node that lost its state directory does not know its data any more, and is cloned. */
-    @Test @Guards({P7, P8, P11})
+    @Test
+    @Guards({P7, P8, P11})
     void aCloningNodeObeysVotesAndTellsItsProgress() {
         try (var cluster = Cluster.of(3).set("pg_replica.clone_max_rate", "900MB").start()) {
             var source = cluster.awaitPrimary();
@@ -53,7 +54,8 @@ class LongWorkTest {
             }
             SlowWork.startHeldClone(cloning, source);
             assertThat(cloning.processesTitled("--no-sync --max-rate=921600"))
-                    .as("programs that are not silent while they sync, and leave others some of the network").isNotEmpty();
+                    .as("programs that are not silent while they sync, and leave others some of the network")
+                    .isNotEmpty();
             SlowWork.awaitBytesOfClone(other, cloning, source);
             assertThat(SlowWork.member(other, cloning)).containsEntry("state", "cloning").containsEntry("role", "down")
                     .containsEntry("voter", "t");
@@ -65,7 +67,8 @@ class LongWorkTest {
         }
     }
 
-    @Test @Guards({P7, P8, P11})
+    @Test
+    @Guards({P7, P8, P11})
     void aRewindingNodeObeysVotesAndTellsItsProgress() {
         try (var cluster = Cluster.of(3).start()) {
             var rewinding = cluster.awaitPrimary();
@@ -91,7 +94,8 @@ class LongWorkTest {
                 held.freeze();
                 SlowWork.awaitBytesOfRewind(other, rewinding, source);
             }
-            assertThat(SlowWork.member(other, rewinding)).containsEntry("state", "rewinding").containsEntry("role", "down")
+            assertThat(SlowWork.member(other, rewinding)).containsEntry("state", "rewinding")
+                    .containsEntry("role", "down")
                     .containsEntry("voter", "t");
 
             // What is half rewound holds data of a primary that was lost, and no pg_rewind knows which.
@@ -103,13 +107,15 @@ class LongWorkTest {
     }
 
     /** The streams of standbys need one line of pg_hba.conf, a rewind another. Its data is not given up for that. */
-    @Test @Guards({P7, P11})
+    @Test
+    @Guards({P7, P11})
     void aRewindThatIsDeniedWaitsForTheOperator() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
             var files = Checks.dataFileIdentity(former);
             for (var node : cluster.others(former)) {
-                Files.writeString(node.files().hba(), "host postgres replicator all reject\n" + Files.readString(node.files().hba()));
+                Files.writeString(node.files().hba(),
+                        "host postgres replicator all reject\n" + Files.readString(node.files().hba()));
                 node.sql("select pg_reload_conf()");
             }
             Checks.commitUnreplicated(former, 20);
@@ -156,10 +162,12 @@ class LongWorkTest {
 
     /** Settings are read when the server starts; until then there is nothing to reload. */
     private static void assertReloadChangesNothing(Node node, String program) {
-        Await.condition(node + " runs " + program, SlowWork.LIMIT, () -> !node.processesTitled(program).isEmpty(), node::describe);
+        Await.condition(node + " runs " + program, SlowWork.LIMIT, () -> !node.processesTitled(program).isEmpty(),
+                node::describe);
         var before = node.processesTitled(program);
         node.signalPostmaster("HUP");
-        Await.staysTrue(node + " works on", LOOK, () -> node.processesTitled(program).containsAll(before), node::describe);
+        Await.staysTrue(node + " works on", LOOK, () -> node.processesTitled(program).containsAll(before),
+                node::describe);
     }
 
     private static void assertStaysDownAfter(String signal, Node node) {

@@ -17,8 +17,8 @@ import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.Network;
 
 /**
- * A machine of its own as far as its commands can see (tools/machine), which begins with the files of the one that runs the
- * tests. All that is written there vanishes with it.
+ * A machine of its own as far as its commands can see (tools/machine), which begins with the files of the one that runs
+ * the tests. All that is written there vanishes with it.
  */
 record Machine(String name, Process holder, long first) {
     private static final Path TOOLS = Path.of(System.getProperty("user.dir")).resolveSibling("tools");
@@ -27,12 +27,14 @@ record Machine(String name, Process holder, long first) {
     private static final Duration COMMAND_LIMIT = Duration.ofSeconds(300);
 
     /** @param shared is /shared on the machine */
-    static Machine start(String name, Network network, int number, String hosts, Path home, Path shared) throws IOException {
+    static Machine start(String name, Network network, int number, String hosts, Path home, Path shared)
+            throws IOException {
         return start("machine", "sleep", name, network, number, hosts, home, shared);
     }
 
     /** With systemd as its first process (tools/boot). */
-    static Machine boot(String name, Network network, int number, String hosts, Path home, Path shared) throws IOException {
+    static Machine boot(String name, Network network, int number, String hosts, Path home, Path shared)
+            throws IOException {
         var machine = start("boot", "systemd", name, network, number, hosts, home, shared);
         Await.condition("systemd of " + name + " answers", LIMIT,
                 () -> machine.attempt("root", "/", "systemctl list-jobs").ok(), () -> "");
@@ -43,16 +45,19 @@ record Machine(String name, Process holder, long first) {
             Path home, Path shared) throws IOException {
         Files.createDirectories(home);
         var command = new ArrayList<>(network.prefix(number));
-        command.addAll(List.of(TOOLS.resolve(program).toString(), "/", home.toString(), shared.toString(), name, "sleep", "infinity"));
+        command.addAll(List.of(TOOLS.resolve(program).toString(), "/", home.toString(), shared.toString(), name,
+                "sleep", "infinity"));
         var surroundings = Map.of("HOSTS", hosts);
         var log = home.resolveSibling(name + ".log").toFile();
         var holder = Exec.builder(command, surroundings).redirectErrorStream(true).redirectOutput(log).start();
-        long first = Await.value(name + " runs", LIMIT, () -> firstProcess(holder, process), () -> readable(log.toPath()));
+        long first = Await.value(name + " runs", LIMIT, () -> firstProcess(holder, process),
+                () -> readable(log.toPath()));
         return new Machine(name, holder, first);
     }
 
     private static Optional<Long> firstProcess(Process holder, String name) {
-        return holder.descendants().filter(child -> readable(Path.of("/proc/" + child.pid() + "/comm")).equals(name + "\n"))
+        return holder.descendants()
+                .filter(child -> readable(Path.of("/proc/" + child.pid() + "/comm")).equals(name + "\n"))
                 .map(ProcessHandle::pid).findFirst();
     }
 
@@ -75,8 +80,9 @@ record Machine(String name, Process holder, long first) {
         // A login finds more, and other, than we have.
         var surroundings = List.of("env", "-i", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
                 "LANG=C.UTF-8", "MAKEFLAGS=-j2", "DEBIAN_FRONTEND=noninteractive");
-        var full = new ArrayList<>(List.of("nsenter", "--target", String.valueOf(first), "--mount", "--pid", "--net", "--ipc",
-                "--uts", "--root", "--wd"));
+        var full = new ArrayList<>(
+                List.of("nsenter", "--target", String.valueOf(first), "--mount", "--pid", "--net", "--ipc",
+                        "--uts", "--root", "--wd"));
         full.addAll(List.of("runuser", "-u", user, "--"));
         full.addAll(surroundings);
         full.addAll(List.of("sh", "-c", "cd " + directory + " && " + command));

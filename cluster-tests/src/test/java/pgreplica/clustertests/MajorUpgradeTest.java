@@ -24,9 +24,12 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 @Timeout(300)
 class MajorUpgradeTest {
-    @Test @Guards({P7, P11}) @Tag("long")
+    @Test
+    @Guards({P7, P11})
+    @Tag("long")
     void aClusterIsFoundedFromUpgradedData() throws IOException {
-        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", intoArchive("archive")).create()) {
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", intoArchive("archive"))
+                .create()) {
             for (var archive : List.of("archive", "another")) {
                 Account.forServers().own(Files.createDirectory(cluster.blueprint().home().resolve(archive)));
             }
@@ -55,7 +58,8 @@ class MajorUpgradeTest {
             PrivilegesTest.asInstalled(primary);
             var segment = primary.sql("select pg_walfile_name(pg_switch_wal())").single();
             Await.condition(segment + " is archived", Cluster.PRIMARY_LIMIT, () -> primary
-                    .sql("select coalesce(last_archived_wal, '') >= '" + segment + "' from pg_stat_archiver").single().equals("t"), primary::describe);
+                    .sql("select coalesce(last_archived_wal, '') >= '" + segment + "' from pg_stat_archiver").single()
+                    .equals("t"), primary::describe);
             primary.sql("select pg_replica.failover()");
             cluster.awaitPrimaryOtherThan(primary);
             cluster.awaitWhole();

@@ -34,12 +34,14 @@ class NameServerTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
 
     /** As long as the name server is silent, everything that was known goes on to be, also to whoever starts anew. */
-    @Test @Guards({P2, P11})
+    @Test
+    @Guards({P2, P11})
     void aSilentNameServerIsNotMissed() throws IOException, SqlFailure {
         assumeTrue(Account.isRoot(), "mount namespaces need root");
         // Servers that look up who connects would keep the nodes waiting.
         // That all names are of this machine check() cannot know: it wants others to be let in.
-        try (var cluster = Quorums.of(3).set("log_hostname", "on").set("listen_addresses", "*").create(); var names = new SilentNameServer(cluster, Launch.PLAIN)) {
+        try (var cluster = Quorums.of(3).set("log_hostname", "on").set("listen_addresses", "*").create();
+                var names = new SilentNameServer(cluster, Launch.PLAIN)) {
             cluster.startAll();
             var former = cluster.awaitWhole().awaitPrimary();
             cluster.prepareLedger();
@@ -62,7 +64,8 @@ class NameServerTest {
             promoted.start().awaitStreaming(Cluster.WHOLE_LIMIT);
             assertThat(promoted.log()).contains("rewinding to " + next);
             names.remember();
-            Await.condition("check() names it no more", LIMIT, () -> problems(next).isEmpty(), () -> problems(next) + next.describe());
+            Await.condition("check() names it no more", LIMIT, () -> problems(next).isEmpty(),
+                    () -> problems(next) + next.describe());
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
         }
@@ -73,7 +76,8 @@ class NameServerTest {
     }
 
     /** It comes back at another address. The others find it there, as a standby and as the primary. */
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void aNodeThatMovedIsFound() throws IOException {
         assumeTrue(Account.isRoot(), "mount namespaces need root");
         try (var cluster = Cluster.of(3).create(); var names = new SilentNameServer(cluster, Launch.PLAIN)) {
@@ -90,11 +94,16 @@ class NameServerTest {
         }
     }
 
-    /** As a host's IPv6 address behind a firewall that knows IPv4 only: it is listed first, and nothing comes back from it. */
-    @Test @Guards(P11)
+    /**
+     * As a host's IPv6 address behind a firewall that knows IPv4 only: it is listed first, and nothing comes back from
+     * it.
+     */
+    @Test
+    @Guards(P11)
     void anAddressThatSwallowsEverythingIsNotInsistedOn() throws IOException {
         assumeTrue(Account.isRoot(), "mount namespaces need root");
-        try (var cluster = Quorums.of(3).create(); var names = new SilentNameServer(cluster, Launch.PLAIN);
+        try (var cluster = Quorums.of(3).create();
+                var names = new SilentNameServer(cluster, Launch.PLAIN);
                 var _ = new Silence(cluster, "127.0.0.1")) {
             for (var node : cluster.nodes()) names.move(node, "127.0.0.3");
             names.alsoAt("127.0.0.1");
@@ -129,7 +138,8 @@ class NameServerTest {
             }
         }
 
-        @Override public void close() throws IOException {
+        @Override
+        public void close() throws IOException {
             for (var socket : sockets) socket.close();
         }
     }

@@ -26,12 +26,15 @@ import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/** What operators ask for beside failover(): a primary of their choice, a pause for their work, a new copy of the data. */
+/**
+ * What operators ask for beside failover(): a primary of their choice, a pause for their work, a new copy of the data.
+ */
 @Tag("cluster")
 @Timeout(240)
 class OperatorsTest {
     /** Asked on a node that is neither the old nor the new primary, while clients write. */
-    @Test @Guards({P2, P4})
+    @Test
+    @Guards({P2, P4})
     void theNamedNodeBecomesPrimaryAndNothingIsLost() throws Exception {
         SharedCluster.use(cluster -> {
             var first = cluster.awaitPrimary();
@@ -39,7 +42,8 @@ class OperatorsTest {
             var writer = cluster.startWriter().awaitRows(100);
             for (var target : List.of(others.getLast(), others.getFirst(), first)) {
                 var former = cluster.awaitPrimary();
-                var third = cluster.others(target).stream().filter(other -> !other.name().equals(former.name())).findFirst().orElseThrow();
+                var third = cluster.others(target).stream().filter(other -> !other.name().equals(former.name()))
+                        .findFirst().orElseThrow();
                 assertThat(ask(third, "switchover('" + target + "')")).isEqualTo("leadership is handed to " + target);
                 assertThat(cluster.awaitPrimaryOtherThan(former)).isEqualTo(target);
                 writer.awaitRows(50);
@@ -55,31 +59,40 @@ class OperatorsTest {
     }
 
     /** PostgreSQL stops the replay of a standby that has less than its primary reports, also outside of the cluster. */
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void aStandbyOfTheOperatorsNeedsWhatTheOperatorPlanned() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
-            assertThat(primary.sql("select current_setting('max_worker_processes')::int > 8 and current_setting('max_wal_senders')::int > 10")
+            assertThat(primary.sql(
+                    "select current_setting('max_worker_processes')::int > 8 and "
+                            + "current_setting('max_wal_senders')::int > 10")
                     .single()).as("the nodes have room of their own").isEqualTo("t");
             assertThat(Exec.run(primary.command("pg_controldata", "-D", primary.files().data().toString())).lines()
-                    .map(line -> line.replaceAll(" +", " "))).contains("max_worker_processes setting: 8", "max_wal_senders setting: 10");
+                    .map(line -> line.replaceAll(" +", " ")))
+                    .contains("max_worker_processes setting: 8", "max_wal_senders setting: 10");
         });
     }
 
     /** B16: an operator works on the primary's machine, and nobody takes its place meanwhile. */
-    @Test @Guards({P2, P4})
+    @Test
+    @Guards({P2, P4})
     void whilePausedTheLostPrimaryIsWaitedFor() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
             var standbys = cluster.others(primary);
             var writer = cluster.startWriter().awaitRows(50);
             assertThat(ask(standbys.getFirst(), "pause()")).isEqualTo("automatic failover is paused");
-            Await.condition("every node knows it", Cluster.PRIMARY_LIMIT, () -> cluster.nodes().stream().allMatch(node ->
-                    node.sql("select paused from pg_replica.status()").single().equals("t")), cluster::describe);
+            Await.condition("every node knows it", Cluster.PRIMARY_LIMIT,
+                    () -> cluster.nodes().stream()
+                            .allMatch(node -> node.sql("select paused from pg_replica.status()").single().equals("t")),
+                    cluster::describe);
 
             primary.kill();
-            Await.condition("somebody leads and waits", Cluster.PRIMARY_LIMIT, () -> standbys.stream().anyMatch(node ->
-                    !node.sql("select id from pg_replica.rules() where current and id = 84").values().isEmpty()), cluster::describe);
+            Await.condition("somebody leads and waits", Cluster.PRIMARY_LIMIT,
+                    () -> standbys.stream().anyMatch(node -> !node
+                            .sql("select id from pg_replica.rules() where current and id = 84").values().isEmpty()),
+                    cluster::describe);
             assertThat(cluster.writableNodes()).isEmpty();
             primary.start();
             assertThat(cluster.awaitPrimary().name()).isEqualTo(primary.name());
@@ -93,7 +106,8 @@ class OperatorsTest {
         }
     }
 
-    @Test @Guards({P8, P12})
+    @Test
+    @Guards({P8, P12})
     void aStandbyTakesANewCopyOfTheData() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
@@ -101,18 +115,25 @@ class OperatorsTest {
             var standby = cluster.others(primary).getFirst();
             var files = Checks.dataFileIdentity(standby);
             long asked = standby.logMark();
-            var answer = standby.sql("select pg_replica.reinit('" + standby.name() + "'), pg_sleep(0.2)").values().getFirst();
-            assertThat(answer).as("its server restarts for it").startsWith(standby.name() + " takes a new copy of the data");
+            var answer = standby.sql("select pg_replica.reinit('" + standby.name() + "'), pg_sleep(0.2)").values()
+                    .getFirst();
+            assertThat(answer).as("its server restarts for it")
+                    .startsWith(standby.name() + " takes a new copy of the data");
             standby.awaitLog("] following " + primary.name(), asked, Cluster.WHOLE_LIMIT);
             cluster.awaitWhole();
             assertThat(Checks.dataFileIdentity(standby)).as("its files are others").isNotEqualTo(files);
             Checks.allNodesIdentical(cluster);
-            assertThatThrownBy(() -> ask(standby, "reinit('" + primary.name() + "')")).hasMessageContaining("it is the primary");
+            assertThatThrownBy(() -> ask(standby, "reinit('" + primary.name() + "')"))
+                    .hasMessageContaining("it is the primary");
         });
     }
 
-    /** While clients write a server goes for good, and a new one of its name comes. Here the lists of the others change, too. */
-    @Test @Guards({P2, P11})
+    /**
+     * While clients write a server goes for good, and a new one of its name comes. Here the lists of the others change,
+     * too.
+     */
+    @Test
+    @Guards({P2, P11})
     void aServerIsTakenOutAndAnotherTakenIn() {
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole();
@@ -120,21 +141,25 @@ class OperatorsTest {
             var leaving = cluster.others(cluster.awaitPrimary()).getLast();
             var staying = cluster.others(leaving);
             var writer = cluster.startWriter().awaitRows(50);
-            assertThat(ask(leaving, "remove_node('" + leaving.name() + "')")).isEqualTo(leaving.name() + " is not of the cluster any more");
+            assertThat(ask(leaving, "remove_node('" + leaving.name() + "')"))
+                    .isEqualTo(leaving.name() + " is not of the cluster any more");
             Await.condition("it streams no more", Cluster.PRIMARY_LIMIT, () -> leaving
                     .sql("select state from pg_replica.status()").single().equals("removed"), cluster::describe);
             leaving.stop();
             for (var node : staying) restartListing(cluster, node, staying);
             writer.awaitRows(50);
             assertThat(staying.getFirst().sql("select count(*) from pg_replica.members()").single()).isEqualTo("2");
-            Await.condition("nobody keeps a slot for it", Cluster.PRIMARY_LIMIT, () -> staying.stream().allMatch(node ->
-                    node.sql("select count(*) from pg_replication_slots").single().equals("1")), cluster::describe);
+            Await.condition("nobody keeps a slot for it", Cluster.PRIMARY_LIMIT,
+                    () -> staying.stream().allMatch(
+                            node -> node.sql("select count(*) from pg_replication_slots").single().equals("1")),
+                    cluster::describe);
 
             leaving.wipeData();
             leaving.wipeState();
             leaving.start();
             for (var node : staying) restartListing(cluster, node, all);
-            assertThat(ask(staying.getFirst(), "add_node('" + leaving.name() + "')")).isEqualTo(leaving.name() + " may join the cluster");
+            assertThat(ask(staying.getFirst(), "add_node('" + leaving.name() + "')"))
+                    .isEqualTo(leaving.name() + " may join the cluster");
             cluster.awaitWhole();
             writer.awaitRows(50).stop();
             Checks.allNodesIdentical(cluster);
@@ -142,7 +167,9 @@ class OperatorsTest {
     }
 
     /** While clients write, with new lists everywhere, as release 1.0.0 needs them. Here its port is another one. */
-    @Test @Guards({P2, P11}) @Tag("long")
+    @Test
+    @Guards({P2, P11})
+    @Tag("long")
     void aServerMovesToAnotherAddress() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
@@ -173,7 +200,9 @@ class OperatorsTest {
     }
 
     /** It was taken off the lists first, and counts for every majority until it is taken out. */
-    @Test @Guards(P11) @Tag("long")
+    @Test
+    @Guards(P11)
+    @Tag("long")
     void aServerThatIsOnNoListAnyMoreCanBeTakenOut() {
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole();
@@ -182,32 +211,42 @@ class OperatorsTest {
             gone.stop();
             for (var node : staying) restartListing(cluster, node, staying);
             var asked = staying.getFirst();
-            var missing = "select string_agg(node, ', ') from pg_replica.members() where voter and state = 'unreachable'";
+            var missing = "select string_agg(node, ', ') from pg_replica.members() where voter and state = "
+                    + "'unreachable'";
             assertThat(asked.sql(missing).single()).isEqualTo(gone.name());
-            assertThat(ask(asked, "remove_node('" + gone.name() + "')")).isEqualTo(gone.name() + " is not of the cluster any more");
-            Await.condition("it counts no more", Cluster.PRIMARY_LIMIT, () -> asked.sql(missing).single() == null, cluster::describe);
+            assertThat(ask(asked, "remove_node('" + gone.name() + "')"))
+                    .isEqualTo(gone.name() + " is not of the cluster any more");
+            Await.condition("it counts no more", Cluster.PRIMARY_LIMIT, () -> asked.sql(missing).single() == null,
+                    cluster::describe);
         }
     }
 
-    /** As docs/troubleshooting.md says it: one of three is left, and the other two come back although they were given up. */
-    @Test @Guards({P2, P3, P8})
+    /**
+     * As docs/troubleshooting.md says it: one of three is left, and the other two come back although they were given
+     * up.
+     */
+    @Test
+    @Guards({P2, P3, P8})
     void aSurvivorGoesOnAlone() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").start()) {
             cluster.awaitWhole();
             var lost = cluster.awaitPrimary();
             var survivor = cluster.others(lost).getFirst();
             var other = cluster.others(lost).getLast();
-            assertThatThrownBy(() -> ask(survivor, "force_new_cluster(true)")).hasMessageContaining("a majority is there");
+            assertThatThrownBy(() -> ask(survivor, "force_new_cluster(true)"))
+                    .hasMessageContaining("a majority is there");
             var writer = cluster.startWriter().awaitRows(50);
             writer.stop();
             other.kill();
             lost.kill();
-            Await.condition("nobody else was heard lately", Cluster.PRIMARY_LIMIT, () -> canGoOnAlone(survivor), cluster::describe);
+            Await.condition("nobody else was heard lately", Cluster.PRIMARY_LIMIT, () -> canGoOnAlone(survivor),
+                    cluster::describe);
             assertThat(ask(survivor, "force_new_cluster()")).contains("would go on alone");
             assertThat(ask(survivor, "force_new_cluster(true)")).contains("goes on alone");
 
             Await.condition("it is the primary, and waits for a standby", Cluster.PRIMARY_LIMIT, () -> survivor
-                    .sql("select fence_reason from pg_replica.status()").single().contains("no quorum of standbys streams yet"), cluster::describe);
+                    .sql("select fence_reason from pg_replica.status()").single()
+                    .contains("no quorum of standbys streams yet"), cluster::describe);
             survivor.reconfigure(Map.of("pg_replica.sync_mode", "off"));
             survivor.sql("select pg_reload_conf()");
             assertThat(cluster.awaitPrimary()).isEqualTo(survivor);
@@ -215,8 +254,10 @@ class OperatorsTest {
             lost.start();
             other.start();
             for (var node : List.of(lost, other)) {
-                Await.condition(node + " knows that it was given up", Cluster.PRIMARY_LIMIT, () -> node.status().extension()
-                        .filter(told -> told.reason().contains("went on without this node")).isPresent(), cluster::describe);
+                Await.condition(node + " knows that it was given up", Cluster.PRIMARY_LIMIT,
+                        () -> node.status().extension()
+                                .filter(told -> told.reason().contains("went on without this node")).isPresent(),
+                        cluster::describe);
             }
             assertThat(cluster.nodes().stream().filter(node -> Checks.awaitStatus(node).isWritable()))
                     .containsExactly(survivor);
@@ -253,7 +294,8 @@ class OperatorsTest {
     }
 
     private static void restartListing(Cluster cluster, Node node, List<Node> listed) {
-        node.reconfigure(Map.of("pg_replica.nodes", String.join(",", listed.stream().map(one -> one.spec().listed()).toList())));
+        node.reconfigure(
+                Map.of("pg_replica.nodes", String.join(",", listed.stream().map(one -> one.spec().listed()).toList())));
         node.restart();
         cluster.awaitPrimary();
         Await.condition(node + " is in its place", Cluster.WHOLE_LIMIT, () -> node.status().extension()

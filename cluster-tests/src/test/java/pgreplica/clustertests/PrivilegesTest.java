@@ -29,7 +29,9 @@ class PrivilegesTest {
             "reinit('n1')", "remove_node('n1')", "add_node('n1')", "force_new_cluster()", "restart()",
             "follow_cluster()", "promote_cluster()");
 
-    @Test @Guards(P12) @Timeout(120)
+    @Test
+    @Guards(P12)
+    @Timeout(120)
     void monitorsReadAndNobodyActsWhoWasNotGrantedIt() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(1).start()) {
             cluster.prepareLedger();
@@ -41,7 +43,8 @@ class PrivilegesTest {
                 assertThat(ask(node, "watching", function).values()).as(function + " for a monitor").isNotEmpty();
             }
             for (var function : ACTING) refused(node, "watching", function);
-            assertThatThrownBy(() -> ask(node, "acting", "failover()")).hasMessageContaining("no standby can take over");
+            assertThatThrownBy(() -> ask(node, "acting", "failover()"))
+                    .hasMessageContaining("no standby can take over");
         }
     }
 

@@ -35,7 +35,8 @@ class QuorumCommitTest {
     private static final String TERMINATE = "select pg_terminate_backend(%d)";
 
     /** Postgres itself would answer "COMMIT" with a warning (lesson 2). */
-    @Test @Guards(P3)
+    @Test
+    @Guards(P3)
     void aWaitThatIsCutShortIsNeverAcknowledged() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();
@@ -47,7 +48,8 @@ class QuorumCommitTest {
                 for (var end : List.of(CANCEL, TERMINATE)) {
                     var name = "'" + strength + end.hashCode() + "'";
                     neverAnswered(primary, strength, "insert into t values (1)", end);
-                    neverAnswered(primary, strength, "begin; insert into t values (2); prepare transaction " + name, end);
+                    neverAnswered(primary, strength, "begin; insert into t values (2); prepare transaction " + name,
+                            end);
                     neverAnswered(primary, strength, "commit prepared " + name, end);
                     neverAnswered(primary, strength, "begin; insert into t values (3); commit; select 1", end);
                     neverAnswered(primary, strength, "set pre_commit_writer.table_name = 't'", end);
@@ -61,8 +63,11 @@ class QuorumCommitTest {
         }
     }
 
-    /** Senders of a NOTIFY commit one after the other. Who waits for its turn has nothing yet that could not be undone. */
-    @Test @Guards(P3)
+    /**
+     * Senders of a NOTIFY commit one after the other. Who waits for its turn has nothing yet that could not be undone.
+     */
+    @Test
+    @Guards(P3)
     void aCommitBehindOneThatWaitsCanBeCancelled() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();
@@ -80,7 +85,8 @@ class QuorumCommitTest {
     }
 
     /** A session may want less. It gets what the cluster promises, and its own setting back. */
-    @Test @Guards(P3)
+    @Test
+    @Guards(P3)
     void aWeakerCommitIsRaisedForItsTransactionOnly() throws Exception {
         try (var cluster = quorum(); var session = Session.open(cluster.awaitPrimary().superuser("app"), LIMIT)) {
             var primary = cluster.awaitPrimary();
@@ -106,7 +112,8 @@ class QuorumCommitTest {
     }
 
     /** A standby that has started alone may hold what no quorum has. */
-    @Test @Guards(P3)
+    @Test
+    @Guards(P3)
     void nobodyReadsWhatTheClusterHasNotConfirmed() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();
@@ -130,7 +137,8 @@ class QuorumCommitTest {
     }
 
     /** Whoever gave up and tries again would take one session after the other, until nobody can read. */
-    @Test @Guards({P3, P11})
+    @Test
+    @Guards({P3, P11})
     void commitsThatWaitLeaveSessionsForReaders() throws Exception {
         try (var cluster = quorum(Map.of("wal_receiver_status_interval", "0"))) {
             var primary = cluster.awaitPrimary();
@@ -165,7 +173,8 @@ class QuorumCommitTest {
     }
 
     /** Changed while the cluster runs, and brought back when somebody changes what is the cluster's. */
-    @Test @Guards(P3)
+    @Test
+    @Guards(P3)
     void theSettingFollowsTheMode() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();
@@ -230,8 +239,10 @@ class QuorumCommitTest {
         try (var session = Session.open(primary.superuser("app"), LIMIT)) {
             session.query("set synchronous_commit = " + strength, LIMIT);
             var answer = CompletableFuture.supplyAsync(() -> answerTo(session, statement));
-            Await.condition(statement + " waits for a standby", LIMIT, () -> primary.sql("select count(*) from pg_stat_activity "
-                    + "where wait_event = 'SyncRep' and pid = " + session.backendPid()).single().equals("1"), primary::describe);
+            Await.condition(statement + " waits for a standby", LIMIT,
+                    () -> primary.sql("select count(*) from pg_stat_activity "
+                            + "where wait_event = 'SyncRep' and pid = " + session.backendPid()).single().equals("1"),
+                    primary::describe);
             assertThat(answer).isNotDone();
             primary.sql(end.formatted(session.backendPid()));
             assertThat(answer.get()).as("%s, synchronous_commit = %s, %s", statement, strength, end)
@@ -275,7 +286,8 @@ class QuorumCommitTest {
     private static void refused(String sqlState, Target target, String statement) throws Exception {
         try (var session = Session.open(target, LIMIT)) {
             assertThatThrownBy(() -> session.query(statement, LIMIT)).as(statement)
-                    .isInstanceOfSatisfying(SqlFailure.class, failure -> assertThat(failure.sqlState()).isEqualTo(sqlState));
+                    .isInstanceOfSatisfying(SqlFailure.class,
+                            failure -> assertThat(failure.sqlState()).isEqualTo(sqlState));
         }
     }
 

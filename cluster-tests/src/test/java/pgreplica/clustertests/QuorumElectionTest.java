@@ -22,18 +22,22 @@ import pgreplica.harness.run.Account;
 import pgreplica.harness.run.ProcessTable;
 
 /** Whoever confirmed a commit has it, and an election finds it there. */
-@Tag("cluster") @Tag("quorum")
+@Tag("cluster")
+@Tag("quorum")
 @Timeout(300)
 class QuorumElectionTest {
 
     /** One standby alone confirmed: it is promoted, also as the slowest, the lowest in priority, or after a restart. */
-    @ParameterizedTest @Guards({P3, P11})
+    @ParameterizedTest
+    @Guards({P3, P11})
     @CsvSource({"0, lowest", "1, restarted"})
     void theStandbyThatConfirmedIsPromoted(int which, String how) {
         loseAllBut(which, how);
     }
 
-    @ParameterizedTest @Guards({P3, P11}) @Tag("long")
+    @ParameterizedTest
+    @Guards({P3, P11})
+    @Tag("long")
     @CsvSource({"0, plain", "1, plain", "1, lowest", "0, slowest"})
     void theStandbyThatConfirmedIsPromotedWhicheverItIs(int which, String how) {
         loseAllBut(which, how);
@@ -83,7 +87,9 @@ class QuorumElectionTest {
     }
 
     /** The primary and one of the two that confirmed are lost at once. */
-    @Test @Guards({P3, P11}) @Tag("long")
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
     void fiveNodesLoseTwo() {
         try (var cluster = Quorums.of(5).start()) {
             var primary = cluster.awaitPrimary();
@@ -106,10 +112,12 @@ class QuorumElectionTest {
     }
 
     /**
-     * A timeline that was begun, and served nobody, is no history: the node that was left with the commit is chosen, not
-     * the one that never had it (A2).
+     * A timeline that was begun, and served nobody, is no history: the node that was left with the commit is chosen,
+     * not the one that never had it (A2).
      */
-    @Test @Guards({P3, P11}) @Tag("long")
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
     void aPromotionThatReachedNobodyDoesNotOutrankTheCommit() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {
@@ -146,7 +154,9 @@ class QuorumElectionTest {
      * The standby that has most was given up by an operator's word, and comes back with WAL that is past everything the
      * new primary has: its position is a larger number, and confirms nothing (A1).
      */
-    @Test @Guards({P3, P11}) @Tag("long")
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
     void aDivergedStandbyConfirmsNothing() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -177,7 +187,8 @@ class QuorumElectionTest {
             n2.kill();
             ProcessTable.signal("CONT", n1.processesTitled("walreceiver"));
             var next = cluster.awaitPrimaryOtherThan(n2);
-            assertThat(next.sql("app", "select count(*) from ledger where node = 'after the loss'").single()).isEqualTo("1");
+            assertThat(next.sql("app", "select count(*) from ledger where node = 'after the loss'").single())
+                    .isEqualTo("1");
             n2.start();
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);

@@ -21,11 +21,13 @@ import pgreplica.harness.Writer;
 import pgreplica.harness.run.Account;
 
 /** Whom commits wait for, and whom elections ask, are the same nodes after every step. */
-@Tag("cluster") @Tag("quorum")
+@Tag("cluster")
+@Tag("quorum")
 @Timeout(300)
 class QuorumMembersTest {
 
-    @Test @Guards({P3, P7})
+    @Test
+    @Guards({P3, P7})
     void bothQuorumsNameTheSameNodesAfterEveryStep() {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -68,8 +70,12 @@ class QuorumMembersTest {
         }
     }
 
-    /** One forgot its cluster and is admitted anew, the other confirms nothing: two voters wait for one all the same. */
-    @Test @Guards({P3, P11}) @Tag("long")
+    /**
+     * One forgot its cluster and is admitted anew, the other confirms nothing: two voters wait for one all the same.
+     */
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
     void whoIsAdmittedAnewIsNoReasonToWaitForNobody() {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -98,11 +104,14 @@ class QuorumMembersTest {
     }
 
     /** In every order, while clients write; and what was promised in a synchronous mode is kept. */
-    @Test @Guards({P3, P11}) @Tag("long")
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
     void theModeIsChangedUnderLoad() {
         try (var cluster = Cluster.of(3).start()) {
             var writer = cluster.startWriter(Writer.Options.following(cluster.nodes()).connections(4)).awaitRows(50);
-            for (var mode : List.of("quorum", "off", "quorum_available", "quorum", "quorum_available", "off", "quorum")) {
+            for (var mode : List.of("quorum", "off", "quorum_available", "quorum", "quorum_available", "off",
+                    "quorum")) {
                 Quorums.reconfigure(cluster, Map.of("pg_replica.sync_mode", mode));
                 var primary = cluster.awaitPrimary();
                 if (mode.equals("off")) {
@@ -130,7 +139,9 @@ class QuorumMembersTest {
     }
 
     /** How many standbys a commit waits for, up and down under load; two of five nodes may be lost after any of it. */
-    @Test @Guards({P3, P11}) @Tag("long")
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
     void theNumberOfStandbysIsChangedUnderLoad() {
         try (var cluster = Quorums.of(5).start()) {
             var primary = cluster.awaitPrimary();
@@ -156,7 +167,9 @@ class QuorumMembersTest {
     }
 
     /** One streams and cannot vote, the other votes and cannot stream: together they are enough. */
-    @Test @Guards({P3, P11}) @Tag("long")
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
     void dataLinkAndControlLinkMayFailSeparately() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).set("wal_receiver_timeout", "3s").namespaces().start()) {
@@ -170,7 +183,8 @@ class QuorumMembersTest {
             writer.awaitRows(100);
             Await.condition("n1 says who is not heard", Quorums.LIMIT, () -> state(n1, streams).equals("unreachable"),
                     cluster::describe);
-            Await.condition(votes + " says that it cannot stream", Quorums.LIMIT, () -> !state(votes, votes).equals("streaming"),
+            Await.condition(votes + " says that it cannot stream", Quorums.LIMIT,
+                    () -> !state(votes, votes).equals("streaming"),
                     cluster::describe);
             cluster.heal();
             cluster.awaitWhole();
@@ -181,8 +195,11 @@ class QuorumMembersTest {
         }
     }
 
-    /** Nobody can stream from the primary, everybody hears it: another node takes over that the others can stream from. */
-    @Test @Guards({P3, P11})
+    /**
+     * Nobody can stream from the primary, everybody hears it: another node takes over that the others can stream from.
+     */
+    @Test
+    @Guards({P3, P11})
     void aPrimaryThatNobodyCanStreamFromHandsOver() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {
@@ -190,8 +207,10 @@ class QuorumMembersTest {
             Quorums.awaitOneMind(cluster, 1, cluster.others(n1));
             var writer = cluster.startWriter().awaitRows(50);
             long cut = cluster.cutData(n1);
-            Await.condition("status() says that commits wait", Quorums.LIMIT, () -> Quorums.syncState(n1).contains("commits wait")
-                    || n1.status().role() != NodeStatus.Role.PRIMARY, cluster::describe);
+            Await.condition("status() says that commits wait", Quorums.LIMIT,
+                    () -> Quorums.syncState(n1).contains("commits wait")
+                            || n1.status().role() != NodeStatus.Role.PRIMARY,
+                    cluster::describe);
             var promoted = cluster.awaitPrimaryOtherThan(n1);
             writer.awaitRowAfter(cut, node -> node.equals(promoted.name()), Quorums.LIMIT);
             cluster.heal();
@@ -202,8 +221,11 @@ class QuorumMembersTest {
         }
     }
 
-    /** Without standbys quorum waits for them; quorum_available says so and goes on, and waits again when they are back. */
-    @Test @Guards({P3, P11})
+    /**
+     * Without standbys quorum waits for them; quorum_available says so and goes on, and waits again when they are back.
+     */
+    @Test
+    @Guards({P3, P11})
     void onlyTheAvailableModeGoesOnWithoutStandbys() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).syncMode("quorum_available").namespaces().start()) {
@@ -227,15 +249,19 @@ class QuorumMembersTest {
         }
     }
 
-    /** Two nodes with data and a witness: the survivor with the data is elected, and serves when it has a standby again. */
-    @Test @Guards({P3, P11})
+    /**
+     * Two nodes with data and a witness: the survivor with the data is elected, and serves when it has a standby again.
+     */
+    @Test
+    @Guards({P3, P11})
     void aWitnessVotesAndHoldsNoData() {
         try (var cluster = Quorums.of(3).create()) {
             var witness = cluster.node("n3");
             witness.reconfigure(Map.of("pg_replica.witness", "on"));
             cluster.startAll();
             var primary = cluster.awaitPrimary();
-            var standby = cluster.nodes().stream().filter(node -> node != primary && node != witness).findFirst().orElseThrow();
+            var standby = cluster.nodes().stream().filter(node -> node != primary && node != witness).findFirst()
+                    .orElseThrow();
             standby.awaitStreaming(Cluster.WHOLE_LIMIT);
             cluster.prepareLedger();
             Await.condition("the quorum is the standby", Quorums.LIMIT, () -> Quorums.named(Quorums.setting(primary))

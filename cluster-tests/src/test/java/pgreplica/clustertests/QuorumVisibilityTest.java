@@ -23,14 +23,16 @@ import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
 /** A commit that no quorum has may still be lost, so nobody may see it. */
-@Tag("cluster") @Tag("quorum")
+@Tag("cluster")
+@Tag("quorum")
 @Timeout(240)
 class QuorumVisibilityTest {
     private static final Duration LIMIT = Duration.ofSeconds(5);
     private static final Duration WATCH = Duration.ofSeconds(4);
 
     /** The primary alone has it, restarts, and is elected again: still nobody sees it until a standby has it. */
-    @Test @Guards(P3)
+    @Test
+    @Guards(P3)
     void aRestartedPrimaryShowsNothingUnconfirmed() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {
@@ -60,7 +62,8 @@ class QuorumVisibilityTest {
     }
 
     /** Its client is gone, the primary lives on: what is not confirmed stays out of sight. */
-    @Test @Guards(P3)
+    @Test
+    @Guards(P3)
     void aWaitThatWasGivenUpShowsNothingUnconfirmed() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -75,14 +78,20 @@ class QuorumVisibilityTest {
                         cluster::describe);
                 cluster.others(n1).forEach(Quorums::thaw);
                 commit.await();
-                Await.condition("the commit is visible when it is confirmed", Quorums.LIMIT, () -> sees(n1), cluster::describe);
+                Await.condition("the commit is visible when it is confirmed", Quorums.LIMIT, () -> sees(n1),
+                        cluster::describe);
                 n1.sql("app", "delete from doubted");
             }
         }
     }
 
-    /** A time limit inside of a DO block is the only one that meets a commit; what it gives up is in doubt like the rest. */
-    @Test @Guards(P3) @Tag("long")
+    /**
+     * A time limit inside of a DO block is the only one that meets a commit; what it gives up is in doubt like the
+     * rest.
+     */
+    @Test
+    @Guards(P3)
+    @Tag("long")
     void aWaitThatRanOutOfTimeShowsNothingUnconfirmed() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -93,14 +102,18 @@ class QuorumVisibilityTest {
             Quorums.stopReceiving(cluster.others(n1).toArray(Node[]::new));
             var commit = SentStatement.send(n1, session, "do $$ begin insert into doubted values (1); commit; end $$");
             assertThat(commit.await()).isEqualTo(SentStatement.Outcome.UNKNOWN);
-            Await.staysTrue("nobody sees what no standby has", Duration.ofSeconds(2), () -> !sees(n1), cluster::describe);
+            Await.staysTrue("nobody sees what no standby has", Duration.ofSeconds(2), () -> !sees(n1),
+                    cluster::describe);
             cluster.others(n1).forEach(Quorums::thaw);
-            Await.condition("the commit is visible when it is confirmed", Quorums.LIMIT, () -> sees(n1), cluster::describe);
+            Await.condition("the commit is visible when it is confirmed", Quorums.LIMIT, () -> sees(n1),
+                    cluster::describe);
         }
     }
 
     /** An operator's stop is not held up for ever by a commit that nobody confirms, and does not show it either. */
-    @Test @Guards({P3, P11}) @Tag("long")
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
     void aFastStopLeavesWhatWaitsInDoubt() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -119,7 +132,8 @@ class QuorumVisibilityTest {
     }
 
     /** A deposed primary stops at once, so that nothing that waits is let go. */
-    @Test @Guards({P3, P7})
+    @Test
+    @Guards({P3, P7})
     void aDeposedPrimaryReleasesNothing() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {

@@ -29,8 +29,8 @@ final class Quorums {
     }
 
     /**
-     * A cut loses no WAL that is on the way: the primary's kernel sends it again and again, also when the primary is dead,
-     * until it has arrived or nobody is there to take it.
+     * A cut loses no WAL that is on the way: the primary's kernel sends it again and again, also when the primary is
+     * dead, until it has arrived or nobody is there to take it.
      */
     static void endReceiving(Node standby) {
         var receivers = standby.processesTitled("walreceiver");
@@ -63,7 +63,8 @@ final class Quorums {
      */
     static void awaitOneMind(Cluster cluster, int k, List<Node> standbys) {
         Await.condition("both quorums are ANY " + k + " of " + standbys, LIMIT, () -> isOneMind(cluster, k, standbys),
-                () -> cluster.nodes().stream().map(node -> node + ": " + syncState(node)).toList() + "\n" + cluster.describe());
+                () -> cluster.nodes().stream().map(node -> node + ": " + syncState(node)).toList() + "\n"
+                        + cluster.describe());
     }
 
     private static boolean isOneMind(Cluster cluster, int k, List<Node> standbys) {
@@ -71,8 +72,9 @@ final class Quorums {
         if (primary.isEmpty()) return false;
         var expected = new TreeSet<>(standbys.stream().map(Node::name).toList());
         var setting = setting(primary.get());
-        var counted = new TreeSet<>(primary.get().sql("select application_name from pg_stat_replication where sync_state = 'quorum'")
-                .column(0));
+        var counted = new TreeSet<>(
+                primary.get().sql("select application_name from pg_stat_replication where sync_state = 'quorum'")
+                        .column(0));
         boolean told = cluster.nodes().stream().filter(node -> node.status().server().isPresent())
                 .allMatch(node -> syncState(node).equals(setting));
         return told && setting.startsWith("ANY " + k + " (") && named(setting).equals(expected)
@@ -95,6 +97,7 @@ final class Quorums {
     }
 
     static void thaw(Node... nodes) {
-        for (var node : nodes) ProcessTable.signal("CONT", node.processes().stream().map(ProcessTable.Entry::pid).toList());
+        for (var node : nodes)
+            ProcessTable.signal("CONT", node.processes().stream().map(ProcessTable.Entry::pid).toList());
     }
 }

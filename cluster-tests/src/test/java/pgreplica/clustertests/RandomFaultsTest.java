@@ -27,17 +27,28 @@ class RandomFaultsTest {
     private static final String VERSION = System.getenv().getOrDefault("PGREPLICA_PG", "15");
 
     /** What is lost had not reached the survivors, by the positions that history() shows; all else holds as ever. */
-    @Test @Guards({P2, P4, P5, P7, P11}) @Timeout(300) @Tag("long")
+    @Test
+    @Guards({P2, P4, P5, P7, P11})
+    @Timeout(300)
+    @Tag("long")
     void inAsyncModeTheLossIsWithinWhatHistoryShows(@TempDir Path directory) throws IOException {
         run(3, "off", Duration.ofSeconds(45), directory);
     }
 
-    @Test @Tag("quorum") @Guards({P2, P3, P5, P7, P11}) @Timeout(400) @Tag("long")
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P5, P7, P11})
+    @Timeout(400)
+    @Tag("long")
     void inQuorumModeNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
         run(3, "quorum", Duration.ofSeconds(100), directory);
     }
 
-    @Test @Tag("quorum") @Guards({P2, P3, P5, P7, P11}) @Timeout(400) @Tag("long")
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P5, P7, P11})
+    @Timeout(400)
+    @Tag("long")
     void inQuorumModeOnFiveNodesNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
         run(5, "quorum", Duration.ofSeconds(50), directory);
     }

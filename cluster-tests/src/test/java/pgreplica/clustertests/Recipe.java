@@ -25,10 +25,13 @@ record Recipe(List<Step> steps) {
 
     /** The blocks of commands below this heading, in their order. */
     static List<Recipe> in(String page, String heading) throws IOException {
-        return blocksIn(page, heading).stream().map(lines -> new Recipe(lines.stream().map(Recipe::step).toList())).toList();
+        return blocksIn(page, heading).stream().map(lines -> new Recipe(lines.stream().map(Recipe::step).toList()))
+                .toList();
     }
 
-    /** What stands for itself below this heading: commands, SQL, settings. A command that ends with a backslash goes on. */
+    /**
+     * What stands for itself below this heading: commands, SQL, settings. A command that ends with a backslash goes on.
+     */
     static List<List<String>> blocksIn(String page, String heading) throws IOException {
         var blocks = new ArrayList<List<String>>();
         var text = Files.readString(Path.of(System.getProperty("user.dir")).resolveSibling("docs").resolve(page));
@@ -56,7 +59,8 @@ record Recipe(List<Step> steps) {
     /** With what an operator writes in the place of an example, which must be there. */
     Recipe with(String example, String own) {
         assertThat(steps).as("an example of " + own).anyMatch(step -> step.command().contains(example));
-        return new Recipe(steps.stream().map(step -> new Step(step.command().replace(example, own), step.until())).toList());
+        return new Recipe(
+                steps.stream().map(step -> new Step(step.command().replace(example, own), step.until())).toList());
     }
 
     private static Step step(String line) {
@@ -72,14 +76,16 @@ record Recipe(List<Step> steps) {
                         .matches(Exec.Result::ok, "succeeds");
             } else {
                 Await.condition(step.command() + " says " + step.until().get() + " on " + node, Cluster.WHOLE_LIMIT,
-                        () -> run(cluster, node, step.command()).output().strip().equals(step.until().get()), node::describe);
+                        () -> run(cluster, node, step.command()).output().strip().equals(step.until().get()),
+                        node::describe);
             }
         }
     }
 
     private static Exec.Result run(Cluster cluster, Node node, String command) {
         var psql = Path.of(node.program("psql"));
-        var surroundings = Map.of("PATH", psql.getParent() + ":" + System.getenv("PATH"), "PGDATA", node.files().data().toString(),
+        var surroundings = Map.of("PATH", psql.getParent() + ":" + System.getenv("PATH"), "PGDATA",
+                node.files().data().toString(),
                 "PGHOST", node.files().socket().toString(), "PGPORT", String.valueOf(node.spec().port()),
                 "PGUSER", node.superuser("postgres").user(), "PGDATABASE", "postgres");
         // What the server itself says belongs into its log.

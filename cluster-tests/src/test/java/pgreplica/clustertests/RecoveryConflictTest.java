@@ -26,7 +26,8 @@ class RecoveryConflictTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     /** One of the standbys is promoted, the other one is needed by it, and both wait for reports that have no end. */
-    @Test @Guards({P3, P11})
+    @Test
+    @Guards({P3, P11})
     void reportsDoNotHoldUpAFailover() throws IOException, SqlFailure {
         try (var cluster = waiting(Quorums.of(3)).set("recovery_min_apply_delay", "1h").start()) {
             cluster.prepareLedger();
@@ -42,12 +43,14 @@ class RecoveryConflictTest {
         }
     }
 
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void theOperatorsDelayIsInForceAgainAfterAFailover() throws IOException, SqlFailure {
         try (var cluster = waiting(Cluster.of(3)).start()) {
             var former = cluster.awaitWhole().awaitPrimary();
             var promoted = failOverDuringReports(cluster, former);
-            var standby = cluster.others(former).stream().filter(node -> !node.name().equals(promoted.name())).findFirst()
+            var standby = cluster.others(former).stream().filter(node -> !node.name().equals(promoted.name()))
+                    .findFirst()
                     .orElseThrow().awaitStreaming(LIMIT);
             promoted.sql("app", "insert into reported select generate_series(1, 1000)");
             Checks.awaitReceived(standby, promoted);
@@ -104,7 +107,9 @@ class RecoveryConflictTest {
     }
 
     private static boolean conflicts(Node standby) {
-        return standby.sql("select coalesce(bool_or(wait_event = 'RecoveryConflictSnapshot' or wait_event_type = 'Lock'), false)"
-                + " from pg_stat_activity where backend_type = 'startup'").single().equals("t");
+        return standby.sql(
+                "select coalesce(bool_or(wait_event = 'RecoveryConflictSnapshot' or wait_event_type = 'Lock'), false)"
+                        + " from pg_stat_activity where backend_type = 'startup'")
+                .single().equals("t");
     }
 }

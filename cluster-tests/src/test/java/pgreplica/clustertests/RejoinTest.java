@@ -32,7 +32,10 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
-/** A node that has gone its own way comes back: by rewind if possible, by clone if not, and never by losing its data first. */
+/**
+ * A node that has gone its own way comes back: by rewind if possible, by clone if not, and never by losing its data
+ * first.
+ */
 @Tag("cluster")
 @Timeout(300)
 class RejoinTest {
@@ -44,7 +47,9 @@ class RejoinTest {
     private static final long RUNNING_TRANSACTIONS = 56;
 
     /** Three failovers later, and what is taken away from it can be looked for. */
-    @Test @Guards({P4, P7, P10, P11}) @Tag("essential")
+    @Test
+    @Guards({P4, P7, P10, P11})
+    @Tag("essential")
     void aDivergedPrimaryIsRewound() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -52,7 +57,8 @@ class RejoinTest {
             Checks.commitUnreplicated(former, 20);
             former.kill();
             var promoted = cluster.awaitPrimaryOtherThan(former);
-            var fork = promoted.sql("select fork_lsn from pg_replica.history() order by timeline desc limit 1").single();
+            var fork = promoted.sql("select fork_lsn from pg_replica.history() order by timeline desc limit 1")
+                    .single();
             cluster.startWriter().awaitRows(50).stop();
             for (int handover = 0; handover < 2; handover++) promoted = handOver(cluster, former, promoted);
             var older = keepOlderSets(former);
@@ -69,7 +75,8 @@ class RejoinTest {
     }
 
     private static Node handOver(Cluster cluster, Node absent, Node primary) {
-        cluster.others(primary).stream().filter(node -> node != absent).forEach(node -> node.awaitStreaming(Cluster.WHOLE_LIMIT));
+        cluster.others(primary).stream().filter(node -> node != absent)
+                .forEach(node -> node.awaitStreaming(Cluster.WHOLE_LIMIT));
         // A standby knows that it streams up to a fifth of a second before the primary has looked.
         Await.condition(primary + " takes a failover", Cluster.WHOLE_LIMIT, () -> accepts(primary), cluster::describe);
         return cluster.awaitPrimaryOtherThan(primary);
@@ -101,7 +108,8 @@ class RejoinTest {
     }
 
     /** Its commits are read back from there; the oldest set made room for it; log and check() name the place. */
-    private static void assertRewoundWalIsKept(Cluster cluster, Node node, String fork, List<Path> older) throws IOException {
+    private static void assertRewoundWalIsKept(Cluster cluster, Node node, String fork, List<Path> older)
+            throws IOException {
         List<Path> kept;
         try (var sets = Files.list(rewoundWal(node))) {
             kept = sets.sorted().toList();
@@ -109,8 +117,10 @@ class RejoinTest {
         assertThat(kept).hasSize(KEPT_SETS).containsAll(older.subList(1, KEPT_SETS)).doesNotContain(older.getFirst());
         var set = kept.stream().filter(path -> !older.contains(path)).findFirst().orElseThrow();
         // It ends with an error where the WAL ends.
-        var dump = Exec.attempt(cluster.blueprint().install().command("pg_waldump", "--path", set.toString(), "--timeline", "2",
-                "--start", fork, "--rmgr", "Transaction")).output();
+        var dump = Exec.attempt(
+                cluster.blueprint().install().command("pg_waldump", "--path", set.toString(), "--timeline", "2",
+                        "--start", fork, "--rmgr", "Transaction"))
+                .output();
         assertThat(dump.lines().filter(line -> line.contains("COMMIT")).count()).as("commits in\n" + dump)
                 .isGreaterThanOrEqualTo(20);
         assertThat(node.log()).contains("kept the rewound WAL in \"" + set + "\"");
@@ -119,10 +129,11 @@ class RejoinTest {
     }
 
     /**
-     * The WAL before its last checkpoint is gone, and pg_rewind needs it back to the checkpoint before the fork. What is
-     * there of the WAL behind the fork is kept, as before a rewind.
+     * The WAL before its last checkpoint is gone, and pg_rewind needs it back to the checkpoint before the fork. What
+     * is there of the WAL behind the fork is kept, as before a rewind.
      */
-    @Test @Guards({P4, P7, P11})
+    @Test
+    @Guards({P4, P7, P11})
     void withoutTheWalForARewindItIsCloned() throws IOException {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").start()) {
             var former = cluster.awaitPrimary();
@@ -139,7 +150,8 @@ class RejoinTest {
     }
 
     /** A rewind begins with the recovery from the crash, and here a file stands in its way. */
-    @Test @Guards({P4, P7, P11})
+    @Test
+    @Guards({P4, P7, P11})
     void whatDoesNotRecoverForARewindIsClonedAndItsCommitsAreKept() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -176,7 +188,8 @@ class RejoinTest {
      * pg_wal is a file system of its own, mounted there, which cannot be renamed; another directory is a symbolic link,
      * and the copy has a directory there.
      */
-    @Test @Guards({P7, P8, P11})
+    @Test
+    @Guards({P7, P8, P11})
     void withPartsOfItsDataElsewhereItIsRewoundAndCloned() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").create()) {
@@ -207,7 +220,8 @@ class RejoinTest {
     }
 
     /** What a rewind takes away is more than the state directory has room for, and the node's vote is there as well. */
-    @Test @Guards({P4, P10, P11})
+    @Test
+    @Guards({P4, P10, P11})
     void rewoundWalLeavesRoomForTheVote() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {
@@ -233,7 +247,8 @@ class RejoinTest {
     }
 
     /** Whose last record ended with a page: the next one will begin behind a header that is written with it. */
-    @Test @Guards({P7, P11})
+    @Test
+    @Guards({P7, P11})
     void anIdlePrimaryHasAllThatARewoundNodeNeeds() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -273,7 +288,8 @@ class RejoinTest {
      * Its server was ended in the middle of its work, so a rewind finishes the recovery first; neither a slot nor many
      * subscriptions must prevent that.
      */
-    @Test @Guards({P4, P7, P11})
+    @Test
+    @Guards({P4, P7, P11})
     void aNodeWithALogicalSlotIsRewound() {
         var settings = Cluster.of(3).set("wal_level", "logical").set("max_replication_slots", "20");
         if (settings.majorVersion() >= 18) settings.set("max_active_replication_origins", "20");
@@ -282,7 +298,8 @@ class RejoinTest {
             var files = Checks.dataFileIdentity(former);
             former.sql("select pg_create_logical_replication_slot('subscriber', 'pgoutput')");
             former.sql("select pg_replication_origin_create('publisher ' || i) from generate_series(1, 11) as i");
-            former.sql("select pg_replication_origin_advance('publisher ' || i, '0/1') from generate_series(1, 11) as i");
+            former.sql(
+                    "select pg_replication_origin_advance('publisher ' || i, '0/1') from generate_series(1, 11) as i");
             Checks.commitUnreplicated(former, 10);
             former.kill();
             cluster.awaitPrimaryOtherThan(former);
@@ -300,7 +317,8 @@ class RejoinTest {
     }
 
     /** The server that its data was to come from was taken out of the cluster while this one was down. */
-    @Test @Guards({P8, P11})
+    @Test
+    @Guards({P8, P11})
     void aCloneWhoseSourceIsNoNodeAnyMoreHasAnother() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var source = cluster.awaitPrimary();
@@ -319,7 +337,9 @@ class RejoinTest {
     }
 
     /** A node whose data directory was replaced by a fresh one clones the cluster's data. */
-    @Test @Guards({P7, P11}) @Tag("essential")
+    @Test
+    @Guards({P7, P11})
+    @Tag("essential")
     void aWipedNodeClones() throws Exception {
         SharedCluster.use(cluster -> {
             var standby = cluster.others(cluster.awaitPrimary()).getFirst();
@@ -335,8 +355,11 @@ class RejoinTest {
         });
     }
 
-    /** Its vote is the second of three: without it the last standby could not take over. Mended, it starts by itself. */
-    @Test @Guards(P11)
+    /**
+     * Its vote is the second of three: without it the last standby could not take over. Mended, it starts by itself.
+     */
+    @Test
+    @Guards(P11)
     void aNodeWhoseServerDoesNotStartVotes() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -357,7 +380,9 @@ class RejoinTest {
     }
 
     /** First only its slot is gone, then the WAL that it needs as well. */
-    @Test @Guards({P7, P10, P11}) @Tag("long")
+    @Test
+    @Guards({P7, P10, P11})
+    @Tag("long")
     void aNodeThatWasAwayForLongIsClonedOnlyIfItMust() {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").set("max_slot_wal_keep_size", "32MB").start()) {
             var primary = cluster.awaitPrimary();
@@ -382,7 +407,8 @@ class RejoinTest {
             }
             Await.condition("the WAL that " + node + " needs is gone", Cluster.WHOLE_LIMIT, () -> {
                 primary.sql("checkpoint");
-                return primary.sql("select min(name) > '" + needed + "' from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$'")
+                return primary
+                        .sql("select min(name) > '" + needed + "' from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$'")
                         .single().equals("t");
             }, primary::describe);
             primary.awaitLog("makes slot \"" + slot + "\" anew", mark, Cluster.WHOLE_LIMIT);
@@ -404,7 +430,8 @@ class RejoinTest {
     }
 
     /** It says so elsewhere, tries again less and less often, and needs nobody when there is space. */
-    @Test @Guards({P8, P10, P11})
+    @Test
+    @Guards({P8, P10, P11})
     void aCloneThatFindsTheDiskFullWaitsForSpace() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {
@@ -416,14 +443,17 @@ class RejoinTest {
                 cluster.others(cluster.nodes().getFirst()).getFirst().awaitStreaming(Cluster.WHOLE_LIMIT);
                 cluster.prepareLedger();
                 var primary = cluster.awaitPrimary();
-                Await.condition("three attempts", Cluster.WHOLE_LIMIT, () -> failures(node).size() >= 3, cluster::describe);
-                SlowWork.awaitReason(primary, node, "clone: waiting for the next attempt: pg_basebackup from node \"n1\" failed: ",
+                Await.condition("three attempts", Cluster.WHOLE_LIMIT, () -> failures(node).size() >= 3,
+                        cluster::describe);
+                SlowWork.awaitReason(primary, node,
+                        "clone: waiting for the next attempt: pg_basebackup from node \"n1\" failed: ",
                         cluster);
                 SlowWork.awaitReason(primary, node, "No space left on device", cluster);
                 assertThat(Checks.dataFileIdentity(node)).as("the old data").isEqualTo(files);
 
                 var failed = failures(node);
-                assertThat(failed.get(1) - failed.getFirst()).as("log lines of an attempt").isLessThan(LINES_OF_AN_ATTEMPT);
+                assertThat(failed.get(1) - failed.getFirst()).as("log lines of an attempt")
+                        .isLessThan(LINES_OF_AN_ATTEMPT);
                 assertThat(failed.get(2) - failed.get(1)).as("log lines of an attempt").isLessThan(LINES_OF_AN_ATTEMPT);
                 disk.free();
                 node.awaitStreaming(Cluster.WHOLE_LIMIT);
@@ -437,22 +467,26 @@ class RejoinTest {
     /** In which lines of the log. */
     private static List<Integer> failures(Node node) {
         var lines = node.log().lines().toList();
-        return IntStream.range(0, lines.size()).filter(i -> lines.get(i).contains("pg_basebackup from node \"n1\" failed")).boxed()
+        return IntStream.range(0, lines.size())
+                .filter(i -> lines.get(i).contains("pg_basebackup from node \"n1\" failed")).boxed()
                 .toList();
     }
 
     /** One second, two, four. */
     private static void assertPausesGrow(Node node) {
         var lines = node.log().lines().toList();
-        var times = failures(node).stream().map(line -> lines.get(line).substring(0, 23)).map(text ->
-                LocalDateTime.parse(text, DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss.SSS"))).toList();
+        var times = failures(node).stream().map(line -> lines.get(line).substring(0, 23))
+                .map(text -> LocalDateTime.parse(text, DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss.SSS")))
+                .toList();
         for (int i = 1; i < times.size(); i++) {
             assertThat(Duration.between(times.get(i - 1), times.get(i))).as("pause after attempt " + i)
                     .isGreaterThanOrEqualTo(Duration.ofSeconds(1L << (i - 1)));
         }
     }
 
-    @Test @Guards({P7, P8, P11}) @Tag("long")
+    @Test
+    @Guards({P7, P8, P11})
+    @Tag("long")
     void aCloneThatIsKilledAtAnyMomentIsTriedAgainAndTheOldDataIsThereMeanwhile() throws IOException {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").start()) {
             var former = cluster.awaitPrimary();
@@ -467,9 +501,11 @@ class RejoinTest {
             for (int attempt = 0; attempt < 8; attempt++) {
                 long until = System.nanoTime() + random.nextLong(100, 2500) * 1_000_000;
                 former.start();
-                Await.condition("the moment of the kill", Cluster.PRIMARY_LIMIT, () -> System.nanoTime() >= until, () -> "");
+                Await.condition("the moment of the kill", Cluster.PRIMARY_LIMIT, () -> System.nanoTime() >= until,
+                        () -> "");
                 former.kill();
-                assertThat(completeDataDirectories(cluster, former)).as("complete data directories, seed " + seed).isNotEmpty();
+                assertThat(completeDataDirectories(cluster, former)).as("complete data directories, seed " + seed)
+                        .isNotEmpty();
             }
             former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
             cluster.awaitWhole();

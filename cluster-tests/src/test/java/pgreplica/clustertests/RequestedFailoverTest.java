@@ -34,12 +34,14 @@ class RequestedFailoverTest {
               loop
                 used := (pg_current_wal_insert_lsn() - '0/0') % 8192;
                 exit when used = 24;
-                perform pg_logical_emit_message(false, '', repeat('x', case when used < 8000 then 8192 - used - 56 else 200 end));
+                perform pg_logical_emit_message(false, '', repeat('x',
+                    case when used < 8000 then 8192 - used - 56 else 200 end));
               end loop;
             end $$""";
 
     /** Asynchronous: what the standbys have not received would be lost, and the primary has no fault. */
-    @Test @Guards(P4)
+    @Test
+    @Guards(P4)
     void aPrimaryIsNotGivenUpForStandbysThatLackItsLastCommits() {
         try (var cluster = Cluster.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -62,10 +64,11 @@ class RequestedFailoverTest {
     }
 
     /**
-     * What no session waits for is flushed when the WAL writer comes to it, here in ten seconds. The image that a reader
-     * leaves (a hint bit) would have to be rewound if it were flushed later.
+     * What no session waits for is flushed when the WAL writer comes to it, here in ten seconds. The image that a
+     * reader leaves (a hint bit) would have to be rewound if it were flushed later.
      */
-    @Test @Guards(P4)
+    @Test
+    @Guards(P4)
     void whatNobodyWaitsForIsHandedOverAsWell() {
         try (var cluster = Cluster.of(3).set("wal_writer_delay", "10s").start()) {
             var former = cluster.awaitPrimary();
@@ -78,7 +81,8 @@ class RequestedFailoverTest {
                 long logged = former.logMark();
                 former.sql("select pg_replica.failover()");
                 var next = cluster.awaitPrimaryOtherThan(former);
-                assertThat(next.sql("select count(*) from unwaited where i = 0").single()).isEqualTo(Integer.toString(round));
+                assertThat(next.sql("select count(*) from unwaited where i = 0").single())
+                        .isEqualTo(Integer.toString(round));
                 cluster.awaitWhole();
                 assertThat(former.logSince(logged)).as("follows at once").doesNotContain("rewinding to ");
                 former = next;
@@ -87,7 +91,8 @@ class RequestedFailoverTest {
     }
 
     /** The next record will begin behind the header of a page that nobody has: nothing to wait for. */
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void walThatEndsWithAPageIsHandedOver() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -100,7 +105,10 @@ class RequestedFailoverTest {
     }
 
     /** It has less for a moment, and everything when it takes over. */
-    @ParameterizedTest @ValueSource(strings = {"off", "quorum"}) @Guards(P11) @Tag("long")
+    @ParameterizedTest
+    @ValueSource(strings = {"off", "quorum"})
+    @Guards(P11)
+    @Tag("long")
     void thePreferredStandbyTakesOver(String mode) {
         try (var cluster = Cluster.of(3).syncMode(mode).start()) {
             var n1 = cluster.awaitPrimary();
@@ -119,10 +127,11 @@ class RequestedFailoverTest {
     }
 
     /**
-     * Lessons 35, 37: a logical slot keeps WAL for nobody on the former primary, and nobody would know. A physical one is a copy
-     * there from now on.
+     * Lessons 35, 37: a logical slot keeps WAL for nobody on the former primary, and nobody would know. A physical one
+     * is a copy there from now on.
      */
-    @Test @Guards(P10)
+    @Test
+    @Guards(P10)
     void slotsOfOthersThatStayBehindAreNamed() throws IOException {
         try (var cluster = Cluster.of(3).set("wal_level", "logical").start()) {
             var former = cluster.awaitPrimary();
@@ -163,7 +172,8 @@ class RequestedFailoverTest {
     }
 
     private static boolean has(Node node, String slot) {
-        return node.sql("select count(*) from pg_replication_slots where slot_name = '" + slot + "'").single().equals("1");
+        return node.sql("select count(*) from pg_replication_slots where slot_name = '" + slot + "'").single()
+                .equals("1");
     }
 
     /** All WAL up to now, from where the last call ended. */
@@ -171,8 +181,9 @@ class RequestedFailoverTest {
         var end = node.sql("select pg_current_wal_lsn()").single();
         node.sql("select pg_logical_emit_message(false, '', 'behind it'), pg_switch_wal()");
         var server = node.superuser("postgres");
-        Exec.run(node.command("pg_receivewal", "-D", archive.toString(), "--slot=backup", "--endpos=" + end, "--no-loop",
-                "-h", server.host(), "-p", Integer.toString(server.port()), "-U", server.user()));
+        Exec.run(
+                node.command("pg_receivewal", "-D", archive.toString(), "--slot=backup", "--endpos=" + end, "--no-loop",
+                        "-h", server.host(), "-p", Integer.toString(server.port()), "-U", server.user()));
     }
 
     private static List<List<String>> slotsOfOthers(Node node) {

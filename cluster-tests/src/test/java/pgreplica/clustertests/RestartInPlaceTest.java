@@ -21,7 +21,9 @@ class RestartInPlaceTest {
     /** A log file, an inherited pipe: some descriptors differ between a first start and a restart, none with each. */
     private static final long SPARE_DESCRIPTORS = 4;
 
-    @Test @Guards(P10) @Timeout(900)
+    @Test
+    @Guards(P10)
+    @Timeout(900)
     void thirtyRestartsLeakNothing() {
         try (var cluster = Cluster.of(3).start()) {
             restart(cluster);

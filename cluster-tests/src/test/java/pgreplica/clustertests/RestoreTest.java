@@ -20,13 +20,18 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
-/** A table was dropped. The recipe of docs/backup.md brings the cluster back to the moment before, from a base backup and the archive. */
+/**
+ * A table was dropped. The recipe of docs/backup.md brings the cluster back to the moment before, from a base backup
+ * and the archive.
+ */
 @Tag("cluster")
 @Timeout(300)
 class RestoreTest {
     private static final String ARCHIVE = "../../archive";
 
-    @Test @Guards({P5, P7, P11}) @Tag("long")
+    @Test
+    @Guards({P5, P7, P11})
+    @Tag("long")
     void aClusterIsFoundedFromAPointInTime() throws IOException {
         try (var cluster = Quorums.of(3).configInside().set("archive_mode", "on")
                 .set("archive_command", "test ! -e " + ARCHIVE + "/%f && cp %p " + ARCHIVE + "/%f").create()) {
@@ -67,7 +72,8 @@ class RestoreTest {
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(first);
             assertThat(writer.acknowledgedButMissingFrom(first)).isEmpty();
             assertThat(timeline(first)).as("a number that nobody used").isGreaterThan(Integer.parseInt(newest, 16) + 1);
-            assertThat(first.sql("select string_agg(problem, '; ') from pg_replica.check() where not ok").single()).isNull();
+            assertThat(first.sql("select string_agg(problem, '; ') from pg_replica.check() where not ok").single())
+                    .isNull();
             cluster.startWriter().awaitRows(50).stop();
             Checks.allNodesIdentical(cluster);
         }
@@ -86,7 +92,8 @@ class RestoreTest {
     private static String archiveAll(Cluster cluster, Node primary, Path archive) {
         var segment = primary.sql("select pg_walfile_name(pg_switch_wal())").single();
         Await.condition(segment + " and all before it are archived", Quorums.LIMIT,
-                () -> Files.exists(archive.resolve(segment)) && cluster.nodes().stream().allMatch(RestoreTest::hasArchivedAll),
+                () -> Files.exists(archive.resolve(segment))
+                        && cluster.nodes().stream().allMatch(RestoreTest::hasArchivedAll),
                 cluster::describe);
         return segment.substring(0, 8);
     }

@@ -29,7 +29,9 @@ class RollingRestartTest {
     private static final double LONGEST_HANDOVER_MILLIS = 3_000;
 
     /** Each comes back with a setting that all others get later. */
-    @Test @Guards({P4, P11}) @Timeout(300)
+    @Test
+    @Guards({P4, P11})
+    @Timeout(300)
     void everyNodeRestartedUnderLoadLosesNothing() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -51,8 +53,13 @@ class RollingRestartTest {
         }
     }
 
-    /** Only one server has the higher setting when it becomes primary. Postgres stops replay on the others until they have it, too. */
-    @Test @Guards(P11) @Timeout(200)
+    /**
+     * Only one server has the higher setting when it becomes primary. Postgres stops replay on the others until they
+     * have it, too.
+     */
+    @Test
+    @Guards(P11)
+    @Timeout(200)
     void standbysWithLessRoomThanTheirPrimaryGoOnReplaying() {
         try (var cluster = Cluster.of(3).start()) {
             var raised = cluster.others(cluster.awaitPrimary()).getFirst();
@@ -63,7 +70,8 @@ class RollingRestartTest {
             Await.condition(raised + " is primary", Cluster.PRIMARY_LIMIT, raised::isWritable, cluster::describe);
             raised.sql("create table made_since ()");
             for (var standby : cluster.others(raised)) {
-                Await.condition(standby + " has the table", Cluster.PRIMARY_LIMIT, () -> hasTable(standby), cluster::describe);
+                Await.condition(standby + " has the table", Cluster.PRIMARY_LIMIT, () -> hasTable(standby),
+                        cluster::describe);
             }
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
@@ -71,7 +79,10 @@ class RollingRestartTest {
     }
 
     /** As docs/operations.md says it: only who starts as no standby notes in the WAL that less is needed. */
-    @Test @Guards(P11) @Timeout(200) @Tag("long")
+    @Test
+    @Guards(P11)
+    @Timeout(200)
+    @Tag("long")
     void aSettingThatStandbysNeedCanBeLowered() {
         try (var cluster = Cluster.of(3).set("max_connections", "150").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
@@ -102,8 +113,14 @@ class RollingRestartTest {
         }
     }
 
-    /** The recipe of docs/upgrades.md. Each server ends as one of the new programs, and none of them did before its turn. */
-    @Test @Guards({P4, P11}) @Timeout(300) @Tag("long")
+    /**
+     * The recipe of docs/upgrades.md. Each server ends as one of the new programs, and none of them did before its
+     * turn.
+     */
+    @Test
+    @Guards({P4, P11})
+    @Timeout(300)
+    @Tag("long")
     void aMinorUpgradeUnderLoadLosesNothing() throws IOException {
         try (var cluster = Cluster.of(3).configInside().create()) {
             cluster.nodes().forEach(node -> node.launchedBy(Habits.pgCtl(node)));
@@ -121,7 +138,8 @@ class RollingRestartTest {
                 assertThat(cluster.awaitPrimary().name()).as("it goes on").isEqualTo(primary.name());
                 writer.awaitRows(20);
             }
-            assertThat(cluster.nodes().stream().filter(RollingRestartTest::runsReplacedProgram)).containsExactly(primary);
+            assertThat(cluster.nodes().stream().filter(RollingRestartTest::runsReplacedProgram))
+                    .containsExactly(primary);
             recipes.getLast().followOn(cluster, primary);
 
             assertThat(cluster.nodes()).noneMatch(RollingRestartTest::runsReplacedProgram);
@@ -136,8 +154,9 @@ class RollingRestartTest {
     /** The same version under the same names, as other files: what a package manager does to a running server. */
     private static void installAnew(Node node) {
         var programs = Path.of(node.program("postgres")).getParent();
-        Exec.run(List.of("sh", "-c", "for program in " + programs + "/*; do cp -p $program $program.new && mv $program.new $program; "
-                + "done"));
+        Exec.run(List.of("sh", "-c",
+                "for program in " + programs + "/*; do cp -p $program $program.new && mv $program.new $program; "
+                        + "done"));
     }
 
     private static boolean runsReplacedProgram(Node node) {

@@ -32,8 +32,12 @@ import pgreplica.harness.run.ProcessTable;
 class SecretTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
-    /** Each node is one that has both secrets at some time, while workers of the others start anew and have to prove themselves. */
-    @Test @Guards({P11, P12})
+    /**
+     * Each node is one that has both secrets at some time, while workers of the others start anew and have to prove
+     * themselves.
+     */
+    @Test
+    @Guards({P11, P12})
     void aNewSecretComesWithoutAFailover() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -60,7 +64,8 @@ class SecretTest {
                 meetAnew(cluster, primary);
             }
             var second = lineWith(passwordOf(primary));
-            Await.condition("the new secret's password", LIMIT, () -> readable(primary.files().passfile()).equals(second),
+            Await.condition("the new secret's password", LIMIT,
+                    () -> readable(primary.files().passfile()).equals(second),
                     cluster::describe);
             streamAnew(cluster, primary);
             for (var node : cluster.nodes())
@@ -73,7 +78,8 @@ class SecretTest {
     }
 
     /** A worker that took the defaults of the database would change no password, and nobody would know. */
-    @Test @Guards(P12)
+    @Test
+    @Guards(P12)
     void whatIsSetForClientsKeepsNoPassword() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
@@ -111,14 +117,17 @@ class SecretTest {
         }
         Files.writeString(late.files().secret(), old);
         endWorker(late);
-        Await.condition("all have heard each other lately", LIMIT, () -> cluster.nodes().stream().allMatch(SecretTest::hearsAll),
+        Await.condition("all have heard each other lately", LIMIT,
+                () -> cluster.nodes().stream().allMatch(SecretTest::hearsAll),
                 cluster::describe);
         for (var node : others) {
             Files.delete(former(node));
             reload(node);
         }
-        Await.condition("whoever has only the former one is cut off", LIMIT, () -> late.sql("select * from pg_replica.check()")
-                .values().toString().contains("does not accept this node's secret"), cluster::describe);
+        Await.condition("whoever has only the former one is cut off", LIMIT,
+                () -> late.sql("select * from pg_replica.check()")
+                        .values().toString().contains("does not accept this node's secret"),
+                cluster::describe);
     }
 
     /** As found() makes it from the secret. */
@@ -148,7 +157,8 @@ class SecretTest {
     private static void streamAnew(Cluster cluster, Node primary) {
         for (var node : cluster.others(primary)) {
             var ended = Await.value(node + " streams", LIMIT,
-                    () -> node.sql("select pid from pg_stat_wal_receiver").column(0).stream().findFirst(), cluster::describe);
+                    () -> node.sql("select pid from pg_stat_wal_receiver").column(0).stream().findFirst(),
+                    cluster::describe);
             ProcessTable.signal("TERM", List.of(Long.valueOf(ended)));
             Await.condition(node + " streams again", LIMIT, () -> node.sql("select count(*) from pg_stat_wal_receiver"
                     + " where status = 'streaming' and pid <> " + ended).single().equals("1"), cluster::describe);
@@ -169,7 +179,8 @@ class SecretTest {
     private static void meetAnew(Cluster cluster, Node primary) {
         for (var node : cluster.others(primary)) {
             endWorker(node);
-            Await.condition("all have heard each other lately", LIMIT, () -> cluster.nodes().stream().allMatch(SecretTest::hearsAll),
+            Await.condition("all have heard each other lately", LIMIT,
+                    () -> cluster.nodes().stream().allMatch(SecretTest::hearsAll),
                     cluster::describe);
         }
     }
@@ -178,12 +189,15 @@ class SecretTest {
         long ended = node.worker().orElseThrow();
         long mark = node.logMark();
         ProcessTable.signal("TERM", List.of(ended));
-        Await.condition("another worker of " + node, LIMIT, () -> node.worker().filter(now -> now != ended).isPresent(), node::describe);
+        Await.condition("another worker of " + node, LIMIT, () -> node.worker().filter(now -> now != ended).isPresent(),
+                node::describe);
         node.awaitLog("] following ", mark, LIMIT);
     }
 
     private static boolean hearsAll(Node node) {
-        return node.sql("select count(*) from pg_replica.members() where last_heard_ms < 1000 or node = '" + node.name() + "'")
+        return node
+                .sql("select count(*) from pg_replica.members() where last_heard_ms < 1000 or node = '" + node.name()
+                        + "'")
                 .single().equals("3");
     }
 }

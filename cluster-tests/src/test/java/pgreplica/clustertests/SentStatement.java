@@ -60,7 +60,9 @@ final class SentStatement {
     }
 
     boolean isWaiting() {
-        return node.sql("select count(*) from pg_stat_activity where wait_event = 'SyncRep' and pid = " + session.backendPid())
+        return node
+                .sql("select count(*) from pg_stat_activity where wait_event = 'SyncRep' and pid = "
+                        + session.backendPid())
                 .single().equals("1");
     }
 

@@ -116,7 +116,8 @@ final class SlowLink implements AutoCloseable {
         }
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         try {
             entrance.close();
         } catch (IOException failure) {

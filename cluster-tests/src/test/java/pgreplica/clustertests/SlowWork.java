@@ -30,14 +30,16 @@ final class SlowWork {
     private SlowWork() {}
 
     /**
-     * A copy ends, as it begins, with a new WAL file (do_pg_backup_stop), and whoever is frozen while it fills up the old
-     * one keeps every commit waiting. A copy of this source takes so long that none gets there.
+     * A copy ends, as it begins, with a new WAL file (do_pg_backup_stop), and whoever is frozen while it fills up the
+     * old one keeps every commit waiting. A copy of this source takes so long that none gets there.
      */
     static void makeCopiesLong(Node source) {
         source.sql("copy (select 1) to program 'cat >/dev/null; truncate -s 16G nothing'");
     }
 
-    /** Starts a node that is to be cloned, and lets nothing be copied: the copy begins with a checkpoint of its source. */
+    /**
+     * Starts a node that is to be cloned, and lets nothing be copied: the copy begins with a checkpoint of its source.
+     */
     static void startHeldClone(Node node, Node source) {
         // What served an earlier copy, whose client is gone, must not be taken for what serves this one.
         Await.condition(source + " serves no copy any more", LIMIT, () -> source.processesTitled(BASE_BACKUP).isEmpty(),
@@ -45,7 +47,8 @@ final class SlowWork {
         source.freezeTitled("checkpointer");
         node.start();
         Await.condition(source + " is asked for a checkpoint by a copy", LIMIT,
-                () -> source.sql("select count(*) from pg_stat_activity where wait_event = 'CheckpointStart'").single().equals("1"),
+                () -> source.sql("select count(*) from pg_stat_activity where wait_event = 'CheckpointStart'").single()
+                        .equals("1"),
                 source::describe);
         source.freezeTitled(BASE_BACKUP);
         ProcessTable.signal("CONT", source.processesTitled("checkpointer"));
@@ -65,8 +68,8 @@ final class SlowWork {
     }
 
     /**
-     * Whoever rewinds from a node asks it for its tablespaces, and waits while this is held: before the data is touched,
-     * before pg_rewind looks, and before pg_rewind works.
+     * Whoever rewinds from a node asks it for its tablespaces, and waits while this is held: before the data is
+     * touched, before pg_rewind looks, and before pg_rewind works.
      */
     static final class HeldRewind implements AutoCloseable {
         private static final String LOCK = "begin; lock table pg_tablespace in access exclusive mode";
@@ -115,7 +118,9 @@ final class SlowWork {
         private void awaitWaiting(int count) {
             Await.condition(count + " wait for " + source, LIMIT, () -> source.sql(
                     "select count(*) from pg_locks join pg_stat_activity using (pid) where not granted "
-                    + "and relation = 'pg_tablespace'::regclass and backend_type in ('client backend', 'walsender')").single()
+                            + "and relation = 'pg_tablespace'::regclass and backend_type in ('client backend', "
+                            + "'walsender')")
+                    .single()
                     .equals(String.valueOf(count)), source::describe);
         }
 
@@ -135,7 +140,8 @@ final class SlowWork {
             }
         }
 
-        @Override public void close() {
+        @Override
+        public void close() {
             holding.close();
             next.close();
         }

@@ -46,7 +46,8 @@ record SmallDisk(Node node, Path mount) implements AutoCloseable {
     }
 
     private void take(Path directory) {
-        Exec.run(List.of("sh", "-c", "for entry in " + directory + "/*; do [ ! -e $entry ] || mv $entry " + mount + "/; done"));
+        Exec.run(List.of("sh", "-c",
+                "for entry in " + directory + "/*; do [ ! -e $entry ] || mv $entry " + mount + "/; done"));
         Account.forServers().own(mount);
     }
 
@@ -78,7 +79,8 @@ record SmallDisk(Node node, Path mount) implements AutoCloseable {
         return mount.resolve("filler");
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         node.kill();
         // Before the places where it is mounted once more, since a symbolic link may lead here from one of them.
         Exec.run(List.of("umount", "-l", mount.toString()));

@@ -19,7 +19,8 @@ import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 
 /** The cluster subscribes to a server outside: what its worker has reported as flushed is not sent again. */
-@Tag("cluster") @Tag("quorum")
+@Tag("cluster")
+@Tag("quorum")
 @Timeout(200)
 class SubscriptionTest {
     private static final String DATABASE = "app";
@@ -27,10 +28,12 @@ class SubscriptionTest {
     private static final Duration WATCH = Duration.ofSeconds(2);
 
     /** Of COMMIT PREPARED, which the worker runs without a statement and without a transaction of its own. */
-    @Test @Guards({P2, P3})
+    @Test
+    @Guards({P2, P3})
     void nothingIsReportedThatAFailoverLoses() {
         try (var cluster = Cluster.of(3).set("max_prepared_transactions", "10").start();
-                var outside = Cluster.of(1).plain().set("wal_level", "logical").set("max_prepared_transactions", "10").start()) {
+                var outside = Cluster.of(1).plain().set("wal_level", "logical").set("max_prepared_transactions", "10")
+                        .start()) {
             var fenced = cluster.awaitPrimary();
             var publisher = outside.nodes().getFirst();
             subscribe(fenced, publisher, outside.uri(), "two_phase = true");
@@ -39,7 +42,8 @@ class SubscriptionTest {
             cluster.others(fenced).forEach(Node::kill);
             fenced.awaitRole(NodeStatus.Role.FENCED, Quorums.LIMIT);
             var position = commit(publisher, 1);
-            Await.staysTrue("a fenced primary commits nothing", WATCH, () -> rows(fenced).equals("0"), cluster::describe);
+            Await.staysTrue("a fenced primary commits nothing", WATCH, () -> rows(fenced).equals("0"),
+                    cluster::describe);
             cluster.others(fenced).forEach(Node::start);
             awaitReported(publisher, position);
             // Another node may have been elected, since all have the same WAL.
@@ -65,13 +69,15 @@ class SubscriptionTest {
     }
 
     /**
-     * With disable_on_error Postgres ends a subscription at the first error, until somebody enables it. That the publisher
-     * lost patience with a worker that was held is none.
+     * With disable_on_error Postgres ends a subscription at the first error, until somebody enables it. That the
+     * publisher lost patience with a worker that was held is none.
      */
-    @Test @Guards(P11)
+    @Test
+    @Guards(P11)
     void anOutageEndsNoSubscription() {
         try (var cluster = Cluster.of(3).start();
-                var outside = Cluster.of(1).plain().set("wal_level", "logical").set("wal_sender_timeout", "3s").start()) {
+                var outside = Cluster.of(1).plain().set("wal_level", "logical").set("wal_sender_timeout", "3s")
+                        .start()) {
             var primary = cluster.awaitPrimary();
             var publisher = outside.nodes().getFirst();
             subscribe(primary, publisher, outside.uri(), "disable_on_error = true");
@@ -80,7 +86,8 @@ class SubscriptionTest {
             cluster.others(primary).forEach(Node::kill);
             primary.awaitRole(NodeStatus.Role.FENCED, Quorums.LIMIT);
             Await.condition("the publisher hangs up", Quorums.LIMIT,
-                    () -> publisher.sql("select count(*) from pg_stat_replication").single().equals("0"), publisher::log);
+                    () -> publisher.sql("select count(*) from pg_stat_replication").single().equals("0"),
+                    publisher::log);
             cluster.others(primary).forEach(Node::start);
             publisher.sql(DATABASE, "insert into t values (2)");
             awaitRows(primary, 2);
@@ -88,21 +95,25 @@ class SubscriptionTest {
     }
 
     /** Each attempt fills the logs of both, and the publisher reads its WAL anew for it. */
-    @Test @Guards(P10)
+    @Test
+    @Guards(P10)
     void whatFailsIsTriedAsOftenAsPostgresDoes() {
-        try (var cluster = Cluster.of(1).start(); var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
+        try (var cluster = Cluster.of(1).start();
+                var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
             var primary = cluster.awaitPrimary();
             var publisher = outside.nodes().getFirst();
             subscribe(primary, publisher, outside.uri(), "enabled = true");
             primary.sql(DATABASE, "alter table t add check (i > 0)");
             publisher.sql(DATABASE, "insert into t values (0)");
             Await.condition("it fails", Quorums.LIMIT, () -> !errors(primary).equals("0"), primary::describe);
-            Await.staysTrue("it is not tried again at once", WATCH, () -> Integer.parseInt(errors(primary)) <= 2, primary::describe);
+            Await.staysTrue("it is not tried again at once", WATCH, () -> Integer.parseInt(errors(primary)) <= 2,
+                    primary::describe);
         }
     }
 
     private static void subscribe(Node primary, Node publisher, String uri, String option) {
-        publisher.sql(DATABASE, "create table t (i int); alter role app replication; create publication everything for all tables");
+        publisher.sql(DATABASE,
+                "create table t (i int); alter role app replication; create publication everything for all tables");
         primary.sql(DATABASE, "create table t (i int)");
         primary.sql(DATABASE, "create subscription everything connection '" + uri
                 + "' publication everything with (copy_data = false, " + option + ")");
@@ -132,11 +143,13 @@ class SubscriptionTest {
     }
 
     private static boolean isReported(Node publisher, String position) {
-        return publisher.sql("select confirmed_flush_lsn >= '" + position + "' from pg_replication_slots").single().equals("t");
+        return publisher.sql("select confirmed_flush_lsn >= '" + position + "' from pg_replication_slots").single()
+                .equals("t");
     }
 
     private static void awaitRows(Node primary, int count) {
-        Await.condition("the subscription brings " + count + " rows", Quorums.LIMIT, () -> rows(primary).equals("" + count),
+        Await.condition("the subscription brings " + count + " rows", Quorums.LIMIT,
+                () -> rows(primary).equals("" + count),
                 primary::describe);
     }
 

@@ -62,7 +62,8 @@ class SupervisorTest {
 
     /** Writes down what comes to a socket of the kind that Java does not know. */
     private static final class Manager implements AutoCloseable {
-        private static final String LISTEN = "socket(S, PF_UNIX, SOCK_DGRAM, 0); bind(S, sockaddr_un($ARGV[0])) or die $!; "
+        private static final String LISTEN = "socket(S, PF_UNIX, SOCK_DGRAM, 0); bind(S, sockaddr_un($ARGV[0])) or "
+                + "die $!; "
                 + "chmod 0777, $ARGV[0]; $| = 1; while (defined(recv(S, $told, 4096, 0))) { print \"$told\\n\" }";
 
         private final Path socket;

@@ -41,7 +41,8 @@ class TablespacesTest {
     private String oid;
 
     /** A single server with data in a tablespace, and two fresh ones, of which one has a link for it. */
-    @BeforeEach void aServerWithATablespace() throws IOException {
+    @BeforeEach
+    void aServerWithATablespace() throws IOException {
         cluster = Cluster.of(3).set("wal_keep_size", "0").set("max_connections", "16").create();
         founder = cluster.node("n1");
         linked = cluster.node("n2");
@@ -63,11 +64,14 @@ class TablespacesTest {
         link(linked, place(linked));
     }
 
-    @AfterEach void stop() {
+    @AfterEach
+    void stop() {
         cluster.close();
     }
 
-    @Test @Guards({P7, P8, P11}) @Tag("long")
+    @Test
+    @Guards({P7, P8, P11})
+    @Tag("long")
     void eachNodeKeepsItsPlacesThroughCloneAndRewind() throws IOException {
         cluster.startAll();
         linked.awaitStreaming(Cluster.WHOLE_LIMIT);
@@ -82,7 +86,8 @@ class TablespacesTest {
         Checks.commitUnreplicated(rewound, 10);
         rewound.sql("app", "delete from far where i % 2 = 0");
         rewound.kill();
-        cluster.awaitPrimaryOtherThan(rewound).sql("app", "insert into far select i, 'new' from generate_series(1, 100) i");
+        cluster.awaitPrimaryOtherThan(rewound).sql("app",
+                "insert into far select i, 'new' from generate_series(1, 100) i");
         rewound.start().awaitStreaming(Cluster.WHOLE_LIMIT);
         assertThat(Checks.dataFileIdentity(rewound)).as("rewound, not cloned").isEqualTo(files);
         assertEverythingInItsPlace();
@@ -98,7 +103,8 @@ class TablespacesTest {
     }
 
     /** A rewind needs a session of the source: one that is kept for superusers will do. */
-    @Test @Guards({P4, P7, P8, P11})
+    @Test
+    @Guards({P4, P7, P8, P11})
     void clientsHoldAllSessionsOfTheSource() throws IOException {
         link(unlinked, place(unlinked));
         cluster.startAll();
@@ -117,7 +123,8 @@ class TablespacesTest {
     }
 
     /** It takes away what a rewind would have, and that never began. */
-    @Test @Guards({P4, P8, P11})
+    @Test
+    @Guards({P4, P8, P11})
     void aCloneKeepsTheCommitsOfAFormerPrimaryWithoutAPlaceForARewind() throws IOException {
         link(unlinked, place(unlinked));
         cluster.startAll();
@@ -137,7 +144,8 @@ class TablespacesTest {
     }
 
     /** Nobody may read before there is a quorum, except who asks for tablespaces to become part of it. */
-    @Test @Guards({P8, P11})
+    @Test
+    @Guards({P8, P11})
     void clonesMakeTheQuorumThatReadsWaitFor() throws IOException {
         cluster.nodes().forEach(node -> node.reconfigure(Map.of("pg_replica.sync_mode", "quorum")));
         link(unlinked, place(unlinked));
@@ -145,8 +153,12 @@ class TablespacesTest {
         assertEverythingInItsPlace();
     }
 
-    /** Another server's tablespace is not this node's to replace, whatever link says so; be it the source's or a third one's. */
-    @Test @Guards({P8, P11})
+    /**
+     * Another server's tablespace is not this node's to replace, whatever link says so; be it the source's or a third
+     * one's.
+     */
+    @Test
+    @Guards({P8, P11})
     void aPlaceThatIsAnotherServersIsNotTouched() throws IOException, InterruptedException {
         link(unlinked, place(founder));
         cluster.startAll();
@@ -162,13 +174,17 @@ class TablespacesTest {
         assertEverythingInItsPlace();
     }
 
-    /** While the node asks the source, so that the new link does not lead to what the attempt has made behind the old one. */
+    /**
+     * While the node asks the source, so that the new link does not lead to what the attempt has made behind the old
+     * one.
+     */
     private void exchangeLinkDuringAnAttempt(Node node) throws IOException, InterruptedException {
         var link = node.files().data().resolve("pg_tblspc/" + oid);
         var place = Files.readSymbolicLink(link);
         try (var made = place.getFileSystem().newWatchService()) {
             place.register(made, StandardWatchEventKinds.ENTRY_CREATE);
-            assertThat(made.poll(Cluster.WHOLE_LIMIT.toSeconds(), TimeUnit.SECONDS)).as("an attempt to clone " + node).isNotNull();
+            assertThat(made.poll(Cluster.WHOLE_LIMIT.toSeconds(), TimeUnit.SECONDS)).as("an attempt to clone " + node)
+                    .isNotNull();
         }
         Files.delete(link);
         link(node, place(node));
@@ -186,16 +202,19 @@ class TablespacesTest {
         Checks.allNodesIdentical(cluster);
         for (var node : cluster.nodes()) {
             assertThat(Files.readSymbolicLink(node.files().data().resolve("pg_tblspc/" + oid))).isEqualTo(place(node));
-            assertThat(names(place(node))).as("what " + node + " has there").singleElement().asString().startsWith("PG_");
+            assertThat(names(place(node))).as("what " + node + " has there").singleElement().asString()
+                    .startsWith("PG_");
             assertThat(Files.readSymbolicLink(node.files().data().resolve("pg_wal"))).isEqualTo(wal(node));
-            assertThat(names(wal(node))).as("WAL of " + node).contains("archive_status").doesNotContain("pg_replica.clone");
+            assertThat(names(wal(node))).as("WAL of " + node).contains("archive_status")
+                    .doesNotContain("pg_replica.clone");
             assertThat(names(node.files().data())).doesNotContain("pg_replica.clone", "pg_replica.rewind");
         }
     }
 
     private static List<String> names(Path directory) throws IOException {
         try (var entries = Files.list(directory)) {
-            return entries.map(path -> path.getFileName().toString()).filter(name -> !name.equals("lost+found")).toList();
+            return entries.map(path -> path.getFileName().toString()).filter(name -> !name.equals("lost+found"))
+                    .toList();
         }
     }
 

@@ -23,7 +23,10 @@ import pgreplica.harness.run.Account;
 /** Each promotion has a timeline of its own, and all nodes tell the same story of it. */
 @Tag("cluster")
 class TimelineTest {
-    @Test @Guards({P5, P7}) @Timeout(300) @Tag("long")
+    @Test
+    @Guards({P5, P7})
+    @Timeout(300)
+    @Tag("long")
     void noTwoPromotionsShareATimeline() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var timelines = new ArrayList<Integer>();
@@ -48,7 +51,10 @@ class TimelineTest {
      * Whoever is promoted first disappears with its timeline before anyone learns that it was promoted. Whoever comes
      * next takes another number, and the first one's WAL, which is on no other node, is rewound.
      */
-    @Test @Guards({P5, P7}) @Timeout(300) @Tag("essential")
+    @Test
+    @Guards({P5, P7})
+    @Timeout(300)
+    @Tag("essential")
     void aPromotionNobodyHeardOfKeepsItsTimelineForItself() throws IOException {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).namespaces().start()) {

@@ -29,7 +29,8 @@ class UnhealthyPrimaryTest {
     private static final String RULE = "rule 27: ";
 
     /** Its sessions go on and its standbys stream, but nobody can connect any more. */
-    @Test @Guards({P11, P13})
+    @Test
+    @Guards({P11, P13})
     void aPrimaryWhosePostmasterIsStoppedHandsOver() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -58,7 +59,8 @@ class UnhealthyPrimaryTest {
     }
 
     /** The postmaster answers, and each session ends before it begins. On the standbys they do not. */
-    @Test @Guards({P11, P13})
+    @Test
+    @Guards({P11, P13})
     void aPrimaryWhoseSessionsAllFailHandsOver() {
         try (var cluster = Cluster.of(3).set("log_connections", "on").start()) {
             var former = cluster.awaitPrimary();
@@ -80,10 +82,11 @@ class UnhealthyPrimaryTest {
     }
 
     /**
-     * What commits wait for names the primary's timeline, so it is written anew for each. A mistake anywhere in its files
-     * keeps a server from reading them. It would never accept writes, and nobody else would be asked.
+     * What commits wait for names the primary's timeline, so it is written anew for each. A mistake anywhere in its
+     * files keeps a server from reading them. It would never accept writes, and nobody else would be asked.
      */
-    @Test @Guards({P10, P11})
+    @Test
+    @Guards({P10, P11})
     void aPrimaryThatCannotReadItsFilesIsReplaced() throws IOException {
         try (var cluster = Quorums.of(3).start()) {
             var former = cluster.awaitWhole().awaitPrimary();
@@ -95,12 +98,14 @@ class UnhealthyPrimaryTest {
             var next = Await.value("another node is the primary", Cluster.WHOLE_LIMIT,
                     () -> cluster.primary().filter(node -> !node.equals(mistaken)), cluster::describe);
             next.sql("create table written ()");
-            assertThat(mistaken.logSince(mark).split("contains errors", -1)).as("attempts to read the files").hasSizeLessThan(15);
+            assertThat(mistaken.logSince(mark).split("contains errors", -1)).as("attempts to read the files")
+                    .hasSizeLessThan(15);
         }
     }
 
     /** Commits still fit into the segments that are there, and the server would end with the first that does not. */
-    @Test @Guards({P11, P13})
+    @Test
+    @Guards({P11, P13})
     void aPrimaryWhoseWalDiskIsFullHandsOverBeforeItEnds() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {
@@ -132,7 +137,8 @@ class UnhealthyPrimaryTest {
     }
 
     /** A node writes its vote down before it gives it, and what fills one disk fills all, such as a log. */
-    @Test @Guards({P9, P11, P13})
+    @Test
+    @Guards({P9, P11, P13})
     void votesHaveRoomWhereEveryStateDirectoryIsFull() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {
@@ -145,7 +151,8 @@ class UnhealthyPrimaryTest {
                 disks.forEach(SmallDisk::fill);
                 Await.condition("check() says it", Cluster.PRIMARY_LIMIT,
                         () -> former.sql("select problem from pg_replica.check() where setting = 'disk of state_dir'")
-                                .single().contains("is full"), former::describe);
+                                .single().contains("is full"),
+                        former::describe);
                 former.kill();
                 var promoted = cluster.awaitPrimaryOtherThan(former);
                 promoted.sql("create table written ()");

@@ -33,10 +33,12 @@ class UpgradeTest {
     private static final double LONGEST_HANDOVER_MILLIS = 3_000;
 
     /**
-     * The recipe of docs/upgrades.md. Nodes of both releases agree at every moment on a version of the protocol that both speak, and
-     * the functions of the old one's SQL answer everywhere; the new one's SQL comes last.
+     * The recipe of docs/upgrades.md. Nodes of both releases agree at every moment on a version of the protocol that
+     * both speak, and the functions of the old one's SQL answer everywhere; the new one's SQL comes last.
      */
-    @Test @Guards({P3, P11}) @Timeout(300)
+    @Test
+    @Guards({P3, P11})
+    @Timeout(300)
     void aLaterReleaseComesNodeByNodeUnderLoad() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").set("log_min_messages", "debug1").create()) {
             cluster.nodes().forEach(node -> node.launchedBy(Habits.pgCtl(node)));
@@ -101,7 +103,8 @@ class UpgradeTest {
     }
 
     private static String release(Path build) throws IOException {
-        return Files.readString(build.resolve("pg_replica.control")).replaceAll("(?s).*default_version = '([^']*)'.*", "$1");
+        return Files.readString(build.resolve("pg_replica.control")).replaceAll("(?s).*default_version = '([^']*)'.*",
+                "$1");
     }
 
     /** As every node sees them, itself and the others. */
@@ -116,7 +119,8 @@ class UpgradeTest {
     /** Version 1 with and among those that know no other; version 2, which has other signatures, as soon as both do. */
     private static void spokeInTheMixture(Cluster cluster, Node last, long upgradedAt) {
         for (var standby : cluster.others(last)) {
-            assertThat(spoken(standby.log(), last)).as("by " + standby).containsSequence(1, 2).doesNotContainSequence(2, 1);
+            assertThat(spoken(standby.log(), last)).as("by " + standby).containsSequence(1, 2).doesNotContainSequence(2,
+                    1);
             for (var other : cluster.others(last)) {
                 if (other != standby) assertThat(spoken(standby.log(), other)).contains(2);
             }
@@ -125,7 +129,8 @@ class UpgradeTest {
     }
 
     private static List<Integer> spoken(String log, Node with) {
-        return log.lines().filter(line -> line.contains("pg_replica speaks version ") && line.contains('"' + with.name() + '"'))
+        return log.lines()
+                .filter(line -> line.contains("pg_replica speaks version ") && line.contains('"' + with.name() + '"'))
                 .map(line -> Integer.parseInt(line.replaceAll(".*speaks version (\\d+) .*", "$1"))).toList();
     }
 
@@ -136,7 +141,8 @@ class UpgradeTest {
     /** All but failover(), which the recipe calls. */
     private static void functionsAnswer(Node node) {
         assertThat(node.sql("select node from pg_replica.status()").single()).isEqualTo(node.name());
-        assertThat(node.sql("select count(*) from pg_replica.members() where role is not null").single()).isEqualTo("3");
+        assertThat(node.sql("select count(*) from pg_replica.members() where role is not null").single())
+                .isEqualTo("3");
         assertThat(node.sql("select count(*) > 0 and bool_and(reason is not null) from pg_replica.history()").single())
                 .isEqualTo("t");
         assertThat(node.sql("select count(*) > 5 from pg_replica.rules()").single()).isEqualTo("t");

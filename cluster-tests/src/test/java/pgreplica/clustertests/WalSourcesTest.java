@@ -33,7 +33,8 @@ class WalSourcesTest {
     private static final String SENDERS = "select application_name from pg_stat_replication";
 
     /** Safety rule A7: nothing ends the former primary's side of the streams, its worker and its watchdog hang. */
-    @Test @Guards(P6)
+    @Test
+    @Guards(P6)
     void whoVotedReceivesNothingMoreFromTheFormerPrimary() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -47,7 +48,8 @@ class WalSourcesTest {
     }
 
     /** Safety rule B18. Whoever names itself after a node is let in by exactly that name, and only by the primary. */
-    @Test @Guards({P3, P6})
+    @Test
+    @Guards({P3, P6})
     void onlyNamesOfTheClusterAreAdmitted() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
@@ -60,8 +62,10 @@ class WalSourcesTest {
                 assertThat(connect(cluster, primary, unknown)).as(unknown).contains("has not admitted this name");
             }
 
-            assertThat(connect(cluster, primary, primary + "_import", "database")).as("a subscriber").contains("systemid");
-            assertThat(connect(cluster, primary, name, "database")).as("a subscriber that would count as a standby (P3)")
+            assertThat(connect(cluster, primary, primary + "_import", "database")).as("a subscriber")
+                    .contains("systemid");
+            assertThat(connect(cluster, primary, name, "database"))
+                    .as("a subscriber that would count as a standby (P3)")
                     .contains("only nodes have names of this form");
 
             assertThat(connect(cluster, standby, "backup")).as("a backup").contains("systemid");
@@ -82,11 +86,13 @@ class WalSourcesTest {
         var target = node.superuser("postgres");
         return Exec.attempt(cluster.blueprint().install().command("psql", "-X", "-c", "IDENTIFY_SYSTEM",
                 "host=" + target.host() + " port=" + target.port() + " user=" + target.user()
-                + " dbname=postgres replication=" + replication + " application_name=" + name)).output();
+                        + " dbname=postgres replication=" + replication + " application_name=" + name))
+                .output();
     }
 
     /** Safety rule B2: an archive can hold what the cluster abandoned. */
-    @Test @Guards({P6, P7})
+    @Test
+    @Guards({P6, P7})
     void anArchiveIsNeverAsked() throws IOException {
         try (var cluster = Cluster.of(3).create()) {
             var asked = directory(cluster.nodes().getFirst());
@@ -103,14 +109,15 @@ class WalSourcesTest {
     }
 
     /** Safety rule B2: of a promotion that did not happen the next start finds a history that leads nowhere. */
-    @Test @Guards({P7, P11})
+    @Test
+    @Guards({P7, P11})
     void aPromotionThatDidNotHappenLeavesNothing() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var standby = cluster.others(cluster.awaitPrimary()).getFirst();
             standby.stop();
             var left = Files.writeString(standby.files().data().resolve("pg_wal/00000009.history"),
                     "# pg_replica placeholder: timeline 9 was never used; it only keeps the number.\n"
-                    + "8\t0/1\tplaceholder of pg_replica\n");
+                            + "8\t0/1\tplaceholder of pg_replica\n");
             Account.forServers().own(left);
             standby.start().awaitStreaming(Cluster.WHOLE_LIMIT);
             assertThat(left).doesNotExist();

@@ -56,7 +56,8 @@ class WholeClusterTest {
             create table dropped_later (i int);
             drop table dropped_later""";
 
-    @Test @Guards({P7, P11})
+    @Test
+    @Guards({P7, P11})
     void everythingIsOnEveryNodeAfterFailoverAndRejoin() throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -71,7 +72,8 @@ class WholeClusterTest {
             var promoted = cluster.awaitPrimaryOtherThan(former);
             assertThat(Fidelity.fingerprints(promoted)).isEqualTo(before);
 
-            promoted.sql("app", "insert into books.entry (amount) values (7777); alter table books.entry add column late int");
+            promoted.sql("app",
+                    "insert into books.entry (amount) values (7777); alter table books.entry add column late int");
             former.start();
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
@@ -81,9 +83,11 @@ class WholeClusterTest {
 
     private static void assertPasswordWorks(Node node) throws Exception {
         var application = node.application();
-        var auditor = new pgreplica.harness.wire.Target(application.host(), application.port(), "app", "auditor", "correct horse");
+        var auditor = new pgreplica.harness.wire.Target(application.host(), application.port(), "app", "auditor",
+                "correct horse");
         try (var session = Session.open(auditor, Cluster.PRIMARY_LIMIT)) {
-            assertThat(session.query("select count(*) from books.entry where amount = 7777", Cluster.PRIMARY_LIMIT).single())
+            assertThat(session.query("select count(*) from books.entry where amount = 7777", Cluster.PRIMARY_LIMIT)
+                    .single())
                     .isEqualTo("1");
         }
     }
@@ -92,7 +96,8 @@ class WholeClusterTest {
      * Configuration files in the data directory are overwritten by rewind and clone with those of another node, which
      * has another name, other ports and other directories.
      */
-    @Test @Guards({P7, P11})
+    @Test
+    @Guards({P7, P11})
     void aNodeKeepsItsOwnSettings() {
         try (var cluster = Cluster.of(3).configInside().start()) {
             var former = cluster.awaitPrimary();
@@ -113,12 +118,17 @@ class WholeClusterTest {
 
     private static void assertOwnSettings(Node node) {
         node.awaitStreaming(Cluster.WHOLE_LIMIT);
-        assertThat(node.sql("select current_setting('pg_replica.node_name') || ' ' || current_setting('port')").single())
+        assertThat(
+                node.sql("select current_setting('pg_replica.node_name') || ' ' || current_setting('port')").single())
                 .isEqualTo(node.name() + " " + node.spec().port());
     }
 
-    /** Terms and timelines that were used are not used again, and nobody takes data that is somebody's without being told (B13). */
-    @Test @Guards({P5, P8, P11})
+    /**
+     * Terms and timelines that were used are not used again, and nobody takes data that is somebody's without being
+     * told (B13).
+     */
+    @Test
+    @Guards({P5, P8, P11})
     void aClusterWhoseNodesAllForgotItIsFoundedAnewOnlyByAnOperator() throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var owner = cluster.awaitPrimary();
@@ -130,7 +140,8 @@ class WholeClusterTest {
             long mark = first.logMark();
             cluster.nodes().forEach(Node::start);
             first.awaitLog("remove pg_replica.identity where the data is newest", mark, Cluster.PRIMARY_LIMIT);
-            assertThat(first.sql("select reason from pg_replica.status()").single()).contains("belongs to a cluster already");
+            assertThat(first.sql("select reason from pg_replica.status()").single())
+                    .contains("belongs to a cluster already");
 
             cluster.nodes().forEach(Node::stop);
             Files.delete(owner.files().data().resolve("pg_replica.identity"));
@@ -139,7 +150,8 @@ class WholeClusterTest {
             assertThat(cluster.awaitPrimary()).isEqualTo(owner);
             cluster.awaitWhole();
             assertThat(owner.sql("app", "select count(*) from kept").single()).isEqualTo("1000");
-            assertThat(Integer.parseInt(owner.sql("select timeline from pg_replica.status()").single())).isGreaterThan(timeline);
+            assertThat(Integer.parseInt(owner.sql("select timeline from pg_replica.status()").single()))
+                    .isGreaterThan(timeline);
             Checks.allNodesIdentical(cluster);
         }
     }

@@ -8,8 +8,8 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 
 /**
- * Reads the primitives of docs/internals/border.md from bytes of unknown origin. Each length and count is checked against
- * what is left before anything is allocated, so that no input asks for more memory than it has bytes.
+ * Reads the primitives of docs/internals/border.md from bytes of unknown origin. Each length and count is checked
+ * against what is left before anything is allocated, so that no input asks for more memory than it has bytes.
  */
 public final class ByteReader {
     private final byte[] source;

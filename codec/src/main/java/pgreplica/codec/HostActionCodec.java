@@ -240,7 +240,8 @@ public final class HostActionCodec {
             case 19 -> new Action.AllowReads(in.bool());
             case 20 -> new Action.FlushWal();
             case 21 -> new Action.CompareWal(in.i64(), in.str());
-            case 22 -> new Action.StartAfter(HostEventCodec.workOf(in.u8()), in.str(), Words.readTimeline(in), Words.readLsn(in),
+            case 22 -> new Action.StartAfter(HostEventCodec.workOf(in.u8()), in.str(), Words.readTimeline(in),
+                    Words.readLsn(in),
                     InstanceCodec.identityOf(in.bytes()), in.str());
             case 23 -> new Action.ListNodes(in.list(HostEventCodec.MOST_NODES, HostEventCodec::readListed));
             case 24 -> new Action.ReadSettings();

@@ -8,12 +8,12 @@ import pgreplica.raft.Entry;
 import pgreplica.raft.Log;
 
 /**
- * The Raft log on disk: a head with the image of what was compacted, then one batch per append. Each append is
- * durable before the next one starts, so only the last batch can be torn by a crash; it was never acted on and is cut
- * off. A broken batch with a later one behind it is damage, and the file is refused.
+ * The Raft log on disk: a head with the image of what was compacted, then one batch per append. Each append is durable
+ * before the next one starts, so only the last batch can be torn by a crash; it was never acted on and is cut off. A
+ * broken batch with a later one behind it is damage, and the file is refused.
  *
- * <p>A batch is {@code u32 MARK, u32 number, u32 length, u32 checksum of these three, u32 checksum of the body} and
- * the body, a list of entries. Batches are only ever added at the end; to drop entries the file is replaced.
+ * <p>A batch is {@code u32 MARK, u32 number, u32 length, u32 checksum of these three, u32 checksum of the body} and the
+ * body, a list of entries. Batches are only ever added at the end; to drop entries the file is replaced.
  */
 final class LogFile {
     static final String NAME = "log";
@@ -27,9 +27,9 @@ final class LogFile {
     /**
      * What the disk holds.
      *
-     * @param length where the next batch goes
+     * @param length  where the next batch goes
      * @param batches how many batches there are
-     * @param torn a broken last batch was found and left out
+     * @param torn    a broken last batch was found and left out
      */
     record Stored(Log log, int length, int batches, boolean torn) {}
 

@@ -11,8 +11,8 @@ import pgreplica.node.NodeState;
 import pgreplica.node.NodeStep;
 
 /**
- * The core of one process, from its Start on: events as bytes in, actions as bytes out. Holds the only references
- * that live from one step to the next. Another Start begins anew and remembers nothing, as a new process would.
+ * The core of one process, from its Start on: events as bytes in, actions as bytes out. Holds the only references that
+ * live from one step to the next. Another Start begins anew and remembers nothing, as a new process would.
  */
 public final class Session {
     private static final long MILLIS_BETWEEN_COMPLAINTS = 10_000;
@@ -25,7 +25,7 @@ public final class Session {
     /**
      * One event.
      *
-     * @throws Malformed the host sent what docs/internals/border.md does not allow
+     * @throws Malformed    the host sent what docs/internals/border.md does not allow
      * @throws DamagedState the state directory cannot be used
      */
     public byte[] step(byte[] event) {

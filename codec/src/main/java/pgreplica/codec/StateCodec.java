@@ -16,8 +16,8 @@ import pgreplica.node.SyncUse;
 import pgreplica.node.WalQuestion;
 
 /**
- * The canonical encoding of a node's state: compared before and after a garbage collection, and between the JVM and
- * the C build. Written only. A test changes each component of each record and expects other bytes.
+ * The canonical encoding of a node's state: compared before and after a garbage collection, and between the JVM and the
+ * C build. Written only. A test changes each component of each record and expects other bytes.
  */
 final class StateCodec {
     private StateCodec() {}

@@ -27,8 +27,8 @@ final class StateDirectory {
     record Opened(StateDirectory directory, StoredFiles files, boolean isFirstStart, boolean isLogTorn) {}
 
     /**
-     * The ballot is written last at the first start, so without one nothing was ever promised; with one, a missing
-     * log or record was taken away behind our back.
+     * The ballot is written last at the first start, so without one nothing was ever promised; with one, a missing log
+     * or record was taken away behind our back.
      */
     static Opened open(NodeId self, List<HostEvent.File> files) {
         var ballot = contentOf(SmallFiles.BALLOT, files);
@@ -50,7 +50,8 @@ final class StateDirectory {
         directory.length = entries.length();
         directory.batches = entries.batches();
         var record = raised(SmallFiles.instanceOf(instance.get()), contentOf(SmallFiles.FLOOR, files));
-        return new Opened(directory, new StoredFiles(Optional.of(stored.self()), stored.ballot(), entries.log(), record),
+        return new Opened(directory,
+                new StoredFiles(Optional.of(stored.self()), stored.ballot(), entries.log(), record),
                 false, entries.torn());
     }
 

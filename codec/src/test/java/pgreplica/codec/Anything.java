@@ -29,8 +29,8 @@ import pgreplica.raft.SnapshotImage;
 import pgreplica.raft.Snapshot;
 
 /**
- * Random values of any type of the core, made from the record declarations themselves, so that a new component or a
- * new message is tested without anybody having to think of it.
+ * Random values of any type of the core, made from the record declarations themselves, so that a new component or a new
+ * message is tested without anybody having to think of it.
  */
 final class Anything {
     /** Where Raft leaves a type open, this is what the node puts there. */

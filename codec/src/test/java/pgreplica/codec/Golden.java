@@ -9,7 +9,7 @@ import java.util.function.Function;
 /**
  * Bytes as a release wrote them, kept in a file, and what they mean.
  *
- * @param name of the file below the folder of the release
+ * @param name    of the file below the folder of the release
  * @param written by this release for {@code meaning}; compared only while the format is still that release's
  */
 record Golden(String name, Object meaning, byte[] written, Function<byte[], Object> decode) {

@@ -63,7 +63,8 @@ final class Goldens100 {
         all.add(new Golden("file-instance", record(), SmallFiles.instanceBytes(record()), SmallFiles::instanceOf));
         var floor = new Action.NoteFloor(IDENTITY, T3, END);
         all.add(new Golden("file-floor", floor, SmallFiles.floorBytes(floor), SmallFiles::floorOf));
-        all.add(new Golden("file-identity", IDENTITY, InstanceCodec.identityBytes(IDENTITY), InstanceCodec::identityOf));
+        all.add(new Golden("file-identity", IDENTITY, InstanceCodec.identityBytes(IDENTITY),
+                InstanceCodec::identityOf));
         all.add(new Golden("file-log", log(), logFile(), bytes -> LogFile.read(bytes).log()));
         for (var message : messages()) all.add(message("raft-" + nameOf(message), new PeerMessage.Raft(message)));
         for (var directive : directives()) {

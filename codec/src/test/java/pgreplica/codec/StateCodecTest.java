@@ -29,8 +29,8 @@ import pgreplica.raft.Promises;
 import pgreplica.raft.Role;
 
 /**
- * The canonical encoding leaves nothing out: a state that differs in any one component of any record below it has
- * other bytes. The components are found by looking at the records, so a new one cannot be forgotten.
+ * The canonical encoding leaves nothing out: a state that differs in any one component of any record below it has other
+ * bytes. The components are found by looking at the records, so a new one cannot be forgotten.
  */
 class StateCodecTest {
     private final Anything any = new Anything(42);
@@ -48,7 +48,8 @@ class StateCodecTest {
         for (int i = 0; i < 5; i++) walk(state, bytesWith(StateCodec::writeNode));
         assertThat(changed).contains("NodeState.settings", "NodeState.nextRequestId", "RaftState.random",
                 "Gate.upstream", "Peer.status", "NodeStatus.reason", "LastSent.floor",
-                "Leadership.leaving", "Request.refusal", "InstanceRecord.former", "DataRecord.floor", "Observation.oldest",
+                "Leadership.leaving", "Request.refusal", "InstanceRecord.former", "DataRecord.floor",
+                "Observation.oldest",
                 "PendingOperation.progress", "ListedNode.raftPort", "Appointment.why");
         assertThat(changed.stream().filter(name -> name.startsWith("NodeState.")))
                 .hasSize(pgreplica.node.NodeState.class.getRecordComponents().length);

@@ -21,11 +21,13 @@ final class ArrayIterator<T> implements Iterator<T> {
         return array[array.length - 1];
     }
 
-    @Override public boolean hasNext() {
+    @Override
+    public boolean hasNext() {
         return at < array.length;
     }
 
-    @Override public T next() {
+    @Override
+    public T next() {
         if (at >= array.length) throw new NoSuchElementException();
         return array[at++];
     }

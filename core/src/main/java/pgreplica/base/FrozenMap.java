@@ -61,52 +61,64 @@ public final class FrozenMap<K, V> extends AbstractMap<K, V> implements SortedMa
         return ((Comparable<Object>) one).compareTo(other);
     }
 
-    @Override public Set<Map.Entry<K, V>> entrySet() {
+    @Override
+    public Set<Map.Entry<K, V>> entrySet() {
         return new AbstractSet<>() {
-            @Override public Iterator<Map.Entry<K, V>> iterator() {
+            @Override
+            public Iterator<Map.Entry<K, V>> iterator() {
                 return new ArrayIterator<>(entries);
             }
 
-            @Override public int size() {
+            @Override
+            public int size() {
                 return entries.length;
             }
         };
     }
 
-    @Override public int size() {
+    @Override
+    public int size() {
         return entries.length;
     }
 
-    @Override public V get(Object key) {
+    @Override
+    public V get(Object key) {
         int at = search(entries, key);
         return at >= 0 ? entries[at].getValue() : null;
     }
 
-    @Override public boolean containsKey(Object key) {
+    @Override
+    public boolean containsKey(Object key) {
         return search(entries, key) >= 0;
     }
 
-    @Override public Comparator<? super K> comparator() {
+    @Override
+    public Comparator<? super K> comparator() {
         return null;
     }
 
-    @Override public K firstKey() {
+    @Override
+    public K firstKey() {
         return ArrayIterator.first(entries).getKey();
     }
 
-    @Override public K lastKey() {
+    @Override
+    public K lastKey() {
         return ArrayIterator.last(entries).getKey();
     }
 
-    @Override public SortedMap<K, V> subMap(K from, K to) {
+    @Override
+    public SortedMap<K, V> subMap(K from, K to) {
         throw noViews();
     }
 
-    @Override public SortedMap<K, V> headMap(K to) {
+    @Override
+    public SortedMap<K, V> headMap(K to) {
         throw noViews();
     }
 
-    @Override public SortedMap<K, V> tailMap(K from) {
+    @Override
+    public SortedMap<K, V> tailMap(K from) {
         throw noViews();
     }
 

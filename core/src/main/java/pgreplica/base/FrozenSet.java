@@ -38,42 +38,51 @@ public final class FrozenSet<E> extends AbstractSet<E> implements SortedSet<E> {
         return of(more);
     }
 
-    @Override public Iterator<E> iterator() {
+    @Override
+    public Iterator<E> iterator() {
         return new ArrayIterator<>(elements);
     }
 
-    @Override public int size() {
+    @Override
+    public int size() {
         return elements.length;
     }
 
-    @Override public boolean contains(Object element) {
+    @Override
+    public boolean contains(Object element) {
         for (var own : elements) {
             if (FrozenMap.compare(own, element) == 0) return true;
         }
         return false;
     }
 
-    @Override public Comparator<? super E> comparator() {
+    @Override
+    public Comparator<? super E> comparator() {
         return null;
     }
 
-    @Override public E first() {
+    @Override
+    public E first() {
         return ArrayIterator.first(elements);
     }
 
-    @Override public E last() {
+    @Override
+    public E last() {
         return ArrayIterator.last(elements);
     }
 
-    @Override public SortedSet<E> subSet(E from, E to) {
+    @Override
+    public SortedSet<E> subSet(E from, E to) {
         throw FrozenMap.noViews();
     }
 
-    @Override public SortedSet<E> headSet(E to) {
+    @Override
+    public SortedSet<E> headSet(E to) {
         throw FrozenMap.noViews();
     }
 
-    @Override public SortedSet<E> tailSet(E from) {
+    @Override
+    public SortedSet<E> tailSet(E from) {
         throw FrozenMap.noViews();
     }
 }

@@ -4,12 +4,14 @@ package pgreplica.base;
 public record LogPosition(Term term, long index) implements Comparable<LogPosition> {
     public static final LogPosition START = new LogPosition(Term.ZERO, 0);
 
-    @Override public int compareTo(LogPosition other) {
+    @Override
+    public int compareTo(LogPosition other) {
         int byTerm = term.compareTo(other.term);
         return byTerm != 0 ? byTerm : Long.compare(index, other.index);
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return term + "/" + index;
     }
 }

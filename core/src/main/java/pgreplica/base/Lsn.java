@@ -18,11 +18,13 @@ public record Lsn(long value) implements Comparable<Lsn> {
         return value - earlier.value;
     }
 
-    @Override public int compareTo(Lsn other) {
+    @Override
+    public int compareTo(Lsn other) {
         return Long.compareUnsigned(value, other.value);
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return hex((int) (value >>> 32)) + "/" + hex((int) value);
     }
 

@@ -8,11 +8,13 @@ public record NodeId(String name) implements Comparable<NodeId> {
         check(!name.isEmpty(), "a node has a name");
     }
 
-    @Override public int compareTo(NodeId other) {
+    @Override
+    public int compareTo(NodeId other) {
         return name.compareTo(other.name);
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return name;
     }
 }

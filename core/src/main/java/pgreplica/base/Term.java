@@ -18,11 +18,13 @@ public record Term(long value) implements Comparable<Term> {
         return value > other.value;
     }
 
-    @Override public int compareTo(Term other) {
+    @Override
+    public int compareTo(Term other) {
         return Long.compare(value, other.value);
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return Long.toString(value);
     }
 }

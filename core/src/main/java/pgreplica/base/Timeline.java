@@ -18,11 +18,13 @@ public record Timeline(int number) implements Comparable<Timeline> {
         return number > other.number;
     }
 
-    @Override public int compareTo(Timeline other) {
+    @Override
+    public int compareTo(Timeline other) {
         return Integer.compare(number, other.number);
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return Integer.toString(number);
     }
 }

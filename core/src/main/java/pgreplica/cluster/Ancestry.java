@@ -9,8 +9,8 @@ import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 
 /**
- * The line of descent of one timeline: each step says which timeline it is and where the next one left it.
- * A node's WAL is a prefix of this history exactly if it ends on one of these timelines before that point (P7).
+ * The line of descent of one timeline: each step says which timeline it is and where the next one left it. A node's WAL
+ * is a prefix of this history exactly if it ends on one of these timelines before that point (P7).
  *
  * @param steps oldest first; the last is the timeline itself and has no end
  */

@@ -30,6 +30,8 @@ public sealed interface ClusterCommand extends Command {
     /** From now on the cluster has no primary: its nodes follow that of another one, on this timeline. */
     record FollowAnother(long systemIdentifier, Timeline timeline) implements ClusterCommand {}
 
-    /** It follows no more, and shall have a primary of its own. Timelines up to {@code highest} may be the other one's. */
+    /**
+     * It follows no more, and shall have a primary of its own. Timelines up to {@code highest} may be the other one's.
+     */
     record StandAlone(Timeline highest) implements ClusterCommand {}
 }

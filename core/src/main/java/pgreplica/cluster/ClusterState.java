@@ -14,23 +14,24 @@ import pgreplica.base.Timeline;
 import pgreplica.raft.Snapshot;
 
 /**
- * The replicated state: who may be primary, and how the timelines descend from each other. A function of the
- * committed entries alone, so it is equal on every node that has applied the same ones.
+ * The replicated state: who may be primary, and how the timelines descend from each other. A function of the committed
+ * entries alone, so it is equal on every node that has applied the same ones.
  *
- * @param founding part of the very first snapshot; empty on a node that nobody has admitted yet
+ * @param founding     part of the very first snapshot; empty on a node that nobody has admitted yet
  * @param appointments oldest first; bounded, see {@link #MAX_APPOINTMENTS}
- * @param paused an operator wants that nobody takes over from the primary by itself
- * @param removed nodes that an operator has taken out of the cluster
- * @param following whether there is to be no primary here, because another cluster has it
+ * @param paused       an operator wants that nobody takes over from the primary by itself
+ * @param removed      nodes that an operator has taken out of the cluster
+ * @param following    whether there is to be no primary here, because another cluster has it
  */
 public record ClusterState(Optional<Founding> founding, boolean foundingComplete, List<Appointment> appointments,
-                           SyncSet sync, boolean paused,
-                           SortedSet<NodeId> removed, Following following) implements Snapshot {
+        SyncSet sync, boolean paused,
+        SortedSet<NodeId> removed, Following following) implements Snapshot {
 
     /** A node whose WAL ends on a timeline older than these is cloned: its fork is no longer known. */
     public static final int MAX_APPOINTMENTS = 200;
 
-    public static final ClusterState EMPTY = new ClusterState(Optional.empty(), false, List.of(), SyncSet.NONE, false, FrozenSet.empty(),
+    public static final ClusterState EMPTY = new ClusterState(Optional.empty(), false, List.of(), SyncSet.NONE, false,
+            FrozenSet.empty(),
             Following.NO);
 
     public ClusterState {
@@ -42,24 +43,27 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
     }
 
     public static ClusterState founded(Founding founding) {
-        return new ClusterState(Optional.of(founding), false, List.of(), SyncSet.NONE, false, FrozenSet.empty(), Following.NO);
+        return new ClusterState(Optional.of(founding), false, List.of(), SyncSet.NONE, false, FrozenSet.empty(),
+                Following.NO);
     }
 
     public ClusterState apply(LogPosition position, ClusterCommand command) {
         return switch (command) {
-            case ClusterCommand.CompleteFounding() -> new ClusterState(founding, true, appointments, sync, paused, removed, following);
+            case ClusterCommand.CompleteFounding() ->
+                new ClusterState(founding, true, appointments, sync, paused, removed, following);
             case ClusterCommand.Appoint appoint -> appoint(position, appoint);
             case ClusterCommand.RecordFork fork -> recordFork(fork);
             case ClusterCommand.SetSync(var changed) ->
-                    new ClusterState(founding, foundingComplete, appointments, changed, paused, removed, following);
+                new ClusterState(founding, foundingComplete, appointments, changed, paused, removed, following);
             case ClusterCommand.SetPaused(var wanted) ->
-                    new ClusterState(founding, foundingComplete, appointments, sync, wanted, removed, following);
+                new ClusterState(founding, foundingComplete, appointments, sync, wanted, removed, following);
             case ClusterCommand.SetRemoved(var node, var gone) ->
-                    new ClusterState(founding, foundingComplete, appointments, sync, paused,
-                            gone ? FrozenSet.with(removed, node) : without(node), following);
+                new ClusterState(founding, foundingComplete, appointments, sync, paused,
+                        gone ? FrozenSet.with(removed, node) : without(node), following);
             case ClusterCommand.FollowAnother(var system, var timeline) -> followAnother(system, timeline);
-            case ClusterCommand.StandAlone(var highest) -> new ClusterState(founding.map(founded -> founded.withHighest(highest)),
-                    foundingComplete, appointments, sync, paused, removed, Following.ENDS);
+            case ClusterCommand.StandAlone(var highest) ->
+                new ClusterState(founding.map(founded -> founded.withHighest(highest)),
+                        foundingComplete, appointments, sync, paused, removed, Following.ENDS);
         };
     }
 
@@ -68,9 +72,11 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
         var founded = founding.get();
         boolean same = founded.systemIdentifier() == systemIdentifier;
         var followed = same ? founded
-                : new Founding(founded.clusterId(), systemIdentifier, founded.primary(), timeline, founded.highestTimeline(),
+                : new Founding(founded.clusterId(), systemIdentifier, founded.primary(), timeline,
+                        founded.highestTimeline(),
                         founded.nodes()).withHighest(nextTimeline()).withHighest(timeline);
-        return new ClusterState(Optional.of(followed), foundingComplete, same ? appointments : List.of(), SyncSet.NONE, false,
+        return new ClusterState(Optional.of(followed), foundingComplete, same ? appointments : List.of(), SyncSet.NONE,
+                false,
                 removed, Following.YES);
     }
 

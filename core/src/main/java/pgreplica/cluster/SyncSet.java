@@ -11,20 +11,22 @@ import pgreplica.base.NodeId;
  * Where acknowledged commits may be (safety rule A8): each is on the primary and on {@code standbys} other members, so
  * any {@code |members| - standbys} of them hold it together.
  *
- * @param members every node's data that may hold acknowledged commits, the primary's included; empty while commits
- *     wait for nobody and nothing is promised
+ * @param members every node's data that may hold acknowledged commits, the primary's included; empty while commits wait
+ *                for nobody and nothing is promised
  */
 public record SyncSet(SortedSet<Member> members, int standbys) {
     public static final SyncSet NONE = new SyncSet(new TreeSet<>(), 0);
 
     /** One life of a node's data: what replaces it has promised nothing (A9). */
     public record Member(NodeId node, long incarnation) implements Comparable<Member> {
-        @Override public int compareTo(Member other) {
+        @Override
+        public int compareTo(Member other) {
             int byNode = node.compareTo(other.node);
             return byNode != 0 ? byNode : Long.compare(incarnation, other.incarnation);
         }
 
-        @Override public String toString() {
+        @Override
+        public String toString() {
             return node + "/" + incarnation;
         }
     }
@@ -41,8 +43,8 @@ public record SyncSet(SortedSet<Member> members, int standbys) {
     }
 
     /**
-     * Valid reports of members, the leader's own included, without which a commit could be missed (R + W > N), unless the
-     * last primary's is among them.
+     * Valid reports of members, the leader's own included, without which a commit could be missed (R + W > N), unless
+     * the last primary's is among them.
      */
     public int reportsNeeded() {
         return members.size() - standbys;
@@ -76,8 +78,8 @@ public record SyncSet(SortedSet<Member> members, int standbys) {
     }
 
     /**
-     * Whether Postgres may still use this setting, or have used it for WAL not confirmed since, while a new leader
-     * may find {@code entry}: then every commit that this setting lets pass is in what that leader must hear of.
+     * Whether Postgres may still use this setting, or have used it for WAL not confirmed since, while a new leader may
+     * find {@code entry}: then every commit that this setting lets pass is in what that leader must hear of.
      */
     public boolean mayRunUnder(SyncSet entry) {
         int outside = 0;
@@ -87,7 +89,8 @@ public record SyncSet(SortedSet<Member> members, int standbys) {
         return entry.standbys == 0 || standbys - outside >= entry.standbys;
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         var text = new StringBuilder().append(standbys).append(" standbys of the set {");
         boolean first = true;
         for (var member : members) {

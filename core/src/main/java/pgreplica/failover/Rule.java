@@ -12,7 +12,7 @@ import pgreplica.base.NodeId;
  * numbers of the moment.
  */
 public record Rule(int id, Predicate<View> when, Decision decision, String condition, String why,
-                   Function<View, String> detail) {
+        Function<View, String> detail) {
     /** Those that other classes mean. */
     public static final int PROMOTION_RUNS = 60;
     public static final int PRIMARY_RECOVERS = 80;
@@ -41,7 +41,8 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "leadership is on its way to another node",
                     "what this node would still decide could cross the decisions of the node that takes over",
                     v -> text(v.handingOverTo())),
-            new Rule(27, v -> v.servesHere() && !v.paused() && !v.ailment().isEmpty() && v.heir().isPresent(), Decision.LEAVE,
+            new Rule(27, v -> v.servesHere() && !v.paused() && !v.ailment().isEmpty() && v.heir().isPresent(),
+                    Decision.LEAVE,
                     "the primary here is not healthy, a standby is",
                     "clients cannot connect or commit here, and could do both on a standby",
                     v -> v.ailment() + "; " + text(v.heir()) + " takes over"),
@@ -78,9 +79,10 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "failover is paused",
                     "the last primary is waited for; pg_replica.resume() lets another node take over"),
             new Rule(85, v -> v.reportsMissing() > 0 && v.successor().isPresent()
-                            && (v.ahead() || !v.selfObstacle().isEmpty()), Decision.HAND_OVER_TO_SUCCESSOR,
+                    && (v.ahead() || !v.selfObstacle().isEmpty()), Decision.HAND_OVER_TO_SUCCESSOR,
                     "a member of the sync set is ahead of this node",
-                    "that member may hold acknowledged commits that this node lacks, so it takes over even if this node was told to",
+                    "that member may hold acknowledged commits that this node lacks, so it takes over even if this "
+                            + "node was told to",
                     v -> text(v.successor())),
             new Rule(REPORTS_MISSING, v -> v.reportsMissing() > 0, Decision.WAIT,
                     "too few members of the sync set have reported",

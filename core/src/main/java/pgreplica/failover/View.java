@@ -14,7 +14,10 @@ public interface View {
     /** Another cluster has the primary, and this one is to have none. */
     boolean followsAnotherCluster();
 
-    /** Why there is to be no primary here although nobody is followed: the other cluster has taken over; empty if it has not. */
+    /**
+     * Why there is to be no primary here although nobody is followed: the other cluster has taken over; empty if it has
+     * not.
+     */
     String replacedBy();
 
     /** A node that receives WAL from there although that has ended; empty if none does. */

@@ -12,7 +12,10 @@ public enum DataCondition {
     UNEXPLAINED,
     /** User data of another system or another cluster: never touched without an operator's word (P8). */
     STRANGER,
-    /** User data that no cluster has taken as its own yet: given up only if another node has all of it, or by an operator. */
+    /**
+     * User data that no cluster has taken as its own yet: given up only if another node has all of it, or by an
+     * operator.
+     */
     UNCLAIMED,
     /** A rewind or clone is under way. */
     WORKING,

@@ -9,9 +9,9 @@ import pgreplica.base.Timeline;
 /**
  * What this node knows of one life of its data.
  *
- * @param explained timelines it may lawfully be on: those it was told to follow, cloned, or was appointed to
- * @param floorTimeline with {@code floor}: the last position reported; data that ends earlier was exchanged behind
- *     our back (A9)
+ * @param explained     timelines it may lawfully be on: those it was told to follow, cloned, or was appointed to
+ * @param floorTimeline with {@code floor}: the last position reported; data that ends earlier was exchanged behind our
+ *                      back (A9)
  */
 public record DataRecord(DataIdentity identity, SortedSet<Timeline> explained, Timeline floorTimeline, Lsn floor) {
     public static final DataRecord NONE = new DataRecord(DataIdentity.NONE, new TreeSet<>(), Timeline.NONE, Lsn.ZERO);

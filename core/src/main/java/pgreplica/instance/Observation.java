@@ -9,9 +9,9 @@ import pgreplica.base.Timeline;
  * elsewhere.
  *
  * @param replayed up to where the WAL's changes are in effect here: what a standby has replayed; what a primary has
- *     written, flushed or not
- * @param oldest start of the oldest WAL still present on this node; {@link Lsn#ZERO} if unknown
- * @param failure why replay, a promotion or new sessions fail here, in Postgres's words, as long as they do
+ *                 written, flushed or not
+ * @param oldest   start of the oldest WAL still present on this node; {@link Lsn#ZERO} if unknown
+ * @param failure  why replay, a promotion or new sessions fail here, in Postgres's words, as long as they do
  */
 public record Observation(
         Phase phase,
@@ -34,11 +34,13 @@ public record Observation(
         String failure) {
 
     /** Where the server is in its life. */
-    public enum Phase { DOWN, STARTING, STANDBY, PRIMARY, STOPPING, CRASH_RECOVERY }
+    public enum Phase {
+        DOWN, STARTING, STANDBY, PRIMARY, STOPPING, CRASH_RECOVERY
+    }
 
     /** Conditions under which a position must not be trusted (safety rule A9), or the server is not healthy (P13). */
     public record Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff,
-                        boolean workUnfinished, boolean probeFailed, boolean noNewSessions) {
+            boolean workUnfinished, boolean probeFailed, boolean noNewSessions) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** Why this server could not serve clients although it runs; empty if it could. */
@@ -57,8 +59,10 @@ public record Observation(
 
     /** The same, after the data directory was given this identity. */
     public Observation with(DataIdentity written) {
-        return new Observation(phase, systemIdentifier, timeline, replayed, flushed, endOfWalProven, streaming, upstream,
-                parentTimeline, fork, checkpointOnTimeline, pristine, flags, written, slots, receivers, oldest, failure);
+        return new Observation(phase, systemIdentifier, timeline, replayed, flushed, endOfWalProven, streaming,
+                upstream,
+                parentTimeline, fork, checkpointOnTimeline, pristine, flags, written, slots, receivers, oldest,
+                failure);
     }
 
     public boolean isPrimary() {

@@ -8,12 +8,12 @@ import pgreplica.raft.Attachment;
  * How far a sealed node's WAL reaches: what a vote carries, and what decides who becomes primary.
  *
  * @param voidReason why the position must not be trusted (safety rule A9); empty if it may be
- * @param timeline the timeline on which the WAL really ends
- * @param end end of the last complete record if {@code endProven}, otherwise the end of what is flushed
- * @param primary a primary that nobody has stopped runs here
+ * @param timeline   the timeline on which the WAL really ends
+ * @param end        end of the last complete record if {@code endProven}, otherwise the end of what is flushed
+ * @param primary    a primary that nobody has stopped runs here
  */
 public record WalReport(String voidReason, long incarnation, Timeline timeline, Lsn end, boolean endProven,
-                        boolean primary) implements Attachment {
+        boolean primary) implements Attachment {
 
     public boolean isValid() {
         return voidReason.isEmpty();

@@ -17,8 +17,8 @@ public sealed interface Action {
     sealed interface Plain extends Action {}
 
     /**
-     * Only clients and operators notice it: neither a later event nor another node depends on it. So the models of a server,
-     * in the simulator and in tests, need not know of it.
+     * Only clients and operators notice it: neither a later event nor another node depends on it. So the models of a
+     * server, in the simulator and in tests, need not know of it.
      */
     sealed interface ForUsers extends Plain {}
 
@@ -41,7 +41,7 @@ public sealed interface Action {
 
     /**
      * @param untilMillis 0 closes the fence
-     * @param quorum a commit may be acknowledged only when standbys have confirmed it (P3)
+     * @param quorum      a commit may be acknowledged only when standbys have confirmed it (P3)
      */
     record SetLease(long untilMillis, Term term, String why, boolean quorum) implements Plain {}
 
@@ -55,8 +55,8 @@ public sealed interface Action {
 
     /**
      * @param immediate stop without writing anything out; the host does so before every clone, whatever this says
-     * @param source the primary, whose data the work brings
-     * @param standby the node that a clone tries first to take its copy from; empty: none
+     * @param source    the primary, whose data the work brings
+     * @param standby   the node that a clone tries first to take its copy from; empty: none
      */
     record Restart(boolean immediate, Event.Work work, String source, String standby, DataIdentity identity, String why)
             implements Plain {
@@ -70,11 +70,12 @@ public sealed interface Action {
     record ReadSettings() implements Plain {}
 
     /**
-     * The answer to {@link Event.WaitsToStart}: the server may start, after this work on its data. Without work, and with a
-     * fork, it starts from there.
+     * The answer to {@link Event.WaitsToStart}: the server may start, after this work on its data. Without work, and
+     * with a fork, it starts from there.
      *
      * @param timeline the one that it ended on
-     * @param fork where the cluster's history left that timeline; {@link Lsn#ZERO} if it did not, or that is not known
+     * @param fork     where the cluster's history left that timeline; {@link Lsn#ZERO} if it did not, or that is not
+     *                 known
      */
     record StartAfter(Event.Work work, String source, Timeline timeline, Lsn fork, DataIdentity identity, String why)
             implements Plain {}
@@ -89,8 +90,8 @@ public sealed interface Action {
     record EnsureSlots(List<Slot> slots, int majority) implements Plain {}
 
     /**
-     * The physical slots that others than nodes have on the primary. On a standby a copy of each exists from now on, and no copy of
-     * another one; what somebody else made there is left alone.
+     * The physical slots that others than nodes have on the primary. On a standby a copy of each exists from now on,
+     * and no copy of another one; what somebody else made there is left alone.
      */
     record CopySlots(List<Slot> slots) implements ForUsers {}
 
@@ -104,9 +105,11 @@ public sealed interface Action {
     /**
      * What the host waits for.
      *
-     * @param atMillis the next {@link Event.TimePassed} is no later
-     * @param restsUntilMillis until then messages of all nodes but {@code leader} may wait until the host wakes up anyway
-     * @param routine nothing went on in this step; after one in which something did, no message waits for a while
+     * @param atMillis         the next {@link Event.TimePassed} is no later
+     * @param restsUntilMillis until then messages of all nodes but {@code leader} may wait until the host wakes up
+     *                         anyway
+     * @param routine          nothing went on in this step; after one in which something did, no message waits for a
+     *                         while
      */
     record WakeAt(long atMillis, long restsUntilMillis, Optional<NodeId> leader, boolean routine) implements Plain {}
 
@@ -118,7 +121,8 @@ public sealed interface Action {
     record AllowReplication(List<String> applicationNames) implements Plain {}
 
     /**
-     * Postgres's {@code synchronous_standby_names}. What its processes have read of it is told by {@link Event.Observed}.
+     * Postgres's {@code synchronous_standby_names}. What its processes have read of it is told by
+     * {@link Event.Observed}.
      *
      * @param again it was asked for before, and may have been lost: the file is written even if it should have it
      */
@@ -134,8 +138,8 @@ public sealed interface Action {
     record FlushWal() implements Plain {}
 
     /**
-     * Sum up the end of the WAL here, or say whether all WAL that another server has summed up is here, too; answered by
-     * {@link Event.WalCompared}.
+     * Sum up the end of the WAL here, or say whether all WAL that another server has summed up is here, too; answered
+     * by {@link Event.WalCompared}.
      */
     record CompareWal(long questionId, String summary) implements Plain {}
 

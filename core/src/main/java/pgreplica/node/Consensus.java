@@ -16,8 +16,8 @@ final class Consensus {
     static final int COMPACT_AT_ENTRIES = 64;
 
     /**
-     * A small server that restarts in place after a crash listens again within this time, and it alone may hold the newest
-     * commits. Waiting costs nothing: a new primary has to sit out the old one's lease, which is longer.
+     * A small server that restarts in place after a crash listens again within this time, and it alone may hold the
+     * newest commits. Waiting costs nothing: a new primary has to sit out the old one's lease, which is longer.
      */
     static final long RESTARTED_WITHIN_MILLIS = 350;
 
@@ -84,18 +84,21 @@ final class Consensus {
         switch (decision) {
             case ClusterCommand.CompleteFounding() -> turn.log("all founding nodes have joined");
             case ClusterCommand.Appoint appoint ->
-                    turn.log(appoint.node() + " is appointed primary on timeline " + appoint.timeline() + ": "
-                            + appoint.why());
+                turn.log(appoint.node() + " is appointed primary on timeline " + appoint.timeline() + ": "
+                        + appoint.why());
             case ClusterCommand.RecordFork(var timeline, var parent, var fork) ->
-                    turn.log("timeline " + timeline + " left timeline " + parent + " at " + fork);
+                turn.log("timeline " + timeline + " left timeline " + parent + " at " + fork);
             case ClusterCommand.SetSync(var sync) -> turn.log(sync.waits() ? "commits wait for " + sync
                     : "commits wait for no standby");
             case ClusterCommand.SetPaused(var paused) -> turn.log("automatic failover is " + (paused
-                    ? "paused: nobody takes over from the primary by itself" : "on"));
+                    ? "paused: nobody takes over from the primary by itself"
+                    : "on"));
             case ClusterCommand.FollowAnother _ -> turn.log("the cluster follows another one from now on");
-            case ClusterCommand.StandAlone _ -> turn.log("the cluster follows no other one any more: the best node becomes primary");
-            case ClusterCommand.SetRemoved(var node, var removed) -> turn.log(node + (removed ? " is taken out of the cluster"
-                    : " may be of the cluster again"));
+            case ClusterCommand.StandAlone _ ->
+                turn.log("the cluster follows no other one any more: the best node becomes primary");
+            case ClusterCommand.SetRemoved(var node, var removed) ->
+                turn.log(node + (removed ? " is taken out of the cluster"
+                        : " may be of the cluster again"));
         }
     }
 }

@@ -70,9 +70,12 @@ final class Draft {
         }
 
         LastSent done() {
-            return new LastSent(leaseUntilMillis, leaseWhy, leaseQuorum, closedSeen, statusAtMillis, statusKey, publishAtMillis,
-                    publishedKey, settledKey, instructedAtMillis, instructionsKey, slots, slotsAtMillis, admitted, checkpointed,
-                    identityToldAtMillis, floorAtMillis, floor, sync, syncAtMillis, reads, collation, looksOftenUntilMillis);
+            return new LastSent(leaseUntilMillis, leaseWhy, leaseQuorum, closedSeen, statusAtMillis, statusKey,
+                    publishAtMillis,
+                    publishedKey, settledKey, instructedAtMillis, instructionsKey, slots, slotsAtMillis, admitted,
+                    checkpointed,
+                    identityToldAtMillis, floorAtMillis, floor, sync, syncAtMillis, reads, collation,
+                    looksOftenUntilMillis);
         }
     }
 

@@ -19,7 +19,8 @@ public sealed interface Event {
     /**
      * Told when a connection ends, and while its host refuses others after that.
      *
-     * @param refusedMillis for how long its Raft port and its Postgres port have both refused connections; 0: not both do
+     * @param refusedMillis for how long its Raft port and its Postgres port have both refused connections; 0: not both
+     *                      do
      */
     record PeerLost(NodeId node, long refusedMillis) implements Event {}
 
@@ -30,7 +31,10 @@ public sealed interface Event {
 
     record TaskDone(Task task, boolean ok, String detail) implements Event {}
 
-    /** The answer to {@link Action.CompareWal}: a summary of the WAL here, or whether all that was summed up is here; else why not. */
+    /**
+     * The answer to {@link Action.CompareWal}: a summary of the WAL here, or whether all that was summed up is here;
+     * else why not.
+     */
     record WalCompared(long questionId, boolean yes, String words) implements Event {}
 
     record Requested(long requestId, String verb, List<String> arguments) implements Event {}
@@ -46,12 +50,15 @@ public sealed interface Event {
     /** The physical slots here that are not the nodes': told by a primary when they are others, and again and again. */
     record SlotsSeen(List<Action.Slot> slots) implements Event {}
 
-    /** When the server started, and what waits for its next start: told by a worker that begins, and whenever it is another. */
+    /**
+     * When the server started, and what waits for its next start: told by a worker that begins, and whenever it is
+     * another.
+     */
     record ServerWaits(Restarts.Server server) implements Event {}
 
     /**
-     * Only in the voter child: the server here ended as a primary on this timeline, and is to start. Repeated until it is
-     * answered by {@link Action.StartAfter}.
+     * Only in the voter child: the server here ended as a primary on this timeline, and is to start. Repeated until it
+     * is answered by {@link Action.StartAfter}.
      *
      * @param cannotCut that answer named a fork, and its WAL cannot be cut off there
      */
@@ -60,7 +67,7 @@ public sealed interface Event {
     /**
      * What the operator's own check says of the primary here.
      *
-     * @param passedAtMillis when it last passed since this server is primary; 0: never
+     * @param passedAtMillis     when it last passed since this server is primary; 0: never
      * @param failingSinceMillis 0: it passes, or is not run
      */
     record HealthChecked(long passedAtMillis, long failingSinceMillis, int graceMillis) implements Event {}

@@ -35,7 +35,8 @@ final class ForceNewCluster {
         var log = turn.raft.log();
         var known = (ClusterState) log.base().snapshot();
         for (var entry : log.entries()) {
-            if (entry.payload() instanceof Payload.Application(var command) && command instanceof ClusterCommand decision) {
+            if (entry.payload() instanceof Payload.Application(var command)
+                    && command instanceof ClusterCommand decision) {
                 known = known.apply(entry.position(), decision);
             }
         }
@@ -60,7 +61,8 @@ final class ForceNewCluster {
 
     private static String obstacle(Turn turn) {
         if (!turn.isMember()) return "it belongs to no cluster";
-        if (turn.leaderNode().isPresent()) return turn.leaderNode().get() + " leads the cluster, so a majority is there";
+        if (turn.leaderNode().isPresent())
+            return turn.leaderNode().get() + " leads the cluster, so a majority is there";
         for (var member : turn.raft.configuration().members()) {
             var node = member.node();
             if (node.equals(turn.self())) continue;
@@ -91,28 +93,34 @@ final class ForceNewCluster {
         var primary = last.get().node();
         var known = Primary.lastKnownEndOf(turn, last.get());
         boolean more = known.isAfter(OwnData.end(turn));
-        return "; " + primary + ", the last primary, " + (known.equals(Lsn.ZERO) ? "was not heard since this node started"
-                : more ? "had " + known.bytesAfter(OwnData.end(turn)) + " bytes of WAL more when it was last heard"
-                : "had no more WAL when it was last heard") + ", and what it wrote later is lost";
+        return "; " + primary + ", the last primary, "
+                + (known.equals(Lsn.ZERO) ? "was not heard since this node started"
+                        : more ? "had " + known.bytesAfter(OwnData.end(turn))
+                                + " bytes of WAL more when it was last heard"
+                                : "had no more WAL when it was last heard")
+                + ", and what it wrote later is lost";
     }
 
     /** Its first lease begins when whatever this node has promised to others is over, as after every start (A4). */
     private static void begin(Turn turn) {
         var alone = new TreeSet<NodeId>();
         alone.add(turn.self());
-        ClusterFounding.foundAlone(turn, new Founding(Lineage.successor(turn.clusterId(), Integer.toHexString(turn.drawn())),
-                turn.observed.systemIdentifier(), turn.self(), turn.observed.timeline(), SiteChange.highestTimeline(turn), alone));
+        ClusterFounding.foundAlone(turn,
+                new Founding(Lineage.successor(turn.clusterId(), Integer.toHexString(turn.drawn())),
+                        turn.observed.systemIdentifier(), turn.self(), turn.observed.timeline(),
+                        SiteChange.highestTimeline(turn), alone));
     }
 
     /**
-     * Another node went on without this one. It takes no writes, streams nothing and votes no more, until the new cluster
-     * admits it; its data stays as it is, for an operator who misses something.
+     * Another node went on without this one. It takes no writes, streams nothing and votes no more, until the new
+     * cluster admits it; its data stays as it is, for an operator who misses something.
      */
     static void giveWay(Turn turn, NodeId survivor) {
         String why = OwnStatus.leftBehindBy(survivor);
         turn.log(Action.Level.WARNING, why);
         Lease.close(turn, why);
-        // Another voter from now on, as after the loss of its state directory: its old vote must elect nobody any more (A11).
+        // Another voter from now on, as after the loss of its state directory: its old vote must elect nobody any more
+        // (A11).
         var renewed = new VoterId(turn.self(), turn.drawn());
         var log = Log.blank(ClusterState.EMPTY);
         turn.cluster = ClusterState.EMPTY;

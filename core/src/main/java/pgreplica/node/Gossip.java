@@ -11,7 +11,8 @@ final class Gossip {
     static void tend(Turn turn) {
         // Early with a heartbeat or the answer to one: together they wake the others once.
         long interval = turn.settings.statusMillis();
-        boolean due = turn.now - turn.lastSent.statusAtMillis >= (turn.speaks() ? Division.quotient(interval, 2) : interval);
+        boolean due = turn.now
+                - turn.lastSent.statusAtMillis >= (turn.speaks() ? Division.quotient(interval, 2) : interval);
         if (!due && !turn.factsChanged()) return;
         var status = OwnStatus.status(turn);
         // Nothing new: it still is the last one.
@@ -39,8 +40,9 @@ final class Gossip {
     /** What makes a status worth sending before its time: everything but the moving positions. */
     private static String key(NodeStatus status) {
         var report = status.report();
-        String reported = report.isEmpty() ? "none" : report.get().voidReason() + report.get().timeline()
-                + (report.get().endProven() ? "proven" : "open");
+        String reported = report.isEmpty() ? "none"
+                : report.get().voidReason() + report.get().timeline()
+                        + (report.get().endProven() ? "proven" : "open");
         return status.term() + " " + status.phase().name() + " " + status.data().name() + " " + status.timeline()
                 + " " + status.following() + " " + (status.streaming() ? "streaming" : "idle") + " "
                 + (status.sealedTerm().isPresent() ? "sealed" : "open") + " " + reported + " " + status.state()

@@ -26,83 +26,103 @@ final class LeaderView implements View {
         this.turn = turn;
     }
 
-    @Override public String missingFounders() {
+    @Override
+    public String missingFounders() {
         return turn.cluster.foundingComplete() ? "" : founders(turn);
     }
 
-    @Override public boolean ownTermCommitted() {
+    @Override
+    public boolean ownTermCommitted() {
         return turn.raft.committedOwnTerm();
     }
 
-    @Override public boolean followsAnotherCluster() {
+    @Override
+    public boolean followsAnotherCluster() {
         return FollowedCluster.isFollowed(turn);
     }
 
-    @Override public String replacedBy() {
+    @Override
+    public String replacedBy() {
         return FollowedCluster.replacedBy(turn);
     }
 
-    @Override public String stillReceiving() {
+    @Override
+    public String stillReceiving() {
         return FollowedCluster.receiver(turn);
     }
 
-    @Override public Optional<NodeId> handingOverTo() {
+    @Override
+    public Optional<NodeId> handingOverTo() {
         var handover = turn.raft.handover();
-        return handover.isPresent() ? Optional.of(handover.get().target().node()) : turn.leadership.leaving.map(Leaving::target);
+        return handover.isPresent() ? Optional.of(handover.get().target().node())
+                : turn.leadership.leaving.map(Leaving::target);
     }
 
-    @Override public boolean servesHere() {
+    @Override
+    public boolean servesHere() {
         return Primary.servesHere(turn);
     }
 
-    @Override public Optional<NodeId> relief() {
+    @Override
+    public Optional<NodeId> relief() {
         boolean waited = Primary.servesHere(turn) && Quorum.awaitsReliefFor(turn, reliefPatience(turn));
         return waited ? bestOther(turn) : Optional.empty();
     }
 
-    @Override public String ailment() {
+    @Override
+    public String ailment() {
         // What fills every disk at once fills the heir's as well, and it needs a moment to find out.
         boolean lasts = turn.now - turn.leadership.ailingSinceMillis >= turn.settings.electionTimeoutMillis() * 2L;
         return lasts ? turn.observed.flags().ailment() : "";
     }
 
-    @Override public Optional<NodeId> heir() {
+    @Override
+    public Optional<NodeId> heir() {
         return SwitchoverTarget.best(turn);
     }
 
-    @Override public boolean outdatedPrimaryHere() {
+    @Override
+    public boolean outdatedPrimaryHere() {
         return turn.observed.isPrimary() && !Primary.servesHere(turn);
     }
 
-    @Override public boolean promoting() {
+    @Override
+    public boolean promoting() {
         return isAppointedHere(turn);
     }
 
-    @Override public boolean promotionOverdue() {
+    @Override
+    public boolean promotionOverdue() {
         long since = Math.max(turn.leadership.sinceMillis, turn.operation.movedMillis());
-        return isAppointedHere(turn) && (!turn.observed.failure().isEmpty() || turn.now - since > promotionPatience(turn));
+        return isAppointedHere(turn)
+                && (!turn.observed.failure().isEmpty() || turn.now - since > promotionPatience(turn));
     }
 
-    @Override public String awaitedReports() {
+    @Override
+    public String awaitedReports() {
         return awaited(turn, reports(turn));
     }
 
-    @Override public Optional<NodeId> recoveringPrimary() {
+    @Override
+    public Optional<NodeId> recoveringPrimary() {
         return recovering(turn);
     }
 
-    @Override public boolean paused() {
+    @Override
+    public boolean paused() {
         return turn.cluster.paused();
     }
 
     /** Who was told to take over, or asked to at any price, was so by an operator. */
-    @Override public boolean standsIn() {
+    @Override
+    public boolean standsIn() {
         if (!turn.cluster.paused() || turn.leadership.toldToLead || turn.leadership.lossAllowed) return false;
         var last = turn.cluster.latest();
         return last.isPresent() && !(last.get().node().equals(turn.self()) && selfObstacle().isEmpty() && !ahead());
     }
 
-    @Override public Optional<NodeId> returned() {
+    @Override
+    public Optional<NodeId> returned() {
         var last = turn.cluster.latest().map(Appointment::node);
         if (last.isEmpty() || last.get().equals(turn.self())) return Optional.empty();
         var reports = reports(turn);
@@ -117,10 +137,12 @@ final class LeaderView implements View {
     }
 
     /**
-     * Reports of the sync set that are needed and not there, the own one counted; whoever votes (A8, B20). A member that
-     * is ahead of this node does not count: what it has more may have been acknowledged by it and one that is silent.
+     * Reports of the sync set that are needed and not there, the own one counted; whoever votes (A8, B20). A member
+     * that is ahead of this node does not count: what it has more may have been acknowledged by it and one that is
+     * silent.
      */
-    @Override public int reportsMissing() {
+    @Override
+    public int reportsMissing() {
         var sync = turn.cluster.sync();
         var own = OwnData.report(turn);
         if (holdsWhatTheLastPrimaryHeld(turn, own)) return 0;
@@ -133,13 +155,14 @@ final class LeaderView implements View {
         return Math.max(0, sync.reportsNeeded() - valid);
     }
 
-    @Override public String selfObstacle() {
+    @Override
+    public String selfObstacle() {
         return selfObstacle(turn, OwnData.report(turn));
     }
 
     /**
-     * Whatever was acknowledged is on the primary that acknowledged it, and was on the one before when that was replaced.
-     * So the last primary's report does for all others, if its data is still what it was then (A9).
+     * Whatever was acknowledged is on the primary that acknowledged it, and was on the one before when that was
+     * replaced. So the last primary's report does for all others, if its data is still what it was then (A9).
      */
     private static boolean holdsWhatTheLastPrimaryHeld(Turn turn, WalReport own) {
         var latest = turn.cluster.latest();
@@ -150,17 +173,20 @@ final class LeaderView implements View {
                 && turn.cluster.sync().has(last, report.incarnation()) && report.compareProgress(own) <= 0;
     }
 
-    @Override public Optional<NodeId> better() {
+    @Override
+    public Optional<NodeId> better() {
         return best(turn, reports(turn), OwnData.report(turn), true);
     }
 
     /** One that is better, if there is one: who was told to take over passes it on to a standby rather than back. */
-    @Override public Optional<NodeId> successor() {
+    @Override
+    public Optional<NodeId> successor() {
         var better = better();
         return better.isPresent() ? better : bestOther(turn);
     }
 
-    @Override public boolean ahead() {
+    @Override
+    public boolean ahead() {
         var own = OwnData.report(turn);
         for (var report : reports(turn).entrySet()) {
             boolean more = own.isValid() && report.getValue().compareProgress(own) > 0;
@@ -169,12 +195,14 @@ final class LeaderView implements View {
         return false;
     }
 
-    @Override public String heldBack() {
+    @Override
+    public String heldBack() {
         return Collations.heldBack(turn);
     }
 
     /** With the node that would be promoted. */
-    @Override public long lossBytes() {
+    @Override
+    public long lossBytes() {
         var primary = Primary.last(turn);
         if (primary.isEmpty()) return 0;
         var other = selfObstacle().isEmpty() ? better() : successor();
@@ -183,12 +211,14 @@ final class LeaderView implements View {
     }
 
     /**
-     * Who was told to take over was told so by a leader that has looked, or by a primary that still ran; but for one whose
-     * own promotion did not end.
+     * Who was told to take over was told so by a leader that has looked, or by a primary that still ran; but for one
+     * whose own promotion did not end.
      */
-    @Override public boolean lossAllowed() {
+    @Override
+    public boolean lossAllowed() {
         long most = turn.settings.maxFailoverLagBytes();
-        boolean judged = turn.cluster.following() == Following.ENDS || turn.leadership.lossAllowed || turn.leadership.toldToLead && turn.leadership.tried.isEmpty();
+        boolean judged = turn.cluster.following() == Following.ENDS || turn.leadership.lossAllowed
+                || turn.leadership.toldToLead && turn.leadership.tried.isEmpty();
         return most < 0 || turn.cluster.sync().waits() || judged || isLossKnown() && lossBytes() <= most;
     }
 
@@ -287,15 +317,17 @@ final class LeaderView implements View {
         var peer = turn.peer(node);
         if (peer.status().isEmpty()) return false;
         var status = peer.status().get();
-        // Its last word counts through the silence after it: a server ends its processes and starts anew before it speaks.
+        // Its last word counts through the silence after it: a server ends its processes and starts anew before it
+        // speaks.
         if (turn.now - peer.heardAtMillis() > turn.settings.crashRestartGraceMillis()) return false;
-        boolean endKnown = status.report().isEmpty() || status.report().get().isValid() || status.report().get().endProven();
+        boolean endKnown = status.report().isEmpty() || status.report().get().isValid()
+                || status.report().get().endProven();
         return isRecovering(status.phase(), endKnown) || isReturning(turn, node, peer, status);
     }
 
     /**
-     * It has more and has just spoken. It reaches the others a moment before they reach it, and hears only then of the term
-     * in which it has to report.
+     * It has more and has just spoken. It reaches the others a moment before they reach it, and hears only then of the
+     * term in which it has to report.
      */
     private static boolean isReturning(Turn turn, NodeId node, Peer peer, NodeStatus said) {
         boolean reported = peer.connected() && said.sealedTerm().equals(Optional.of(turn.term()));
@@ -360,7 +392,7 @@ final class LeaderView implements View {
 
     /** The node with the most WAL; with {@code betterOnly}, only if it is better than this one. */
     private static Optional<NodeId> best(Turn turn, SortedMap<NodeId, WalReport> reports, WalReport own,
-                                         boolean betterOnly) {
+            boolean betterOnly) {
         Optional<NodeId> best = Optional.empty();
         for (var entry : reports.entrySet()) {
             var node = entry.getKey();

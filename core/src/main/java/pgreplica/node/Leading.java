@@ -164,7 +164,8 @@ final class Leading {
         var latest = turn.cluster.latest();
         boolean mine = latest.isPresent() && latest.get().node().equals(turn.self())
                 && latest.get().term().equals(turn.term());
-        boolean free = turn.operation.equals(PendingOperation.NONE) || turn.operation.isPromotion() && OwnStatus.isOperationOverdue(turn);
+        boolean free = turn.operation.equals(PendingOperation.NONE)
+                || turn.operation.isPromotion() && OwnStatus.isOperationOverdue(turn);
         boolean ready = turn.observed.isStandby() && free && turn.observed.failure().isEmpty();
         if (mine && ready) OwnServer.promote(turn, latest.get().timeline());
     }

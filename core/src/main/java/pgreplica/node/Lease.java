@@ -1,7 +1,5 @@
 package pgreplica.node;
 
-
-
 /** Opens and closes this node's fence: the one place that decides whether writes are possible here (P2). */
 final class Lease {
     private Lease() {}

@@ -35,9 +35,11 @@ public final class Node {
         var raft = Raft.start(self, files.ballot(), files.log(), timing(settings), nowMillis, random.next().state());
         var cluster = (ClusterState) files.log().base().snapshot();
         var state = new NodeState(settings, random.next().next(), raft, cluster, files.log().base().last(),
-                files.instance(), Observation.NOTHING, false, false, SyncUse.NONE, Gate.CLOSED, PendingOperation.NONE, "", new TreeMap<>(),
+                files.instance(), Observation.NOTHING, false, false, SyncUse.NONE, Gate.CLOSED, PendingOperation.NONE,
+                "", new TreeMap<>(),
                 noLeadership(Term.ZERO, nowMillis),
-                new LastSent(0, "", false, false, 0, "", 0, "", "", 0, "", "", 0, List.of(), Timeline.NONE, 0, 0, Lsn.ZERO,
+                new LastSent(0, "", false, false, 0, "", 0, "", "", 0, "", "", 0, List.of(), Timeline.NONE, 0, 0,
+                        Lsn.ZERO,
                         SyncUse.UNKNOWN, 0, false, "", 0),
                 new TreeMap<>(), 1, new TreeMap<>(), Health.UNKNOWN, Restarts.NONE, Other.UNKNOWN);
         var turn = new Turn(state, nowMillis);
@@ -65,24 +67,24 @@ public final class Node {
             case Event.PeerLost(var node, var refusedMillis) -> Consensus.lost(turn, node, refusedMillis);
             case Event.Observed(var observation, var sync) -> OwnServer.observe(turn, observation, sync);
             case Event.Sealed(var term, var closed, var observation) ->
-                    OwnServer.sealed(turn, term, closed, observation);
+                OwnServer.sealed(turn, term, closed, observation);
             case Event.TaskDone(var task, var ok, var detail) -> OwnServer.taskDone(turn, task, ok, detail);
             case Event.WalCompared(var questionId, var yes, var words) ->
-                    WalComparison.answered(turn, turn.self(), questionId, WalComparison.answer(yes, words));
+                WalComparison.answered(turn, turn.self(), questionId, WalComparison.answer(yes, words));
             case Event.Requested(var id, var verb, var arguments) -> Requests.ask(turn, id, verb, arguments);
             case Event.WorkProgress(var work, var phase, var done, var total) ->
-                    OwnServer.workProgress(turn, work, phase, done, total);
+                OwnServer.workProgress(turn, work, phase, done, total);
             case Event.SlotsSeen(var slots) -> SlotsOfOthers.tell(turn, slots);
             case Event.ServerWaits(var server) -> PendingRestarts.learn(turn, turn.self(), server);
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);
             case Event.WaitsToStart(var timeline, var waited, var cannotCut) ->
-                    FormerPrimary.waitsToStart(turn, timeline, waited, cannotCut);
+                FormerPrimary.waitsToStart(turn, timeline, waited, cannotCut);
             case Event.Configured(var sync, var mismatchAllowed) ->
-                    turn.settings = turn.settings.with(sync, mismatchAllowed);
+                turn.settings = turn.settings.with(sync, mismatchAllowed);
             case Event.FailoverConfigured(var priority, var graceMillis, var maxLagBytes) ->
-                    turn.settings = turn.settings.with(priority, graceMillis, maxLagBytes);
+                turn.settings = turn.settings.with(priority, graceMillis, maxLagBytes);
             case Event.HealthChecked(var passedAt, var failingSince, var graceMillis) ->
-                    HealthCheck.told(turn, passedAt, failingSince, graceMillis);
+                HealthCheck.told(turn, passedAt, failingSince, graceMillis);
         }
         // Every event carries the time; what it brought counts before what is overdue.
         boolean overdue = turn.raft.deadlineMillis() <= turn.now;

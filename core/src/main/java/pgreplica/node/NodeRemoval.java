@@ -32,7 +32,8 @@ final class NodeRemoval {
 
     /** Also one that no list names any more counts until it is taken out. */
     private static boolean isKnown(Turn turn, NodeId node) {
-        return turn.settings.listedNode(node).isPresent() || Membership.isMember(turn, node) || turn.cluster.removed().contains(node);
+        return turn.settings.listedNode(node).isPresent() || Membership.isMember(turn, node)
+                || turn.cluster.removed().contains(node);
     }
 
     private static String obstacle(Turn turn, NodeId node) {
@@ -40,7 +41,8 @@ final class NodeRemoval {
         if (node.equals(turn.self())) return "it leads; switchover() to another node first";
         if (!Quorum.canSpare(turn, node)) return "commits wait for it, because too few other standbys confirm them";
         if (Quorum.isLostWithout(turn, node)) {
-            return "commits would wait for no standby any more; set pg_replica.sync_standbys = 1 on all nodes, or sync_mode = off";
+            return "commits would wait for no standby any more; set pg_replica.sync_standbys = 1 on all nodes, or "
+                    + "sync_mode = off";
         }
         int rest = 0;
         int answering = 0;

@@ -18,26 +18,27 @@ import pgreplica.instance.Observation;
 import pgreplica.raft.RaftState;
 
 /**
- * Everything a node knows. Immutable: between two events this is all that matters, so it can be compared, replayed
- * and explored.
+ * Everything a node knows. Immutable: between two events this is all that matters, so it can be compared, replayed and
+ * explored.
  *
- * @param applied the last entry whose effect {@code cluster} contains
- * @param seen whether {@code observed} was ever filled since the start of the voting core
- * @param endSeen the end of local WAL was proven once since the server started (B1)
+ * @param applied   the last entry whose effect {@code cluster} contains
+ * @param seen      whether {@code observed} was ever filled since the start of the voting core
+ * @param endSeen   the end of local WAL was proven once since the server started (B1)
  * @param questions about the WAL of servers that are to become nodes, by their numbers
- * @param sync which {@code synchronous_standby_names} is in force here
- * @param hold why the leader wants this node to stay as it is; empty if it does not
- * @param restarts that operators want
- * @param other the cluster that this one follows, or that may follow it
+ * @param sync      which {@code synchronous_standby_names} is in force here
+ * @param hold      why the leader wants this node to stay as it is; empty if it does not
+ * @param restarts  that operators want
+ * @param other     the cluster that this one follows, or that may follow it
  */
 public record NodeState(Settings settings, Xorshift random, RaftState raft, ClusterState cluster,
-                        LogPosition applied, InstanceRecord instance, Observation observed, boolean seen,
-                        boolean endSeen, SyncUse sync, Gate gate, PendingOperation operation, String hold, SortedMap<NodeId, Peer> peers,
-                        Leadership leadership, LastSent lastSent, SortedMap<Long, Request> requests, long nextRequestId,
-                        SortedMap<Long, WalQuestion> questions, Health health, Restarts restarts, Other other) {
+        LogPosition applied, InstanceRecord instance, Observation observed, boolean seen,
+        boolean endSeen, SyncUse sync, Gate gate, PendingOperation operation, String hold,
+        SortedMap<NodeId, Peer> peers,
+        Leadership leadership, LastSent lastSent, SortedMap<Long, Request> requests, long nextRequestId,
+        SortedMap<Long, WalQuestion> questions, Health health, Restarts restarts, Other other) {
 
     /**
-     * @param seenAtMillis when the host last looked; 0: its first look has not ended
+     * @param seenAtMillis  when the host last looked; 0: its first look has not ended
      * @param levelAtMillis when this node was last seen to have what the other primary had; 0: never
      */
     public record Other(OtherCluster cluster, long seenAtMillis, long levelAtMillis) {
@@ -47,58 +48,61 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     /**
      * What the operator's own check says of the primary here, and what came of it.
      *
-     * @param passedAtMillis when it last passed on this primary; 0: never
+     * @param passedAtMillis     when it last passed on this primary; 0: never
      * @param failingSinceMillis 0: it passes, or is not run
-     * @param requests how many failovers were asked for since it last passed, the last one at {@code requestedAtMillis}
+     * @param requests           how many failovers were asked for since it last passed, the last one at
+     *                           {@code requestedAtMillis}
      */
-    public record Health(long passedAtMillis, long failingSinceMillis, int graceMillis, long requestedAtMillis, int requests) {
+    public record Health(long passedAtMillis, long failingSinceMillis, int graceMillis, long requestedAtMillis,
+            int requests) {
         static final Health UNKNOWN = new Health(0, 0, 0, 0, 0);
     }
 
     /**
      * What only a leader needs, and the memory that keeps handing over from going round in circles.
      *
-     * @param term the term it belongs to
-     * @param sinceMillis since when this node leads in it; 0 while it does not
-     * @param toldToLead this node was told to take over
-     * @param vacancy the index of the appointment that {@code tried} and the grace belong to
-     * @param tried nodes that leadership was handed to since, the last of them at {@code triedAtMillis}
-     * @param graceSinceMillis when the crashed primary was first seen recovering; 0 if it was not (B10)
-     * @param rule the rule that decided last, so that a decision is logged once
-     * @param appointing this node proposed a reservation in this term: it appoints once
-     * @param leaving a primary that gives its place up
-     * @param lossAllowed an operator accepts that acknowledged commits may be lost, and waits for the answer
+     * @param term              the term it belongs to
+     * @param sinceMillis       since when this node leads in it; 0 while it does not
+     * @param toldToLead        this node was told to take over
+     * @param vacancy           the index of the appointment that {@code tried} and the grace belong to
+     * @param tried             nodes that leadership was handed to since, the last of them at {@code triedAtMillis}
+     * @param graceSinceMillis  when the crashed primary was first seen recovering; 0 if it was not (B10)
+     * @param rule              the rule that decided last, so that a decision is logged once
+     * @param appointing        this node proposed a reservation in this term: it appoints once
+     * @param leaving           a primary that gives its place up
+     * @param lossAllowed       an operator accepts that acknowledged commits may be lost, and waits for the answer
      * @param ailingSinceMillis since when the server here has been found unhealthy; 0 while it is not
      */
     public record Leadership(Term term, long sinceMillis, boolean toldToLead, long vacancy, SortedSet<NodeId> tried,
-                             long triedAtMillis,
-                             long graceSinceMillis, int rule, String ruleText, boolean appointing,
-                             boolean recordingFork, Optional<Leaving> leaving,
-                             boolean lossAllowed, Syncing syncing, long ailingSinceMillis) {}
+            long triedAtMillis,
+            long graceSinceMillis, int rule, String ruleText, boolean appointing,
+            boolean recordingFork, Optional<Leaving> leaving,
+            boolean lossAllowed, Syncing syncing, long ailingSinceMillis) {}
 
     /**
      * A primary that gives its place up.
      *
      * @param sinceMillis since when writes have been refused for it
-     * @param written where its WAL ended when the fence was seen to be closed: all that was acknowledged is before;
-     *     {@link Lsn#ZERO} until then
+     * @param written     where its WAL ended when the fence was seen to be closed: all that was acknowledged is before;
+     *                    {@link Lsn#ZERO} until then
      */
     public record Leaving(NodeId target, long sinceMillis, Lsn written) {}
 
     /**
      * A serving leader's work on the sync set.
      *
-     * @param target the set that is being changed to
-     * @param demanded Postgres uses it, so backends may be asked to acknowledge nothing that it does not confirm
-     * @param proposed it is in the log, committed or not
-     * @param appliedAt Postgres's position when both were seen to be so; {@link Lsn#ZERO} before, and where the log
-     *     comes first
-     * @param mustReach the position that a quorum must have before this primary serves
+     * @param target             the set that is being changed to
+     * @param demanded           Postgres uses it, so backends may be asked to acknowledge nothing that it does not
+     *                           confirm
+     * @param proposed           it is in the log, committed or not
+     * @param appliedAt          Postgres's position when both were seen to be so; {@link Lsn#ZERO} before, and where
+     *                           the log comes first
+     * @param mustReach          the position that a quorum must have before this primary serves
      * @param starvedSinceMillis since when fewer members stream than a commit needs; 0 if enough do
-     * @param reliefSinceMillis since when another node could take over meanwhile; 0 if none can
+     * @param reliefSinceMillis  since when another node could take over meanwhile; 0 if none can
      */
     public record Syncing(Optional<SyncSet> target, boolean demanded, boolean proposed, Lsn appliedAt, Lsn mustReach,
-                          boolean reached, long starvedSinceMillis, long reliefSinceMillis) {
+            boolean reached, long starvedSinceMillis, long reliefSinceMillis) {
         static final Syncing NONE = new Syncing(Optional.empty(), false, false, Lsn.ZERO, Lsn.ZERO, false, 0, 0);
 
         Syncing withTarget(Optional<SyncSet> next) {
@@ -106,15 +110,18 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         }
 
         Syncing withDemanded() {
-            return new Syncing(target, true, proposed, appliedAt, mustReach, reached, starvedSinceMillis, reliefSinceMillis);
+            return new Syncing(target, true, proposed, appliedAt, mustReach, reached, starvedSinceMillis,
+                    reliefSinceMillis);
         }
 
         Syncing withProposed() {
-            return new Syncing(target, demanded, true, appliedAt, mustReach, reached, starvedSinceMillis, reliefSinceMillis);
+            return new Syncing(target, demanded, true, appliedAt, mustReach, reached, starvedSinceMillis,
+                    reliefSinceMillis);
         }
 
         Syncing withAppliedAt(Lsn mark) {
-            return new Syncing(target, demanded, proposed, mark, mustReach, reached, starvedSinceMillis, reliefSinceMillis);
+            return new Syncing(target, demanded, proposed, mark, mustReach, reached, starvedSinceMillis,
+                    reliefSinceMillis);
         }
 
         Syncing withReached(Lsn mark, boolean now) {
@@ -129,23 +136,26 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     /**
      * What was last told to the host and to the other nodes, so that nothing is said twice without need.
      *
-     * @param closedSeen the fence is closed, and what {@code observed} shows was looked at since: nothing is acknowledged
-     *     that is not in it
+     * @param closedSeen the fence is closed, and what {@code observed} shows was looked at since: nothing is
+     *                   acknowledged that is not in it
      */
-    public record LastSent(long leaseUntilMillis, String leaseWhy, boolean leaseQuorum, boolean closedSeen, long statusAtMillis,
-                       String statusKey, long publishAtMillis, String publishedKey, String settledKey, long instructedAtMillis, String instructionsKey,
-                       String slots, long slotsAtMillis, List<String> admitted, Timeline checkpointed,
-                       long identityToldAtMillis, long floorAtMillis, Lsn floor, String sync, long syncAtMillis, boolean reads,
-                       String collation, long looksOftenUntilMillis) {}
+    public record LastSent(long leaseUntilMillis, String leaseWhy, boolean leaseQuorum, boolean closedSeen,
+            long statusAtMillis,
+            String statusKey, long publishAtMillis, String publishedKey, String settledKey, long instructedAtMillis,
+            String instructionsKey,
+            String slots, long slotsAtMillis, List<String> admitted, Timeline checkpointed,
+            long identityToldAtMillis, long floorAtMillis, Lsn floor, String sync, long syncAtMillis, boolean reads,
+            String collation, long looksOftenUntilMillis) {}
 
     /**
      * A request that waits for its answer: from a client of this node, or forwarded by another one.
      *
      * @param incarnation the life of a standby's data that is to end; 0 where none is
-     * @param refusal why the leader could not begin it yet; empty if it has begun, or another node leads
+     * @param refusal     why the leader could not begin it yet; empty if it has begun, or another node leads
      */
-    public record Request(long id, Optional<NodeId> origin, Verb verb, List<String> arguments, long incarnation, String refusal,
-                          long sinceMillis) {
+    public record Request(long id, Optional<NodeId> origin, Verb verb, List<String> arguments, long incarnation,
+            String refusal,
+            long sinceMillis) {
         Request refused(String why) {
             return new Request(id, origin, verb, arguments, incarnation, why, sinceMillis);
         }
@@ -161,7 +171,8 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
 
         /** What it allows counts where it is carried out. */
         Request passedOn() {
-            return new Request(id, origin, verb, verb.namesNode() ? List.of(arguments.getFirst()) : List.of(), 0, "", sinceMillis);
+            return new Request(id, origin, verb, verb.namesNode() ? List.of(arguments.getFirst()) : List.of(), 0, "",
+                    sinceMillis);
         }
 
         /** The node that it names. */

@@ -8,7 +8,9 @@ import pgreplica.instance.WalReport;
 /** What this node's data is worth: how it relates to the cluster, and how far its WAL reaches. */
 @OnlyReads
 final class OwnData {
-    /** A primary flushes WAL in pages, so what it had flushed can reach into a record that recovery finds incomplete. */
+    /**
+     * A primary flushes WAL in pages, so what it had flushed can reach into a record that recovery finds incomplete.
+     */
     private static final long FLOOR_SLACK_BYTES = 1024 * 1024;
 
     private OwnData() {}
@@ -32,7 +34,8 @@ final class OwnData {
         if (otherSystem || otherCluster) {
             return observed.pristine() ? DataCondition.PRISTINE : DataCondition.STRANGER;
         }
-        // It was no node's yet. Older releases call such data UNEXPLAINED, and clone it over; they leave alone what is UNCLAIMED.
+        // It was no node's yet. Older releases call such data UNEXPLAINED, and clone it over; they leave alone what is
+        // UNCLAIMED.
         boolean neverOurs = identity.equals(DataIdentity.NONE) && turn.instance.identity().equals(DataIdentity.NONE);
         if (neverOurs) return observed.pristine() ? DataCondition.PRISTINE : DataCondition.UNCLAIMED;
         boolean known = identity.incarnation() != 0 && identity.equals(turn.instance.identity());
@@ -53,8 +56,8 @@ final class OwnData {
     }
 
     /**
-     * As other nodes are told: a server that cannot go on is not promoted meanwhile. What it holds counts all the same, and
-     * nodes of every release know what no priority means.
+     * As other nodes are told: a server that cannot go on is not promoted meanwhile. What it holds counts all the same,
+     * and nodes of every release know what no priority means.
      */
     static int priority(Turn turn) {
         return turn.observed.failure().isEmpty() ? turn.settings.priority() : 0;
@@ -78,7 +81,8 @@ final class OwnData {
         if (!turn.seen) return "Postgres was not looked at yet";
         if (turn.gate.stuck()) return "the WAL receiver could not be stopped in time";
         String byPhase = switch (observed.phase()) {
-            case DOWN -> "Postgres is down" + (turn.operation.progress().isEmpty() ? "" : ": " + turn.operation.progress());
+            case DOWN ->
+                "Postgres is down" + (turn.operation.progress().isEmpty() ? "" : ": " + turn.operation.progress());
             case STARTING -> "Postgres is starting";
             case STOPPING -> "Postgres is stopping";
             case CRASH_RECOVERY -> "Postgres is in crash recovery";
@@ -111,7 +115,8 @@ final class OwnData {
 
     /**
      * Data that ends before what was reported once was exchanged for older data behind our back (A9). On no timeline
-     * does a position go back but by a rewind, and a rewind begins with a new record. A backup ends with a whole record.
+     * does a position go back but by a rewind, and a rewind begins with a new record. A backup ends with a whole
+     * record.
      */
     private static boolean belowFloor(Turn turn) {
         long slack = turn.observed.flags().backupLabel() ? 0 : FLOOR_SLACK_BYTES;

@@ -61,7 +61,8 @@ final class OwnServer {
 
     static void seal(Turn turn) {
         if (turn.gate.requested().isPresent() && turn.gate.requested().get().equals(turn.term())
-                && turn.gate.sealed().isEmpty()) return; // Asked already; the answer is on its way.
+                && turn.gate.sealed().isEmpty())
+            return; // Asked already; the answer is on its way.
         turn.gate = turn.gate.closing(turn.term());
         turn.act(new Action.Seal(turn.term()));
     }
@@ -130,7 +131,10 @@ final class OwnServer {
         turn.act(new Action.NoteFloor(turn.instance.identity(), turn.observed.timeline(), position));
     }
 
-    /** It is asked again. But where another leads by now, a server that is stuck in its promotion could not follow anybody. */
+    /**
+     * It is asked again. But where another leads by now, a server that is stuck in its promotion could not follow
+     * anybody.
+     */
     private static void giveUpOverdueOperation(Turn turn) {
         if (!OwnStatus.isOperationOverdue(turn)) return;
         boolean another = turn.raft.leader().isPresent() && !turn.raft.isLeader();
@@ -160,11 +164,12 @@ final class OwnServer {
             turn.remember(turn.instance.withIdentity(new DataIdentity(founding.clusterId(), turn.drawn()))
                     .explaining(only(founding.timeline())));
             turn.act(new Action.WriteIdentity(turn.instance.identity()));
-        } else if (!turn.observed.identity().clusterId().equals(founding.clusterId()) && turn.lastSent.identityToldAtMillis == 0) {
-            // The state directory was written and the data directory was not: a crash came between the two.
-            turn.lastSent.identityToldAtMillis = turn.now;
-            turn.act(new Action.WriteIdentity(turn.instance.identity()));
-        }
+        } else if (!turn.observed.identity().clusterId().equals(founding.clusterId())
+                && turn.lastSent.identityToldAtMillis == 0) {
+                    // The state directory was written and the data directory was not: a crash came between the two.
+                    turn.lastSent.identityToldAtMillis = turn.now;
+                    turn.act(new Action.WriteIdentity(turn.instance.identity()));
+                }
     }
 
     private static void finishWork(Turn turn) {
@@ -205,7 +210,8 @@ final class OwnServer {
         } else if (never) {
             restart(turn, true, "Postgres was promoted to timeline " + timeline + " without an appointment");
         } else if (turn.cluster.following() == Following.ENDS && turn.knowsWhatWasDecided()) {
-            restart(turn, true, "an operator called promote_cluster(), and the next primary needs a timeline of its own");
+            restart(turn, true,
+                    "an operator called promote_cluster(), and the next primary needs a timeline of its own");
         }
     }
 
@@ -233,7 +239,7 @@ final class OwnServer {
         switch (directive) {
             case Directive.Hold(var why) -> turn.hold = why;
             case Directive.Follow(var upstream, var timeline, var ancestry) ->
-                    follow(turn, upstream, timeline, ancestry);
+                follow(turn, upstream, timeline, ancestry);
             case Directive.Rewind(var source, _, var ancestry) -> {
                 if (OwnData.condition(turn) != DataCondition.OURS) return;
                 String why = "its WAL went past the point where timeline " + ancestry.steps().getLast().timeline()

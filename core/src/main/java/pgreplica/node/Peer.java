@@ -10,18 +10,22 @@ import pgreplica.node.PeerMessage.NodeStatus;
 /**
  * Another node as this one sees it.
  *
- * @param voter which life of it spoke last
- * @param clusterId of that life; empty while it belongs to no cluster
- * @param reached how far it was seen to have WAL, which its silence, a crash or the loss of its data do not change
- * @param idleSinceMillis since when it has been told to stream but its position stands still without a stream
- * @param levelAtMillis when its flushed position was last seen not to be behind the primary's, and of the primary: when
- *     this node's was; 0: never
- * @param confirmedAtMillis when it last confirmed more WAL of the primary here, or had nothing left to confirm; 0: never
- * @param unreachedSinceMillis since when it has spoken here without being reached from here; 0: it is reached, or silent
+ * @param voter                which life of it spoke last
+ * @param clusterId            of that life; empty while it belongs to no cluster
+ * @param reached              how far it was seen to have WAL, which its silence, a crash or the loss of its data do
+ *                             not change
+ * @param idleSinceMillis      since when it has been told to stream but its position stands still without a stream
+ * @param levelAtMillis        when its flushed position was last seen not to be behind the primary's, and of the
+ *                             primary: when this node's was; 0: never
+ * @param confirmedAtMillis    when it last confirmed more WAL of the primary here, or had nothing left to confirm; 0:
+ *                             never
+ * @param unreachedSinceMillis since when it has spoken here without being reached from here; 0: it is reached, or
+ *                             silent
  */
-public record Peer(boolean connected, Optional<VoterId> voter, String clusterId, Optional<NodeStatus> status, Reach reached,
-                   long heardAtMillis, long idleSinceMillis, long levelAtMillis, long confirmedAtMillis,
-                   long unreachedSinceMillis) {
+public record Peer(boolean connected, Optional<VoterId> voter, String clusterId, Optional<NodeStatus> status,
+        Reach reached,
+        long heardAtMillis, long idleSinceMillis, long levelAtMillis, long confirmedAtMillis,
+        long unreachedSinceMillis) {
     /** The furthest position on the latest timeline. */
     public record Reach(Timeline timeline, Lsn end) {
         static final Reach NONE = new Reach(Timeline.NONE, Lsn.ZERO);
@@ -46,7 +50,8 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
 
     Peer heard(VoterId from, String cluster, NodeStatus said, long nowMillis) {
         long unreached = connected ? 0 : unreachedSinceMillis == 0 ? nowMillis : unreachedSinceMillis;
-        return new Peer(connected, Optional.of(from), cluster, Optional.of(said), reached.with(said), nowMillis, idleSinceMillis,
+        return new Peer(connected, Optional.of(from), cluster, Optional.of(said), reached.with(said), nowMillis,
+                idleSinceMillis,
                 levelAtMillis, confirmedAtMillis, unreached);
     }
 
@@ -61,7 +66,8 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
     }
 
     Peer withConfirmedAt(long nowMillis) {
-        return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis, nowMillis,
+        return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
+                nowMillis,
                 unreachedSinceMillis);
     }
 

@@ -44,14 +44,14 @@ public sealed interface PeerMessage {
     /**
      * A node as it sees itself.
      *
-     * @param listText before a founding its {@code pg_replica.nodes}, which is compared; after it where the members are. Release 1.0.0
-     *     leaves it empty then
+     * @param listText   before a founding its {@code pg_replica.nodes}, which is compared; after it where the members
+     *                   are. Release 1.0.0 leaves it empty then
      * @param sealedTerm the term in which {@code report} was made after sealing; empty if it has not sealed in one
-     * @param following the timeline the gate is open for; {@link Timeline#NONE} if closed
+     * @param following  the timeline the gate is open for; {@link Timeline#NONE} if closed
      */
     record NodeStatus(Term term, String listText, Phase phase, long systemIdentifier, DataCondition data,
-                      Timeline timeline, Lsn replayed, Lsn flushed, boolean endProven, boolean streaming,
-                      boolean checkpointOnTimeline, Timeline following, long incarnation,
-                      Optional<Term> sealedTerm, Optional<WalReport> report,
-                      int priority, Collation collation, String version, String address, String state, String reason) {}
+            Timeline timeline, Lsn replayed, Lsn flushed, boolean endProven, boolean streaming,
+            boolean checkpointOnTimeline, Timeline following, long incarnation,
+            Optional<Term> sealedTerm, Optional<WalReport> report,
+            int priority, Collation collation, String version, String address, String state, String reason) {}
 }

@@ -7,11 +7,12 @@ import pgreplica.base.Timeline;
  *
  * @param promotingTo the timeline of a promotion under way; {@link Timeline#NONE} without one
  * @param movedMillis when a promotion was last seen to get on, by what is replayed before it ends; 0 if it was not
- * @param restarting a restart was asked for; nothing else is asked until the next start
- * @param work what runs while Postgres is down, with its progress in words
+ * @param restarting  a restart was asked for; nothing else is asked until the next start
+ * @param work        what runs while Postgres is down, with its progress in words
  */
-public record PendingOperation(Timeline promotingTo, long sinceMillis, long movedMillis, boolean restarting, Event.Work work,
-                     String progress) {
+public record PendingOperation(Timeline promotingTo, long sinceMillis, long movedMillis, boolean restarting,
+        Event.Work work,
+        String progress) {
     static final PendingOperation NONE = new PendingOperation(Timeline.NONE, 0, 0, false, Event.Work.NONE, "");
 
     static PendingOperation promotion(Timeline timeline, long nowMillis) {

@@ -23,7 +23,9 @@ final class Publisher {
         tendSettled(turn);
     }
 
-    /** Once an election timeout while positions change. While nothing does, rarely: it is a third of a calm node's work. */
+    /**
+     * Once an election timeout while positions change. While nothing does, rarely: it is a third of a calm node's work.
+     */
     private static void tendMoving(Turn turn) {
         long timeout = turn.settings.electionTimeoutMillis();
         boolean changed = turn.factsChanged() || turn.peersChanged();
@@ -31,7 +33,8 @@ final class Publisher {
         boolean due = turn.now >= turn.lastSent.publishAtMillis;
         if (!due && !changed) return;
         String key = turn.lastSent.statusKey + " " + turn.raft.isLeader() + " " + Primary.name(turn) + " "
-                + turn.lastSent.leaseWhy + " " + Quorum.state(turn) + " " + Quorum.mode(turn) + " " + turn.raft.leader().isPresent();
+                + turn.lastSent.leaseWhy + " " + Quorum.state(turn) + " " + Quorum.mode(turn) + " "
+                + turn.raft.leader().isPresent();
         if (!due && turn.lastSent.publishedKey.equals(key)) return;
         turn.lastSent.publishedKey = key;
         turn.lastSent.publishAtMillis = turn.now + timeout * 3;
@@ -43,7 +46,8 @@ final class Publisher {
         if (!changed && !turn.lastSent.settledKey.isEmpty()) return;
         var latest = turn.cluster.latest();
         String key = turn.raft.isLeader() + " " + turn.leadership.rule + " " + turn.leadership.ruleText + " "
-                + latest.map(Appointment::timeline).orElse(Timeline.NONE) + " " + latest.flatMap(Appointment::fork).isPresent() + " "
+                + latest.map(Appointment::timeline).orElse(Timeline.NONE) + " "
+                + latest.flatMap(Appointment::fork).isPresent() + " "
                 + turn.settings.collation().mismatchAllowed() + " " + OwnStatus.foundingProblem(turn);
         if (turn.lastSent.settledKey.equals(key)) return;
         turn.lastSent.settledKey = key;
@@ -60,9 +64,11 @@ final class Publisher {
                 List.of(List.of(turn.self().name(), role(observed.phase()), raftRole(turn), turn.term().toString(),
                         turn.leaderNode().map(NodeId::name).orElse(""), Primary.name(turn), number(observed.timeline()),
                         lsn(observed.flushed()), lsn(observed.replayed()), lsn(observed.flushed()),
-                        Boolean.toString(fenced || !observed.isPrimary()), Primary.obstacleToWrites(turn), OwnStatus.state(turn),
+                        Boolean.toString(fenced || !observed.isPrimary()), Primary.obstacleToWrites(turn),
+                        OwnStatus.state(turn),
                         OwnStatus.reason(turn), turn.clusterId(), Long.toString(observed.systemIdentifier()),
-                        turn.settings.version(), Quorum.mode(turn), Quorum.state(turn), Boolean.toString(turn.cluster.paused()))));
+                        turn.settings.version(), Quorum.mode(turn), Quorum.state(turn),
+                        Boolean.toString(turn.cluster.paused()))));
     }
 
     static Action.Table members(Turn turn) {
@@ -97,7 +103,8 @@ final class Publisher {
 
     private static List<String> unlisted(NodeId node) {
         return List.of(node.name(), "", "unlisted", "", "", "", "", "", "", "", "", "true", "",
-                "every majority counts it, and nobody has said where it is: start it, or take it out with pg_replica.remove_node()");
+                "every majority counts it, and nobody has said where it is: start it, or take it out with "
+                        + "pg_replica.remove_node()");
     }
 
     private static String ownLagSeconds(Turn turn) {
@@ -112,15 +119,16 @@ final class Publisher {
     }
 
     private static List<String> member(Settings.ListedNode listed, NodeStatus status, Lsn end, long heardMillis,
-                                       String voter, boolean reachable, String lagSeconds) {
+            String voter, boolean reachable, String lagSeconds) {
         boolean behind = status.phase() == Phase.STANDBY && end.isAfter(status.flushed());
         String lag = end.equals(Lsn.ZERO) ? "" : Long.toString(behind ? end.bytesAfter(status.flushed()) : 0);
         return List.of(listed.node().name(), role(status.phase()), reachable ? status.state() : "unreachable",
                 listed.address(), number(status.timeline()), lsn(status.flushed()), lsn(status.replayed()), lag,
                 behind ? lagSeconds : lag,
                 Long.toString(heardMillis), status.version(), voter, Integer.toString(status.priority()),
-                reachable ? status.reason() : "not heard for " + heardMillis + " ms"
-                        + (status.reason().isEmpty() ? "" : "; before that: " + status.reason()));
+                reachable ? status.reason()
+                        : "not heard for " + heardMillis + " ms"
+                                + (status.reason().isEmpty() ? "" : "; before that: " + status.reason()));
     }
 
     private static Action.Table history(Turn turn) {
@@ -151,7 +159,7 @@ final class Publisher {
         boolean ok = difference.isEmpty() || collation.mismatchAllowed();
         String fix = difference.isEmpty() ? ""
                 : ok ? "REINDEX what is sorted by text once it was promoted."
-                : "Install the same libraries on all servers; " + Collations.REMEDY + ".";
+                        : "Install the same libraries on all servers; " + Collations.REMEDY + ".";
         String unfounded = OwnStatus.foundingProblem(turn);
         return new Action.Table("checks", List.of("setting", "value", "ok", "problem", "fix"),
                 List.of(List.of("collations", collation.versions(), Boolean.toString(ok), difference, fix),

@@ -30,7 +30,8 @@ final class Quorum {
     /** Why this primary may not accept writes yet; empty if it may. */
     static String obstacle(Turn turn) {
         var sync = turn.cluster.sync();
-        if (turn.lastSent.leaseUntilMillis > 0) return ""; // What is open stays so while one valid setting replaces another.
+        if (turn.lastSent.leaseUntilMillis > 0) return ""; // What is open stays so while one valid setting replaces
+                                                           // another.
         if (!sync.waits()) {
             boolean strict = turn.settings.sync().mode() == SyncWish.Mode.QUORUM && wanted(turn) > 0;
             return strict ? "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet" : "";
@@ -191,7 +192,10 @@ final class Quorum {
         return count;
     }
 
-    /** Postgres keeps a stream that brings nothing for {@code wal_sender_timeout}, a minute: silence is judged here (B9). */
+    /**
+     * Postgres keeps a stream that brings nothing for {@code wal_sender_timeout}, a minute: silence is judged here
+     * (B9).
+     */
     private static boolean answers(Turn turn, Member member) {
         var flushed = confirmed(turn, member);
         if (flushed.equals(Lsn.ZERO)) return false;
@@ -212,7 +216,8 @@ final class Quorum {
 
     /** Under its full name, so that a standby of another timeline or life of its data is not counted (A1). */
     static Lsn confirmed(Turn turn, Member member) {
-        return confirmed(turn.observed, Names.replication(member.node(), member.incarnation(), turn.observed.timeline()));
+        return confirmed(turn.observed,
+                Names.replication(member.node(), member.incarnation(), turn.observed.timeline()));
     }
 
     static Lsn confirmed(Observation observed, String name) {

@@ -36,7 +36,8 @@ final class Reinit {
 
     private static String obstacle(Turn turn, NodeId node) {
         if (turn.settings.listedNode(node).isEmpty()) return "it is not in pg_replica.nodes";
-        if (!Primary.servesHere(turn)) return "no primary serves on the leader, so there is nothing to copy; see pg_replica.status()";
+        if (!Primary.servesHere(turn))
+            return "no primary serves on the leader, so there is nothing to copy; see pg_replica.status()";
         if (node.equals(turn.self())) return "it is the primary; switchover() to another node first";
         var peer = turn.peer(node);
         if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())) return "it is not reachable";

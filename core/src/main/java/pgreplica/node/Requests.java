@@ -90,7 +90,8 @@ final class Requests {
             long patience = turn.settings.electionTimeoutMillis() * (request.verb().concernsOther() ? 4L : 1L);
             boolean waited = turn.now - request.sinceMillis() >= patience;
             var next = turn.raft.isLeader() ? begun(turn, request) : request.refused(doesNotLead(turn));
-            if (!next.refusal().isEmpty() && (waited || !turn.raft.isLeader())) answer(turn, key, false, next.refusal());
+            if (!next.refusal().isEmpty() && (waited || !turn.raft.isLeader()))
+                answer(turn, key, false, next.refusal());
             else turn.requests.put(key, next);
         }
     }
@@ -98,11 +99,14 @@ final class Requests {
     /** The request as it stands after a try to begin it. */
     private static Request begun(Turn turn, Request request) {
         if (FollowedCluster.isFollowed(turn) && request.verb().needsPrimary()) {
-            return request.refused("this cluster follows another one and has no primary; promote_cluster() gives it one");
+            return request
+                    .refused("this cluster follows another one and has no primary; promote_cluster() gives it one");
         }
         return switch (request.verb()) {
-            case FAILOVER, SWITCHOVER -> request.refused(isPrimaryHere(turn, request) ? "" : Switchover.begin(turn, request));
-            case CAN_TAKE_OVER -> request.refused(isPrimaryHere(turn, request) ? "" : Switchover.obstacle(turn, request));
+            case FAILOVER, SWITCHOVER ->
+                request.refused(isPrimaryHere(turn, request) ? "" : Switchover.begin(turn, request));
+            case CAN_TAKE_OVER ->
+                request.refused(isPrimaryHere(turn, request) ? "" : Switchover.obstacle(turn, request));
             case RESTART -> request.refused(RollingRestart.begin(turn, request));
             case PAUSE, RESUME -> request.refused(pause(turn, request.verb() == Verb.PAUSE));
             case REINIT -> Reinit.begun(turn, request);
@@ -120,7 +124,8 @@ final class Requests {
     private static String pause(Turn turn, boolean paused) {
         if (!turn.cluster.foundingComplete()) return "the cluster is not founded completely yet";
         String obstacle = obstacleToLog(turn);
-        if (obstacle.isEmpty() && turn.cluster.paused() != paused) Consensus.propose(turn, new ClusterCommand.SetPaused(paused));
+        if (obstacle.isEmpty() && turn.cluster.paused() != paused)
+            Consensus.propose(turn, new ClusterCommand.SetPaused(paused));
         return obstacle;
     }
 
@@ -151,17 +156,20 @@ final class Requests {
                 yield primary.isEmpty() ? "" : "node " + primary + " is primary; acknowledged commits may be lost";
             }
             case SWITCHOVER -> isPrimaryHere(turn, request) && turn.leadership.leaving.isEmpty()
-                    ? turn.self() + " is the primary" : "";
+                    ? turn.self() + " is the primary"
+                    : "";
             case CAN_TAKE_OVER -> isPrimaryHere(turn, request) ? turn.self() + " is the primary"
                     : request.target().get() + " can take over";
             case RESTART -> RollingRestart.outcome(turn, request);
             case PAUSE -> turn.cluster.paused() ? "automatic failover is paused" : "";
             case RESUME -> turn.cluster.paused() ? "" : "automatic failover is on";
-            case REMOVE_NODE -> NodeRemoval.isDone(turn, request) ? request.target().get() + " is not of the cluster any more" : "";
+            case REMOVE_NODE ->
+                NodeRemoval.isDone(turn, request) ? request.target().get() + " is not of the cluster any more" : "";
             case ADD_NODE -> NodeRemoval.isDone(turn, request) ? request.target().get() + " may join the cluster" : "";
             case FOLLOW_CLUSTER -> FollowedCluster.isFollowed(turn) ? "this cluster follows the other one" : "";
             case PROMOTE_CLUSTER -> SiteChange.outcomeOfPromotion(turn);
-            case REINIT -> Reinit.hasBegun(turn, request) ? request.target().get() + " takes a new copy of the data" : "";
+            case REINIT ->
+                Reinit.hasBegun(turn, request) ? request.target().get() + " takes a new copy of the data" : "";
         };
     }
 
@@ -176,7 +184,8 @@ final class Requests {
             boolean old = turn.now - turn.requests.get(key).sinceMillis() > turn.settings.electionTimeoutMillis() * 8L;
             // The leader has one answered when it ends; elsewhere one that was not refused by now goes on.
             boolean restarts = turn.requests.get(key).verb() == Verb.RESTART && turn.raft.leader().isPresent();
-            if (old && restarts && !turn.raft.isLeader()) answer(turn, key, true, "servers are being restarted; see pg_replica.members()");
+            if (old && restarts && !turn.raft.isLeader())
+                answer(turn, key, true, "servers are being restarted; see pg_replica.members()");
             else if (old && !restarts) answer(turn, key, false, lateness(turn, turn.requests.get(key).verb()));
         }
     }

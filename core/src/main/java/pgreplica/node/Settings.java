@@ -8,14 +8,15 @@ import pgreplica.base.NodeId;
 /**
  * What the operator configured on this node. All times follow from the election timeout.
  *
- * @param listed {@code pg_replica.nodes}, in its order: the first one founds the cluster. In a cluster {@link NodeList} keeps it
+ * @param listed              {@code pg_replica.nodes}, in its order: the first one founds the cluster. In a cluster
+ *                            {@link NodeList} keeps it
  * @param maxFailoverLagBytes -1: no limit
- * @param witness this node votes, holds no data and is never primary
+ * @param witness             this node votes, holds no data and is never primary
  */
 public record Settings(NodeId self, List<ListedNode> listed, int electionTimeoutMillis, int priority,
-                       int crashRestartGraceMillis, long maxFailoverLagBytes, SyncWish sync, boolean witness,
-                       String version, Collation collation,
-                       boolean beforeStart, long wallClockOffsetMillis) {
+        int crashRestartGraceMillis, long maxFailoverLagBytes, SyncWish sync, boolean witness,
+        String version, Collation collation,
+        boolean beforeStart, long wallClockOffsetMillis) {
 
     public record ListedNode(NodeId node, String host, int port, int raftPort) {
         public String address() {
@@ -64,12 +65,14 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
     }
 
     Settings with(int newPriority, int graceMillis, long maxLagBytes) {
-        return new Settings(self, listed, electionTimeoutMillis, newPriority, graceMillis, maxLagBytes, sync, witness, version,
+        return new Settings(self, listed, electionTimeoutMillis, newPriority, graceMillis, maxLagBytes, sync, witness,
+                version,
                 collation, beforeStart, wallClockOffsetMillis);
     }
 
     Settings listing(List<ListedNode> nodes) {
-        return new Settings(self, List.copyOf(nodes), electionTimeoutMillis, priority, crashRestartGraceMillis, maxFailoverLagBytes,
+        return new Settings(self, List.copyOf(nodes), electionTimeoutMillis, priority, crashRestartGraceMillis,
+                maxFailoverLagBytes,
                 sync, witness, version, collation, beforeStart, wallClockOffsetMillis);
     }
 

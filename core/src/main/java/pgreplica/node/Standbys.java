@@ -68,7 +68,8 @@ final class Standbys {
         var names = new StringBuilder(turn.observed.isPrimary() ? "primary" : "standby");
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
-            if (node.equals(turn.self()) || turn.peer(node).isWitness() || turn.cluster.removed().contains(node)) continue;
+            if (node.equals(turn.self()) || turn.peer(node).isWitness() || turn.cluster.removed().contains(node))
+                continue;
             var flushed = turn.peer(node).status().map(NodeStatus::flushed).orElse(Lsn.ZERO);
             boolean votes = Membership.voterOf(turn, node).isPresent();
             slots.add(new Action.Slot(Names.slot(node), turn.observed.isPrimary() ? Lsn.ZERO : flushed, votes));
@@ -101,7 +102,8 @@ final class Standbys {
             case UNCLAIMED, STRANGER -> new Directive.Hold((sameSystem
                     ? "it holds data of another cluster with the same system identifier"
                     : "it holds data of system identifier " + status.systemIdentifier() + ", this cluster's is "
-                            + turn.observed.systemIdentifier()) + "; point it at its own cluster, or "
+                            + turn.observed.systemIdentifier())
+                    + "; point it at its own cluster, or "
                     + FoundingData.START_ANEW + ": it is cloned");
             case PRISTINE -> sameSystem ? judgeGivenUp(turn, peer.voter().get().node(), status, ancestry)
                     : new Directive.Clone(turn.self(), timeline, ancestry, "its data directory is fresh");
@@ -113,13 +115,19 @@ final class Standbys {
         };
     }
 
-    /** Nodes of older releases call such data unexplained; neither their state directory nor their data names a life of it. */
+    /**
+     * Nodes of older releases call such data unexplained; neither their state directory nor their data names a life of
+     * it.
+     */
     private static boolean wasNeverOurs(NodeStatus status) {
         boolean unnamed = status.incarnation() == 0 && status.report().map(WalReport::incarnation).orElse(0L) == 0;
         return status.data() == DataCondition.UNCLAIMED || status.data() == DataCondition.UNEXPLAINED && unnamed;
     }
 
-    /** A standby from before the cluster goes on as it is if all that it has is here; otherwise it is an operator's affair (P8). */
+    /**
+     * A standby from before the cluster goes on as it is if all that it has is here; otherwise it is an operator's
+     * affair (P8).
+     */
     private static Directive judgeUsed(Turn turn, NodeId node, NodeStatus status, Ancestry ancestry) {
         if (!status.endProven() || status.report().isEmpty()) return new Directive.Hold("");
         // Where this node's data became the cluster's; later nobody can have ended at the same point.
@@ -128,13 +136,15 @@ final class Standbys {
                 turn.observed.fork());
         if (!result.contained()) {
             return new Directive.Hold(result.isOpen() ? comparing(turn)
-                    : "it holds data that was in use, and " + turn.self() + " is not known to have all of it (" + result.why()
+                    : "it holds data that was in use, and " + turn.self() + " is not known to have all of it ("
+                            + result.why()
                             + "); to have it cloned, " + FoundingData.START_ANEW);
         }
         boolean goesOn = ancestry.relationOf(status.timeline(), status.replayed()) == Ancestry.Relation.PREFIX;
         return goesOn ? new Directive.Follow(turn.self(), turn.observed.timeline(), ancestry)
-                : new Directive.Hold(turn.self() + " has all of its data, which is on a timeline from before the cluster; to have it"
-                        + " cloned, " + FoundingData.START_ANEW);
+                : new Directive.Hold(
+                        turn.self() + " has all of its data, which is on a timeline from before the cluster; to have it"
+                                + " cloned, " + FoundingData.START_ANEW);
     }
 
     /** A standby whose operator called {@code join()} need not be copied either. */

@@ -38,15 +38,19 @@ final class Switchover {
 
     /** Why it could not begin now; empty if it could. */
     static String obstacle(Turn turn, Request request) {
-        if (turn.leadership.leaving.isPresent()) return "a handover to " + turn.leadership.leaving.get().target() + " runs";
+        if (turn.leadership.leaving.isPresent())
+            return "a handover to " + turn.leadership.leaving.get().target() + " runs";
         if (!Primary.servesHere(turn)) {
             return "no primary serves on the leader, so there is nothing to hand over; see pg_replica.status()"
-                    + (turn.cluster.paused() ? "; failover is paused, and pg_replica.resume() lets another node take over" : "");
+                    + (turn.cluster.paused()
+                            ? "; failover is paused, and pg_replica.resume() lets another node take over"
+                            : "");
         }
         if (request.isAutomatic() && turn.cluster.paused()) return "automatic failover is paused";
         if (request.verb() == Verb.FAILOVER) {
             return SwitchoverTarget.best(turn).isPresent() ? ""
-                    : "no standby can take over: none streams from the primary and may be primary" + Collations.heldBack(turn);
+                    : "no standby can take over: none streams from the primary and may be primary"
+                            + Collations.heldBack(turn);
         }
         String obstacle = SwitchoverTarget.obstacle(turn, request.target().get());
         return obstacle.isEmpty() ? "" : request.target().get() + " cannot take over: " + obstacle;
@@ -64,7 +68,9 @@ final class Switchover {
     /** In the log, because another node may be the one that is promoted; and only if it stands against that. */
     private static void giveUpReports(Turn turn) {
         boolean settled = turn.raft.lastPosition().index() == turn.raft.commitIndex();
-        if (!turn.leadership.lossAllowed || !turn.raft.isLeader() || turn.leadership.rule != Rule.REPORTS_MISSING || !settled) return;
+        if (!turn.leadership.lossAllowed || !turn.raft.isLeader() || turn.leadership.rule != Rule.REPORTS_MISSING
+                || !settled)
+            return;
         Consensus.propose(turn, new ClusterCommand.SetSync(SyncSet.NONE));
     }
 
@@ -77,8 +83,8 @@ final class Switchover {
     }
 
     /**
-     * Writes are refused from the request on; the target gets what is missing, for a bounded moment. Then the lease
-     * is given up for good in this term (A6): what was held back may be undone, a release may not.
+     * Writes are refused from the request on; the target gets what is missing, for a bounded moment. Then the lease is
+     * given up for good in this term (A6): what was held back may be undone, a release may not.
      */
     private static void leave(Turn turn) {
         if (turn.leadership.leaving.isEmpty() || !turn.raft.isLeader()) return;
@@ -95,10 +101,12 @@ final class Switchover {
         var confirmed = confirmed(turn, target);
         var missing = confirmed.map(position -> missingBytes(leaving.written(), position));
         boolean whole = missing.equals(Optional.of(0L));
-        // What is written after the fence was closed nobody was told of, but what of it is flushed has to be rewound here.
+        // What is written after the fence was closed nobody was told of, but what of it is flushed has to be rewound
+        // here.
         boolean clean = whole && missingBytes(turn.observed.replayed(), confirmed.get()) == 0;
         boolean allThereWillBe = isAllThereWillBe(turn, confirmed);
-        boolean enough = clean || allThereWillBe || whole && since >= CLEAN_WITHIN_MILLIS || waited && mayLose(turn, missing);
+        boolean enough = clean || allThereWillBe || whole && since >= CLEAN_WITHIN_MILLIS
+                || waited && mayLose(turn, missing);
         if (since >= 3L * turn.settings.electionTimeoutMillis()) {
             if (voter.isEmpty()) {
                 stay(turn, target + " is no voter any more", "");
@@ -118,22 +126,25 @@ final class Switchover {
     }
 
     /**
-     * Who minds is told when the target may lack something (P4): whoever asked while one was under way that does not wait
-     * for everything, and, where nobody will have it, also who began it.
+     * Who minds is told when the target may lack something (P4): whoever asked while one was under way that does not
+     * wait for everything, and, where nobody will have it, also who began it.
      */
     private static void tellOfHandover(Turn turn, NodeId target, boolean whole, boolean keptBack) {
         for (var key : new ArrayList<>(turn.requests.keySet())) {
             var request = turn.requests.get(key);
             if (!request.verb().handsOver()) continue;
             if (request.target().isPresent() && !request.target().get().equals(target)) {
-                Requests.answer(turn, key, false, "leadership is handed to " + target + " already; ask again when it is primary");
+                Requests.answer(turn, key, false,
+                        "leadership is handed to " + target + " already; ask again when it is primary");
                 continue;
             }
             boolean heeded = request.refusal().isEmpty() && !keptBack;
             boolean ok = whole || heeded || request.lossAllowed();
             Requests.answer(turn, key, ok, "leadership is handed to " + target
-                    + (RollingRestart.isOwnTurn(turn) ? ", and " + turn.self() + " restarts" : "") + (ok ? "" : ", which may lack acknowledged commits: "
-                    + "what ails this primary, or another request, wants that at once"));
+                    + (RollingRestart.isOwnTurn(turn) ? ", and " + turn.self() + " restarts" : "")
+                    + (ok ? ""
+                            : ", which may lack acknowledged commits: "
+                                    + "what ails this primary, or another request, wants that at once"));
         }
     }
 
@@ -144,8 +155,8 @@ final class Switchover {
     }
 
     /**
-     * An operator who wants a handover at any price says so (P4). For what ails it a primary leaves if that costs no more than may be
-     * given up: whoever takes over from a primary that runs asks no more what it had.
+     * An operator who wants a handover at any price says so (P4). For what ails it a primary leaves if that costs no
+     * more than may be given up: whoever takes over from a primary that runs asks no more what it had.
      */
     private static boolean mayLose(Turn turn, Optional<Long> missing) {
         boolean atAnyPrice = false;
@@ -171,8 +182,8 @@ final class Switchover {
     }
 
     /**
-     * By a look that came after the fence was closed: what was acknowledged until then is in no earlier one. With what no
-     * session waits for ({@code synchronous_commit = off}).
+     * By a look that came after the fence was closed: what was acknowledged until then is in no earlier one. With what
+     * no session waits for ({@code synchronous_commit = off}).
      */
     private static Leaving noteWritten(Turn turn, Leaving leaving) {
         if (!turn.lastSent.closedSeen || leaving.written().isAfter(Lsn.ZERO)) return leaving;
@@ -182,8 +193,8 @@ final class Switchover {
     }
 
     /**
-     * A disk that takes no writes keeps from everybody what is written and not flushed, also what was acknowledged all the
-     * same ({@code synchronous_commit = off}).
+     * A disk that takes no writes keeps from everybody what is written and not flushed, also what was acknowledged all
+     * the same ({@code synchronous_commit = off}).
      */
     private static boolean isAllThereWillBe(Turn turn, Optional<Lsn> confirmed) {
         return turn.observed.flags().probeFailed() && confirmed.isPresent()

@@ -20,8 +20,8 @@ import pgreplica.node.PeerMessage.NodeStatus;
 import pgreplica.raft.RaftState;
 
 /**
- * One step in the making: the next state, open to change by the parts of the node in their fixed order, and the
- * actions so far. Lives for one step only; what leaves it is immutable.
+ * One step in the making: the next state, open to change by the parts of the node in their fixed order, and the actions
+ * so far. Lives for one step only; what leaves it is immutable.
  */
 final class Turn {
     private final NodeState before;
@@ -122,7 +122,9 @@ final class Turn {
                 || !lastSent.leaseWhy.equals(before.lastSent().leaseWhy());
     }
 
-    /** Whether the host has to be told where the nodes are: there is another list, or this node is one of a cluster now. */
+    /**
+     * Whether the host has to be told where the nodes are: there is another list, or this node is one of a cluster now.
+     */
     boolean listChanged() {
         return settings.listed() != before.settings().listed() || isMember() && before.cluster().founding().isEmpty();
     }

@@ -28,7 +28,8 @@ public enum Verb {
     /** This cluster shall have the primary, and follow no other. */
     PROMOTE_CLUSTER("promote_cluster", false);
 
-    private static final List<Verb> ALL = List.of(FAILOVER, SWITCHOVER, CAN_TAKE_OVER, RESTART, PAUSE, RESUME, REINIT, REMOVE_NODE,
+    private static final List<Verb> ALL = List.of(FAILOVER, SWITCHOVER, CAN_TAKE_OVER, RESTART, PAUSE, RESUME, REINIT,
+            REMOVE_NODE,
             ADD_NODE, FORCE_NEW_CLUSTER, FOLLOW_CLUSTER, PROMOTE_CLUSTER);
 
     private final String word;

@@ -8,7 +8,7 @@ import pgreplica.base.VoterId;
  * What a voter must remember for ever: the newest term it knows, and whom it voted for in it.
  *
  * @param promisedMillis how long the longest promise to a leader lasts that may still run: whoever starts does not know
- *     when it gave one, and may have other settings by now (A4)
+ *                       when it gave one, and may have other settings by now (A4)
  */
 public record Ballot(Term term, Optional<VoterId> votedFor, long promisedMillis) {
     /** Of a node that nobody has admitted yet. */

@@ -74,8 +74,8 @@ final class Election {
     }
 
     /**
-     * Voters campaign. So does a leader whose own removal is in its log and perhaps not committed: it may be
-     * the only one that has the entry (dissertation 4.2.2).
+     * Voters campaign. So does a leader whose own removal is in its log and perhaps not committed: it may be the only
+     * one that has the entry (dissertation 4.2.2).
      */
     static boolean mayCampaign(RaftState state) {
         if (state.configuration().voters().contains(state.self())) return true;
@@ -104,7 +104,8 @@ final class Election {
     }
 
     private static void askPreVotersAgain(Turn turn, Role.PreCandidate asking) {
-        turn.state = turn.state.withRole(new Role.PreCandidate(asking.granted(), askAgainAt(turn), asking.yieldsUntilMillis()));
+        turn.state = turn.state
+                .withRole(new Role.PreCandidate(asking.granted(), askAgainAt(turn), asking.yieldsUntilMillis()));
         sendPreVoteRequests(turn);
     }
 
@@ -117,8 +118,8 @@ final class Election {
     }
 
     /**
-     * Two that ask at once would split the votes, and the further apart they are, the more often again. One goes first: the other
-     * waits for its request for votes, but no longer than such a request may take, for it may be deaf.
+     * Two that ask at once would split the votes, and the further apart they are, the more often again. One goes first:
+     * the other waits for its request for votes, but no longer than such a request may take, for it may be deaf.
      */
     private static void letGoFirst(Turn turn, VoterId candidate, Message.PreVoteRequest request) {
         if (!(turn.state.role() instanceof Role.PreCandidate asking) || asking.yieldsUntilMillis() != 0) return;
@@ -129,9 +130,9 @@ final class Election {
     }
 
     /**
-     * Whoever heard its leader lately wants no other, so that a node that was cut off disturbs nobody
-     * (dissertation 4.2.3). Not so if that leader's process is gone, or if it is the leader itself that
-     * campaigns: its worker was restarted above a primary that runs on (B3).
+     * Whoever heard its leader lately wants no other, so that a node that was cut off disturbs nobody (dissertation
+     * 4.2.3). Not so if that leader's process is gone, or if it is the leader itself that campaigns: its worker was
+     * restarted above a primary that runs on (B3).
      */
     private static boolean isLoyalToAnother(Turn turn, VoterId candidate) {
         var state = turn.state;
@@ -179,8 +180,8 @@ final class Election {
     }
 
     /**
-     * Whoever takes over from a primary that runs seals itself last, or when the others do not answer for a moment: that
-     * primary sends WAL until all are sealed, and another standby that had more of it would have to lead instead.
+     * Whoever takes over from a primary that runs seals itself last, or when the others do not answer for a moment:
+     * that primary sends WAL until all are sealed, and another standby that had more of it would have to lead instead.
      */
     private static void sealAfterOthers(Turn turn) {
         if (!turn.state.sealsLast() || !(turn.state.role() instanceof Role.Candidate asking)) return;
@@ -303,9 +304,9 @@ final class Election {
     }
 
     /**
-     * When the leases of all earlier leaders have run out. Each of them was renewed by a majority, and any
-     * majority of grants holds one of those voters; so the majority with the shortest promises decides, and a
-     * grant that arrives late can only bring the moment forward.
+     * When the leases of all earlier leaders have run out. Each of them was renewed by a majority, and any majority of
+     * grants holds one of those voters; so the majority with the shortest promises decides, and a grant that arrives
+     * late can only bring the moment forward.
      */
     private static long othersLeaseOverAt(RaftState state, SortedMap<VoterId, Grant> grants) {
         var ends = new ArrayList<Long>();

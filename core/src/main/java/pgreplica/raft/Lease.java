@@ -4,8 +4,8 @@ import java.util.Optional;
 import pgreplica.base.VoterId;
 
 /**
- * How long a leader may count on being the only one. The lease counts from the sending of what a majority
- * answered; each of those voters promises longer, counted from the receipt. So the promise covers the lease.
+ * How long a leader may count on being the only one. The lease counts from the sending of what a majority answered;
+ * each of those voters promises longer, counted from the receipt. So the promise covers the lease.
  */
 final class Lease {
     private Lease() {}
@@ -36,7 +36,10 @@ final class Lease {
         if (until > leader.leaseUntilMillis()) turn.state = turn.state.withRole(leader.withLease(until));
     }
 
-    /** A voter that answers its leader lets nobody else lead, itself included, for as long as that leader's lease needs it. */
+    /**
+     * A voter that answers its leader lets nobody else lead, itself included, for as long as that leader's lease needs
+     * it.
+     */
     static void promise(Turn turn, VoterId leader, long millis) {
         remember(turn, leader, millis);
         long until = turn.nowMillis + millis;

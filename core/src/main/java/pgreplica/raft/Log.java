@@ -21,8 +21,8 @@ public record Log(SnapshotImage base, List<Entry> entries) {
     }
 
     /**
-     * The log of a node that nobody has admitted yet. It gets the members, and all else, from a leader; so a
-     * founder's log begins behind START, or a leader would take it that this node has what was founded.
+     * The log of a node that nobody has admitted yet. It gets the members, and all else, from a leader; so a founder's
+     * log begins behind START, or a leader would take it that this node has what was founded.
      */
     public static Log blank(Snapshot snapshot) {
         return new Log(new SnapshotImage(LogPosition.START, Configuration.EMPTY, snapshot), List.of());

@@ -49,7 +49,8 @@ final class Membership {
         for (var voter : staying.voters()) {
             if (voter.equals(state.self()) || hasWhatIsCommitted(state, leader, voter)) upToDate++;
         }
-        return upToDate >= staying.majority() ? Optional.empty() : Optional.of("too few of those who stay have the log");
+        return upToDate >= staying.majority() ? Optional.empty()
+                : Optional.of("too few of those who stay have the log");
     }
 
     private static boolean hasWhatIsCommitted(RaftState state, Role.Leader leader, VoterId peer) {

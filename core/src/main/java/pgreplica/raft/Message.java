@@ -18,8 +18,8 @@ public sealed interface Message {
     record VoteRequest(Term term, LogPosition lastEntry, Optional<Release> release) implements Message {}
 
     /**
-     * @param promisedToOthersMillis how much longer the voter has promised nodes other than the candidate not
-     *     to let anyone else lead; taken when the vote is given
+     * @param promisedToOthersMillis how much longer the voter has promised nodes other than the candidate not to let
+     *                               anyone else lead; taken when the vote is given
      */
     record VoteReply(Term term, boolean granted, long promisedToOthersMillis, Optional<Attachment> attachment)
             implements Message {}
@@ -27,19 +27,19 @@ public sealed interface Message {
     /**
      * Without entries it is the heartbeat.
      *
-     * @param sentAtMillis the leader's clock, for the leader alone
+     * @param sentAtMillis  the leader's clock, for the leader alone
      * @param promiseMillis for how long its lease needs the receiver to let nobody else lead
      */
     record AppendRequest(Term term, LogPosition previous, List<Entry> entries, long commitIndex, long sentAtMillis,
-                         long promiseMillis) implements Message {
+            long promiseMillis) implements Message {
         public AppendRequest {
             entries = List.copyOf(entries);
         }
     }
 
     /**
-     * @param matchIndex on success the last index known to match the leader's log, else the index after which
-     *     the leader should continue
+     * @param matchIndex   on success the last index known to match the leader's log, else the index after which the
+     *                     leader should continue
      * @param sentAtMillis echoed from the request
      */
     record AppendReply(Term term, boolean success, long matchIndex, long sentAtMillis) implements Message {}

@@ -10,8 +10,8 @@ import pgreplica.base.Term;
 /**
  * One deadline per node, which only grows: terms, votes and roles never shorten it (A5).
  *
- * @param toEveryoneUntilMillis a voter that starts does not know what it promised before, so it counts as
- *     having just promised everybody (A4)
+ * @param toEveryoneUntilMillis a voter that starts does not know what it promised before, so it counts as having just
+ *                              promised everybody (A4)
  */
 public record Promises(long toEveryoneUntilMillis, SortedMap<NodeId, Promise> byNode) {
     public Promises {
@@ -35,8 +35,8 @@ public record Promises(long toEveryoneUntilMillis, SortedMap<NodeId, Promise> by
     }
 
     /**
-     * When everything promised to nodes other than the candidate has run out. A release cancels what was
-     * promised to the node that gave it; a promise renewed in a later term than the release stands whole.
+     * When everything promised to nodes other than the candidate has run out. A release cancels what was promised to
+     * the node that gave it; a promise renewed in a later term than the release stands whole.
      */
     long toOthersUntilMillis(NodeId candidate, Optional<Release> release) {
         long until = toEveryoneUntilMillis;

@@ -7,8 +7,8 @@ import pgreplica.base.VoterId;
 import pgreplica.base.Xorshift;
 
 /**
- * One voter of the Raft group: a pure function of its state, the time and one input. It has no clock, no
- * socket and no disk of its own. Here is what comes in; Election, Replication, Membership and Lease decide.
+ * One voter of the Raft group: a pure function of its state, the time and one input. It has no clock, no socket and no
+ * disk of its own. Here is what comes in; Election, Replication, Membership and Lease decide.
  */
 public final class Raft {
     private Raft() {}
@@ -75,9 +75,9 @@ public final class Raft {
     }
 
     /**
-     * Members are heard. A stranger may be a leader that was admitted in entries we do not have, so its log
-     * is taken; and a candidate of a configuration that we do not have, so it may ask for votes if its log is
-     * newer than ours. A voter that was removed has nothing newer, and stays unheard.
+     * Members are heard. A stranger may be a leader that was admitted in entries we do not have, so its log is taken;
+     * and a candidate of a configuration that we do not have, so it may ask for votes if its log is newer than ours. A
+     * voter that was removed has nothing newer, and stays unheard.
      */
     private static boolean concernsUs(RaftState state, VoterId from, Message message) {
         boolean voter = state.configuration().voters().contains(from);
@@ -110,7 +110,8 @@ public final class Raft {
             case Message.PreVoteRequest _ -> false;
             case Message.PreVoteReply reply -> !reply.granted();
             case Message.VoteRequest _, Message.VoteReply _, Message.AppendRequest _, Message.AppendReply _,
-                    Message.InstallSnapshot _ -> true;
+                    Message.InstallSnapshot _ ->
+                true;
             // Only a leader of our own term may ask us to campaign.
             case Message.TimeoutNow _ -> false;
         };

@@ -5,8 +5,8 @@ import static pgreplica.base.Invariant.check;
 import pgreplica.base.Division;
 
 /**
- * The times Raft works with. A promise outlasts the lease by the stated bound on clock rates, and a lease
- * ends before anybody else campaigns for want of heartbeats.
+ * The times Raft works with. A promise outlasts the lease by the stated bound on clock rates, and a lease ends before
+ * anybody else campaigns for want of heartbeats.
  */
 public record RaftSettings(long electionTimeoutMillis, long heartbeatMillis, long leaseMillis, long promiseMillis) {
     public RaftSettings {

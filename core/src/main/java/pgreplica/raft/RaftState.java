@@ -14,11 +14,11 @@ import pgreplica.base.VoterId;
 import pgreplica.base.Xorshift;
 
 /**
- * All that one voter knows. Ballot and log are on disk before anything that follows from them is said;
- * everything else is lost with the process.
+ * All that one voter knows. Ballot and log are on disk before anything that follows from them is said; everything else
+ * is lost with the process.
  *
- * @param gone nodes that were seen to have no process left, and were not heard since
- * @param preparing the vote that is given and not answered yet, while the node seals itself for it
+ * @param gone               nodes that were seen to have no process left, and were not heard since
+ * @param preparing          the vote that is given and not answered yet, while the node seals itself for it
  * @param nextDeadlineMillis of the role: the election timeout, or a leader's next heartbeat
  */
 public record RaftState(

@@ -64,7 +64,10 @@ final class Replication {
         if (due > turn.state.nextDeadlineMillis()) turn.state = turn.state.withDeadline(due);
     }
 
-    /** A leader that lacks answers has none to lose: it asks a node that is back at once, not when the next round is due. */
+    /**
+     * A leader that lacks answers has none to lose: it asks a node that is back at once, not when the next round is
+     * due.
+     */
     static void onReached(Turn turn, NodeId node) {
         if (!turn.state.isLeader()) return;
         for (var peer : leaderIn(turn).progress().keySet()) {

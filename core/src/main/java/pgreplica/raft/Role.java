@@ -10,7 +10,7 @@ import pgreplica.base.VoterId;
 /** A role carries the data that exists only in it, so stale data has nowhere to live. */
 public sealed interface Role {
     /**
-     * @param leader whom this node follows in the current term, once it was heard
+     * @param leader        whom this node follows in the current term, once it was heard
      * @param heardAtMillis when that leader was last heard
      */
     record Follower(Optional<VoterId> leader, long heardAtMillis) implements Role {}
@@ -27,7 +27,7 @@ public sealed interface Role {
     }
 
     /**
-     * @param votes the grants so far; its own is among them only after it was prepared like any other
+     * @param votes   the grants so far; its own is among them only after it was prepared like any other
      * @param refused who said no in this term
      * @param release of the leader that asked for this election, if it gave its lease up
      */
@@ -44,13 +44,13 @@ public sealed interface Role {
     }
 
     /**
-     * @param progress per peer, voters and learners, itself left out
-     * @param grants of the election that made it leader, late ones included
-     * @param sinceMillis when it was elected
-     * @param firstIndex of its NoOp: when this is committed, it knows all that is committed
-     * @param leaseUntilMillis 0 when there is none; only grows within the term, until it is released
+     * @param progress                per peer, voters and learners, itself left out
+     * @param grants                  of the election that made it leader, late ones included
+     * @param sinceMillis             when it was elected
+     * @param firstIndex              of its NoOp: when this is committed, it knows all that is committed
+     * @param leaseUntilMillis        0 when there is none; only grows within the term, until it is released
      * @param othersLeaseOverAtMillis from then on no other node can hold a lease of an earlier term
-     * @param released the lease was given up for the rest of this term (A6)
+     * @param released                the lease was given up for the rest of this term (A6)
      */
     record Leader(
             SortedMap<VoterId, Progress> progress,

@@ -40,9 +40,9 @@ final class Turn {
     }
 
     /**
-     * The step, with what makes it safe in front. This is the one place where durability is decided: a fence
-     * is closed before a term, a vote or a campaign is taken (A5), and ballot and log are on disk before
-     * anything is said or done that follows from them (P9).
+     * The step, with what makes it safe in front. This is the one place where durability is decided: a fence is closed
+     * before a term, a vote or a campaign is taken (A5), and ballot and log are on disk before anything is said or done
+     * that follows from them (P9).
      */
     RaftStep finish() {
         var all = new ArrayList<Output>();

@@ -17,7 +17,8 @@ import org.junit.jupiter.api.Test;
 /** The frozen collections answer as the trees they were made of, and never change. */
 final class FrozenTest {
     @Property
-    void aMapIsTheTreeItWasMadeOf(@ForAll List<@IntRange(max = 20) Integer> keys, @ForAll @IntRange(max = 20) int asked) {
+    void aMapIsTheTreeItWasMadeOf(@ForAll List<@IntRange(max = 20) Integer> keys,
+            @ForAll @IntRange(max = 20) int asked) {
         var tree = new TreeMap<Integer, String>();
         for (int key : keys) tree.put(key, "value " + key);
         var frozen = FrozenMap.of(tree);
@@ -26,11 +27,13 @@ final class FrozenTest {
         assertThat(List.copyOf(frozen.entrySet())).isEqualTo(List.copyOf(tree.entrySet()));
         assertThat(frozen.get(asked)).isEqualTo(tree.get(asked));
         assertThat(frozen.containsKey(asked)).isEqualTo(tree.containsKey(asked));
-        if (!tree.isEmpty()) assertThat(List.of(frozen.firstKey(), frozen.lastKey())).containsExactly(tree.firstKey(), tree.lastKey());
+        if (!tree.isEmpty())
+            assertThat(List.of(frozen.firstKey(), frozen.lastKey())).containsExactly(tree.firstKey(), tree.lastKey());
     }
 
     @Property
-    void anEntryIsReplacedOrFindsItsPlace(@ForAll List<@IntRange(max = 20) Integer> keys, @ForAll @IntRange(max = 20) int put) {
+    void anEntryIsReplacedOrFindsItsPlace(@ForAll List<@IntRange(max = 20) Integer> keys,
+            @ForAll @IntRange(max = 20) int put) {
         var tree = new TreeMap<Integer, String>();
         for (int key : keys) tree.put(key, "value " + key);
         SortedMap<Integer, String> before = FrozenMap.of(tree);
@@ -43,14 +46,16 @@ final class FrozenTest {
     }
 
     @Property
-    void aSetIsTheTreeItWasMadeOf(@ForAll List<@IntRange(max = 20) Integer> elements, @ForAll @IntRange(max = 20) int asked) {
+    void aSetIsTheTreeItWasMadeOf(@ForAll List<@IntRange(max = 20) Integer> elements,
+            @ForAll @IntRange(max = 20) int asked) {
         var tree = new TreeSet<>(elements);
         var frozen = FrozenSet.of(tree);
 
         assertThat(frozen).isEqualTo(tree);
         assertThat(List.copyOf(frozen)).isEqualTo(List.copyOf(tree));
         assertThat(frozen.contains(asked)).isEqualTo(tree.contains(asked));
-        if (!tree.isEmpty()) assertThat(List.of(frozen.first(), frozen.last())).containsExactly(tree.first(), tree.last());
+        if (!tree.isEmpty())
+            assertThat(List.of(frozen.first(), frozen.last())).containsExactly(tree.first(), tree.last());
 
         var more = FrozenSet.with(frozen, asked);
         assertThat(frozen).isEqualTo(tree);
@@ -70,7 +75,8 @@ final class FrozenTest {
         assertThat(FrozenSet.<Integer>empty()).isEmpty();
         assertThatThrownBy(() -> map.put(2, "two")).isInstanceOf(UnsupportedOperationException.class);
         assertThatThrownBy(() -> map.remove(1)).isInstanceOf(UnsupportedOperationException.class);
-        assertThatThrownBy(() -> map.entrySet().iterator().next().setValue("two")).isInstanceOf(UnsupportedOperationException.class);
+        assertThatThrownBy(() -> map.entrySet().iterator().next().setValue("two"))
+                .isInstanceOf(UnsupportedOperationException.class);
         assertThatThrownBy(() -> set.add(2)).isInstanceOf(UnsupportedOperationException.class);
         assertThatThrownBy(() -> set.remove(1)).isInstanceOf(UnsupportedOperationException.class);
         assertThatThrownBy(() -> map.headMap(1)).hasMessageContaining("no views");

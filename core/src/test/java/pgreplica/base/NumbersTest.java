@@ -11,7 +11,8 @@ class NumbersTest {
         assertThatThrownBy(what::run).isInstanceOf(InvariantViolation.class).hasMessageContaining(rule);
     }
 
-    @Test void aPositionIsUnsignedAndShownAsPostgresShowsIt() {
+    @Test
+    void aPositionIsUnsignedAndShownAsPostgresShowsIt() {
         assertThat(new Lsn(0x16B374D848L)).hasToString("16/B374D848");
         assertThat(new Lsn(-1)).hasToString("FFFFFFFF/FFFFFFFF");
         assertThat(Lsn.ZERO).hasToString("0/0");
@@ -23,7 +24,8 @@ class NumbersTest {
         assertThat(new Lsn(5).compareTo(new Lsn(7))).isNegative();
     }
 
-    @Test void aLogPositionComparesTheTermFirst() {
+    @Test
+    void aLogPositionComparesTheTermFirst() {
         var older = new LogPosition(new Term(1), 9);
         var newer = new LogPosition(new Term(2), 3);
         assertThat(newer.compareTo(older)).isPositive();
@@ -32,7 +34,8 @@ class NumbersTest {
         assertThat(newer).hasToString("2/3");
     }
 
-    @Test void termsAndTimelinesOnlyRise() {
+    @Test
+    void termsAndTimelinesOnlyRise() {
         assertThat(new Term(0)).isEqualTo(Term.ZERO);
         assertThat(new Timeline(0)).isEqualTo(Timeline.NONE);
         assertThat(Term.ZERO.next()).isEqualTo(new Term(1));
@@ -49,7 +52,8 @@ class NumbersTest {
         impossible(() -> new Timeline(-1), "a timeline number is not negative");
     }
 
-    @Test void aLifeOfANodeIsAnotherThanTheNext() {
+    @Test
+    void aLifeOfANodeIsAnotherThanTheNext() {
         var n1 = new NodeId("n1");
         assertThat(new VoterId(n1, 1).compareTo(new VoterId(n1, 2))).isNegative();
         assertThat(new VoterId(n1, 9).compareTo(new VoterId(new NodeId("n2"), 1))).isNegative();
@@ -59,7 +63,8 @@ class NumbersTest {
     }
 
     /** In the C build a division by zero would end the process. */
-    @Test void nothingIsDividedByZero() {
+    @Test
+    void nothingIsDividedByZero() {
         assertThat(Division.quotient(7, 2)).isEqualTo(3);
         assertThat(Division.remainder(7, 2)).isEqualTo(1);
         assertThat(Division.quotient(7, 1)).isEqualTo(7);
@@ -69,7 +74,8 @@ class NumbersTest {
     }
 
     /** The same numbers on every platform: a replay depends on them. */
-    @Test void theGeneratorGivesTheSameNumbersForEver() {
+    @Test
+    void theGeneratorGivesTheSameNumbersForEver() {
         var random = Xorshift.of(1);
         var numbers = new StringBuilder();
         for (int i = 0; i < 8; i++) {

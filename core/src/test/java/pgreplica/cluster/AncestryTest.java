@@ -30,49 +30,57 @@ class AncestryTest {
         return fork(state, 5, 3, 300);
     }
 
-    @Test void aPositionBeforeTheForkIsAPrefix() {
+    @Test
+    void aPositionBeforeTheForkIsAPrefix() {
         var line = Ancestry.of(history(), line(5), line(3), new Lsn(300));
         assertThat(line.relationOf(line(1), new Lsn(100))).isEqualTo(Relation.PREFIX);
         assertThat(line.relationOf(line(2), new Lsn(150))).isEqualTo(Relation.PREFIX);
         assertThat(line.relationOf(line(5), new Lsn(999))).isEqualTo(Relation.PREFIX);
     }
 
-    @Test void aPositionPastTheForkIsNot() {
+    @Test
+    void aPositionPastTheForkIsNot() {
         var line = Ancestry.of(history(), line(5), line(3), new Lsn(300));
         assertThat(line.relationOf(line(1), new Lsn(101))).isEqualTo(Relation.BEYOND_A_FORK);
         assertThat(line.relationOf(line(3), new Lsn(301))).isEqualTo(Relation.BEYOND_A_FORK);
     }
 
-    @Test void anAbandonedTimelineIsElsewhere() {
+    @Test
+    void anAbandonedTimelineIsElsewhere() {
         var line = Ancestry.of(history(), line(5), line(3), new Lsn(300));
         assertThat(line.relationOf(line(4), new Lsn(1))).isEqualTo(Relation.ELSEWHERE);
     }
 
-    @Test void anAncestorWhoseForkIsUnknownEndsTheLine() {
+    @Test
+    void anAncestorWhoseForkIsUnknownEndsTheLine() {
         var state = appoint(history(), 9, N1, 6, 4);
         var line = Ancestry.of(state, line(6), line(4), new Lsn(400));
         assertThat(line.relationOf(line(4), new Lsn(400))).isEqualTo(Relation.PREFIX);
         assertThat(line.relationOf(line(3), new Lsn(1))).isEqualTo(Relation.ELSEWHERE);
     }
 
-    @Test void theLineNamesWhomADescendantMayHaveFollowed() {
+    @Test
+    void theLineNamesWhomADescendantMayHaveFollowed() {
         assertThat(Ancestry.of(history(), line(5), line(3), new Lsn(300)).timelines())
                 .containsExactly(line(1), line(2), line(3), line(5));
     }
 
-    @Test void aNumberIsGivenOnce() {
+    @Test
+    void aNumberIsGivenOnce() {
         var before = history();
         assertThat(before.nextTimeline()).isEqualTo(line(6));
         assertThat(appoint(before, 8, N1, 5, 3)).isEqualTo(before);
         assertThat(appoint(before, 8, N1, 4, 3)).isEqualTo(before);
     }
 
-    @Test void theFirstNumberIsAboveAllThatWereSeenAtTheFounding() {
+    @Test
+    void theFirstNumberIsAboveAllThatWereSeenAtTheFounding() {
         var founded = ClusterState.founded(new Founding("c", 7, N1, line(3), line(8), new TreeSet<>()));
         assertThat(founded.nextTimeline()).isEqualTo(line(9));
     }
 
-    @Test void theHistoryIsBounded() {
+    @Test
+    void theHistoryIsBounded() {
         var state = history();
         for (int i = 0; i < 1000; i++) state = appoint(state, 10 + i, N1, 6 + i, 5 + i);
         assertThat(state.appointments()).hasSize(ClusterState.MAX_APPOINTMENTS);

@@ -38,14 +38,16 @@ class ClusterStateTest {
         apply(new ClusterCommand.RecordFork(new Timeline(timeline), new Timeline(parent), new Lsn(fork)));
     }
 
-    @Test void onlyOneTimelineIsTheFoundingOne() {
+    @Test
+    void onlyOneTimelineIsTheFoundingOne() {
         assertThat(state.isFoundingTimeline(FOUNDING)).isTrue();
         assertThat(state.isFoundingTimeline(new Timeline(4))).isFalse();
         assertThat(ClusterState.EMPTY.isFoundingTimeline(FOUNDING)).isFalse();
     }
 
     /** P5: numbers begin behind the highest that any founding node had. */
-    @Test void aNumberThatWasTakenIsNotGivenAgain() {
+    @Test
+    void aNumberThatWasTakenIsNotGivenAgain() {
         assertThat(state.nextTimeline()).isEqualTo(new Timeline(6));
         appoint(N1, 6, 3, "a");
         appoint(N2, 6, 3, "b");
@@ -56,16 +58,19 @@ class ClusterStateTest {
         assertThat(state.nextTimeline()).isEqualTo(new Timeline(7));
     }
 
-    @Test void numbersOfAppointmentsRise() {
+    @Test
+    void numbersOfAppointmentsRise() {
         appoint(N1, 6, 3, "a");
         appoint(N2, 8, 6, "a");
         var swapped = new ArrayList<>(state.appointments().reversed());
-        assertThatThrownBy(() -> new ClusterState(Optional.empty(), false, swapped, SyncSet.NONE, false, new java.util.TreeSet<>(), Following.NO))
+        assertThatThrownBy(() -> new ClusterState(Optional.empty(), false, swapped, SyncSet.NONE, false,
+                new java.util.TreeSet<>(), Following.NO))
                 .isInstanceOf(InvariantViolation.class).hasMessageContaining("P5");
     }
 
     /** P15: whoever was appointed and never began a timeline has sorted nothing. */
-    @Test void textIsSortedAsTheLastPrimaryDidThatCanHaveWritten() {
+    @Test
+    void textIsSortedAsTheLastPrimaryDidThatCanHaveWritten() {
         assertThat(state.collation()).isEmpty();
         appoint(N1, 6, 3, "libc 2.36");
         assertThat(state.collation()).isEqualTo("libc 2.36");
@@ -76,7 +81,8 @@ class ClusterStateTest {
         assertThat(state.collation()).isEqualTo("libc 2.41");
     }
 
-    @Test void whatOperatorsSayStaysUntilTheySayOtherwise() {
+    @Test
+    void whatOperatorsSayStaysUntilTheySayOtherwise() {
         apply(new ClusterCommand.SetPaused(true));
         apply(new ClusterCommand.SetRemoved(N1, true));
         apply(new ClusterCommand.SetRemoved(N2, true));
@@ -89,7 +95,8 @@ class ClusterStateTest {
         assertThat(state.removed()).containsExactly(N2);
     }
 
-    @Test void aForkIsRecordedOnce() {
+    @Test
+    void aForkIsRecordedOnce() {
         appoint(N1, 6, 3, "a");
         recordFork(6, 3, 1000);
         recordFork(6, 5, 7);
@@ -97,7 +104,8 @@ class ClusterStateTest {
         assertThat(state.latest().orElseThrow().parent()).isEqualTo(FOUNDING);
     }
 
-    @Test void appointmentsAreBounded() {
+    @Test
+    void appointmentsAreBounded() {
         for (int timeline = 6; timeline < 6 + ClusterState.MAX_APPOINTMENTS + 5; timeline++) {
             appoint(N1, timeline, timeline - 1, "a");
         }

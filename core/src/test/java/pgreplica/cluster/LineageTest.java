@@ -8,7 +8,8 @@ import org.junit.jupiter.api.Test;
 class LineageTest {
     private static final String LOST = "8e4fffeabb110e59";
 
-    @Test void aClusterIsGivenUpForThoseThatComeAfterIt() {
+    @Test
+    void aClusterIsGivenUpForThoseThatComeAfterIt() {
         var next = Lineage.successor(LOST, "1f");
         var afterThat = Lineage.successor(next, "2a");
         assertThat(Lineage.isGivenUpFor(LOST, next)).isTrue();
@@ -16,7 +17,8 @@ class LineageTest {
         assertThat(Lineage.isGivenUpFor(next, afterThat)).isTrue();
     }
 
-    @Test void andForNobodyElse() {
+    @Test
+    void andForNobodyElse() {
         var next = Lineage.successor(LOST, "1f");
         assertThat(Lineage.isGivenUpFor(next, LOST)).isFalse();
         assertThat(Lineage.isGivenUpFor(LOST, LOST)).isFalse();
@@ -24,7 +26,8 @@ class LineageTest {
         assertThat(Lineage.isGivenUpFor(LOST, "")).isFalse();
     }
 
-    @Test void whoBelongsToNoClusterIsOfNone() {
+    @Test
+    void whoBelongsToNoClusterIsOfNone() {
         assertThat(Lineage.isGivenUpFor("", Lineage.successor("", "1f"))).isFalse();
     }
 }

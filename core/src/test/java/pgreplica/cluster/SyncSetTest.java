@@ -16,7 +16,8 @@ class SyncSetTest {
     private static final int NODES = 5;
 
     /** A9: what replaced a member's data has promised nothing. */
-    @Test void aMemberIsOneLifeOfItsData() {
+    @Test
+    void aMemberIsOneLifeOfItsData() {
         var members = new TreeSet<SyncSet.Member>();
         members.add(new SyncSet.Member(new NodeId("n1"), 1));
         members.add(new SyncSet.Member(new NodeId("n2"), 1));
@@ -28,7 +29,8 @@ class SyncSetTest {
     }
 
     /** Safety rule A8, exactly: tried over every setting of Postgres and every entry of the log for five nodes. */
-    @Test void aSettingMayRunUnderAnEntryIfAndOnlyIfEveryCommitIsInEveryReportQuorum() {
+    @Test
+    void aSettingMayRunUnderAnEntryIfAndOnlyIfEveryCommitIsInEveryReportQuorum() {
         int allowed = 0;
         for (var setting : everySet()) {
             for (var entry : everySet()) {
@@ -40,20 +42,23 @@ class SyncSetTest {
         assertThat(allowed).isBetween(1, everySet().size() * everySet().size() - 1);
     }
 
-    @Test void anElectionNeedsAllMembersWhenCommitsWaitForNobody() {
+    @Test
+    void anElectionNeedsAllMembersWhenCommitsWaitForNobody() {
         assertThat(set(0b111, 0).reportsNeeded()).isEqualTo(3);
         assertThat(set(0b111, 1).reportsNeeded()).isEqualTo(2);
         assertThat(SyncSet.NONE.reportsNeeded()).isZero();
     }
 
-    @Test void aCommitWaitsForOthersOnly() {
+    @Test
+    void aCommitWaitsForOthersOnly() {
         assertThat(set(0b111, 2).standbys()).isEqualTo(2);
         assertThatThrownBy(() -> set(0b111, 3)).isInstanceOf(InvariantViolation.class);
         assertThatThrownBy(() -> set(0b111, -1)).isInstanceOf(InvariantViolation.class);
         assertThatThrownBy(() -> new SyncSet(new TreeSet<>(), 1)).isInstanceOf(InvariantViolation.class);
     }
 
-    @Test void itChangesInOneThingAtATime() {
+    @Test
+    void itChangesInOneThingAtATime() {
         var two = set(0b011, 1);
         var third = new Member(new NodeId("n2"), 2);
         assertThat(two.with(third)).isEqualTo(set(0b111, 1));
@@ -63,7 +68,8 @@ class SyncSetTest {
         assertThat(set(0b111, 0).waits()).isFalse();
     }
 
-    @Test void itIsLoggedWithEveryMember() {
+    @Test
+    void itIsLoggedWithEveryMember() {
         var members = new TreeSet<>(List.of(new Member(new NodeId("n1"), 7), new Member(new NodeId("n2"), 8)));
         assertThat(new SyncSet(members, 1)).hasToString("1 standbys of the set {n1/7, n2/8}");
     }

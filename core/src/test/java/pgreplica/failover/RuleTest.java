@@ -44,26 +44,29 @@ class RuleTest {
         boolean lossAllowed = true;
 
         int decidingRule() {
-            return Rule.decide(new Facts(missingFounders, ownTermCommitted, followsAnotherCluster, replacedBy, stillReceiving,
-                    handingOverTo, relief, servesHere,
-                    ailment, heir, outdatedPrimaryHere,
-                    promoting, promotionOverdue, awaitedReports, recoveringPrimary, paused, standsIn,
-                    returned, reportsMissing, selfObstacle, better,
-                    successor, ahead, "", 0, lossAllowed)).id();
+            return Rule.decide(
+                    new Facts(missingFounders, ownTermCommitted, followsAnotherCluster, replacedBy, stillReceiving,
+                            handingOverTo, relief, servesHere,
+                            ailment, heir, outdatedPrimaryHere,
+                            promoting, promotionOverdue, awaitedReports, recoveringPrimary, paused, standsIn,
+                            returned, reportsMissing, selfObstacle, better,
+                            successor, ahead, "", 0, lossAllowed))
+                    .id();
         }
     }
 
     private record Facts(String missingFounders, boolean ownTermCommitted, boolean followsAnotherCluster,
-                         String replacedBy, String stillReceiving, Optional<NodeId> handingOverTo,
-                         Optional<NodeId> relief, boolean servesHere, String ailment, Optional<NodeId> heir,
-                         boolean outdatedPrimaryHere, boolean promoting, boolean promotionOverdue,
-                         String awaitedReports, Optional<NodeId> recoveringPrimary, boolean paused,
-                         boolean standsIn, Optional<NodeId> returned, int reportsMissing,
-                         String selfObstacle, Optional<NodeId> better, Optional<NodeId> successor,
-                         boolean ahead, String heldBack, long lossBytes, boolean lossAllowed) implements View {}
+            String replacedBy, String stillReceiving, Optional<NodeId> handingOverTo,
+            Optional<NodeId> relief, boolean servesHere, String ailment, Optional<NodeId> heir,
+            boolean outdatedPrimaryHere, boolean promoting, boolean promotionOverdue,
+            String awaitedReports, Optional<NodeId> recoveringPrimary, boolean paused,
+            boolean standsIn, Optional<NodeId> returned, int reportsMissing,
+            String selfObstacle, Optional<NodeId> better, Optional<NodeId> successor,
+            boolean ahead, String heldBack, long lossBytes, boolean lossAllowed) implements View {}
 
     /** What the leader says is what an operator looks for. */
-    @Test void theManualQuotesTheRulesThatThereAre() throws IOException {
+    @Test
+    void theManualQuotesTheRulesThatThereAre() throws IOException {
         var manual = Path.of("docs/troubleshooting.md");
         // Maven runs the tests in the module's directory, and those of planted bugs run in the whole one's.
         var page = Files.readString(Files.exists(manual) ? manual : Path.of("..").resolve(manual));
@@ -77,7 +80,8 @@ class RuleTest {
         }
     }
 
-    @Test void idsRiseAndAreUnique() {
+    @Test
+    void idsRiseAndAreUnique() {
         var ids = new HashSet<Integer>();
         int before = 0;
         for (var rule : Rule.ALL) {
@@ -87,17 +91,20 @@ class RuleTest {
         }
     }
 
-    @Test void theLastRuleMatchesAlwaysAndAppoints() {
+    @Test
+    void theLastRuleMatchesAlwaysAndAppoints() {
         assertThat(new Given().decidingRule()).isEqualTo(140);
     }
 
-    @Test void everyRuleCanDecide() {
+    @Test
+    void everyRuleCanDecide() {
         var deciding = new HashSet<Integer>();
         for (var situation : situations()) deciding.add(situation.decidingRule());
         for (var rule : Rule.ALL) assertThat(deciding).as("rule " + rule.id()).contains(rule.id());
     }
 
-    @Test void anUnhealthyPrimaryGoesOnServingWithoutAHealthyStandby() {
+    @Test
+    void anUnhealthyPrimaryGoesOnServingWithoutAHealthyStandby() {
         var given = new Given();
         given.servesHere = true;
         given.ailment = "its disk does not take writes";
@@ -105,7 +112,8 @@ class RuleTest {
     }
 
     /** B16: pausing stops what happens by itself, and takes nothing from the primary that is there. */
-    @Test void whileFailoverIsPausedThePrimaryHereIsNotLeft() {
+    @Test
+    void whileFailoverIsPausedThePrimaryHereIsNotLeft() {
         for (var situation : situations()) {
             situation.paused = true;
             situation.servesHere = true;
@@ -113,7 +121,8 @@ class RuleTest {
         }
     }
 
-    @Test void nothingIsDecidedBeforeAnEntryOfTheTermIsCommitted() {
+    @Test
+    void nothingIsDecidedBeforeAnEntryOfTheTermIsCommitted() {
         for (var situation : situations()) {
             situation.ownTermCommitted = false;
             assertThat(situation.decidingRule()).isEqualTo(10);

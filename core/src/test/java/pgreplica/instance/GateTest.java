@@ -18,7 +18,8 @@ class GateTest {
     private static final Timeline TWO = new Timeline(2);
 
     /** A7: from the question on it is open for nobody, and final in the term in which it was found closed. */
-    @Test void itIsSealedOnceItWasFoundClosed() {
+    @Test
+    void itIsSealedOnceItWasFoundClosed() {
         var asked = Gate.CLOSED.openTo(N1, TWO, new Term(4)).closing(FIVE);
         assertThat(asked.requested()).contains(FIVE);
         assertThat(asked.isSealedIn(FIVE)).isFalse();
@@ -31,13 +32,15 @@ class GateTest {
     }
 
     /** B6. */
-    @Test void itIsStuckIfItWasNotClosedInTime() {
+    @Test
+    void itIsStuckIfItWasNotClosedInTime() {
         var stuck = Gate.CLOSED.closing(FIVE).closed(FIVE, false);
         assertThat(stuck.stuck()).isTrue();
         assertThat(stuck.closing(FIVE.next()).stuck()).isFalse();
     }
 
-    @Test void itIsOpenToOneNodeOnOneTimelineInOneTerm() {
+    @Test
+    void itIsOpenToOneNodeOnOneTimelineInOneTerm() {
         var open = Gate.CLOSED.closing(FIVE).closed(FIVE, true).openTo(N1, TWO, FIVE);
         assertThat(open.isOpenTo(N1, TWO, FIVE)).isTrue();
         assertThat(open.isOpenTo(new NodeId("n2"), TWO, FIVE)).isFalse();
@@ -48,26 +51,31 @@ class GateTest {
     }
 
     /** A2. */
-    @Test void reportsAreComparedAsRaftComparesLogs() {
+    @Test
+    void reportsAreComparedAsRaftComparesLogs() {
         assertThat(report(3, 100).compareProgress(report(2, 900))).isPositive();
         assertThat(report(2, 900).compareProgress(report(3, 100))).isNegative();
         assertThat(report(3, 100).compareProgress(report(3, 101))).isNegative();
         assertThat(report(3, 100).compareProgress(report(3, 100))).isZero();
     }
 
-    @Test void aReportIsValidUnlessSomethingIsSaidAgainstIt() {
+    @Test
+    void aReportIsValidUnlessSomethingIsSaidAgainstIt() {
         assertThat(report(3, 100).isValid()).isTrue();
         assertThat(new WalReport("fsync is off", 1, TWO, Lsn.ZERO, true, false).isValid()).isFalse();
     }
 
     /** P13. */
-    @Test void onlyWhatKeepsClientsFromWorkAilsAServer() {
+    @Test
+    void onlyWhatKeepsClientsFromWorkAilsAServer() {
         assertThat(new Flags(true, true, true, true, false, false).ailment()).isEmpty();
-        assertThat(new Flags(false, false, false, false, true, false).ailment()).isEqualTo("its disk does not take writes");
+        assertThat(new Flags(false, false, false, false, true, false).ailment())
+                .isEqualTo("its disk does not take writes");
         assertThat(new Flags(false, false, false, false, false, true).ailment()).isEqualTo("it lets no new session in");
     }
 
-    @Test void aPrimaryInCrashRecoveryComesBackByItself() {
+    @Test
+    void aPrimaryInCrashRecoveryComesBackByItself() {
         assertThat(in(Phase.PRIMARY).isPrimaryOrRecoveringPrimary()).isTrue();
         assertThat(in(Phase.CRASH_RECOVERY).isPrimaryOrRecoveringPrimary()).isTrue();
         assertThat(in(Phase.STANDBY).isPrimaryOrRecoveringPrimary()).isFalse();
@@ -81,7 +89,8 @@ class GateTest {
     }
 
     private static Observation in(Phase phase) {
-        return new Observation(phase, 7, TWO, Lsn.ZERO, Lsn.ZERO, true, false, "", Timeline.NONE, Lsn.ZERO, false, false,
+        return new Observation(phase, 7, TWO, Lsn.ZERO, Lsn.ZERO, true, false, "", Timeline.NONE, Lsn.ZERO, false,
+                false,
                 Flags.NONE, DataIdentity.NONE, List.of(), List.of(), Lsn.ZERO, "");
     }
 }

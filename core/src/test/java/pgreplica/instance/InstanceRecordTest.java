@@ -21,22 +21,26 @@ class InstanceRecordTest {
     }
 
     private static InstanceRecord old() {
-        return InstanceRecord.EMPTY.withIdentity(OLD).explaining(timelines(1, 2)).withFloor(new Timeline(2), new Lsn(500));
+        return InstanceRecord.EMPTY.withIdentity(OLD).explaining(timelines(1, 2)).withFloor(new Timeline(2),
+                new Lsn(500));
     }
 
-    @Test void theFloorIsAPositionOnATimeline() {
+    @Test
+    void theFloorIsAPositionOnATimeline() {
         assertThat(old().floorTimeline()).isEqualTo(new Timeline(2));
         assertThat(old().floor()).isEqualTo(new Lsn(500));
     }
 
-    @Test void ofTooManyTimelinesTheOldestAreForgotten() {
+    @Test
+    void ofTooManyTimelinesTheOldestAreForgotten() {
         var many = old().explaining(timelines(1, 250)).explained();
         assertThat(many).hasSize(250).contains(new Timeline(1));
         var more = old().explaining(timelines(1, 260)).explained();
         assertThat(more).hasSize(250).doesNotContain(new Timeline(10)).contains(new Timeline(11), new Timeline(260));
     }
 
-    @Test void whatReplacesTheDataInheritsNothing() {
+    @Test
+    void whatReplacesTheDataInheritsNothing() {
         var working = old().replacedBy(RENEWED, timelines(3, 3));
         assertThat(working.working()).isTrue();
         var done = working.settled(RENEWED);
@@ -46,19 +50,22 @@ class InstanceRecordTest {
         assertThat(done.floor()).isEqualTo(Lsn.ZERO);
     }
 
-    @Test void whatWasNotReplacedAfterAllIsWhatItWas() {
+    @Test
+    void whatWasNotReplacedAfterAllIsWhatItWas() {
         assertThat(old().replacedBy(RENEWED, timelines(3, 3)).settled(OLD)).isEqualTo(old());
     }
 
     /** Data without an identity is nobody's, whatever was there before. */
-    @Test void dataWithoutAnIdentityIsNotTheFormer() {
+    @Test
+    void dataWithoutAnIdentityIsNotTheFormer() {
         var fresh = InstanceRecord.EMPTY.explaining(timelines(1, 1));
         var settled = fresh.replacedBy(RENEWED, timelines(3, 3)).settled(DataIdentity.NONE);
         assertThat(settled.explained()).containsExactly(new Timeline(3));
         assertThat(old().settled(OLD)).isEqualTo(old());
     }
 
-    @Test void aServerThatIsDownIsNoStandby() {
+    @Test
+    void aServerThatIsDownIsNoStandby() {
         assertThat(Observation.NOTHING.isStandby()).isFalse();
         assertThat(Observation.NOTHING.phase()).isEqualTo(Phase.DOWN);
     }

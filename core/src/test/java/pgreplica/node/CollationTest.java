@@ -8,7 +8,9 @@ import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 
-/** P15: a server that sorts text otherwise than the last primary is not promoted, and it is said what to do about it. */
+/**
+ * P15: a server that sorts text otherwise than the last primary is not promoted, and it is said what to do about it.
+ */
 class CollationTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N2 = new NodeId("n2");
@@ -40,7 +42,8 @@ class CollationTest {
         cluster.give(node, new Event.Configured(cluster.member(node).state.settings().sync(), true));
     }
 
-    @Test void theOneThatDiffersIsPassedOverAlthoughItHasMore() {
+    @Test
+    void theOneThatDiffersIsPassedOverAlthoughItHasMore() {
         var cluster = founded(SyncWish.OFF);
         cluster.upgrade("n3", "libc 2.41");
         cluster.run(2000);
@@ -57,7 +60,8 @@ class CollationTest {
         assertThat(cluster.open()).as(() -> told(cluster)).contains(N2);
     }
 
-    @Test void whoIsAllowedIsAsGoodAsTheOthers() {
+    @Test
+    void whoIsAllowedIsAsGoodAsTheOthers() {
         var cluster = founded(SyncWish.OFF);
         cluster.upgrade("n3", "libc 2.41");
         allow(cluster, "n3");
@@ -73,11 +77,13 @@ class CollationTest {
         assertThat(cluster.open()).as(() -> told(cluster)).contains(N3);
         assertThat(told(cluster)).contains("REINDEX what is sorted by text");
         // It has written: from now on the others are those that differ.
-        assertThat(reason(cluster, "n2")).contains("it sorts text by libc 2.36, the cluster's data is sorted by libc 2.41");
+        assertThat(reason(cluster, "n2"))
+                .contains("it sorts text by libc 2.36, the cluster's data is sorted by libc 2.41");
     }
 
     /** All were upgraded, one after the other: nobody is left that sorts as the data is sorted. */
-    @Test void whereAllDifferTheWayOutIsToldAndWorks() {
+    @Test
+    void whereAllDifferTheWayOutIsToldAndWorks() {
         var cluster = founded(SyncWish.OFF);
         for (var node : List.of("n2", "n3")) cluster.upgrade(node, "libc 2.41");
         cluster.run(2000);
@@ -91,7 +97,8 @@ class CollationTest {
     }
 
     /** The primary itself comes back with other libraries. */
-    @Test void theLastPrimaryIsNoException() {
+    @Test
+    void theLastPrimaryIsNoException() {
         var cluster = founded(SyncWish.OFF);
         cluster.kill("n1");
         cluster.upgrade("n1", "libc 2.41");
@@ -100,7 +107,8 @@ class CollationTest {
     }
 
     /** What was acknowledged may be only on the one that is not promoted: nobody is, and the way out is told. */
-    @Test void aCommitThatOnlyItHasIsNotGivenUp() {
+    @Test
+    void aCommitThatOnlyItHasIsNotGivenUp() {
         var cluster = founded(new SyncWish(SyncWish.Mode.QUORUM, 0));
         assertThat(cluster.member("n1").state.cluster().sync().members()).hasSize(3);
         cluster.upgrade("n3", "libc 2.41");
@@ -120,7 +128,8 @@ class CollationTest {
     }
 
     /** With quorum commits, too, the one that matches takes over when it has what was acknowledged. */
-    @Test void inQuorumModeTheReportOfTheOneThatDiffersCounts() {
+    @Test
+    void inQuorumModeTheReportOfTheOneThatDiffersCounts() {
         var cluster = founded(new SyncWish(SyncWish.Mode.QUORUM, 0));
         cluster.upgrade("n3", "libc 2.41");
         cluster.run(2000);
@@ -129,7 +138,8 @@ class CollationTest {
         assertThat(cluster.open()).as(() -> told(cluster)).contains(N2);
     }
 
-    @Test void leadershipIsHandedToNoneThatDiffers() {
+    @Test
+    void leadershipIsHandedToNoneThatDiffers() {
         var cluster = founded(SyncWish.OFF);
         for (var node : List.of("n2", "n3")) cluster.upgrade(node, "libc 2.41");
         cluster.run(2000);
@@ -142,7 +152,8 @@ class CollationTest {
     }
 
     /** Not of one that was appointed and never served: what it never wrote is not sorted its way. */
-    @Test void onlyWhoServedDecidesHowTheDataIsSorted() {
+    @Test
+    void onlyWhoServedDecidesHowTheDataIsSorted() {
         var cluster = founded(SyncWish.OFF);
         var present = cluster.member("n1").timeline;
         cluster.inside("n1", turn -> Consensus.propose(turn,

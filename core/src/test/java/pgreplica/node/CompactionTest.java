@@ -10,7 +10,8 @@ import pgreplica.cluster.ClusterState;
 
 /** Whatever is decided, and however often, log and state stay within their bounds (P10). */
 class CompactionTest {
-    @Test void tenThousandAppointmentsLeaveABoundedLogAndState() {
+    @Test
+    void tenThousandAppointmentsLeaveABoundedLogAndState() {
         var self = new NodeId("n1");
         var cluster = new SmallCluster(1);
         cluster.run(3000);
@@ -21,7 +22,8 @@ class CompactionTest {
         for (int i = 0; i < 10_000; i++) {
             var turn = new Turn(state, cluster.now);
             var next = turn.cluster.nextTimeline();
-            Consensus.propose(turn, new ClusterCommand.Appoint(self, next, new Timeline(next.number() - 1), "", 0, "test"));
+            Consensus.propose(turn,
+                    new ClusterCommand.Appoint(self, next, new Timeline(next.number() - 1), "", 0, "test"));
             Consensus.compact(turn);
             state = turn.done().state();
             assertThat(state.raft().log().entries()).hasSizeLessThanOrEqualTo(Consensus.COMPACT_AT_ENTRIES + 1);
@@ -31,7 +33,8 @@ class CompactionTest {
         assertThat(state.cluster().nextTimeline().number()).isGreaterThan(10_000);
     }
 
-    @Test void anyStepOfANodeKeepsItsLogShort() {
+    @Test
+    void anyStepOfANodeKeepsItsLogShort() {
         var cluster = SmallCluster.founded(3);
         for (int i = 0; i < 3 * Consensus.COMPACT_AT_ENTRIES; i++) {
             cluster.inside("n1", turn -> Consensus.propose(turn, new ClusterCommand.CompleteFounding()));

@@ -33,13 +33,15 @@ class CrashGraceTest {
         cluster.run(4000);
     }
 
-    @Test void theFirstCrashIsWaitedFor() {
+    @Test
+    void theFirstCrashIsWaitedFor() {
         var cluster = founded();
         crash(cluster);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
     }
 
-    @Test void theSecondWithinAMinuteIsNot() {
+    @Test
+    void theSecondWithinAMinuteIsNot() {
         var cluster = founded();
         cluster.run(60_000);
         crash(cluster);
@@ -47,7 +49,8 @@ class CrashGraceTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent().isNotEqualTo(Optional.of(N1));
     }
 
-    @Test void aMinuteLaterTheGraceIsThereAgain() {
+    @Test
+    void aMinuteLaterTheGraceIsThereAgain() {
         var cluster = founded();
         crash(cluster);
         cluster.run(60_000);
@@ -56,7 +59,8 @@ class CrashGraceTest {
     }
 
     /** It takes sessions before it has replayed all that it wrote. */
-    @Test void whoHasNotComeToTheEndOfItsWalIsStillComingBack() {
+    @Test
+    void whoHasNotComeToTheEndOfItsWalIsStillComingBack() {
         var cluster = founded();
         var primary = cluster.members.get(N1);
         cluster.members.values().forEach(member -> member.stalled = true);
@@ -73,7 +77,8 @@ class CrashGraceTest {
     }
 
     /** A leader that has heard nothing of it since it started itself has nothing to wait for. */
-    @Test void whoWasNeverHeardIsNotWaitedFor() {
+    @Test
+    void whoWasNeverHeardIsNotWaitedFor() {
         var cluster = founded();
         cluster.kill("n1");
         cluster.restartWorker("n2");
@@ -83,7 +88,8 @@ class CrashGraceTest {
     }
 
     /** Who was appointed after it died before it was promoted, so this one is the last that served. */
-    @Test void anAppointmentThatCameToNothingChangesNothing() {
+    @Test
+    void anAppointmentThatCameToNothingChangesNothing() {
         var cluster = founded();
         var primary = cluster.members.get(N1);
         cluster.members.values().forEach(member -> {
@@ -130,7 +136,8 @@ class CrashGraceTest {
         return cluster;
     }
 
-    @Test void whoSaidThatItsServerCrashedIsWaitedForInSilence() {
+    @Test
+    void whoSaidThatItsServerCrashedIsWaitedForInSilence() {
         var cluster = away(3000);
         assertThat(cluster.open()).as("it has five seconds").isEmpty();
         cluster.crash("n1");
@@ -141,7 +148,8 @@ class CrashGraceTest {
     }
 
     /** It reaches the others before they reach it, and by then it has replayed all that it has. */
-    @Test void whoIsBackIsWaitedForUntilItIsConnected() {
+    @Test
+    void whoIsBackIsWaitedForUntilItIsConnected() {
         var cluster = away(3000);
         cluster.crash("n1");
         cluster.run(200);
@@ -153,7 +161,8 @@ class CrashGraceTest {
     }
 
     /** It has heard of no term since its crash, and its report counts in the others' term only. */
-    @Test void whoIsBackIsWaitedForUntilItHasReported() {
+    @Test
+    void whoIsBackIsWaitedForUntilItHasReported() {
         var cluster = away(3000);
         cluster.loses = (from, sent) -> sent.to().equals(N1);
         cluster.start("n1");
@@ -164,7 +173,8 @@ class CrashGraceTest {
     }
 
     /** It says where it is before it has closed the way in for WAL, and only then does it report. */
-    @Test void whoIsBackIsWaitedForWhileItSeals() {
+    @Test
+    void whoIsBackIsWaitedForWhileItSeals() {
         var cluster = away(3000);
         cluster.member("n1").gateSticks = true;
         cluster.start("n1");
@@ -175,7 +185,8 @@ class CrashGraceTest {
     }
 
     /** Nor is it waited for without end. */
-    @Test void whoIsBackAndNeverReportsIsNotWaitedFor() {
+    @Test
+    void whoIsBackAndNeverReportsIsNotWaitedFor() {
         var cluster = away(3000);
         cluster.loses = (from, sent) -> sent.to().equals(N1);
         cluster.start("n1");
@@ -184,7 +195,8 @@ class CrashGraceTest {
     }
 
     /** What it said does not hold the others up for ever. */
-    @Test void whoIsBackAndCannotBeReachedIsNotWaitedFor() {
+    @Test
+    void whoIsBackAndCannotBeReachedIsNotWaitedFor() {
         var cluster = away(3000);
         cluster.crash("n1");
         cluster.run(200);
@@ -194,13 +206,15 @@ class CrashGraceTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent().isNotEqualTo(Optional.of(N1));
     }
 
-    @Test void theSilenceIsNoLongerThanTheGrace() {
+    @Test
+    void theSilenceIsNoLongerThanTheGrace() {
         var cluster = away(7000);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent().isNotEqualTo(Optional.of(N1));
     }
 
     /** It was told to take over long ago. */
-    @Test void whoWasToldToTakeOverIsWaitedForAsWell() {
+    @Test
+    void whoWasToldToTakeOverIsWaitedForAsWell() {
         var cluster = founded();
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.run(60_000);
@@ -214,7 +228,8 @@ class CrashGraceTest {
     }
 
     /** Nobody could be elected meanwhile, and the time has passed. */
-    @Test void aWordThatIsOlderThanTheGraceIsNotWaitedFor() {
+    @Test
+    void aWordThatIsOlderThanTheGraceIsNotWaitedFor() {
         var cluster = away(0);
         cluster.loses = (from, sent) -> true;
         cluster.run(6000);

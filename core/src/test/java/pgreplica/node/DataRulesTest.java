@@ -63,7 +63,8 @@ class DataRulesTest {
     }
 
     /** A1: the leader has compared before; a wrong comparison over there must not cost data here. */
-    @Test void aNodeComparesBeforeItFollows() {
+    @Test
+    void aNodeComparesBeforeItFollows() {
         hear("n2", "n1", orderToFollow(term(), 0x1ffffff));
         assertThat(cluster.last("n2", Action.Follow.class)).isEmpty();
         hear("n2", "n1", orderToFollow(term(), 0x2000000));
@@ -71,14 +72,16 @@ class DataRulesTest {
     }
 
     /** A7, P6. */
-    @Test void onlyTheLeaderOfTheCurrentTermSaysWhomToFollow() {
+    @Test
+    void onlyTheLeaderOfTheCurrentTermSaysWhomToFollow() {
         hear("n2", "n1", orderToFollow(new Term(term().value() - 1), 0x2000000));
         hear("n2", "n3", orderToFollow(term(), 0x2000000));
         assertThat(cluster.last("n2", Action.Follow.class)).isEmpty();
     }
 
     /** A2. */
-    @Test void theLaterTimelineCountsMoreThanTheLargerPosition() {
+    @Test
+    void theLaterTimelineCountsMoreThanTheLargerPosition() {
         var abandoned = new WalReport("", 1, new Timeline(2), new Lsn(900), true, false);
         var chosen = new WalReport("", 1, new Timeline(3), new Lsn(100), true, false);
         assertThat(chosen.compareProgress(abandoned)).isPositive();
@@ -88,7 +91,8 @@ class DataRulesTest {
     }
 
     /** A7: who voted in this term and follows again in it is not sealed any more. */
-    @Test void aVoteAskedForAgainSealsAgain() {
+    @Test
+    void aVoteAskedForAgainSealsAgain() {
         var n2 = cluster.member("n2");
         assertThat(n2.state.gate().isSealedIn(term())).isTrue();
         assertThat(n2.upstream).contains(N1);
@@ -99,7 +103,8 @@ class DataRulesTest {
     }
 
     /** A9. */
-    @Test void anUnknownIncarnationIsVoid() {
+    @Test
+    void anUnknownIncarnationIsVoid() {
         assertThat(reportOf("n2").isValid()).isTrue();
         var n2 = cluster.member("n2");
         n2.identity = new DataIdentity(n2.identity.clusterId(), n2.identity.incarnation() + 1);
@@ -108,7 +113,8 @@ class DataRulesTest {
     }
 
     /** A9. */
-    @Test void whatMakesAPositionUntrustworthyMakesTheReportVoid() {
+    @Test
+    void whatMakesAPositionUntrustworthyMakesTheReportVoid() {
         var flags = List.of(
                 new Observation.Flags(false, true, false, false, false, false),
                 new Observation.Flags(false, false, true, false, false, false),
@@ -126,7 +132,8 @@ class DataRulesTest {
     }
 
     /** A9: the new incarnation is on disk before the old data is touched. */
-    @Test void theIncarnationIsRenewedBeforeARewind() {
+    @Test
+    void theIncarnationIsRenewedBeforeARewind() {
         var before = cluster.member("n1").identity;
         cluster.member("n1").end = new Lsn(0x2000100);
         cluster.kill("n1");
@@ -144,18 +151,21 @@ class DataRulesTest {
     }
 
     /** A11. */
-    @Test void whatIsSaidToAFormerLifeOfThisNodeIsNotAnswered() {
+    @Test
+    void whatIsSaidToAFormerLifeOfThisNodeIsNotAnswered() {
         var meant = from("n1", "n2", new PeerMessage.Raft(new Message.PreVoteRequest(new Term(99),
                 cluster.member("n2").state.raft().lastPosition())));
         var former = new VoterId(meant.to().node(), meant.to().number() + 1);
-        cluster.give("n2", new Event.MessageReceived(N1, new Envelope(meant.clusterId(), meant.from(), former, meant.message())));
+        cluster.give("n2",
+                new Event.MessageReceived(N1, new Envelope(meant.clusterId(), meant.from(), former, meant.message())));
         assertThat(cluster.last("n2", Action.Send.class)).isEmpty();
         cluster.give("n2", new Event.MessageReceived(N1, meant));
         assertThat(cluster.last("n2", Action.Send.class)).isPresent();
     }
 
     /** B1: replay that stands still may only be paused. */
-    @Test void theEndOfWalIsProvenBeforeItIsReported() {
+    @Test
+    void theEndOfWalIsProvenBeforeItIsReported() {
         cluster.kill("n2");
         cluster.member("n2").endProven = false;
         cluster.start("n2");
@@ -167,19 +177,21 @@ class DataRulesTest {
     }
 
     /** B6: its vote is not void. */
-    @Test void aGateThatSticksMakesTheReportVoidAndNotTheVote() {
+    @Test
+    void aGateThatSticksMakesTheReportVoidAndNotTheVote() {
         cluster.member("n2").gateSticks = true;
         var next = term().next();
         hear("n2", "n3", new PeerMessage.Raft(new Message.VoteRequest(next,
                 cluster.member("n2").state.raft().lastPosition(), Optional.empty())));
         cluster.run(10);
-        assertThat(cluster.done).anyMatch(one -> one.action() instanceof Action.Send(_,
-                Envelope(_, _, _, PeerMessage.Raft(Message.VoteReply vote)))
+        assertThat(cluster.done).anyMatch(one -> one
+                .action() instanceof Action.Send(_, Envelope(_, _, _, PeerMessage.Raft(Message.VoteReply vote)))
                 && vote.granted() && vote.attachment().orElseThrow() instanceof WalReport report && !report.isValid());
     }
 
     /** B17. */
-    @Test void halfARecordIsNotCounted() {
+    @Test
+    void halfARecordIsNotCounted() {
         cluster.member("n2").halfRecordBytes = 50;
         look("n2");
         assertThat(reportOf("n2").end()).isEqualTo(new Lsn(0x2000000));
@@ -189,7 +201,8 @@ class DataRulesTest {
     }
 
     /** B18. */
-    @Test void onlyWhoMayFollowIsAdmitted() {
+    @Test
+    void onlyWhoMayFollowIsAdmitted() {
         cluster.member("n3").identity = new DataIdentity("another", 5);
         cluster.run(600);
         assertThat(cluster.last("n1", Action.AllowReplication.class).orElseThrow().applicationNames())
@@ -197,7 +210,8 @@ class DataRulesTest {
     }
 
     /** B18. */
-    @Test void whoDoesNotLeadAdmitsNobody() {
+    @Test
+    void whoDoesNotLeadAdmitsNobody() {
         cluster.loses = (sender, sent) -> true;
         cluster.run(3000);
         assertThat(cluster.member("n1").state.raft().isLeader()).isFalse();
@@ -205,7 +219,8 @@ class DataRulesTest {
     }
 
     /** B18: it leads, and its primary is on its way out. */
-    @Test void whosePrimaryIsBeingRestartedAdmitsNobody() {
+    @Test
+    void whosePrimaryIsBeingRestartedAdmitsNobody() {
         cluster.inside("n1", turn -> {
             turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
             Standbys.tend(turn);
@@ -214,7 +229,8 @@ class DataRulesTest {
     }
 
     /** A3: the source was lost on the way, and the copy is of the primary after it. */
-    @Test void aCopyOfALaterTimelineIsKeptIfThatWasAppointed() {
+    @Test
+    void aCopyOfALaterTimelineIsKeptIfThatWasAppointed() {
         orderedBeforeTheTimelineBegan();
         cluster.run(3000);
         assertThat(copiesOf("n2")).hasSize(1);
@@ -222,7 +238,8 @@ class DataRulesTest {
     }
 
     /** A3. */
-    @Test void aCopyOfATimelineThatNobodyAppointedIsReplaced() {
+    @Test
+    void aCopyOfATimelineThatNobodyAppointedIsReplaced() {
         var appointed = cluster.member("n1").timeline;
         cluster.member("n1").timeline = new Timeline(77);
         orderedBeforeTheTimelineBegan();
@@ -234,7 +251,8 @@ class DataRulesTest {
 
     private void orderedBeforeTheTimelineBegan() {
         var first = new Ancestry(List.of(new Ancestry.Step(new Timeline(1), Optional.empty())));
-        hear("n2", "n1", new PeerMessage.StandbyInstruction(term(), new PeerMessage.Directive.Clone(N1, new Timeline(1), first, "for a test")));
+        hear("n2", "n1", new PeerMessage.StandbyInstruction(term(),
+                new PeerMessage.Directive.Clone(N1, new Timeline(1), first, "for a test")));
     }
 
     private List<SmallCluster.Done> copiesOf(String name) {
@@ -243,7 +261,8 @@ class DataRulesTest {
     }
 
     /** P11: a node whose Postgres is down for a while is not silent about it. */
-    @Test void workOnTheDataIsToldWithItsPhaseAndBytes() {
+    @Test
+    void workOnTheDataIsToldWithItsPhaseAndBytes() {
         cluster.give("n2", new Event.WorkProgress(Event.Work.CLONE, "copying", 0, 0));
         assertThat(statusOf("n2").reason()).isEqualTo("clone: copying");
         cluster.give("n2", new Event.WorkProgress(Event.Work.REWIND, "rewinding", 500, 2000));
@@ -267,7 +286,8 @@ class DataRulesTest {
     }
 
     /** B17: half a record lies behind the fork; whether it is one will be known in a moment. */
-    @Test void whoseLastRecordIsHalfIsNotRewound() {
+    @Test
+    void whoseLastRecordIsHalfIsNotRewound() {
         var n2 = onlyBroughtToTheFork();
         n2.halfRecordBytes = 0x40;
         n2.endProven = false;
@@ -281,8 +301,11 @@ class DataRulesTest {
         assertThat(cluster.last("n2", Action.Restart.class, restart -> restart.work() != Event.Work.NONE)).isEmpty();
     }
 
-    /** A1: what its WAL receiver held when it reported was flushed, and replayed, when it had long been told to follow. */
-    @Test void whoGetsPastTheForkAfterAllIsRewound() {
+    /**
+     * A1: what its WAL receiver held when it reported was flushed, and replayed, when it had long been told to follow.
+     */
+    @Test
+    void whoGetsPastTheForkAfterAllIsRewound() {
         var n2 = onlyBroughtToTheFork();
         n2.stalled = true;
         cluster.start("n2");
@@ -291,22 +314,27 @@ class DataRulesTest {
         assertThat(cluster.last("n2", Action.Restart.class, restart -> restart.work() != Event.Work.NONE)).isEmpty();
         n2.end = new Lsn(n2.end.value() + 0x40);
         cluster.run(2000);
-        assertThat(cluster.last("n2", Action.Restart.class, restart -> restart.work() == Event.Work.REWIND)).isPresent();
+        assertThat(cluster.last("n2", Action.Restart.class, restart -> restart.work() == Event.Work.REWIND))
+                .isPresent();
     }
 
     /** P6: sealed is sealed, so the vote need not wait for another seal. */
-    @Test void whoIsSealedInTheTermVotesAtOnce() {
+    @Test
+    void whoIsSealedInTheTermVotesAtOnce() {
         cluster.kill("n1");
         cluster.loses = (from, sent) -> true;
         cluster.run(2000);
         var next = new Term(cluster.member("n2").state.raft().term().value() + 1);
-        hear("n2", "n3", new PeerMessage.Raft(new Message.VoteRequest(next, new LogPosition(Term.ZERO, 1), Optional.empty())));
+        hear("n2", "n3",
+                new PeerMessage.Raft(new Message.VoteRequest(next, new LogPosition(Term.ZERO, 1), Optional.empty())));
         cluster.run(5);
         assertThat(cluster.member("n2").state.gate().isSealedIn(next)).isTrue();
         cluster.done.clear();
-        hear("n2", "n3", new PeerMessage.Raft(new Message.VoteRequest(next, cluster.member("n2").state.raft().lastPosition(),
-                Optional.empty())));
+        hear("n2", "n3",
+                new PeerMessage.Raft(new Message.VoteRequest(next, cluster.member("n2").state.raft().lastPosition(),
+                        Optional.empty())));
         assertThat(cluster.last("n2", Action.Seal.class)).isEmpty();
-        assertThat(cluster.last("n2", Action.Send.class).orElseThrow().toString()).contains("VoteReply").contains("granted=true");
+        assertThat(cluster.last("n2", Action.Send.class).orElseThrow().toString()).contains("VoteReply")
+                .contains("granted=true");
     }
 }

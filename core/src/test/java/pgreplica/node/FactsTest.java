@@ -20,12 +20,14 @@ class FactsTest {
         return turn.factsChanged();
     }
 
-    @Test void timeAloneChangesNothing() {
+    @Test
+    void timeAloneChangesNothing() {
         assertThat(change(turn -> {})).isFalse();
         assertThat(change(turn -> turn.lastSent.publishAtMillis++)).isFalse();
     }
 
-    @Test void eachFactCounts() {
+    @Test
+    void eachFactCounts() {
         var cluster2 = new SmallCluster(3);
         Map<String, Consumer<Turn>> changes = Map.ofEntries(
                 Map.entry("settings", turn -> turn.settings = turn.settings.with(SyncWish.OFF, true)),
@@ -42,14 +44,16 @@ class FactsTest {
         changes.forEach((name, what) -> assertThat(change(what)).as(name).isTrue());
     }
 
-    @Test void theWallClockIsTheHostsPlusItsOffset() {
+    @Test
+    void theWallClockIsTheHostsPlusItsOffset() {
         change(turn -> {
             turn.settings = SmallCluster.like(turn.settings, 100, -1, false, 7000);
             assertThat(turn.wallClockMillis()).isEqualTo(cluster.now + 7000);
         });
     }
 
-    @Test void aNodeIsFoundInTheList() {
+    @Test
+    void aNodeIsFoundInTheList() {
         var settings = cluster.member("n1").state.settings();
         var n2 = settings.listed().get(1);
         assertThat(settings.listedNode(n2.node())).contains(n2);
@@ -57,7 +61,8 @@ class FactsTest {
     }
 
     /** What an operator allowed, and what was begun, was of the old term. */
-    @Test void aNewTermBeginsWithNothingOfTheOldOne() {
+    @Test
+    void aNewTermBeginsWithNothingOfTheOldOne() {
         var later = SmallCluster.founded(3);
         later.kill("n1");
         later.run(4000);

@@ -22,7 +22,8 @@ class FenceTest {
     }
 
     /** Every word on the way to the first write, in order. */
-    @Test void aNewPrimarySaysWhatIsStillMissing() {
+    @Test
+    void aNewPrimarySaysWhatIsStillMissing() {
         var cluster = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 1));
         cluster.run(8000);
         cluster.done.clear();
@@ -46,7 +47,8 @@ class FenceTest {
                 "synchronous_standby_names is not in force yet");
     }
 
-    @Test void whoCannotReachAMajorityOpensNothingNew() {
+    @Test
+    void whoCannotReachAMajorityOpensNothingNew() {
         var cluster = SmallCluster.founded(3);
         cluster.loses = (from, sent) -> true;
         long left = cluster.member("n1").lease - cluster.now;
@@ -63,7 +65,8 @@ class FenceTest {
     }
 
     /** A5: it is elected long before, and its own Postgres is ready. */
-    @Test void anEarlierLeaseIsSatOut() {
+    @Test
+    void anEarlierLeaseIsSatOut() {
         var cluster = SmallCluster.founded(3);
         cluster.run(150);
         long lease = cluster.member("n1").lease;
@@ -72,7 +75,8 @@ class FenceTest {
         assertThat(cluster.now).isGreaterThanOrEqualTo(lease);
         var next = cluster.open().get().name();
         assertThat(refusals(cluster, next)).contains("an earlier primary's lease may still run");
-        assertThat(cluster.log).anyMatch(line -> line.contains("node " + next + "] writes are accepted here on timeline 3"));
+        assertThat(cluster.log)
+                .anyMatch(line -> line.contains("node " + next + "] writes are accepted here on timeline 3"));
         assertThat(cluster.now - lease).as("and not much longer").isLessThan(200);
         var state = cluster.member(next).state;
         var turn = new Turn(state, state.raft().othersLeaseOverAtMillis());
@@ -80,7 +84,8 @@ class FenceTest {
         assertThat(turn.lastSent.leaseWhy).as("to the millisecond").isEmpty();
     }
 
-    @Test void aLeaseIsRenewedWithEveryRound() {
+    @Test
+    void aLeaseIsRenewedWithEveryRound() {
         var cluster = SmallCluster.founded(3);
         cluster.run(2000);
         var untils = leases(cluster, "n1").stream().map(Action.SetLease::untilMillis).toList();

@@ -18,7 +18,8 @@ class ForceNewClusterTest {
 
     private SmallCluster cluster;
 
-    @BeforeEach void found() {
+    @BeforeEach
+    void found() {
         cluster = SmallCluster.founded(3);
         cluster.run(2000);
     }
@@ -27,7 +28,8 @@ class ForceNewClusterTest {
         cluster.done.clear();
         cluster.give(node, new Event.Requested(7, "force_new_cluster", List.of(arguments)));
         cluster.run(10);
-        return cluster.last(node, Action.Reply.class).orElseThrow(() -> new AssertionError(String.join("\n", cluster.log)));
+        return cluster.last(node, Action.Reply.class)
+                .orElseThrow(() -> new AssertionError(String.join("\n", cluster.log)));
     }
 
     private void loseTheOthers() {
@@ -36,24 +38,28 @@ class ForceNewClusterTest {
         cluster.run(6000);
     }
 
-    @Test void whileAMajorityIsThereNobodyGoesOnAlone() {
+    @Test
+    void whileAMajorityIsThereNobodyGoesOnAlone() {
         assertThat(ask("n3", "carry_out")).isEqualTo(
                 new Action.Reply(7, false, "n3 does not go on alone: n1 leads the cluster, so a majority is there"));
         assertThat(ask("n1", "carry_out").text()).endsWith("n1 leads the cluster, so a majority is there");
     }
 
-    @Test void whoMayStillBeThereIsNotGivenUp() {
+    @Test
+    void whoMayStillBeThereIsNotGivenUp() {
         cluster.loses = (from, sent) -> from.equals(new NodeId("n2"));
         cluster.kill("n1");
         cluster.run(6000);
         assertThat(ask("n3", "carry_out")).as("connected and silent").isEqualTo(
-                new Action.Reply(7, false, "n3 does not go on alone: n2 answers; stop every other server first, for good"));
+                new Action.Reply(7, false,
+                        "n3 does not go on alone: n2 answers; stop every other server first, for good"));
         cluster.kill("n2");
         cluster.run(10);
         assertThat(ask("n3", "carry_out").ok()).as("gone a moment ago").isTrue();
     }
 
-    @Test void whoWasHeardAMomentAgoIsNotGivenUp() {
+    @Test
+    void whoWasHeardAMomentAgoIsNotGivenUp() {
         cluster.kill("n1");
         cluster.kill("n2");
         cluster.run(2000);
@@ -62,12 +68,14 @@ class ForceNewClusterTest {
         assertThat(ask("n3", "carry_out").ok()).isTrue();
     }
 
-    @Test void whoBelongsToNoClusterCannotGoOn() {
+    @Test
+    void whoBelongsToNoClusterCannotGoOn() {
         cluster = new SmallCluster(3);
         assertThat(ask("n3", "carry_out").text()).isEqualTo("n3 does not go on alone: it belongs to no cluster");
     }
 
-    @Test void dataThatMayNotBeTrustedIsNotGoneOnWith() {
+    @Test
+    void dataThatMayNotBeTrustedIsNotGoneOnWith() {
         loseTheOthers();
         cluster.member("n3").flags = new Observation.Flags(false, false, true, false, false, false);
         cluster.run(10);
@@ -75,36 +83,43 @@ class ForceNewClusterTest {
     }
 
     /** P15. */
-    @Test void whoSortsTextOtherwiseDoesNotGoOn() {
+    @Test
+    void whoSortsTextOtherwiseDoesNotGoOn() {
         loseTheOthers();
         cluster.upgrade("n3", "libc 2.41");
         cluster.run(6000);
         assertThat(ask("n3", "carry_out").text()).contains("it sorts text by libc 2.41");
     }
 
-    @Test void theOperatorHearsThePriceFirst() {
+    @Test
+    void theOperatorHearsThePriceFirst() {
         cluster.member("n3").stalled = true;
         cluster.member("n1").end = new Lsn(0x1000100);
         cluster.run(1000);
         loseTheOthers();
-        assertThat(ask("n3")).isEqualTo(new Action.Reply(7, true, "n3 would go on alone, with its WAL up to 0/1000000 on timeline 2;"
-                + " given up: n1, n2; n1, the last primary, had 256 bytes of WAL more when it was last heard, and what it wrote later is lost"));
+        assertThat(ask("n3"))
+                .isEqualTo(new Action.Reply(7, true, "n3 would go on alone, with its WAL up to 0/1000000 on timeline 2;"
+                        + " given up: n1, n2; n1, the last primary, had 256 bytes of WAL more when it was last heard, "
+                        + "and what it wrote later is lost"));
         cluster.run(10_000);
         assertThat(cluster.open()).isEmpty();
     }
 
-    @Test void theSurvivorGoesOnWithItsDataAfterAFullLease() {
+    @Test
+    void theSurvivorGoesOnWithItsDataAfterAFullLease() {
         loseTheOthers();
         assertThat(ask("n3", "carry_out").text()).startsWith("n3 goes on alone, with its WAL up to ");
         cluster.run(800);
         assertThat(cluster.open()).as("what it promised to others is not over").isEmpty();
         cluster.run(1500);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N3);
-        assertThat(cluster.member("n3").timeline).as("no number that somebody else may have used").isEqualTo(new Timeline(14));
+        assertThat(cluster.member("n3").timeline).as("no number that somebody else may have used")
+                .isEqualTo(new Timeline(14));
     }
 
     /** Nobody tells it what was decided, so it goes by its log. */
-    @Test void aSurvivorThatStartedAnewKnowsWhatWas() {
+    @Test
+    void aSurvivorThatStartedAnewKnowsWhatWas() {
         loseTheOthers();
         cluster.start("n3");
         cluster.run(6000);
@@ -119,7 +134,8 @@ class ForceNewClusterTest {
         assertThat(cluster.member("n3").timeline).isEqualTo(new Timeline(14));
     }
 
-    @Test void aPrimaryThatIsLeftAloneCanGoOnAsWell() {
+    @Test
+    void aPrimaryThatIsLeftAloneCanGoOnAsWell() {
         cluster.kill("n2");
         cluster.kill("n3");
         cluster.run(6000);
@@ -130,12 +146,14 @@ class ForceNewClusterTest {
     }
 
     /** A11: whoever gave way has no vote in the lost cluster left, by which another could still lead it. */
-    @Test void whoeverGaveWayElectsNobodyInTheLostCluster() {
+    @Test
+    void whoeverGaveWayElectsNobodyInTheLostCluster() {
         loseTheOthers();
         ask("n3", "carry_out");
         cluster.run(5000);
         var n2 = new NodeId("n2");
-        cluster.loses = (from, sent) -> from.equals(N3) && sent.to().equals(n2) || from.equals(n2) && sent.to().equals(N3);
+        cluster.loses = (from, sent) -> from.equals(N3) && sent.to().equals(n2)
+                || from.equals(n2) && sent.to().equals(N3);
         cluster.start("n1");
         cluster.start("n2");
         cluster.run(20_000);
@@ -144,11 +162,13 @@ class ForceNewClusterTest {
     }
 
     /** The link to a site was broken, and its operator thought the others lost. */
-    @Test void aPrimaryThatHearsThatItWasGivenUpStopsAtOnce() {
+    @Test
+    void aPrimaryThatHearsThatItWasGivenUpStopsAtOnce() {
         cluster.done.clear();
         cluster.give("n1", new Event.MessageReceived(N3, successorSays()));
         assertThat(cluster.last("n1", Action.SetLease.class).orElseThrow().untilMillis()).isZero();
-        assertThat(cluster.log).anyMatch(line -> line.contains("writes are refused here: n3 went on without this node"));
+        assertThat(cluster.log)
+                .anyMatch(line -> line.contains("writes are refused here: n3 went on without this node"));
         assertThat(cluster.last("n1", Action.PersistBallot.class)).as("what a start would go on with").isPresent();
         assertThat(cluster.last("n1", Action.PersistLog.class)).as("the same").isPresent();
         assertThat(cluster.last("n1", Action.Seal.class)).isPresent();
@@ -157,12 +177,14 @@ class ForceNewClusterTest {
     private Envelope successorSays() {
         var n3 = cluster.member("n3").state;
         var now = new Turn(n3, cluster.now);
-        return new Envelope(Lineage.successor(now.clusterId(), "1f"), n3.raft().self(), cluster.member("n1").state.raft().self(),
+        return new Envelope(Lineage.successor(now.clusterId(), "1f"), n3.raft().self(),
+                cluster.member("n1").state.raft().self(),
                 new PeerMessage.Status(OwnStatus.status(now)));
     }
 
     /** Together they are a majority of the cluster that was. */
-    @Test void whoeverComesBackFromTheLostClusterServesNobody() {
+    @Test
+    void whoeverComesBackFromTheLostClusterServesNobody() {
         loseTheOthers();
         ask("n3", "carry_out");
         cluster.run(5000);

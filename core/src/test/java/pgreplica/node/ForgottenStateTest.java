@@ -18,7 +18,8 @@ class ForgottenStateTest {
         return cluster.member(node).state.raft().configuration();
     }
 
-    @Test void theFounderThatForgotIsAdmittedByTheOthers() {
+    @Test
+    void theFounderThatForgotIsAdmittedByTheOthers() {
         long former = cluster.member("n1").state.raft().self().number();
         var id = cluster.member("n1").state.cluster().founding().orElseThrow().clusterId();
         cluster.kill("n1");
@@ -26,15 +27,18 @@ class ForgottenStateTest {
         cluster.forget("n1");
         cluster.run(600);
         assertThat(cluster.log).as("it sees whose it is").anyMatch(line -> line.contains("belongs to cluster " + id
-                + " already; this node waits to be admitted by its leader")).noneMatch(line -> line.contains("founding cluster"));
+                + " already; this node waits to be admitted by its leader"))
+                .noneMatch(line -> line.contains("founding cluster"));
         cluster.run(6000);
         var voters = configuration(cluster.open().orElseThrow().name()).voters();
-        assertThat(voters).hasSize(3).noneMatch(voter -> voter.number() == former).anyMatch(voter -> voter.node().equals(N1));
+        assertThat(voters).hasSize(3).noneMatch(voter -> voter.number() == former)
+                .anyMatch(voter -> voter.node().equals(N1));
         assertThat(cluster.log).noneMatch(line -> line.contains("founding cluster"));
     }
 
     /** The disk was not there when it started, and is now. */
-    @Test void aNodeWhoseOldStateComesBackIsAdmittedAgain() {
+    @Test
+    void aNodeWhoseOldStateComesBackIsAdmittedAgain() {
         var before = cluster.member("n3").state;
         cluster.kill("n3");
         cluster.run(1000);
@@ -46,15 +50,18 @@ class ForgottenStateTest {
         cluster.member("n3").state = before;
         cluster.start("n3");
         cluster.run(4000);
-        assertThat(configuration("n1").voters()).as(() -> String.join("\n", cluster.log)).hasSize(3).contains(before.raft().self());
+        assertThat(configuration("n1").voters()).as(() -> String.join("\n", cluster.log)).hasSize(3)
+                .contains(before.raft().self());
     }
 
     /** It was a learner, and had not got the log yet. */
-    @Test void aLearnerThatForgotIsAdmittedUnderItsNewNumber() {
+    @Test
+    void aLearnerThatForgotIsAdmittedUnderItsNewNumber() {
         cluster.run(1000);
         cluster.loses = (from, sent) -> from.equals(N3) || sent.to().equals(N3);
-        var others = configuration("n1").without(Membership.voterOf(new Turn(cluster.member("n1").state, cluster.now), N3)
-                .orElseThrow());
+        var others = configuration("n1")
+                .without(Membership.voterOf(new Turn(cluster.member("n1").state, cluster.now), N3)
+                        .orElseThrow());
         cluster.inside("n1", turn -> Consensus.feed(turn, new Input.ProposeConfiguration(others)));
         cluster.run(20);
         cluster.inside("n1", turn -> Consensus.feed(turn,
@@ -68,13 +75,15 @@ class ForgottenStateTest {
         assertThat(configuration("n1").learners()).containsExactly(new VoterId(N3, 6));
     }
 
-    @Test void whereEveryNodeIsAWitnessNothingIsFounded() {
+    @Test
+    void whereEveryNodeIsAWitnessNothingIsFounded() {
         var young = new SmallCluster(3);
         for (var node : young.members.keySet()) {
             young.inside(node.name(), turn -> turn.settings = SmallCluster.asWitness(turn.settings));
         }
         young.run(4000);
         assertThat(young.open()).isEmpty();
-        assertThat(young.member("n1").state.hold()).isEqualTo("every listed node is a witness: at least one must hold data");
+        assertThat(young.member("n1").state.hold())
+                .isEqualTo("every listed node is a witness: at least one must hold data");
     }
 }

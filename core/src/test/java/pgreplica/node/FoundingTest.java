@@ -49,7 +49,8 @@ class FoundingTest {
         cluster.run(3000);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isEmpty();
         assertThat(cluster.member("n1").state.hold()).contains(reason);
-        assertThat(cluster.log).filteredOn(line -> line.contains("is not founded yet: " + cluster.member("n1").state.hold()))
+        assertThat(cluster.log)
+                .filteredOn(line -> line.contains("is not founded yet: " + cluster.member("n1").state.hold()))
                 .as("said once").hasSize(1);
     }
 
@@ -60,7 +61,8 @@ class FoundingTest {
         assertThat(cluster.member("n1").state.cluster().founding().orElseThrow().primary()).isEqualTo(new NodeId(name));
     }
 
-    @Test void whoHasDataGivesItToTheOthers() {
+    @Test
+    void whoHasDataGivesItToTheOthers() {
         cluster.member("n1").pristine = true;
         used("n2", 9000, 1, 0x1000000);
         foundedWith("n2");
@@ -68,22 +70,27 @@ class FoundingTest {
     }
 
     /** P8: nobody's data is thrown away without a word. */
-    @Test void twoThatHaveDifferentDataWaitForAnOperator() {
+    @Test
+    void twoThatHaveDifferentDataWaitForAnOperator() {
         used("n1", 9000, 1, 0x1000000);
         used("n3", 9001, 1, 0x3000000);
         waits("more than one node holds data that was in use, and none is known to have all of it: "
-                + "n1 with system identifier 9000, timeline 1, WAL up to 0/1000000, last checkpoint 2026-01-31T12:00:00Z, "
-                + "n3 with system identifier 9001, timeline 1, WAL up to 0/3000000, last checkpoint 2026-01-31T12:00:00Z "
-                + "(n1 is of another system than n3); decide whose data the cluster shall have, and for each other node stop its"
+                + "n1 with system identifier 9000, timeline 1, WAL up to 0/1000000, last checkpoint "
+                + "2026-01-31T12:00:00Z, "
+                + "n3 with system identifier 9001, timeline 1, WAL up to 0/3000000, last checkpoint "
+                + "2026-01-31T12:00:00Z "
+                + "(n1 is of another system than n3); decide whose data the cluster shall have, and for each other "
+                + "node stop its"
                 + " server, put its data directory aside, run initdb, copy the *.conf files"
                 + " of the old data directory to the new one, and start it");
     }
 
     /**
-     * P8: a copy that was restored last week was promoted then, so it is on a later timeline than what people work with, and it may
-     * have more WAL.
+     * P8: a copy that was restored last week was promoted then, so it is on a later timeline than what people work
+     * with, and it may have more WAL.
      */
-    @Test void neitherALaterTimelineNorMoreWalTellsWhichCopyIsWanted() {
+    @Test
+    void neitherALaterTimelineNorMoreWalTellsWhichCopyIsWanted() {
         used("n1", 9000, 1, 0x1000000);
         used("n2", 9000, 2, 0x3000000);
         waits("more than one node holds data that was in use");
@@ -91,7 +98,8 @@ class FoundingTest {
     }
 
     /** Three stopped in order are equal; one that was stopped before the others has less. */
-    @Test void standbysFromBeforeKeepTheirDataAndCanTakeOver() {
+    @Test
+    void standbysFromBeforeKeepTheirDataAndCanTakeOver() {
         used("n1", 9000, 3, 0x3000000);
         used("n2", 9000, 3, 0x3000000);
         used("n3", 9000, 3, 0x2000000);
@@ -99,7 +107,8 @@ class FoundingTest {
         foundedWith("n1");
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.Restart);
         for (var name : List.of("n2", "n3")) {
-            assertThat(cluster.member(name).upstream).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n1"));
+            assertThat(cluster.member(name).upstream).as(() -> String.join("\n", cluster.log))
+                    .contains(new NodeId("n1"));
         }
         cluster.kill("n1");
         cluster.run(4000);
@@ -107,7 +116,8 @@ class FoundingTest {
     }
 
     /** It gives its data up with join(), and yet need not be copied; a server with other data is. */
-    @Test void aStandbyThatWasToldToJoinIsKept() {
+    @Test
+    void aStandbyThatWasToldToJoinIsKept() {
         used("n1", 9000, 1, 0x3000000);
         used("n2", 9000, 1, 0x3000000);
         used("n3", 9000, 1, 0x2000000);
@@ -120,7 +130,8 @@ class FoundingTest {
         assertThat(cluster.member("n2").upstream).contains(new NodeId("n1"));
     }
 
-    @Test void theOneThatHasAllOfItIsThePrimary() {
+    @Test
+    void theOneThatHasAllOfItIsThePrimary() {
         used("n1", 9000, 1, 0x1000000);
         used("n2", 9000, 1, 0x3000000);
         used("n3", 9000, 1, 0x2000000);
@@ -130,10 +141,11 @@ class FoundingTest {
     }
 
     /**
-     * P8: a copy of an idle server was started for a trial, and what was tried there, perhaps the removal of everything, comes after
-     * all that the server has.
+     * P8: a copy of an idle server was started for a trial, and what was tried there, perhaps the removal of
+     * everything, comes after all that the server has.
      */
-    @Test void aFormerPrimaryDoesNotGoOnWithWhatItsCopyDid() {
+    @Test
+    void aFormerPrimaryDoesNotGoOnWithWhatItsCopyDid() {
         used("n1", 9000, 1, 0x1000000);
         used("n2", 9000, 1, 0x3000000);
         writtenBy("n1", "n2");
@@ -142,7 +154,8 @@ class FoundingTest {
         waits("n2 went on after 0/1000000 on timeline 1, where n1 ends, which was a primary itself");
     }
 
-    @Test void ofEqualOnesTheFormerPrimaryGoesOn() {
+    @Test
+    void ofEqualOnesTheFormerPrimaryGoesOn() {
         for (var name : List.of("n1", "n2", "n3")) used(name, 9000, 1, 0x3000000);
         writtenBy("n3", "n1", "n2");
         cluster.member("n3").wasPrimary = true;
@@ -151,7 +164,8 @@ class FoundingTest {
     }
 
     /** Copied while all were stopped: none has anything that another lacks. */
-    @Test void equalCopiesOfAStoppedPrimaryAreKept() {
+    @Test
+    void equalCopiesOfAStoppedPrimaryAreKept() {
         for (var name : List.of("n1", "n2", "n3")) {
             used(name, 9000, 1, 0x3000000);
             cluster.member(name).wasPrimary = true;
@@ -161,7 +175,10 @@ class FoundingTest {
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.Restart);
     }
 
-    /** A server with data of the same system, which no node has had: it has no state directory, and its data names no cluster. */
+    /**
+     * A server with data of the same system, which no node has had: it has no state directory, and its data names no
+     * cluster.
+     */
     private SmallCluster.Member joinsLater(String writer) {
         cluster.run(8000);
         assertThat(cluster.open()).contains(new NodeId("n1"));
@@ -177,21 +194,26 @@ class FoundingTest {
         return late;
     }
 
-    @Test void aStandbyFromBeforeMayJoinLater() {
+    @Test
+    void aStandbyFromBeforeMayJoinLater() {
         assertThat(joinsLater("").upstream).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n1"));
     }
 
     /** P8. */
-    @Test void aCopyThatJoinsLaterIsLeftAlone() {
+    @Test
+    void aCopyThatJoinsLaterIsLeftAlone() {
         var late = joinsLater("a trial");
         assertThat(late.upstream).isEmpty();
-        assertThat(late.state.hold()).isEqualTo("it holds data that was in use, and n1 is not known to have all of it (n1 has other"
-                + " WAL there); to have it cloned, stop its server, put its data directory aside, run initdb, copy the *.conf files"
-                + " of the old data directory to the new one, and start it");
+        assertThat(late.state.hold())
+                .isEqualTo("it holds data that was in use, and n1 is not known to have all of it (n1 has other"
+                        + " WAL there); to have it cloned, stop its server, put its data directory aside, run initdb, "
+                        + "copy the *.conf files"
+                        + " of the old data directory to the new one, and start it");
     }
 
     /** P8: a node of an older release cannot show what it has. */
-    @Test void whoDoesNotAnswerIsNotReplaced() {
+    @Test
+    void whoDoesNotAnswerIsNotReplaced() {
         used("n1", 9000, 1, 0x3000000);
         used("n2", 9000, 1, 0x1000000);
         writtenBy("n1", "n2");
@@ -203,7 +225,8 @@ class FoundingTest {
                 .contains("n2 does not answer what WAL it has; see that it runs the same release of pg_replica");
     }
 
-    @Test void theOperatorChoosesByAFreshInitdb() {
+    @Test
+    void theOperatorChoosesByAFreshInitdb() {
         used("n1", 9000, 1, 0x1000000);
         used("n2", 9000, 2, 0x3000000);
         waits("more than one node holds data that was in use");
@@ -217,23 +240,29 @@ class FoundingTest {
     }
 
     /** Nobody reads the log of another machine first. */
-    @Test void everyNodeSaysWhatFoundingWaitsFor() {
+    @Test
+    void everyNodeSaysWhatFoundingWaitsFor() {
         used("n1", 9000, 1, 0x1000000);
         used("n2", 9000, 2, 0x3000000);
         waits("more than one node holds data that was in use");
         for (var name : List.of("n1", "n2", "n3")) {
-            assertThat(rowOf(name, "checks", "cluster")).contains("false").anyMatch(text -> text.contains("more than one node holds data"));
+            assertThat(rowOf(name, "checks", "cluster")).contains("false")
+                    .anyMatch(text -> text.contains("more than one node holds data"));
             assertThat(rowOf(name, "members", "n1")).anyMatch(text -> text.contains("more than one node holds data"));
         }
     }
 
     private List<String> rowOf(String name, String table, String first) {
-        return cluster.last(name, Action.Publish.class, page -> page.tables().stream().anyMatch(one -> one.name().equals(table)))
-                .orElseThrow().tables().stream().filter(one -> one.name().equals(table)).flatMap(one -> one.rows().stream())
+        return cluster
+                .last(name, Action.Publish.class,
+                        page -> page.tables().stream().anyMatch(one -> one.name().equals(table)))
+                .orElseThrow().tables().stream().filter(one -> one.name().equals(table))
+                .flatMap(one -> one.rows().stream())
                 .filter(row -> row.getFirst().equals(first)).findFirst().orElseThrow();
     }
 
-    @Test void dataOfAnotherClusterIsNotTaken() {
+    @Test
+    void dataOfAnotherClusterIsNotTaken() {
         used("n2", 9000, 1, 0x1000000);
         cluster.member("n2").identity = new DataIdentity("another", 3);
         waits("the data directory of n2 belongs to a cluster already (system identifier 9000)");
@@ -242,7 +271,8 @@ class FoundingTest {
         waits("such data is on n2 with system identifier 9000, timeline 1, WAL up to 0/1000000, last checkpoint ");
     }
 
-    @Test void aServerThatIsStartingIsWaitedFor() {
+    @Test
+    void aServerThatIsStartingIsWaitedFor() {
         cluster.member("n3").phase = Phase.STARTING;
         cluster.member("n3").endProven = false;
         waits("founding waits for node n3: Postgres is starting");
@@ -251,7 +281,8 @@ class FoundingTest {
         foundedWith("n1");
     }
 
-    @Test void aNodeThatIsNotThereIsWaitedFor() {
+    @Test
+    void aNodeThatIsNotThereIsWaitedFor() {
         cluster.member("n2").up = false;
         waits("founding waits for node n2 (127.0.0.1:5432): not reachable");
     }

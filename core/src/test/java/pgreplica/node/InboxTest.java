@@ -20,7 +20,8 @@ class InboxTest {
     private final String id = cluster.member("n1").state.cluster().founding().orElseThrow().clusterId();
 
     private PeerMessage preVote() {
-        return new PeerMessage.Raft(new Message.PreVoteRequest(new Term(99), cluster.member("n2").state.raft().lastPosition()));
+        return new PeerMessage.Raft(
+                new Message.PreVoteRequest(new Term(99), cluster.member("n2").state.raft().lastPosition()));
     }
 
     private boolean answered(NodeId from, String clusterId, VoterId sender, VoterId receiver, PeerMessage message) {
@@ -29,12 +30,14 @@ class InboxTest {
         return cluster.last("n2", Action.Send.class).isPresent();
     }
 
-    @Test void aListedNodeOfThisClusterIsAnswered() {
+    @Test
+    void aListedNodeOfThisClusterIsAnswered() {
         assertThat(answered(N1, id, n1, n2, preVote())).isTrue();
         assertThat(answered(N1, id, n1, n2, new PeerMessage.ForwardedRequest(1, "failover", List.of()))).isTrue();
     }
 
-    @Test void nobodyElseIs() {
+    @Test
+    void nobodyElseIs() {
         var stranger = new VoterId(new NodeId("n4"), 5);
         assertThat(answered(stranger.node(), id, stranger, n2, preVote())).as("not listed").isFalse();
         assertThat(answered(new NodeId("n3"), id, n1, n2, preVote())).as("under another's name").isFalse();
@@ -42,10 +45,13 @@ class InboxTest {
         assertThat(answered(N1, id, n1, new VoterId(N2, n2.number() + 1), preVote())).as("to a former life").isFalse();
     }
 
-    @Test void anotherClusterIsNotListenedTo() {
+    @Test
+    void anotherClusterIsNotListenedTo() {
         assertThat(answered(N1, "another", n1, n2, preVote())).isFalse();
-        assertThat(answered(N1, "another", n1, n2, new PeerMessage.ForwardedRequest(1, "failover", List.of()))).isFalse();
-        var order = new PeerMessage.StandbyInstruction(cluster.member("n2").state.raft().term(), new PeerMessage.Directive.Hold("no"));
+        assertThat(answered(N1, "another", n1, n2, new PeerMessage.ForwardedRequest(1, "failover", List.of())))
+                .isFalse();
+        var order = new PeerMessage.StandbyInstruction(cluster.member("n2").state.raft().term(),
+                new PeerMessage.Directive.Hold("no"));
         answered(N1, "another", n1, n2, order);
         assertThat(cluster.member("n2").state.hold()).isEmpty();
         answered(N1, id, n1, n2, order);
@@ -53,13 +59,15 @@ class InboxTest {
     }
 
     /** A learner knows no name yet; a number that nobody admitted says nothing. */
-    @Test void whoWasAdmittedNeedsNoName() {
+    @Test
+    void whoWasAdmittedNeedsNoName() {
         assertThat(answered(N1, "", n1, n2, preVote())).isTrue();
         assertThat(answered(N1, "", new VoterId(N1, n1.number() + 1), n2, preVote())).isFalse();
     }
 
     /** It is judged by whoever leads, and so it must be known. */
-    @Test void whatANodeSaysOfItselfIsNotedWithItsCluster() {
+    @Test
+    void whatANodeSaysOfItselfIsNotedWithItsCluster() {
         var status = new PeerMessage.Status(OwnStatus.status(new Turn(cluster.member("n1").state, cluster.now)));
         answered(N1, "another", n1, n2, status);
         assertThat(cluster.member("n2").state.peers().get(N1).clusterId()).isEqualTo("another");
@@ -67,7 +75,8 @@ class InboxTest {
     }
 
     /** Its data may say already whose it is. */
-    @Test void aNodeOfNoClusterHearsTheOneThatItsDataBelongsTo() {
+    @Test
+    void aNodeOfNoClusterHearsTheOneThatItsDataBelongsTo() {
         var young = new SmallCluster(3);
         young.member("n1").up = false;
         young.run(100);

@@ -18,7 +18,8 @@ class LagTest {
         throw new AssertionError("no row for " + of);
     }
 
-    @Test void aStandbyIsBehindSinceItWasLastLevel() {
+    @Test
+    void aStandbyIsBehindSinceItWasLastLevel() {
         var cluster = new SmallCluster(3);
         cluster.run(6000);
         assertThat(lagSeconds(cluster, N1, "n2")).isEqualTo("0");
@@ -36,7 +37,8 @@ class LagTest {
         assertThat(lagSeconds(cluster, N1, "n2")).isEqualTo("0");
     }
 
-    @Test void aStandbySaysTheSameOfItself() {
+    @Test
+    void aStandbySaysTheSameOfItself() {
         var cluster = new SmallCluster(3);
         var n2 = new NodeId("n2");
         cluster.run(6000);
@@ -53,7 +55,8 @@ class LagTest {
         assertThat(lagSeconds(cluster, n2, "n2")).isEqualTo("0");
     }
 
-    @Test void aNodeThatNeverSawItLevelDoesNotGuess() {
+    @Test
+    void aNodeThatNeverSawItLevelDoesNotGuess() {
         var cluster = new SmallCluster(3);
         cluster.run(6000);
         cluster.members.get(new NodeId("n2")).stalled = true;

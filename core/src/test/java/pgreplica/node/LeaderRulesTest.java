@@ -36,14 +36,16 @@ class LeaderRulesTest {
     }
 
     /** A5: clocks may differ in rate by 1 %. */
-    @Test void aPromiseOutlastsTheLeaseByTheBoundOnClockRates() {
+    @Test
+    void aPromiseOutlastsTheLeaseByTheBoundOnClockRates() {
         var settings = new SmallCluster(3).member("n1").state.settings();
         var timing = Node.timing(settings);
         assertThat(timing.promiseMillis() * 100).isGreaterThanOrEqualTo(timing.leaseMillis() * 101);
     }
 
     /** A10. */
-    @Test void aPrimaryThatWasReplacedMeanwhileStops() {
+    @Test
+    void aPrimaryThatWasReplacedMeanwhileStops() {
         var cluster = founded(3);
         cluster.kill("n1");
         cluster.run(2500);
@@ -56,17 +58,20 @@ class LeaderRulesTest {
     }
 
     /** A10: a later number was given, if only to this node itself; what it writes now could be lost. */
-    @Test void aPrimaryBehindAReservationServesNoLonger() {
+    @Test
+    void aPrimaryBehindAReservationServesNoLonger() {
         var cluster = founded(3);
         var present = cluster.member("n1").timeline;
-        cluster.inside("n1", turn -> Consensus.propose(turn, new ClusterCommand.Appoint(N1, present.next(), present, "", 0, "")));
+        cluster.inside("n1",
+                turn -> Consensus.propose(turn, new ClusterCommand.Appoint(N1, present.next(), present, "", 0, "")));
         cluster.run(50);
         assertThat(cluster.last("n1", Action.SetLease.class).orElseThrow().untilMillis()).isZero();
         assertThat(cluster.last("n1", Action.Restart.class)).isPresent();
     }
 
     /** P7: it was a primary for a moment that nobody saw, and is promoted from there once more. */
-    @Test void theBeginningOfATimelineIsKnownBeforeAnotherGrowsOutOfIt() {
+    @Test
+    void theBeginningOfATimelineIsKnownBeforeAnotherGrowsOutOfIt() {
         var cluster = founded(3);
         cluster.members.values().forEach(member -> member.ignores = action -> action instanceof Action.Promote);
         cluster.kill("n1");
@@ -89,7 +94,8 @@ class LeaderRulesTest {
     }
 
     /** B3: before anybody misses it. */
-    @Test void aWorkerRestartedAboveARunningPrimaryStandsAtOnce() {
+    @Test
+    void aWorkerRestartedAboveARunningPrimaryStandsAtOnce() {
         var cluster = founded(3);
         cluster.restartWorker("n1");
         cluster.run(300);
@@ -98,7 +104,8 @@ class LeaderRulesTest {
     }
 
     /** P14: it starts with a snapshot that is older than the appointment of the server that it stands above. */
-    @Test void aRestartedWorkerKnowsThatItKnowsTooLittle() {
+    @Test
+    void aRestartedWorkerKnowsThatItKnowsTooLittle() {
         var cluster = founded(3);
         for (int i = 0; i < Consensus.COMPACT_AT_ENTRIES; i++) {
             boolean paused = i % 2 == 0;
@@ -118,7 +125,8 @@ class LeaderRulesTest {
     }
 
     /** B8: the leader stays what it is when another is as good. */
-    @Test void anEqualNodeIsNotHandedLeadership() {
+    @Test
+    void anEqualNodeIsNotHandedLeadership() {
         var cluster = founded(3);
         cluster.kill("n1");
         cluster.run(3000);
@@ -127,7 +135,8 @@ class LeaderRulesTest {
     }
 
     /** B8: a leader asks the better node once, and not again and again. */
-    @Test void aNodeIsTriedOncePerVacancy() {
+    @Test
+    void aNodeIsTriedOncePerVacancy() {
         var cluster = founded(5);
         cluster.member("n1").end = new Lsn(0x2100000);
         cluster.members.forEach((id, member) -> {
@@ -136,15 +145,18 @@ class LeaderRulesTest {
         cluster.run(50);
         assertThat(cluster.member("n3").end).isEqualTo(new Lsn(0x2100000));
         // So that the same node leads again.
-        cluster.loses = (from, sent) -> isTimeoutNow(sent) || !from.name().equals("n2") && SmallCluster.isCandidacy(sent);
+        cluster.loses = (from, sent) -> isTimeoutNow(sent)
+                || !from.name().equals("n2") && SmallCluster.isCandidacy(sent);
         cluster.kill("n1");
         cluster.run(4500);
-        assertThat(timesLogged(cluster, "n2] handing leadership to n3")).as(() -> String.join("\n", cluster.log)).isEqualTo(1);
+        assertThat(timesLogged(cluster, "n2] handing leadership to n3")).as(() -> String.join("\n", cluster.log))
+                .isEqualTo(1);
         assertThat(cluster.open()).as("nobody waits for ever").isPresent();
     }
 
     /** P4, B8: it led, could not be primary for a moment, and handed leadership to a node with less. */
-    @Test void aStandbyWithMoreGetsBackWhatItCouldNotKeep() {
+    @Test
+    void aStandbyWithMoreGetsBackWhatItCouldNotKeep() {
         var cluster = founded(3);
         var n3 = cluster.member("n3");
         cluster.member("n2").stalled = true;
@@ -157,12 +169,14 @@ class LeaderRulesTest {
         };
         cluster.kill("n1");
         cluster.run(4000);
-        assertThat(timesLogged(cluster, "handing leadership to n2")).as(() -> String.join("\n", cluster.log)).isEqualTo(1);
+        assertThat(timesLogged(cluster, "handing leadership to n2")).as(() -> String.join("\n", cluster.log))
+                .isEqualTo(1);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N3);
     }
 
     /** A6, B8: the leader in between has opened nothing, so nobody sits its lease out. */
-    @Test void whoIsHandedLeadershipDoesNotWaitForALeaseThatNobodyUsed() {
+    @Test
+    void whoIsHandedLeadershipDoesNotWaitForALeaseThatNobodyUsed() {
         var cluster = founded(3);
         cluster.member("n2").stalled = true;
         cluster.member("n1").end = new Lsn(0x2100000);
@@ -175,12 +189,14 @@ class LeaderRulesTest {
             return SmallCluster.isCandidacy(sent) && !told.get() && (from.equals(N3) || cluster.now < killed + 500);
         };
         cluster.run(1000);
-        assertThat(timesLogged(cluster, "handing leadership to n3")).as(() -> String.join("\n", cluster.log)).isEqualTo(1);
+        assertThat(timesLogged(cluster, "handing leadership to n3")).as(() -> String.join("\n", cluster.log))
+                .isEqualTo(1);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N3);
     }
 
     /** B8: what a primary wrote after it gave its place up is not worth another election. */
-    @Test void aPrimaryThatWasAskedToLeaveIsNotHandedLeadershipBack() {
+    @Test
+    void aPrimaryThatWasAskedToLeaveIsNotHandedLeadershipBack() {
         var cluster = founded(3);
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.loses = (from, sent) -> {
@@ -193,7 +209,8 @@ class LeaderRulesTest {
     }
 
     /** P13: the others know why, also when it is heard no more. */
-    @Test void aPrimaryIsReplacedForWhatAilsIt() {
+    @Test
+    void aPrimaryIsReplacedForWhatAilsIt() {
         String ailment = "its disk does not take writes";
         var cluster = founded(3);
         cluster.member("n1").flags = new Observation.Flags(false, false, false, false, true, false);
@@ -207,7 +224,8 @@ class LeaderRulesTest {
         cluster.kill("n1");
         cluster.run(2000);
         var members = Publisher.members(new Turn(cluster.members.get(promoted.get()).state, cluster.now));
-        assertThat(members.rows().getFirst().get(members.columns().indexOf("reason"))).startsWith("not heard for ").endsWith("; before that: " + ailment);
+        assertThat(members.rows().getFirst().get(members.columns().indexOf("reason"))).startsWith("not heard for ")
+                .endsWith("; before that: " + ailment);
     }
 
     private static boolean isTimeoutNow(Action.Send sent) {
@@ -215,7 +233,8 @@ class LeaderRulesTest {
     }
 
     /** B10: it alone may hold the newest commits, but not for ever. */
-    @Test void aCrashedPrimaryIsWaitedForOnce() {
+    @Test
+    void aCrashedPrimaryIsWaitedForOnce() {
         var cluster = founded(3);
         cluster.crashInPlace("n1");
         cluster.run(4000);
@@ -225,7 +244,8 @@ class LeaderRulesTest {
     }
 
     /** B10: a server that crashes again and again is not waited for. */
-    @Test void aSecondCrashWithinAMinuteGetsNoGrace() {
+    @Test
+    void aSecondCrashWithinAMinuteGetsNoGrace() {
         var cluster = founded(3);
         cluster.crashInPlace("n1");
         cluster.run(1000);
@@ -238,7 +258,8 @@ class LeaderRulesTest {
     }
 
     /** B13. */
-    @Test void nodesWithDifferentListsFoundNothing() {
+    @Test
+    void nodesWithDifferentListsFoundNothing() {
         var cluster = new SmallCluster(3, node -> node.equals(new NodeId("n2")) ? 5 : 3, SyncWish.OFF);
         cluster.run(5000);
         assertThat(cluster.open()).isEmpty();
@@ -246,7 +267,8 @@ class LeaderRulesTest {
     }
 
     /** B13, P5. */
-    @Test void theFirstReservationIsAboveEveryTimelineEverSeen() {
+    @Test
+    void theFirstReservationIsAboveEveryTimelineEverSeen() {
         var cluster = new SmallCluster(3);
         cluster.member("n1").timeline = new Timeline(5);
         cluster.run(6000);
@@ -255,7 +277,8 @@ class LeaderRulesTest {
     }
 
     /** B20: a node that does not know the leader's term may still acknowledge to an earlier primary. */
-    @Test void aReportOfAnOlderTermDoesNotCount() {
+    @Test
+    void aReportOfAnOlderTermDoesNotCount() {
         var cluster = founded(5);
         cluster.member("n1").end = new Lsn(0x2100000);
         cluster.members.forEach((id, member) -> {

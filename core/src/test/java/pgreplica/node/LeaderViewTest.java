@@ -33,46 +33,54 @@ class LeaderViewTest {
         return cluster.open().map(NodeId::name).orElse("none");
     }
 
-    @Test void asMuchAsMaxFailoverLagMayBeLost() {
+    @Test
+    void asMuchAsMaxFailoverLagMayBeLost() {
         for (var node : List.of("n2", "n3")) configure(node, 100, LAG);
         leaveBehind("n2", "n3");
         assertThat(primaryWithoutN1()).as(() -> String.join("\n", cluster.log)).isNotEqualTo("none");
         assertThat(cluster.log).anyMatch(line -> line.contains(LAG + " bytes of WAL known of n1 are given up"));
     }
 
-    @Test void andNoMore() {
+    @Test
+    void andNoMore() {
         for (var node : List.of("n2", "n3")) configure(node, 100, LAG - 1);
         leaveBehind("n2", "n3");
         assertThat(primaryWithoutN1()).isEqualTo("none");
         assertThat(cluster.log).anyMatch(line -> line.contains("rule 130") && line.endsWith("(" + LAG + " bytes)"));
     }
 
-    @Test void whoHasEverythingGivesNothingUp() {
+    @Test
+    void whoHasEverythingGivesNothingUp() {
         for (var node : List.of("n2", "n3")) configure(node, 100, 0);
         assertThat(primaryWithoutN1()).as(() -> String.join("\n", cluster.log)).isNotEqualTo("none");
         assertThat(cluster.log).anyMatch(line -> line.contains("no WAL known of n1 is given up"));
     }
 
-    @Test void amongEqualsTheHigherPriorityIsPrimary() {
+    @Test
+    void amongEqualsTheHigherPriorityIsPrimary() {
         configure("n3", 101, -1);
         cluster.run(1000);
         assertThat(primaryWithoutN1()).isEqualTo("n3");
     }
 
-    @Test void moreWalGoesBeforePriority() {
+    @Test
+    void moreWalGoesBeforePriority() {
         configure("n3", 101, -1);
         leaveBehind("n3");
         assertThat(primaryWithoutN1()).isEqualTo("n2");
     }
 
-    @Test void priorityZeroIsNeverPrimaryWhateverItHas() {
+    @Test
+    void priorityZeroIsNeverPrimaryWhateverItHas() {
         configure("n3", 0, -1);
         leaveBehind("n2");
         assertThat(primaryWithoutN1()).isEqualTo("n2");
-        assertThat(cluster.log).as("it is not even asked to lead").noneMatch(line -> line.contains("handing leadership to n3"));
+        assertThat(cluster.log).as("it is not even asked to lead")
+                .noneMatch(line -> line.contains("handing leadership to n3"));
     }
 
-    @Test void aPromotionThatDoesNotEndIsLeftToAnother() {
+    @Test
+    void aPromotionThatDoesNotEndIsLeftToAnother() {
         configure("n2", 101, -1);
         cluster.run(1000);
         cluster.member("n2").ignores = Action.Promote.class::isInstance;
@@ -85,7 +93,8 @@ class LeaderViewTest {
     }
 
     /** Who was appointed in between was never primary, and has nothing to lose. */
-    @Test void whatTheLastPrimaryHadIsNotForgottenWithAPromotionInVain() {
+    @Test
+    void whatTheLastPrimaryHadIsNotForgottenWithAPromotionInVain() {
         for (var node : List.of("n2", "n3")) configure(node, 100, LAG - 1);
         leaveBehind("n3");
         cluster.member("n2").ignores = Action.Promote.class::isInstance;
@@ -96,17 +105,20 @@ class LeaderViewTest {
         assertThat(cluster.log).anyMatch(line -> line.contains("rule 130") && line.endsWith("(" + LAG + " bytes)"));
     }
 
-    @Test void andIsToldWhenItIsGivenUp() {
+    @Test
+    void andIsToldWhenItIsGivenUp() {
         leaveBehind("n3");
         cluster.member("n2").ignores = Action.Promote.class::isInstance;
         cluster.kill("n1");
         cluster.run(34_000);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n3"));
-        assertThat(cluster.log).anyMatch(line -> line.contains("replaces n2") && line.contains(LAG + " bytes of WAL known of n1 are given up"));
+        assertThat(cluster.log).anyMatch(
+                line -> line.contains("replaces n2") && line.contains(LAG + " bytes of WAL known of n1 are given up"));
     }
 
     /** What the former primary writes after its fence was closed was acknowledged to nobody. */
-    @Test void whoWasAskedToTakeOverGivesNothingUp() {
+    @Test
+    void whoWasAskedToTakeOverGivesNothingUp() {
         for (var node : List.of("n1", "n2", "n3")) configure(node, 100, 0);
         cluster.run(1000);
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
@@ -123,7 +135,8 @@ class LeaderViewTest {
     }
 
     /** Else nobody would be primary, also when it is well again. */
-    @Test void anAilingPrimaryGoesOnWhereTooMuchWouldBeGivenUp() {
+    @Test
+    void anAilingPrimaryGoesOnWhereTooMuchWouldBeGivenUp() {
         for (var node : List.of("n1", "n2", "n3")) configure(node, 100, LAG - 1);
         leaveBehind("n2", "n3");
         cluster.member("n1").flags = new Observation.Flags(false, false, false, false, false, true);
@@ -140,10 +153,12 @@ class LeaderViewTest {
         return new LeaderView(turn);
     }
 
-    @Test void whatKeepsANodeFromBeingPrimaryIsSaid() {
+    @Test
+    void whatKeepsANodeFromBeingPrimaryIsSaid() {
         cluster.run(1000);
         assertThat(outlook("n2", turn -> {}).selfObstacle()).isEmpty();
-        assertThat(outlook("n2", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now)).selfObstacle())
+        assertThat(outlook("n2", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now))
+                .selfObstacle())
                 .isEqualTo("its Postgres is being restarted");
         assertThat(outlook("n2", turn -> {
             var had = turn.settings;
@@ -154,10 +169,12 @@ class LeaderViewTest {
     }
 
     /** The timeline that a promotion leaves is known to all, also if nobody could record it in time (P7). */
-    @Test void aForkThatNobodyHeardOfIsRecordedBeforeTheNextPromotion() {
+    @Test
+    void aForkThatNobodyHeardOfIsRecordedBeforeTheNextPromotion() {
         cluster.run(1000);
         cluster.kill("n1");
-        while (cluster.member("n2").phase != Phase.PRIMARY && cluster.member("n3").phase != Phase.PRIMARY) cluster.run(5);
+        while (cluster.member("n2").phase != Phase.PRIMARY && cluster.member("n3").phase != Phase.PRIMARY)
+            cluster.run(5);
         var promoted = cluster.member("n2").phase == Phase.PRIMARY ? "n2" : "n3";
         cluster.loses = (from, sent) -> true;
         cluster.run(3000);
@@ -171,7 +188,8 @@ class LeaderViewTest {
         assertThat(cluster.member(promoted).state.cluster().appointmentOf(third).orElseThrow().fork()).isPresent();
     }
 
-    @Test void aLimitOfZeroAllowsNothingToBeLost() {
+    @Test
+    void aLimitOfZeroAllowsNothingToBeLost() {
         for (var node : List.of("n2", "n3")) configure(node, 100, 0);
         leaveBehind("n2", "n3");
         assertThat(primaryWithoutN1()).isEqualTo("none");

@@ -24,24 +24,28 @@ class LostWalTest {
         return cluster.last("n2", Action.Restart.class, restart -> restart.work() == Event.Work.CLONE).isPresent();
     }
 
-    @Test void whoStandsStillBelowTheOldestWalIsCloned() {
+    @Test
+    void whoStandsStillBelowTheOldestWalIsCloned() {
         var end = n2.end;
         breakTheStream(new Lsn(end.value() + 1));
         cluster.run(2900);
         assertThat(isCloned()).as("it may be connecting").isFalse();
         cluster.run(1500);
         assertThat(isCloned()).as(() -> String.join("\n", cluster.log)).isTrue();
-        assertThat(cluster.log).anyMatch(line -> line.contains("the WAL it needs next, from " + end + ", is gone on n1"));
+        assertThat(cluster.log)
+                .anyMatch(line -> line.contains("the WAL it needs next, from " + end + ", is gone on n1"));
     }
 
-    @Test void whatItNeedsNextIsStillThere() {
+    @Test
+    void whatItNeedsNextIsStillThere() {
         breakTheStream(n2.end);
         cluster.run(10_000);
         assertThat(isCloned()).isFalse();
     }
 
     /** From an archive, or from a stream that breaks again and again. */
-    @Test void whoMovesIsNotCloned() {
+    @Test
+    void whoMovesIsNotCloned() {
         breakTheStream(new Lsn(0x2000000));
         for (int i = 0; i < 10; i++) {
             n2.end = new Lsn(n2.end.value() + 0x100);
@@ -50,7 +54,8 @@ class LostWalTest {
         assertThat(isCloned()).isFalse();
     }
 
-    @Test void whoStreamsIsNotCloned() {
+    @Test
+    void whoStreamsIsNotCloned() {
         cluster.run(1000);
         n2.stalled = true;
         n1.end = new Lsn(0x2000000);

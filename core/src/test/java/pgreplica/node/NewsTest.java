@@ -34,24 +34,28 @@ class NewsTest {
         return turn.peersChanged();
     }
 
-    @Test void thatItIsStillThereIsNoNews() {
+    @Test
+    void thatItIsStillThereIsNoNews() {
         assertThat(isNews(heard(known, cluster.now), cluster.now)).isFalse();
     }
 
-    @Test void thatItIsBackIsNews() {
+    @Test
+    void thatItIsBackIsNews() {
         long silent = known.heardAtMillis() + state.settings().livelyMillis();
         assertThat(isNews(heard(known, silent), silent)).isFalse();
         assertThat(isNews(heard(known, silent + 1), silent + 1)).isTrue();
         assertThat(isNews(known.withConnected(false), cluster.now)).isTrue();
     }
 
-    @Test void anotherStatusIsNews() {
+    @Test
+    void anotherStatusIsNews() {
         var of3 = state.peers().get(new NodeId("n3")).status().orElseThrow();
         var other = known.heard(known.voter().orElseThrow(), known.clusterId(), of3, cluster.now);
         assertThat(isNews(other, cluster.now)).isTrue();
     }
 
-    @Test void anotherLifeOfItIsNews() {
+    @Test
+    void anotherLifeOfItIsNews() {
         var reborn = known.heard(new VoterId(N2, 7), known.clusterId(), known.status().orElseThrow(), cluster.now);
         var homeless = known.heard(known.voter().orElseThrow(), "", known.status().orElseThrow(), cluster.now);
         assertThat(isNews(reborn, cluster.now)).isTrue();
@@ -59,14 +63,16 @@ class NewsTest {
     }
 
     /** Of two words in one step the first counts, too. */
-    @Test void newsStaysNewsUntilTheEndOfTheStep() {
+    @Test
+    void newsStaysNewsUntilTheEndOfTheStep() {
         var turn = new Turn(state, cluster.now);
         turn.putPeer(N2, known.withConnected(false));
         turn.putPeer(N2, known.withConnected(false));
         assertThat(turn.peersChanged()).isTrue();
     }
 
-    @Test void whatWasSaidHoldsForAsLongAsStated() {
+    @Test
+    void whatWasSaidHoldsForAsLongAsStated() {
         long heard = known.heardAtMillis();
         assertThat(known.isFresh(heard + 1000, 1000)).isTrue();
         assertThat(known.isFresh(heard + 1001, 1000)).isFalse();
@@ -74,7 +80,8 @@ class NewsTest {
     }
 
     /** What it had when it was lost decides how much would be given up with another one. */
-    @Test void howFarItWasIsRememberedWhenItsServerIsDown() {
+    @Test
+    void howFarItWasIsRememberedWhenItsServerIsDown() {
         var reached = known.reached();
         assertThat(reached.on(reached.timeline())).isEqualTo(reached.end()).isNotEqualTo(Lsn.ZERO);
         assertThat(reached.on(reached.timeline().next())).isEqualTo(Lsn.ZERO);
@@ -86,7 +93,8 @@ class NewsTest {
 
     private Peer.Reach saying(Timeline timeline, Lsn flushed) {
         var said = known.status().orElseThrow();
-        var status = new NodeStatus(said.term(), said.listText(), said.phase(), said.systemIdentifier(), said.data(), timeline,
+        var status = new NodeStatus(said.term(), said.listText(), said.phase(), said.systemIdentifier(), said.data(),
+                timeline,
                 flushed, flushed, said.endProven(), said.streaming(), said.checkpointOnTimeline(), said.following(),
                 said.incarnation(), said.sealedTerm(), said.report(), said.priority(), said.collation(), said.version(),
                 said.address(), said.state(), said.reason());

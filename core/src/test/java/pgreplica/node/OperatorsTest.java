@@ -19,7 +19,8 @@ class OperatorsTest {
 
     private SmallCluster cluster;
 
-    @BeforeEach void found() {
+    @BeforeEach
+    void found() {
         cluster = SmallCluster.founded(3);
         cluster.run(2000);
         cluster.done.clear();
@@ -29,25 +30,31 @@ class OperatorsTest {
         cluster.done.clear();
         cluster.give(node, new Event.Requested(7, verb, List.of(arguments)));
         cluster.run(2000);
-        return cluster.last(node, Action.Reply.class).orElseThrow(() -> new AssertionError(String.join("\n", cluster.log)));
+        return cluster.last(node, Action.Reply.class)
+                .orElseThrow(() -> new AssertionError(String.join("\n", cluster.log)));
     }
 
     // ---- switchover ----------------------------------------------------------------------------
 
-    @Test void theNamedNodeBecomesPrimary() {
+    @Test
+    void theNamedNodeBecomesPrimary() {
         for (var target : List.of("n3", "n2", "n1")) {
-            assertThat(ask("n2", "switchover", target)).isEqualTo(new Action.Reply(7, true, "leadership is handed to " + target));
+            assertThat(ask("n2", "switchover", target))
+                    .isEqualTo(new Action.Reply(7, true, "leadership is handed to " + target));
             assertThat(cluster.open()).contains(new NodeId(target));
         }
     }
 
-    @Test void whoIsPrimaryAlreadyStaysSo() {
+    @Test
+    void whoIsPrimaryAlreadyStaysSo() {
         assertThat(ask("n3", "switchover", "n1")).isEqualTo(new Action.Reply(7, true, "n1 is the primary"));
         assertThat(cluster.last("n1", Action.SetLease.class, lease -> lease.untilMillis() == 0)).isEmpty();
     }
 
-    @Test void whoCannotTakeOverIsNamedWithTheReason() {
-        assertThat(ask("n1", "switchover")).isEqualTo(new Action.Reply(7, false, "switchover needs the name of a node"));
+    @Test
+    void whoCannotTakeOverIsNamedWithTheReason() {
+        assertThat(ask("n1", "switchover"))
+                .isEqualTo(new Action.Reply(7, false, "switchover needs the name of a node"));
         assertThat(ask("n1", "switchover", "n9"))
                 .isEqualTo(new Action.Reply(7, false, "n9 cannot take over: it is not in pg_replica.nodes"));
         cluster.kill("n2");
@@ -57,7 +64,8 @@ class OperatorsTest {
         assertThat(cluster.open()).as("nothing else is chosen instead").contains(N1);
     }
 
-    @Test void whoNamesAnotherNodeWhileAHandoverRunsIsToldSo() {
+    @Test
+    void whoNamesAnotherNodeWhileAHandoverRunsIsToldSo() {
         cluster.member("n1").unflushedBytes = 100;
         cluster.give("n1", new Event.Requested(1, "switchover", List.of("n2")));
         cluster.give("n1", new Event.Requested(2, "switchover", List.of("n3")));
@@ -68,7 +76,8 @@ class OperatorsTest {
     }
 
     /** P4: the named node gets everything as any other would, unless the operator does without. */
-    @Test void theNamedNodeGetsEverythingFirst() {
+    @Test
+    void theNamedNodeGetsEverythingFirst() {
         cluster.member("n1").end = new Lsn(0x3000000);
         cluster.member("n2").confirms = flushed -> new Lsn(0x2fffff0);
         cluster.give("n1", new Event.Requested(7, "switchover", List.of("n2")));
@@ -85,7 +94,8 @@ class OperatorsTest {
     }
 
     /** B16. */
-    @Test void whilePausedTheLostPrimaryIsWaitedForAndGoesOn() {
+    @Test
+    void whilePausedTheLostPrimaryIsWaitedForAndGoesOn() {
         pause();
         cluster.kill("n1");
         cluster.run(60_000);
@@ -97,10 +107,12 @@ class OperatorsTest {
     }
 
     /** Nobody has to hand leadership to it: the others have not voted for themselves. */
-    @Test void whilePausedTheLastPrimaryThatIsElectedGoesOnAtOnce() {
+    @Test
+    void whilePausedTheLastPrimaryThatIsElectedGoesOnAtOnce() {
         pause();
         for (var node : List.of("n1", "n2", "n3")) cluster.kill(node);
-        cluster.loses = (from, sent) -> !from.equals(N1) && sent.envelope().message() instanceof PeerMessage.Raft(Message.PreVoteRequest _);
+        cluster.loses = (from, sent) -> !from.equals(N1)
+                && sent.envelope().message() instanceof PeerMessage.Raft(Message.PreVoteRequest _);
         cluster.run(2000);
         cluster.start("n2");
         cluster.start("n1");
@@ -109,7 +121,8 @@ class OperatorsTest {
         assertThat(cluster.log).noneMatch(line -> line.contains("rule 84"));
     }
 
-    @Test void resumingLetsAnotherTakeOver() {
+    @Test
+    void resumingLetsAnotherTakeOver() {
         pause();
         cluster.kill("n1");
         cluster.run(5000);
@@ -117,7 +130,8 @@ class OperatorsTest {
         assertThat(cluster.open()).isPresent();
     }
 
-    @Test void whilePausedAnOperatorStillChooses() {
+    @Test
+    void whilePausedAnOperatorStillChooses() {
         pause();
         assertThat(ask("n1", "switchover", "n2").ok()).isTrue();
         assertThat(cluster.open()).contains(N2);
@@ -125,9 +139,11 @@ class OperatorsTest {
         assertThat(cluster.open()).isPresent().isNotEqualTo(java.util.Optional.of(N2));
     }
 
-    @Test void whilePausedAnAilingPrimaryStaysAndNoHealthCheckMovesIt() {
+    @Test
+    void whilePausedAnAilingPrimaryStaysAndNoHealthCheckMovesIt() {
         pause();
-        assertThat(ask("n1", "failover", "automatic")).isEqualTo(new Action.Reply(7, false, "automatic failover is paused"));
+        assertThat(ask("n1", "failover", "automatic"))
+                .isEqualTo(new Action.Reply(7, false, "automatic failover is paused"));
         cluster.member("n1").flags = new Observation.Flags(false, false, false, false, true, false);
         cluster.run(10_000);
         assertThat(cluster.open()).contains(N1);
@@ -136,7 +152,8 @@ class OperatorsTest {
         assertThat(cluster.open()).isPresent().isNotEqualTo(java.util.Optional.of(N1));
     }
 
-    @Test void askingForWhatIsSoChangesNothing() {
+    @Test
+    void askingForWhatIsSoChangesNothing() {
         pause();
         pause();
         assertThat(cluster.log.stream().filter(line -> line.contains("automatic failover is paused")))
@@ -144,7 +161,8 @@ class OperatorsTest {
     }
 
     /** With more than the last primary another node may hold what was acknowledged: a person decides. */
-    @Test void whilePausedALastPrimaryThatLacksWalIsNotPromoted() {
+    @Test
+    void whilePausedALastPrimaryThatLacksWalIsNotPromoted() {
         pause();
         cluster.kill("n1");
         cluster.run(3000);
@@ -158,20 +176,24 @@ class OperatorsTest {
 
     // ---- reinit --------------------------------------------------------------------------------
 
-    @Test void aStandbyTakesANewCopy() {
+    @Test
+    void aStandbyTakesANewCopy() {
         long before = cluster.member("n3").identity.incarnation();
         assertThat(ask("n2", "reinit", "n3")).isEqualTo(new Action.Reply(7, true, "n3 takes a new copy of the data"));
         assertThat(cluster.last("n3", Action.Restart.class).orElseThrow().work()).isEqualTo(Event.Work.CLONE);
-        assertThat(cluster.log).anyMatch(line -> line.endsWith("reinit on request: n3 is to take a new copy of the data"));
+        assertThat(cluster.log)
+                .anyMatch(line -> line.endsWith("reinit on request: n3 is to take a new copy of the data"));
         cluster.run(3000);
         assertThat(cluster.member("n3").identity.incarnation()).isNotEqualTo(before);
         assertThat(cluster.member("n3").upstream).as("and streams again").contains(N1);
         assertThat(cluster.done.stream().filter(done -> done.action() instanceof Action.Restart)).as("once").hasSize(1);
     }
 
-    @Test void whatCannotBeReplacedIsNamedWithTheReason() {
+    @Test
+    void whatCannotBeReplacedIsNamedWithTheReason() {
         String refused = " is not replaced: ";
-        assertThat(ask("n1", "reinit", "n9").text()).isEqualTo("the data of n9" + refused + "it is not in pg_replica.nodes");
+        assertThat(ask("n1", "reinit", "n9").text())
+                .isEqualTo("the data of n9" + refused + "it is not in pg_replica.nodes");
         assertThat(ask("n1", "reinit", "n1").text())
                 .isEqualTo("the data of n1" + refused + "it is the primary; switchover() to another node first");
         cluster.kill("n3");
@@ -181,7 +203,8 @@ class OperatorsTest {
     }
 
     /** P3: of what was acknowledged a copy stays on as many standbys as commits wait for. */
-    @Test void aStandbyThatCommitsWaitForIsSpared() {
+    @Test
+    void aStandbyThatCommitsWaitForIsSpared() {
         cluster = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 0));
         cluster.run(10_000);
         assertThat(cluster.member("n1").state.cluster().sync().waits()).isTrue();
@@ -200,12 +223,15 @@ class OperatorsTest {
     // ---- remove_node, add_node -----------------------------------------------------------------
 
     private List<String> voters(String node) {
-        return cluster.member(node).state.raft().configuration().voters().stream().map(voter -> voter.node().name()).toList();
+        return cluster.member(node).state.raft().configuration().voters().stream().map(voter -> voter.node().name())
+                .toList();
     }
 
     /** B14. */
-    @Test void whoIsTakenOutNeitherVotesNorStreamsAndCanComeBack() {
-        assertThat(ask("n2", "remove_node", "n3")).isEqualTo(new Action.Reply(7, true, "n3 is not of the cluster any more"));
+    @Test
+    void whoIsTakenOutNeitherVotesNorStreamsAndCanComeBack() {
+        assertThat(ask("n2", "remove_node", "n3"))
+                .isEqualTo(new Action.Reply(7, true, "n3 is not of the cluster any more"));
         assertThat(voters("n1")).containsExactly("n1", "n2");
         assertThat(cluster.log).anyMatch(line -> line.endsWith("n3 is taken out of the cluster"));
         assertThat(OwnStatus.state(new Turn(cluster.member("n3").state, cluster.now))).isEqualTo("removed");
@@ -225,7 +251,8 @@ class OperatorsTest {
         assertThat(cluster.member("n3").upstream).contains(N1);
     }
 
-    @Test void theAnswerComesWhenItIsSo() {
+    @Test
+    void theAnswerComesWhenItIsSo() {
         cluster.give("n1", new Event.Requested(7, "remove_node", List.of("n3")));
         while (cluster.last("n1", Action.Reply.class).isEmpty()) cluster.run(5);
         assertThat(voters("n1")).containsExactly("n1", "n2");
@@ -237,7 +264,8 @@ class OperatorsTest {
     }
 
     /** Who is taken out leaves when it knows, and this one is never told. */
-    @Test void whatTakesLongIsSaidToHaveBegun() {
+    @Test
+    void whatTakesLongIsSaidToHaveBegun() {
         cluster.loses = (from, sent) -> sent.to().equals(new NodeId("n3"));
         cluster.give("n1", new Event.Requested(7, "remove_node", List.of("n3")));
         cluster.run(8100);
@@ -248,7 +276,8 @@ class OperatorsTest {
         assertThat(voters("n1")).containsExactly("n1", "n2");
     }
 
-    @Test void whoIsTakenBackNeedNotBeThereYet() {
+    @Test
+    void whoIsTakenBackNeedNotBeThereYet() {
         assertThat(ask("n1", "remove_node", "n3").ok()).isTrue();
         cluster.kill("n3");
         assertThat(ask("n1", "add_node", "n3").ok()).isTrue();
@@ -257,26 +286,35 @@ class OperatorsTest {
         assertThat(voters("n1")).containsExactly("n1", "n2", "n3");
     }
 
-    /** Who is only taken off the lists counts for every majority, which everybody is told, and can be taken out all the same. */
-    @Test void whoIsOnNoListAnyMoreIsNamedAndCanBeTakenOut() {
+    /**
+     * Who is only taken off the lists counts for every majority, which everybody is told, and can be taken out all the
+     * same.
+     */
+    @Test
+    void whoIsOnNoListAnyMoreIsNamedAndCanBeTakenOut() {
         cluster.kill("n3");
-        for (var node : List.of("n1", "n2")) cluster.inside(node, turn -> turn.settings = SmallCluster.listing(turn.settings, 2));
+        for (var node : List.of("n1", "n2"))
+            cluster.inside(node, turn -> turn.settings = SmallCluster.listing(turn.settings, 2));
         cluster.run(4000);
-        for (var node : List.of("n1", "n2")) assertThat(states(node)).as(node).isEqualTo("primary, streaming, unlisted");
+        for (var node : List.of("n1", "n2"))
+            assertThat(states(node)).as(node).isEqualTo("primary, streaming, unlisted");
         assertThat(ask("n2", "remove_node", "n4")).isEqualTo(new Action.Reply(7, false, "there is no node \"n4\""));
-        assertThat(ask("n2", "remove_node", "n3")).isEqualTo(new Action.Reply(7, true, "n3 is not of the cluster any more"));
+        assertThat(ask("n2", "remove_node", "n3"))
+                .isEqualTo(new Action.Reply(7, true, "n3 is not of the cluster any more"));
         assertThat(voters("n1")).containsExactly("n1", "n2");
         cluster.run(4000);
         assertThat(states("n2")).isEqualTo("primary, streaming");
     }
 
     private String states(String node) {
-        var table = cluster.last(node, Action.Publish.class, page -> page.page() == Action.Page.MOVING).orElseThrow().tables().getLast();
+        var table = cluster.last(node, Action.Publish.class, page -> page.page() == Action.Page.MOVING).orElseThrow()
+                .tables().getLast();
         return String.join(", ", table.rows().stream().map(row -> row.get(table.columns().indexOf("state"))).toList());
     }
 
     /** With two of five gone for good a third loss would be one too many; not when the two do not count. */
-    @Test void whoIsGoneForGoodNeedNotCount() {
+    @Test
+    void whoIsGoneForGoodNeedNotCount() {
         cluster = SmallCluster.founded(5);
         for (var gone : List.of("n4", "n5")) {
             cluster.kill(gone);
@@ -288,8 +326,10 @@ class OperatorsTest {
         assertThat(cluster.open()).isPresent().isNotEqualTo(java.util.Optional.of(N1));
     }
 
-    @Test void whoeverIsNeededStays() {
-        assertThat(ask("n2", "remove_node", "n1").text()).isEqualTo("n1 stays in the cluster: it leads; switchover() to another node first");
+    @Test
+    void whoeverIsNeededStays() {
+        assertThat(ask("n2", "remove_node", "n1").text())
+                .isEqualTo("n1 stays in the cluster: it leads; switchover() to another node first");
         cluster.kill("n2");
         cluster.run(1500);
         assertThat(ask("n1", "remove_node", "n3").text())
@@ -298,7 +338,8 @@ class OperatorsTest {
     }
 
     /** P3: as many standbys as nodes may fail are none of two, and that nobody loses by the way. */
-    @Test void whoeverMakesCommitsWaitStays() {
+    @Test
+    void whoeverMakesCommitsWaitStays() {
         cluster = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 0));
         cluster.run(10_000);
         assertThat(ask("n1", "remove_node", "n3").text()).contains("commits would wait for no standby any more");
@@ -311,7 +352,8 @@ class OperatorsTest {
     }
 
     /** A8: a member that commits waited for leaves the sync set before it stops voting. */
-    @Test void commitsWaitForWhoStays() {
+    @Test
+    void commitsWaitForWhoStays() {
         cluster = new SmallCluster(5, node -> 5, new SyncWish(SyncWish.Mode.QUORUM, 0));
         cluster.run(15_000);
         assertThat(cluster.member("n1").state.cluster().sync().members()).hasSize(5);

@@ -34,7 +34,8 @@ class PendingOperationTest {
         return String.join("\n", cluster.log);
     }
 
-    @Test void aPromotionThatNeverHappensIsAskedForAgain() {
+    @Test
+    void aPromotionThatNeverHappensIsAskedForAgain() {
         cluster.members.values().forEach(member -> member.ignores = action -> action instanceof Action.Promote);
         cluster.kill("n1");
         cluster.run(5000);
@@ -48,7 +49,8 @@ class PendingOperationTest {
     }
 
     /** With one node lost, its vote is one of two, and a server that hangs takes seconds to end. */
-    @Test void aServerThatHangsRestartsWhenAnotherIsAppointed() {
+    @Test
+    void aServerThatHangsRestartsWhenAnotherIsAppointed() {
         preferN2WhichHangs();
         cluster.kill("n1");
         cluster.run(40_000);
@@ -59,7 +61,8 @@ class PendingOperationTest {
     }
 
     /** The new leader may never be primary, and gives its leadership to nobody. */
-    @Test void itDoesNotWaitForThatForEver() {
+    @Test
+    void itDoesNotWaitForThatForEver() {
         preferN2WhichHangs();
         allowNoOtherThanN2();
         cluster.kill("n1");
@@ -75,7 +78,8 @@ class PendingOperationTest {
     }
 
     /** It is not asked again for its priority, also when the node after it was appointed in vain, too. */
-    @Test void aServerThatHungIsNotPreferredAfterAnotherAppointment() {
+    @Test
+    void aServerThatHungIsNotPreferredAfterAnotherAppointment() {
         preferN2WhichHangs();
         cluster.member("n3").ignores = Action.Promote.class::isInstance;
         cluster.kill("n1");
@@ -103,7 +107,8 @@ class PendingOperationTest {
     }
 
     /** Nobody would ask for it again, and no other node can take over. */
-    @Test void aPromotionAskedForInAFormerTermIsNotWaitedForForEver() {
+    @Test
+    void aPromotionAskedForInAFormerTermIsNotWaitedForForEver() {
         allowNoOtherThanN2();
         cluster.member("n2").ignores = Action.Promote.class::isInstance;
         cluster.kill("n1");
@@ -121,15 +126,20 @@ class PendingOperationTest {
         assertThat(cluster.open()).as(() -> told()).contains(new NodeId("n2"));
     }
 
-    /** A standby replays all that it has received before its promotion ends, which may take long, and it alone may have it (P4). */
-    @Test void aPromotionThatGetsOnIsWaitedFor() {
+    /**
+     * A standby replays all that it has received before its promotion ends, which may take long, and it alone may have
+     * it (P4).
+     */
+    @Test
+    void aPromotionThatGetsOnIsWaitedFor() {
         // It goes on also where leadership is lost for a moment.
         promoteWithMuchToReplay((from, sent) -> cluster.now % 20_000 < 2000);
         assertThat(cluster.open()).as(() -> told()).contains(new NodeId("n2"));
         assertThat(all(Action.Restart.class)).isEmpty();
     }
 
-    @Test void aPromotionThatGetsOnIsNotAskedForAnew() {
+    @Test
+    void aPromotionThatGetsOnIsNotAskedForAnew() {
         promoteWithMuchToReplay((from, sent) -> false);
         assertThat(all(Action.Promote.class)).as("the second when nothing was left to replay").hasSize(2);
     }
@@ -156,7 +166,8 @@ class PendingOperationTest {
     }
 
     /** It is fenced meanwhile, so nothing but its return is at stake. */
-    @Test void aRestartThatNeverHappensIsAskedForAgain() {
+    @Test
+    void aRestartThatNeverHappensIsAskedForAgain() {
         cluster.member("n2").ignores = action -> action instanceof Action.Restart;
         promotedByHand(cluster.member("n2"));
         cluster.run(59_000);
@@ -166,7 +177,8 @@ class PendingOperationTest {
     }
 
     /** A3: a promotion by hand took a number that nobody gave it. */
-    @Test void aPromotionWithoutAnAppointmentIsUndone() {
+    @Test
+    void aPromotionWithoutAnAppointmentIsUndone() {
         promotedByHand(cluster.member("n2"));
         cluster.run(50);
         var restart = all(Action.Restart.class).getFirst();
@@ -175,7 +187,8 @@ class PendingOperationTest {
         assertThat(cluster.last("n2", Action.SetLease.class).map(Action.SetLease::untilMillis).orElse(0L)).isZero();
     }
 
-    @Test void whatFailedIsSaidInWords() {
+    @Test
+    void whatFailedIsSaidInWords() {
         var words = new EnumMap<Event.Task, String>(Map.of(
                 Event.Task.PROMOTE, "promotion failed", Event.Task.RESTART, "restart in place failed",
                 Event.Task.CHECKPOINT, "checkpoint failed",
@@ -192,7 +205,8 @@ class PendingOperationTest {
         }
     }
 
-    @Test void slotsThatCouldNotBeMadeAreAskedForAgain() {
+    @Test
+    void slotsThatCouldNotBeMadeAreAskedForAgain() {
         cluster.run(1000);
         cluster.done.clear();
         cluster.give("n2", new Event.TaskDone(Event.Task.SLOTS, true, ""));
@@ -207,7 +221,8 @@ class PendingOperationTest {
     }
 
     /** A9: a position that was reported is written down, but no more often than once in an election timeout. */
-    @Test void howFarItsDataReachedIsWrittenDown() {
+    @Test
+    void howFarItsDataReachedIsWrittenDown() {
         for (int i = 1; i <= 40; i++) {
             cluster.member("n1").end = new Lsn(0x2000000 + i);
             cluster.run(100);
@@ -225,7 +240,8 @@ class PendingOperationTest {
     }
 
     /** A crash came between the state directory and the data directory. */
-    @Test void dataOfTheFoundingPrimaryGetsItsIdentityInTheEnd() {
+    @Test
+    void dataOfTheFoundingPrimaryGetsItsIdentityInTheEnd() {
         var young = new SmallCluster(3);
         var n1 = young.member("n1");
         n1.ignores = action -> action instanceof Action.WriteIdentity;
@@ -240,7 +256,8 @@ class PendingOperationTest {
         assertThat(young.open()).as(() -> String.join("\n", young.log)).contains(N1);
     }
 
-    @Test void aRestartThatFailedIsNotWaitedFor() {
+    @Test
+    void aRestartThatFailedIsNotWaitedFor() {
         cluster.inside("n2", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now));
         cluster.give("n2", new Event.TaskDone(Event.Task.RESTART, true, ""));
         assertThat(cluster.member("n2").state.operation().restarting()).as("it is under way").isTrue();
@@ -249,10 +266,12 @@ class PendingOperationTest {
     }
 
     /** A standby receives more than it has replayed, and what is no complete record yet may be cut off (B17). */
-    @Test void aStandbyWritesDownWhatItReplayed() {
+    @Test
+    void aStandbyWritesDownWhatItReplayed() {
         cluster.member("n2").halfRecordBytes = 0x40;
         cluster.member("n1").end = new Lsn(0x3000000);
         cluster.run(1500);
-        assertThat(cluster.last("n2", Action.NoteFloor.class).orElseThrow().position()).isEqualTo(cluster.member("n2").end);
+        assertThat(cluster.last("n2", Action.NoteFloor.class).orElseThrow().position())
+                .isEqualTo(cluster.member("n2").end);
     }
 }

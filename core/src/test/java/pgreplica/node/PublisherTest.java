@@ -9,11 +9,13 @@ import pgreplica.base.Lsn;
 /** What is published only when it changes is what it should be all the same, on every node. */
 class PublisherTest {
     private static List<List<String>> table(SmallCluster cluster, String node, String name) {
-        var page = cluster.last(node, Action.Publish.class, publish -> publish.page() == Action.Page.SETTLED).orElseThrow();
+        var page = cluster.last(node, Action.Publish.class, publish -> publish.page() == Action.Page.SETTLED)
+                .orElseThrow();
         return page.tables().stream().filter(table -> table.name().equals(name)).findFirst().orElseThrow().rows();
     }
 
-    @Test void everyNodeShowsTheLastAppointmentWithItsFork() {
+    @Test
+    void everyNodeShowsTheLastAppointmentWithItsFork() {
         var cluster = new SmallCluster(3);
         cluster.run(8000);
         for (int i = 0; i < 3; i++) {
@@ -30,19 +32,22 @@ class PublisherTest {
         }
     }
 
-    @Test void onlyTheLeaderMarksTheRuleThatDecides() {
+    @Test
+    void onlyTheLeaderMarksTheRuleThatDecides() {
         var cluster = new SmallCluster(3);
         cluster.run(8000);
         var primary = cluster.open().orElseThrow().name();
         for (var node : List.of("n1", "n2", "n3")) {
             var current = table(cluster, node, "rules").stream().filter(row -> row.getLast().equals("true")).toList();
-            if (node.equals(primary)) assertThat(current).singleElement().satisfies(row -> assertThat(row.getFirst()).isEqualTo("30"));
+            if (node.equals(primary))
+                assertThat(current).singleElement().satisfies(row -> assertThat(row.getFirst()).isEqualTo("30"));
             else assertThat(current).isEmpty();
         }
     }
 
     /** Nothing is said again while nothing changes, but that the node lives. */
-    @Test void whatIsSettledIsPublishedOnce() {
+    @Test
+    void whatIsSettledIsPublishedOnce() {
         var cluster = new SmallCluster(3);
         cluster.run(8000);
         cluster.done.clear();
@@ -63,7 +68,8 @@ class PublisherTest {
         return table.rows().getFirst().get(table.columns().indexOf("fenced"));
     }
 
-    @Test void positionsArePublishedOnceAnElectionTimeoutWhileTheyMove() {
+    @Test
+    void positionsArePublishedOnceAnElectionTimeoutWhileTheyMove() {
         var cluster = SmallCluster.founded(3);
         for (int i = 0; i < 100; i++) {
             var primary = cluster.member("n1");
@@ -73,13 +79,15 @@ class PublisherTest {
         for (var node : List.of("n1", "n2")) assertThat(moving(cluster, node)).as(node).hasSizeBetween(8, 11);
     }
 
-    @Test void aCalmNodePublishesRarely() {
+    @Test
+    void aCalmNodePublishesRarely() {
         var cluster = SmallCluster.founded(3);
         cluster.run(12_000);
         for (var node : List.of("n1", "n2")) assertThat(moving(cluster, node)).as(node).hasSizeBetween(3, 4);
     }
 
-    @Test void whatChangesIsPublishedAtOnce() {
+    @Test
+    void whatChangesIsPublishedAtOnce() {
         var cluster = SmallCluster.founded(3);
         cluster.run(2000);
         cluster.done.clear();
@@ -88,7 +96,8 @@ class PublisherTest {
         assertThat(moving(cluster, "n2")).as("who is primary").isNotEmpty();
     }
 
-    @Test void aPrimaryWithoutALeaseShowsItselfFenced() {
+    @Test
+    void aPrimaryWithoutALeaseShowsItselfFenced() {
         var cluster = SmallCluster.founded(3);
         cluster.run(3000);
         assertThat(fenced(cluster, "n1")).isEqualTo("false");
@@ -97,7 +106,8 @@ class PublisherTest {
         assertThat(fenced(cluster, "n1")).isEqualTo("true");
     }
 
-    @Test void aWitnessSortsNothing() {
+    @Test
+    void aWitnessSortsNothing() {
         var cluster = SmallCluster.founded(3);
         cluster.upgrade("n2", "libc 2.41");
         cluster.run(2000);

@@ -44,7 +44,8 @@ class QuorumBeginsTest {
     }
 
     /** A crash of the first primary would otherwise lose what it acknowledged alone. */
-    @Test void aStrictQuorumThatNeverWasOpensNothing() {
+    @Test
+    void aStrictQuorumThatNeverWasOpensNothing() {
         var cluster = founding(3, SyncWish.Mode.QUORUM);
         cluster.members.values().forEach(member -> member.confirms = flushed -> HARDLY_ANYTHING);
         cluster.member("n1").end = new Lsn(0x9000000);
@@ -65,7 +66,8 @@ class QuorumBeginsTest {
         cluster.run(100);
     }
 
-    @Test void whereNobodyCanBeWaitedForNobodyIs() {
+    @Test
+    void whereNobodyCanBeWaitedForNobodyIs() {
         var available = founding(3, SyncWish.Mode.QUORUM_AVAILABLE);
         available.members.values().forEach(member -> member.confirms = flushed -> HARDLY_ANYTHING);
         available.member("n1").end = new Lsn(0x9000000);
@@ -77,7 +79,8 @@ class QuorumBeginsTest {
     }
 
     /** The log comes first when fewer are waited for: for a moment Postgres waits for more than it says. */
-    @Test void whatIsOpenStaysOpenWhileOneSettingReplacesAnother() {
+    @Test
+    void whatIsOpenStaysOpenWhileOneSettingReplacesAnother() {
         var cluster = serving(SyncWish.Mode.QUORUM);
         wish(cluster, SyncWish.Mode.QUORUM, 2);
         cluster.run(3000);
@@ -95,8 +98,11 @@ class QuorumBeginsTest {
                 && one.action() instanceof Action.SetLease lease && lease.untilMillis() == 0);
     }
 
-    /** What Postgres waits for is more than the log says, and whoever lost its lease for a moment may go on under it. */
-    @Test void aLeaseThatComesBackOpensUnderTheNextSettingToo() {
+    /**
+     * What Postgres waits for is more than the log says, and whoever lost its lease for a moment may go on under it.
+     */
+    @Test
+    void aLeaseThatComesBackOpensUnderTheNextSettingToo() {
         var cluster = serving(SyncWish.Mode.QUORUM);
         var primary = cluster.member("n1");
         var before = primary.end.value();
@@ -123,10 +129,11 @@ class QuorumBeginsTest {
     }
 
     /**
-     * A8: until the backends know that they have to wait, commits are acknowledged that waited for nobody. So the position
-     * that a quorum must have is one that is seen after they were told.
+     * A8: until the backends know that they have to wait, commits are acknowledged that waited for nobody. So the
+     * position that a quorum must have is one that is seen after they were told.
      */
-    @Test void whatWasAcknowledgedUntilTheBackendsKnewIsConfirmedFirst() {
+    @Test
+    void whatWasAcknowledgedUntilTheBackendsKnewIsConfirmedFirst() {
         var cluster = serving(SyncWish.Mode.OFF);
         cluster.member("n1").looksAnew = false;
         wish(cluster, SyncWish.Mode.QUORUM, 1);
@@ -151,7 +158,8 @@ class QuorumBeginsTest {
     }
 
     /** Whoever changes his mind before it is committed gets what there was. */
-    @Test void aChangeThatIsNoLongerWantedIsDropped() {
+    @Test
+    void aChangeThatIsNoLongerWantedIsDropped() {
         var cluster = serving(SyncWish.Mode.OFF);
         wish(cluster, SyncWish.Mode.QUORUM, 1);
         cluster.run(2000);
@@ -164,8 +172,11 @@ class QuorumBeginsTest {
         assertThat(cluster.open()).contains(N1);
     }
 
-    /** Five nodes of which one standby confirms: a strict quorum of two does not begin, an available one begins with it. */
-    @Test void anAvailableQuorumBeginsWithWhoIsThereAndGrowsWithThem() {
+    /**
+     * Five nodes of which one standby confirms: a strict quorum of two does not begin, an available one begins with it.
+     */
+    @Test
+    void anAvailableQuorumBeginsWithWhoIsThereAndGrowsWithThem() {
         var cluster = founding(5, SyncWish.Mode.OFF);
         cluster.run(10_000);
         assertThat(cluster.open()).contains(N1);
@@ -186,7 +197,8 @@ class QuorumBeginsTest {
         assertThat(committed(cluster).members()).hasSize(5);
     }
 
-    @Test void whatCommitsWaitForIsSaid() {
+    @Test
+    void whatCommitsWaitForIsSaid() {
         var cluster = serving(SyncWish.Mode.QUORUM);
         var turn = new Turn(cluster.member("n1").state, cluster.now);
         assertThat(Quorum.state(turn)).startsWith("ANY 1 (").doesNotContain("only");
@@ -196,9 +208,11 @@ class QuorumBeginsTest {
         assertThat(Quorum.state(turn)).isEmpty();
         cluster.kill("n3");
         cluster.run(2000);
-        assertThat(Quorum.state(new Turn(cluster.member("n1").state, cluster.now))).as("one is enough").doesNotContain("only");
+        assertThat(Quorum.state(new Turn(cluster.member("n1").state, cluster.now))).as("one is enough")
+                .doesNotContain("only");
         cluster.kill("n2");
         cluster.run(100);
-        assertThat(Quorum.state(new Turn(cluster.member("n1").state, cluster.now))).endsWith(": only 0 of them answer, commits wait");
+        assertThat(Quorum.state(new Turn(cluster.member("n1").state, cluster.now)))
+                .endsWith(": only 0 of them answer, commits wait");
     }
 }

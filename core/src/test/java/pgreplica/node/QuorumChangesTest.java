@@ -14,7 +14,9 @@ import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.raft.Input;
 
-/** How the sync set of five nodes shrinks, grows and changes, and who is told of it: A8, A9, A13, B9, B19. Guards P3. */
+/**
+ * How the sync set of five nodes shrinks, grows and changes, and who is told of it: A8, A9, A13, B9, B19. Guards P3.
+ */
 class QuorumChangesTest {
     private static final NodeId N1 = new NodeId("n1");
     private final SmallCluster cluster = founded(SyncWish.Mode.QUORUM_AVAILABLE);
@@ -48,7 +50,8 @@ class QuorumChangesTest {
         return cluster.last(name, Action.SetLease.class).orElseThrow().quorum();
     }
 
-    @Test void asManyAreWaitedForAsMayFail() {
+    @Test
+    void asManyAreWaitedForAsMayFail() {
         assertThat(committed().standbys()).isEqualTo(2);
         assertThat(committed().members()).hasSize(5);
         cluster.run(600);
@@ -57,7 +60,8 @@ class QuorumChangesTest {
     }
 
     /** B9: one less at a time, and nobody leaves the set for being silent while others are waited for. */
-    @Test void itShrinksByOneAndThenToNobody() {
+    @Test
+    void itShrinksByOneAndThenToNobody() {
         standbys(List.of("n2", "n3", "n4"), member -> member.confirms = flushed -> new Lsn(1));
         write();
         cluster.run(4000);
@@ -76,7 +80,8 @@ class QuorumChangesTest {
     }
 
     /** P3: strict means that commits wait for as long as it takes. */
-    @Test void aStrictQuorumDoesNotShrink() {
+    @Test
+    void aStrictQuorumDoesNotShrink() {
         wish(new SyncWish(SyncWish.Mode.QUORUM, 0));
         standbys(List.of("n2", "n3", "n4", "n5"), member -> member.confirms = flushed -> new Lsn(1));
         write();
@@ -85,7 +90,8 @@ class QuorumChangesTest {
         assertThat(committed().members()).hasSize(5);
     }
 
-    @Test void whoAsksForFewerGetsFewerAndForNoneNone() {
+    @Test
+    void whoAsksForFewerGetsFewerAndForNoneNone() {
         wish(new SyncWish(SyncWish.Mode.QUORUM, 4));
         cluster.run(3000);
         assertThat(committed().standbys()).isEqualTo(4);
@@ -100,8 +106,11 @@ class QuorumChangesTest {
         assertThat(cluster.open()).contains(N1);
     }
 
-    /** A9: what replaced a member's data has promised nothing. It is another member, and its turn comes when it follows. */
-    @Test void dataThatWasReplacedLosesItsPlace() {
+    /**
+     * A9: what replaced a member's data has promised nothing. It is another member, and its turn comes when it follows.
+     */
+    @Test
+    void dataThatWasReplacedLosesItsPlace() {
         var former = memberOf("n5");
         cluster.member("n5").identity = DataIdentity.NONE;
         cluster.run(3000);
@@ -110,7 +119,8 @@ class QuorumChangesTest {
     }
 
     /** A change that is proposed during a handover does not get into the log, and is made after it. */
-    @Test void aHandoverThatFailsHoldsNoChangeUpForLong() {
+    @Test
+    void aHandoverThatFailsHoldsNoChangeUpForLong() {
         cluster.loses = (from, sent) -> from.name().equals("n2");
         cluster.inside("n1", turn -> {
             Consensus.propose(turn, new ClusterCommand.SetPaused(false));
@@ -122,14 +132,17 @@ class QuorumChangesTest {
     }
 
     /** P11: nor has one whose node holds no data any more; an election would count on its report for ever. */
-    @Test void whoBecomesAWitnessLosesItsPlace() {
+    @Test
+    void whoBecomesAWitnessLosesItsPlace() {
         cluster.inside("n5", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
         cluster.run(3000);
-        assertThat(committed().members()).as(() -> String.join("\n", cluster.log)).hasSize(4).doesNotContain(memberOf("n5"));
+        assertThat(committed().members()).as(() -> String.join("\n", cluster.log)).hasSize(4)
+                .doesNotContain(memberOf("n5"));
     }
 
     /** A8: an election counts with every place in the set, so none is given up while too few can stand in for it. */
-    @Test void whileTooFewAnswerNobodyLosesItsPlace() {
+    @Test
+    void whileTooFewAnswerNobodyLosesItsPlace() {
         var former = memberOf("n5");
         standbys(List.of("n2", "n3", "n4"), member -> member.confirms = flushed -> new Lsn(1));
         write();
@@ -145,7 +158,8 @@ class QuorumChangesTest {
     }
 
     /** A13: the host may not have heard it, or not have been able to. */
-    @Test void aSettingThatIsNotTakenIsAskedForAgain() {
+    @Test
+    void aSettingThatIsNotTakenIsAskedForAgain() {
         cluster.run(5000);
         assertThat(cluster.last("n2", Action.SetSync.class)).as("nobody is told twice").isEmpty();
         cluster.member("n2").syncSetting = "ANY 1 (\"somebody\")";
@@ -159,7 +173,8 @@ class QuorumChangesTest {
     }
 
     /** B19. */
-    @Test void aStandbyIsReadWhenItFollows() {
+    @Test
+    void aStandbyIsReadWhenItFollows() {
         cluster.loses = (from, sent) -> sent.envelope().message() instanceof PeerMessage.StandbyInstruction;
         cluster.crash("n2");
         cluster.member("n2").phase = Phase.STANDBY;
@@ -173,7 +188,8 @@ class QuorumChangesTest {
     }
 
     /** With commits that wait for nobody there is no quorum to wait for. */
-    @Test void withoutAQuorumEverybodyIsRead() {
+    @Test
+    void withoutAQuorumEverybodyIsRead() {
         var alone = new SmallCluster(3);
         alone.run(1000);
         assertThat(alone.last("n2", Action.AllowReads.class)).contains(new Action.AllowReads(true));
@@ -182,11 +198,13 @@ class QuorumChangesTest {
         assertThat(alone.open()).isEqualTo(Optional.of(N1));
     }
 
-    @Test void itIsToldInWords() {
+    @Test
+    void itIsToldInWords() {
         var primary = new Turn(cluster.member("n1").state, cluster.now);
         assertThat(Quorum.mode(primary)).isEqualTo("quorum_available");
         assertThat(Quorum.state(primary)).isEqualTo(cluster.member("n1").syncSetting);
-        assertThat(Quorum.state(new Turn(cluster.member("n2").state, cluster.now))).isEqualTo(cluster.member("n1").syncSetting);
+        assertThat(Quorum.state(new Turn(cluster.member("n2").state, cluster.now)))
+                .isEqualTo(cluster.member("n1").syncSetting);
         standbys(List.of("n2", "n3", "n4"), member -> member.confirms = flushed -> new Lsn(1));
         write();
         cluster.run(2000);

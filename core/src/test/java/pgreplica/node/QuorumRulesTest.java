@@ -42,7 +42,8 @@ class QuorumRulesTest {
     }
 
     /** A13. */
-    @Test void aNewPrimaryThatKeepsAnOldSettingDoesNotServe() {
+    @Test
+    void aNewPrimaryThatKeepsAnOldSettingDoesNotServe() {
         everyStandby(member -> member.keepsSyncSetting = true);
         everyStandby(member -> member.syncSetting = "ANY 1 (\"somebody\")");
         cluster.kill("n1");
@@ -54,7 +55,8 @@ class QuorumRulesTest {
     }
 
     /** A2. */
-    @Test void aNewPrimaryServesNobodyBeforeAStandbyHasItsTimeline() {
+    @Test
+    void aNewPrimaryServesNobodyBeforeAStandbyHasItsTimeline() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
         cluster.kill("n1");
         cluster.run(5000);
@@ -65,12 +67,15 @@ class QuorumRulesTest {
     }
 
     /** P11: nobody can write before, so it is looked for at once, and what follows from it is done in the same step. */
-    @Test void aNewPrimaryLooksForThatStandbyAndWritesTheForkDownAtOnce() {
+    @Test
+    void aNewPrimaryLooksForThatStandbyAndWritesTheForkDownAtOnce() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
         cluster.kill("n1");
         cluster.run(5000);
-        var primary = cluster.members.keySet().stream().filter(node -> cluster.member(node.name()).phase == Phase.PRIMARY
-                && cluster.member(node.name()).up).findFirst().orElseThrow().name();
+        var primary = cluster.members.keySet().stream()
+                .filter(node -> cluster.member(node.name()).phase == Phase.PRIMARY
+                        && cluster.member(node.name()).up)
+                .findFirst().orElseThrow().name();
         assertThat(cluster.last(primary, Action.FlushWal.class)).isPresent();
         var seen = cluster.member(primary).observation();
         var confirmed = seen.receivers().stream()
@@ -78,13 +83,14 @@ class QuorumRulesTest {
         cluster.member(primary).receivers = confirmed;
         cluster.done.clear();
         cluster.give(primary, cluster.member(primary).look());
-        assertThat(cluster.last(primary, Action.PersistEntries.class).orElseThrow().entries()).anyMatch(entry ->
-                entry.payload() instanceof Payload.Application(ClusterCommand.RecordFork _));
+        assertThat(cluster.last(primary, Action.PersistEntries.class).orElseThrow().entries())
+                .anyMatch(entry -> entry.payload() instanceof Payload.Application(ClusterCommand.RecordFork _));
         assertThat(cluster.last(primary, Action.FlushWal.class)).isEmpty();
     }
 
     /** A1: a number is a position only together with the timeline. */
-    @Test void aStandbyOfAnotherTimelineConfirmsNothing() {
+    @Test
+    void aStandbyOfAnotherTimelineConfirmsNothing() {
         everyStandby(member -> member.showsAs = streams -> streams.replaceAll("_t[0-9]+$", "_t1"));
         cluster.kill("n1");
         cluster.run(5000);
@@ -92,7 +98,8 @@ class QuorumRulesTest {
     }
 
     /** A8: what one standby confirmed is not forgotten when commits begin to wait for two. */
-    @Test void moreStandbysAreCommittedToWhenTheyHaveEverything() {
+    @Test
+    void moreStandbysAreCommittedToWhenTheyHaveEverything() {
         // It goes on confirming, but is far behind.
         var confirmed = new AtomicLong(cluster.member("n1").end.value());
         cluster.member("n3").confirms = flushed -> new Lsn(confirmed.incrementAndGet());
@@ -110,7 +117,8 @@ class QuorumRulesTest {
     }
 
     /** B9: Postgres keeps such a stream for a minute. */
-    @Test void aStandbyThatConfirmsNothingIsNotWaitedFor() {
+    @Test
+    void aStandbyThatConfirmsNothingIsNotWaitedFor() {
         var available = founded(new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 1));
         var before = available.member("n1").end;
         available.members.values().forEach(member -> member.confirms = flushed -> before);
@@ -125,14 +133,18 @@ class QuorumRulesTest {
         assertThat(committed(available).members()).noneMatch(member -> member.node().name().equals("n2"));
     }
 
-    /** A8: what it acknowledged is on the primary too, so its own report does when the data of all others was replaced. */
-    @Test void theLastPrimaryMissesNothing() {
+    /**
+     * A8: what it acknowledged is on the primary too, so its own report does when the data of all others was replaced.
+     */
+    @Test
+    void theLastPrimaryMissesNothing() {
         primaryComesBackToASetOf(incarnationOf("n1"), 9);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
     }
 
     /** It was promoted with everything, and served nobody: its data says so, whether or not that was recorded. */
-    @Test void norDoesOneThatHasNotServedYet() {
+    @Test
+    void norDoesOneThatHasNotServedYet() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
         cluster.kill("n1");
         cluster.run(5000);
@@ -155,19 +167,22 @@ class QuorumRulesTest {
     }
 
     /** B7: what need not be given up is kept. */
-    @Test void whileAPromotionRunsNothingIsGivenUp() {
+    @Test
+    void whileAPromotionRunsNothingIsGivenUp() {
         everyStandby(member -> member.ignores = action -> action instanceof Action.Promote);
         cluster.kill("n1");
         cluster.run(3000);
         var leader = cluster.log.stream().anyMatch(line -> line.contains("node n2] rule 60")) ? "n2" : "n3";
         cluster.give(leader, new Event.Requested(1, "failover", List.of("allow_loss")));
         cluster.run(2000);
-        assertThat(cluster.log).anyMatch(line -> line.contains("an operator allows that acknowledged commits are lost; rule 60"));
+        assertThat(cluster.log)
+                .anyMatch(line -> line.contains("an operator allows that acknowledged commits are lost; rule 60"));
         assertThat(cluster.member(leader).state.cluster().sync().standbys()).isEqualTo(1);
     }
 
     /** A9: a later copy in its place has promised nothing, so the other member has to hear one more. */
-    @Test void whatReplacedTheLastPrimarysDataDoesForNobody() {
+    @Test
+    void whatReplacedTheLastPrimarysDataDoesForNobody() {
         primaryComesBackToASetOf(9, incarnationOf("n2"));
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isEmpty();
     }
@@ -188,22 +203,29 @@ class QuorumRulesTest {
         cluster.run(6000);
     }
 
-    /** A primary that is to leave writes WAL to the end; who has not got it all passes on to the standby that has, not back. */
-    @Test void aHandoverGoesOnToTheStandbyThatIsAhead() {
+    /**
+     * A primary that is to leave writes WAL to the end; who has not got it all passes on to the standby that has, not
+     * back.
+     */
+    @Test
+    void aHandoverGoesOnToTheStandbyThatIsAhead() {
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
-        assertThat(cluster.member("n1").state.leadership().leaving().map(NodeState.Leaving::target)).contains(new NodeId("n2"));
+        assertThat(cluster.member("n1").state.leadership().leaving().map(NodeState.Leaving::target))
+                .contains(new NodeId("n2"));
         var more = new Lsn(cluster.member("n1").end.value() + 56);
         cluster.member("n2").stalled = true;
         cluster.member("n2").confirms = flushed -> more;
         cluster.member("n1").end = more;
         cluster.run(3000);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
         assertThat(cluster.log).anyMatch(line -> line.contains("[term 2 node n2] rule 85"));
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n3"));
     }
 
     /** B7: with k = 0 nobody else is asked to be primary, for nobody else has everything. */
-    @Test void whoServesAloneIsWaitedFor() {
+    @Test
+    void whoServesAloneIsWaitedFor() {
         var alone = founded(new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 1));
         alone.members.forEach((id, member) -> member.upstream = Optional.empty());
         alone.members.forEach((id, member) -> member.confirms = flushed -> Lsn.ZERO);
@@ -215,7 +237,8 @@ class QuorumRulesTest {
     }
 
     /** B7: the way out is an operator's word, which is for one vacancy, and is answered when it has come about. */
-    @Test void anOperatorMayGiveUpWhatDoesNotComeBack() {
+    @Test
+    void anOperatorMayGiveUpWhatDoesNotComeBack() {
         cluster.member("n3").flags = new Observation.Flags(false, false, true, false, false, false);
         cluster.run(600);
         cluster.kill("n1");
@@ -230,12 +253,14 @@ class QuorumRulesTest {
         cluster.run(6000);
         assertThat(cluster.last("n2", Action.Reply.class)).as(() -> String.join("\n", cluster.log))
                 .contains(new Action.Reply(2, true, "node n2 is primary; acknowledged commits may be lost"));
-        assertThat(cluster.log).anyMatch(line -> line.contains("an operator allows that acknowledged commits are lost; rule 90"));
+        assertThat(cluster.log)
+                .anyMatch(line -> line.contains("an operator allows that acknowledged commits are lost; rule 90"));
         assertThat(cluster.member("n2").state.leadership().lossAllowed()).isFalse();
     }
 
     /** Who is asked need not be the one that is promoted in the end. */
-    @Test void whoeverGaveItUpHearsOfAPrimaryElsewhere() {
+    @Test
+    void whoeverGaveItUpHearsOfAPrimaryElsewhere() {
         cluster.member("n3").flags = new Observation.Flags(false, false, true, false, false, false);
         cluster.run(600);
         cluster.kill("n1");
@@ -250,16 +275,20 @@ class QuorumRulesTest {
     }
 
     /** B19: what a server shows is what a quorum has. */
-    @Test void nobodyReadsBeforeTheQuorumHasWhatIsShown() {
+    @Test
+    void nobodyReadsBeforeTheQuorumHasWhatIsShown() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
         cluster.kill("n1");
         cluster.run(5000);
-        var promoted = cluster.done.stream().filter(one -> one.action() instanceof Action.Promote).findFirst().orElseThrow();
-        assertThat(cluster.last(promoted.node().name(), Action.AllowReads.class)).contains(new Action.AllowReads(false));
+        var promoted = cluster.done.stream().filter(one -> one.action() instanceof Action.Promote).findFirst()
+                .orElseThrow();
+        assertThat(cluster.last(promoted.node().name(), Action.AllowReads.class))
+                .contains(new Action.AllowReads(false));
     }
 
     /** B19: what recovery brought back may be on no other node. */
-    @Test void aRestartedPrimaryIsReadWhenAQuorumHasWhatItHolds() {
+    @Test
+    void aRestartedPrimaryIsReadWhenAQuorumHasWhatItHolds() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
         for (var node : List.of("n2", "n3")) {
             cluster.inside(node, turn -> turn.settings = SmallCluster.like(turn.settings, 0, -1, false, 0));
@@ -277,7 +306,8 @@ class QuorumRulesTest {
     }
 
     /** What a node cannot tell of itself is no report either. */
-    @Test void whoCannotTrustItsOwnDataMissesReportsAsAnyOther() {
+    @Test
+    void whoCannotTrustItsOwnDataMissesReportsAsAnyOther() {
         cluster.member("n1").phase = Observation.Phase.CRASH_RECOVERY;
         var turn = new Turn(cluster.member("n1").state, cluster.now);
         turn.observed = cluster.member("n1").observation();

@@ -33,20 +33,23 @@ class RefusalsTest {
 
     // ---- the moment ----------------------------------------------------------------------------
 
-    @Test void aClusterThatIsBeingFoundedChangesNothing() {
+    @Test
+    void aClusterThatIsBeingFoundedChangesNothing() {
         Consumer<Turn> founding = turn -> turn.cluster = ClusterState.founded(turn.cluster.founding().get());
         String words = "the cluster is not founded completely yet";
         assertThat(refusal("n1", founding, "pause")).isEqualTo(words);
         assertThat(refusal("n1", founding, "remove_node", "n3")).isEqualTo("n3 stays in the cluster: " + words);
     }
 
-    @Test void aLeaderThatHasDecidedNothingYetChangesNothing() {
+    @Test
+    void aLeaderThatHasDecidedNothingYetChangesNothing() {
         cluster.loses = (from, sent) -> sent.envelope().message() instanceof PeerMessage.Raft(Message.AppendReply _);
         cluster.kill("n1");
         while (leader().isEmpty()) cluster.run(5);
         for (var verb : List.of("pause", "resume", "add_node")) {
             var other = leader().get().equals("n2") ? "n3" : "n2";
-            assertThat(refusal(leader().get(), turn -> {}, verb, other)).as(verb).isEqualTo("this leader has just been elected");
+            assertThat(refusal(leader().get(), turn -> {}, verb, other)).as(verb)
+                    .isEqualTo("this leader has just been elected");
         }
     }
 
@@ -54,7 +57,8 @@ class RefusalsTest {
         return List.of("n2", "n3").stream().filter(node -> cluster.member(node).state.raft().isLeader()).findFirst();
     }
 
-    @Test void withoutAPrimaryThereIsNothingToCopyOrToHandOver() {
+    @Test
+    void withoutAPrimaryThereIsNothingToCopyOrToHandOver() {
         cluster.give("n1", new Event.Requested(1, "pause", List.of()));
         cluster.run(1000);
         cluster.kill("n1");
@@ -62,13 +66,16 @@ class RefusalsTest {
         String none = "no primary serves on the leader, so there is nothing to ";
         assertThat(refusal(leader().get(), turn -> {}, "reinit", "n2")).contains(none + "copy");
         assertThat(refusal(leader().get(), turn -> {}, "failover")).isEqualTo(none
-                + "hand over; see pg_replica.status(); failover is paused, and pg_replica.resume() lets another node take over");
-        assertThat(refusal(leader().get(), RefusalsTest::resumed, "failover")).isEqualTo(none + "hand over; see pg_replica.status()");
+                + "hand over; see pg_replica.status(); failover is paused, and pg_replica.resume() lets another node "
+                + "take over");
+        assertThat(refusal(leader().get(), RefusalsTest::resumed, "failover"))
+                .isEqualTo(none + "hand over; see pg_replica.status()");
     }
 
     private static void resumed(Turn turn) {
         var now = turn.cluster;
-        turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync(), false, now.removed(), now.following());
+        turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync(), false, now.removed(),
+                now.following());
     }
 
     // ---- the node ------------------------------------------------------------------------------
@@ -76,18 +83,22 @@ class RefusalsTest {
     private String refusalIf(UnaryOperator<NodeStatus> says, String verb) {
         return refusal("n1", turn -> {
             var peer = turn.peer(N2);
-            turn.putPeer(N2, peer.heard(peer.voter().get(), peer.clusterId(), says.apply(peer.status().get()), turn.now));
+            turn.putPeer(N2,
+                    peer.heard(peer.voter().get(), peer.clusterId(), says.apply(peer.status().get()), turn.now));
         }, verb, "n2");
     }
 
-    private static NodeStatus like(NodeStatus status, DataCondition data, boolean streaming, Optional<WalReport> report) {
+    private static NodeStatus like(NodeStatus status, DataCondition data, boolean streaming,
+            Optional<WalReport> report) {
         return new NodeStatus(status.term(), status.listText(), status.phase(), status.systemIdentifier(), data,
                 status.timeline(), status.replayed(), status.flushed(), status.endProven(), streaming,
                 status.checkpointOnTimeline(), status.following(), status.incarnation(), status.sealedTerm(), report,
-                status.priority(), status.collation(), status.version(), status.address(), "connecting", status.reason());
+                status.priority(), status.collation(), status.version(), status.address(), "connecting",
+                status.reason());
     }
 
-    @Test void whoCannotTakeOverIsNamedWithTheReason() {
+    @Test
+    void whoCannotTakeOverIsNamedWithTheReason() {
         String refused = "n2 cannot take over: ";
         assertThat(refusalIf(said -> like(said, DataCondition.WITNESS, true, said.report()), "switchover"))
                 .isEqualTo(refused + "it is a witness and holds no data");
@@ -101,25 +112,30 @@ class RefusalsTest {
                 .isEqualTo(refused + "it does not vote yet");
     }
 
-    @Test void whoIsNotInTheSyncSetCannotTakeOver() {
+    @Test
+    void whoIsNotInTheSyncSetCannotTakeOver() {
         var waiting = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 0));
         waiting.run(10_000);
         var turn = new Turn(waiting.member("n1").state, waiting.now);
         var now = turn.cluster;
         var member = now.sync().members().stream().filter(one -> one.node().equals(N2)).findFirst().orElseThrow();
-        turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync().without(member), false, new TreeSet<>(), now.following());
+        turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync().without(member), false,
+                new TreeSet<>(), now.following());
         Requests.ask(turn, 7, "switchover", List.of("n2"));
-        assertThat(turn.requests.get(7L).refusal()).isEqualTo("n2 cannot take over: its data is not in the sync set yet");
+        assertThat(turn.requests.get(7L).refusal())
+                .isEqualTo("n2 cannot take over: its data is not in the sync set yet");
     }
 
-    @Test void whoseDataIsNotWholeNeedsNoOther() {
+    @Test
+    void whoseDataIsNotWholeNeedsNoOther() {
         assertThat(refusalIf(said -> like(said, DataCondition.WORKING, false, said.report()), "reinit"))
                 .isEqualTo("the data of n2 is not replaced: it is connecting");
     }
 
     // ---- who hears what ------------------------------------------------------------------------
 
-    @Test void whoAsksForSomethingElseIsNotToldOfTheHandover() {
+    @Test
+    void whoAsksForSomethingElseIsNotToldOfTheHandover() {
         cluster.give("n1", new Event.Requested(8, "reinit", List.of("n9")));
         cluster.give("n1", new Event.Requested(7, "failover", List.of()));
         cluster.run(2000);
@@ -127,7 +143,8 @@ class RefusalsTest {
         assertThat(reply("n1", 8).text()).doesNotContain("leadership is handed to ");
     }
 
-    @Test void norOfAPromotionThatMayLoseSomething() {
+    @Test
+    void norOfAPromotionThatMayLoseSomething() {
         for (var node : List.of("n2", "n3")) {
             cluster.inside(node, turn -> turn.settings = SmallCluster.like(turn.settings, 100, 0, false, 0));
             cluster.member(node).stalled = true;
@@ -141,7 +158,8 @@ class RefusalsTest {
         cluster.give(leader, new Event.Requested(8, "reinit", List.of("n9")));
         cluster.give(leader, new Event.Requested(7, "failover", List.of("allow_loss")));
         cluster.run(2000);
-        assertThat(reply(leader, 7).text()).isEqualTo("node " + leader + " is primary; acknowledged commits may be lost");
+        assertThat(reply(leader, 7).text())
+                .isEqualTo("node " + leader + " is primary; acknowledged commits may be lost");
         assertThat(reply(leader, 8).text()).doesNotContain("is primary; acknowledged");
     }
 

@@ -14,14 +14,16 @@ class ReliefTest {
     private final SmallCluster cluster = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 1));
 
     private int appointments() {
-        return (int) cluster.members.values().stream().mapToLong(member -> member.state.cluster().appointments().size()).max()
+        return (int) cluster.members.values().stream().mapToLong(member -> member.state.cluster().appointments().size())
+                .max()
                 .orElse(0);
     }
 
     private void foundAndServeFor(long millis) {
         // Only how long it was counts, not when.
         for (var node : cluster.members.keySet()) {
-            cluster.inside(node.name(), turn -> turn.settings = SmallCluster.like(turn.settings, 100, -1, false, 1_700_000_000_000L));
+            cluster.inside(node.name(),
+                    turn -> turn.settings = SmallCluster.like(turn.settings, 100, -1, false, 1_700_000_000_000L));
         }
         cluster.run(8000);
         assertThat(cluster.open()).contains(N1);
@@ -34,7 +36,8 @@ class ReliefTest {
         cluster.member("n1").end = new Lsn(0x3000000);
     }
 
-    @Test void thePatienceIsTwiceTheTimeThatTheFormerPrimaryHad() {
+    @Test
+    void thePatienceIsTwiceTheTimeThatTheFormerPrimaryHad() {
         foundAndServeFor(10_000);
         nobodyConfirmsAnything();
         cluster.run(9000);
@@ -47,7 +50,8 @@ class ReliefTest {
         assertThat(appointments()).as(() -> String.join("\n", cluster.log)).isEqualTo(3);
     }
 
-    @Test void whoServedForLongIsNoReasonToWaitForLonger() {
+    @Test
+    void whoServedForLongIsNoReasonToWaitForLonger() {
         foundAndServeFor(0);
         cluster.now += 700_000;
         cluster.run(5000);
@@ -60,7 +64,8 @@ class ReliefTest {
     }
 
     /** However long the primary was without it. */
-    @Test void whoHasJustComeBackGetsAsLongToStreamAsAnyOther() {
+    @Test
+    void whoHasJustComeBackGetsAsLongToStreamAsAnyOther() {
         foundAndServeFor(0);
         cluster.member("n3").flags = new Observation.Flags(false, false, true, false, false, false);
         cluster.kill("n2");
@@ -75,7 +80,8 @@ class ReliefTest {
     }
 
     /** A mistake in its files keeps it from reading for whom commits wait by now. */
-    @Test void whoNeverLearnsWhatCommitsWaitForIsReplaced() {
+    @Test
+    void whoNeverLearnsWhatCommitsWaitForIsReplaced() {
         foundAndServeFor(0);
         cluster.now += 700_000;
         cluster.run(5000);
@@ -90,7 +96,8 @@ class ReliefTest {
     }
 
     /** Rule 85 is for members that are ahead; without one leadership would go round in circles. */
-    @Test void whereReportsAreMissingAndNobodyIsAheadNobodyIsAskedToLead() {
+    @Test
+    void whereReportsAreMissingAndNobodyIsAheadNobodyIsAskedToLead() {
         var five = new SmallCluster(5, node -> 5, new SyncWish(SyncWish.Mode.QUORUM, 2));
         five.run(12_000);
         assertThat(five.open()).contains(N1);

@@ -16,7 +16,8 @@ class RequestsTest {
     private final SmallCluster cluster = new SmallCluster(3);
 
     /** No standby may take over: each sorts text by another library. */
-    @BeforeEach void foundWithoutASuccessor() {
+    @BeforeEach
+    void foundWithoutASuccessor() {
         cluster.run(8000);
         assertThat(cluster.open()).contains(new NodeId("n1"));
         for (var node : List.of("n2", "n3")) cluster.upgrade(node, "libc 2.41");
@@ -28,18 +29,21 @@ class RequestsTest {
         cluster.give(node, new Event.Configured(cluster.member(node).state.settings().sync(), true));
     }
 
-    @Test void itBeginsAsSoonAsAStandbyCanTakeOver() {
+    @Test
+    void itBeginsAsSoonAsAStandbyCanTakeOver() {
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.run(400);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         allow("n2");
         cluster.run(1500);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
         assertThat(cluster.open()).contains(new NodeId("n2"));
         assertThat(cluster.log).anyMatch(line -> line.endsWith("failover on request: handing over to n2"));
     }
 
-    @Test void itIsRefusedWithTheReasonAfterAnElectionTimeout() {
+    @Test
+    void itIsRefusedWithTheReasonAfterAnElectionTimeout() {
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.run(900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
@@ -52,15 +56,18 @@ class RequestsTest {
         assertThat(cluster.open()).contains(new NodeId("n1"));
     }
 
-    @Test void itIsPassedOnAndWaitsThere() {
+    @Test
+    void itIsPassedOnAndWaitsThere() {
         cluster.give("n2", new Event.Requested(5, "failover", List.of()));
         cluster.run(400);
         allow("n3");
         cluster.run(1500);
-        assertThat(cluster.last("n2", Action.Reply.class)).contains(new Action.Reply(5, true, "leadership is handed to n3"));
+        assertThat(cluster.last("n2", Action.Reply.class))
+                .contains(new Action.Reply(5, true, "leadership is handed to n3"));
     }
 
-    @Test void aLeaderThatIsDeposedMeanwhileRefusesIt() {
+    @Test
+    void aLeaderThatIsDeposedMeanwhileRefusesIt() {
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.loses = (from, send) -> true;
         cluster.run(2500);
@@ -73,14 +80,16 @@ class RequestsTest {
         return cluster.last(node, Action.Reply.class).orElseThrow();
     }
 
-    @Test void whatNobodyKnowsIsRefused() {
+    @Test
+    void whatNobodyKnowsIsRefused() {
         assertThat(ask("n2", "dance")).isEqualTo(new Action.Reply(7, false, "unknown request \"dance\""));
         cluster.give("n1", new Event.MessageReceived(new NodeId("n2"), forwarded("dance")));
         assertThat(forwardReplyOf("n1"))
                 .isEqualTo(new PeerMessage.RequestReply(3, false, "unknown request \"dance\""));
     }
 
-    @Test void askedHereOrElsewhereEachIsARequestOfItsOwn() {
+    @Test
+    void askedHereOrElsewhereEachIsARequestOfItsOwn() {
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         for (var node : List.of("n2", "n3")) {
             cluster.give("n1", new Event.MessageReceived(new NodeId(node), forwarded(node, "failover")));
@@ -89,7 +98,8 @@ class RequestsTest {
     }
 
     private PeerMessage forwardReplyOf(String node) {
-        return cluster.last(node, Action.Send.class, send -> send.envelope().message() instanceof PeerMessage.RequestReply)
+        return cluster
+                .last(node, Action.Send.class, send -> send.envelope().message() instanceof PeerMessage.RequestReply)
                 .orElseThrow().envelope().message();
     }
 
@@ -104,21 +114,24 @@ class RequestsTest {
     }
 
     /** P10. */
-    @Test void noMoreThanSixteenWait() {
+    @Test
+    void noMoreThanSixteenWait() {
         for (int i = 1; i <= 16; i++) cluster.give("n1", new Event.Requested(i, "failover", List.of()));
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         assertThat(ask("n1", "failover"))
                 .isEqualTo(new Action.Reply(7, false, "too many requests wait for an answer; try again"));
     }
 
-    @Test void withoutALeaderNobodyCanAnswer() {
+    @Test
+    void withoutALeaderNobodyCanAnswer() {
         cluster.loses = (from, send) -> true;
         cluster.run(2500);
         assertThat(ask("n2", "failover")).isEqualTo(new Action.Reply(7, false,
                 "no leader is known, so nobody can failover; see pg_replica.status() for the reason"));
     }
 
-    @Test void whatIsPassedOnAndNeverAnsweredIsGivenUp() {
+    @Test
+    void whatIsPassedOnAndNeverAnsweredIsGivenUp() {
         cluster.loses = (from, send) -> send.envelope().message() instanceof PeerMessage.ForwardedRequest;
         cluster.give("n2", new Event.Requested(7, "failover", List.of()));
         cluster.run(7900);
@@ -129,14 +142,16 @@ class RequestsTest {
         assertThat(cluster.member("n2").state.requests()).isEmpty();
     }
 
-    @Test void whoDoesNotLeadPassesNothingOn() {
+    @Test
+    void whoDoesNotLeadPassesNothingOn() {
         cluster.give("n3", new Event.MessageReceived(new NodeId("n2"), forwarded("failover")));
         assertThat(forwardReplyOf("n3"))
                 .isEqualTo(new PeerMessage.RequestReply(3, false, "node n3 does not lead any more; try again"));
     }
 
     /** A6: writes stop when it begins, and the target gets what it misses before it takes over. */
-    @Test void theTargetGetsEverythingFirst() {
+    @Test
+    void theTargetGetsEverythingFirst() {
         allow("n2");
         cluster.run(600);
         cluster.member("n1").end = new Lsn(0x3000000);
@@ -149,11 +164,15 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.member("n2").confirms = flushed -> flushed;
         cluster.run(50);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
     }
 
-    /** P4: a look from before the fence was closed does not show what was written until then, however long ago it was. */
-    @Test void anEarlierLookDoesNotDo() {
+    /**
+     * P4: a look from before the fence was closed does not show what was written until then, however long ago it was.
+     */
+    @Test
+    void anEarlierLookDoesNotDo() {
         allow("n2");
         cluster.run(600);
         cluster.member("n1").looksAnew = false;
@@ -161,11 +180,13 @@ class RequestsTest {
         cluster.run(2000);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.give("n1", cluster.member("n1").look());
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
     }
 
     /** P4: nor does a look at the fence that was closed for an earlier request. */
-    @Test void aLookForAnEarlierRequestDoesNotDo() {
+    @Test
+    void aLookForAnEarlierRequestDoesNotDo() {
         n2NeverConfirmsTheLast16Bytes();
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         while (cluster.last("n1", Action.Reply.class).isEmpty()) cluster.run(5);
@@ -175,11 +196,13 @@ class RequestsTest {
         cluster.give("n1", new Event.Requested(2, "failover", List.of()));
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().requestId()).isEqualTo(1);
         cluster.run(10);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(2, true, "leadership is handed to n3"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(2, true, "leadership is handed to n3"));
     }
 
     /** P4: what no session waits for (synchronous_commit = off) was acknowledged before it is flushed. */
-    @Test void whatNobodyWaitsForIsFlushedFirst() {
+    @Test
+    void whatNobodyWaitsForIsFlushedFirst() {
         allow("n2");
         cluster.run(600);
         var n1 = cluster.member("n1");
@@ -195,11 +218,13 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.member("n2").confirms = flushed -> flushed;
         cluster.run(10);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
     }
 
     /** Nobody was told of it, so it costs at most a rewind; but most of the time it is there in a moment. */
-    @Test void whatIsWrittenLaterIsWaitedForAMoment() {
+    @Test
+    void whatIsWrittenLaterIsWaitedForAMoment() {
         allow("n2");
         cluster.run(600);
         var n1 = cluster.member("n1");
@@ -212,16 +237,19 @@ class RequestsTest {
         cluster.run(185);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(20);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
     }
 
-    @Test void whoHasEverythingTakesOverAtOnce() {
+    @Test
+    void whoHasEverythingTakesOverAtOnce() {
         allow("n2");
         cluster.run(600);
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(10);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
     }
 
     private void onAFailingDisk(long unflushedBytes) {
@@ -237,13 +265,16 @@ class RequestsTest {
     }
 
     /** It is not asked for more (that ends the server). */
-    @Test void aDiskThatTakesNoWritesIsNotAskedTo() {
+    @Test
+    void aDiskThatTakesNoWritesIsNotAskedTo() {
         onAFailingDisk(0);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
     }
 
     /** P4: what is not on it nobody will have, so nothing is waited for; but it may have been acknowledged. */
-    @Test void whatAFailingDiskKeepsBackIsTold() {
+    @Test
+    void whatAFailingDiskKeepsBackIsTold() {
         onAFailingDisk(700);
         assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, false,
                 "leadership is handed to n2, which may lack acknowledged commits: what ails this primary, or another "
@@ -258,29 +289,34 @@ class RequestsTest {
     }
 
     /** P4: a server that works is not given up for one that has less. */
-    @Test void whoDoesNotGetEverythingInTimeDoesNotTakeOver() {
+    @Test
+    void whoDoesNotGetEverythingInTimeDoesNotTakeOver() {
         n2NeverConfirmsTheLast16Bytes();
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.run(2900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(200);
         assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, false,
-                "n2 still lacks 16 bytes of WAL; the primary goes on. Try again; failover(allow_loss => true) does without it"));
+                "n2 still lacks 16 bytes of WAL; the primary goes on. Try again; failover(allow_loss => true) does "
+                        + "without it"));
         cluster.run(2000);
         assertThat(cluster.open()).contains(new NodeId("n1"));
     }
 
-    @Test void unlessTheOperatorDoesNotMind() {
+    @Test
+    void unlessTheOperatorDoesNotMind() {
         n2NeverConfirmsTheLast16Bytes();
         cluster.give("n1", new Event.Requested(1, "failover", List.of("allow_loss")));
         cluster.run(900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(200);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, true, "leadership is handed to n2"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
     }
 
     /** P4: and another who asks meanwhile and does mind hears that it went without him. */
-    @Test void whoMindsIsToldWhatTheTargetMayLack() {
+    @Test
+    void whoMindsIsToldWhatTheTargetMayLack() {
         n2NeverConfirmsTheLast16Bytes();
         cluster.give("n1", new Event.Requested(1, "failover", List.of("allow_loss")));
         cluster.run(600);
@@ -291,7 +327,8 @@ class RequestsTest {
                         + "request, wants that at once"));
     }
 
-    @Test void whoIsNotSeenStreamingDoesNotHaveEverything() {
+    @Test
+    void whoIsNotSeenStreamingDoesNotHaveEverything() {
         allow("n2");
         cluster.run(600);
         cluster.member("n2").showsAs = name -> "somebody else";
@@ -304,10 +341,12 @@ class RequestsTest {
     }
 
     /** P11: it has all WAL and its state directory hangs, so it never has the log. Writes are not refused for ever. */
-    @Test void whoDoesNotTakeLeadershipIsNotWaitedForAgainAndAgain() {
+    @Test
+    void whoDoesNotTakeLeadershipIsNotWaitedForAgainAndAgain() {
         allow("n2");
         cluster.run(600);
-        cluster.loses = (from, sent) -> from.equals(new NodeId("n2")) && sent.envelope().message() instanceof PeerMessage.Raft;
+        cluster.loses = (from, sent) -> from.equals(new NodeId("n2"))
+                && sent.envelope().message() instanceof PeerMessage.Raft;
         cluster.give("n1", new Event.Requested(1, "pause", List.of()));
         cluster.give("n1", new Event.Requested(2, "failover", List.of()));
         cluster.run(2000);
@@ -318,34 +357,42 @@ class RequestsTest {
     }
 
     /** It would not get into the log, and nobody would say so. */
-    @Test void whatIsToBeLoggedIsRefusedDuringAHandover() {
+    @Test
+    void whatIsToBeLoggedIsRefusedDuringAHandover() {
         allow("n2");
         cluster.run(600);
-        cluster.loses = (from, sent) -> from.equals(new NodeId("n2")) && sent.envelope().message() instanceof PeerMessage.Raft;
-        cluster.inside("n1", turn -> Consensus.feed(turn, new Input.Transfer(Membership.voterOf(turn, new NodeId("n2")).get(), false)));
+        cluster.loses = (from, sent) -> from.equals(new NodeId("n2"))
+                && sent.envelope().message() instanceof PeerMessage.Raft;
+        cluster.inside("n1", turn -> Consensus.feed(turn,
+                new Input.Transfer(Membership.voterOf(turn, new NodeId("n2")).get(), false)));
         cluster.give("n1", new Event.Requested(1, "pause", List.of()));
         cluster.run(1100);
-        assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, false, "leadership is being handed over"));
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(1, false, "leadership is being handed over"));
     }
 
     /** Whom it was to be handed to is no voter any more: it came back without its state directory, say. */
-    @Test void whenTheTargetIsGoneThePrimaryGoesOn() {
+    @Test
+    void whenTheTargetIsGoneThePrimaryGoesOn() {
         allow("n2");
         cluster.run(600);
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
-        cluster.inside("n1", turn -> turn.leadership.leaving = Optional.of(new NodeState.Leaving(new NodeId("n9"), cluster.now, Lsn.ZERO)));
+        cluster.inside("n1", turn -> turn.leadership.leaving = Optional
+                .of(new NodeState.Leaving(new NodeId("n9"), cluster.now, Lsn.ZERO)));
         cluster.run(2900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         assertThat(cluster.open()).isEmpty();
         cluster.run(400);
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow())
                 .satisfies(reply -> assertThat(reply.ok()).isFalse())
-                .satisfies(reply -> assertThat(reply.text()).isEqualTo("n9 is no voter any more; the primary goes on. Try again"));
+                .satisfies(reply -> assertThat(reply.text())
+                        .isEqualTo("n9 is no voter any more; the primary goes on. Try again"));
         assertThat(cluster.log).anyMatch(line -> line.endsWith("handing over given up: n9 is no voter any more"));
         assertThat(cluster.open()).contains(new NodeId("n1"));
     }
 
-    @Test void whileOneHandoverRunsThereIsNoOther() {
+    @Test
+    void whileOneHandoverRunsThereIsNoOther() {
         allow("n2");
         cluster.run(600);
         cluster.member("n2").confirms = flushed -> new Lsn(1);
@@ -355,14 +402,16 @@ class RequestsTest {
     }
 
     /** Each gets its own answer: what was passed on is counted apart from what clients ask here. */
-    @Test void requestsFromHereAndFromElsewhereDoNotMeet() {
+    @Test
+    void requestsFromHereAndFromElsewhereDoNotMeet() {
         for (long id = 1; id <= 4; id++) cluster.give("n1", new Event.Requested(id, "failover", List.of()));
         for (long id = 1; id <= 4; id++) cluster.give("n2", new Event.Requested(id, "failover", List.of()));
         cluster.run(3000);
         for (var node : List.of("n1", "n2")) {
             for (long id = 1; id <= 4; id++) {
                 long asked = id;
-                assertThat(cluster.last(node, Action.Reply.class, reply -> reply.requestId() == asked)).as(node + " " + id).isPresent();
+                assertThat(cluster.last(node, Action.Reply.class, reply -> reply.requestId() == asked))
+                        .as(node + " " + id).isPresent();
             }
         }
     }
@@ -379,22 +428,26 @@ class RequestsTest {
     }
 
     /** Lesson 46: the target gets everything first, so among those that have nearly all of it the priority decides. */
-    @Test void thePreferredStandbyTakesOver() {
+    @Test
+    void thePreferredStandbyTakesOver() {
         assertThat(chosenWhenThisIsPreferredAndLagsBy("n3", 16 * 1024 * 1024)).isEqualTo("n3");
         cluster.member("n3").stalled = false;
         cluster.run(2000);
         assertThat(cluster.open()).contains(new NodeId("n3"));
     }
 
-    @Test void itsPlaceInTheListDoesNotMatter() {
+    @Test
+    void itsPlaceInTheListDoesNotMatter() {
         assertThat(chosenWhenThisIsPreferredAndLagsBy("n2", 16 * 1024 * 1024)).isEqualTo("n2");
     }
 
-    @Test void unlessItLagsByMoreThanASegment() {
+    @Test
+    void unlessItLagsByMoreThanASegment() {
         assertThat(chosenWhenThisIsPreferredAndLagsBy("n3", 16 * 1024 * 1024 + 1)).isEqualTo("n2");
     }
 
-    @Test void whoIsNeverPrimaryIsNotAsked() {
+    @Test
+    void whoIsNeverPrimaryIsNotAsked() {
         for (var node : List.of("n2", "n3")) {
             allow(node);
             cluster.inside(node, turn -> turn.settings = SmallCluster.like(turn.settings, 0, -1, false, 0));

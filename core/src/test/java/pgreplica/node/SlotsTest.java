@@ -17,7 +17,8 @@ class SlotsTest {
         return cluster.last(node, Action.EnsureSlots.class).orElseThrow().slots();
     }
 
-    @Test void aStandbysSlotsStandWhereTheOthersAre() {
+    @Test
+    void aStandbysSlotsStandWhereTheOthersAre() {
         cluster.member("n1").end = new Lsn(0x2000000);
         cluster.run(11_000);
         assertThat(slots("n2")).containsExactly(new Action.Slot("pg_replica_n1", new Lsn(0x2000000), true),
@@ -25,14 +26,18 @@ class SlotsTest {
     }
 
     /** There Postgres itself moves them. */
-    @Test void aPrimaryOnlySeesThatTheyAreThere() {
+    @Test
+    void aPrimaryOnlySeesThatTheyAreThere() {
         cluster.run(11_000);
         assertThat(slots("n1")).containsExactly(new Action.Slot("pg_replica_n2", Lsn.ZERO, true),
                 new Action.Slot("pg_replica_n3", Lsn.ZERO, true));
     }
 
-    /** P3: a subscriber gets nothing that a majority of the voters could elect without, whatever pg_replica.nodes says. */
-    @Test void aMajorityIsOneOfThoseWhoVote() {
+    /**
+     * P3: a subscriber gets nothing that a majority of the voters could elect without, whatever pg_replica.nodes says.
+     */
+    @Test
+    void aMajorityIsOneOfThoseWhoVote() {
         cluster.inside("n1", turn -> {
             var more = new ArrayList<>(turn.settings.listed());
             for (int i = 4; i < 8; i++) more.add(new Settings.ListedNode(new NodeId("n" + i), "n" + i, 5432, 5433));
@@ -40,11 +45,13 @@ class SlotsTest {
         });
         cluster.run(11_000);
         var ensured = cluster.last("n1", Action.EnsureSlots.class).orElseThrow();
-        assertThat(ensured.slots()).extracting(Action.Slot::votes).containsExactly(true, true, false, false, false, false);
+        assertThat(ensured.slots()).extracting(Action.Slot::votes).containsExactly(true, true, false, false, false,
+                false);
         assertThat(ensured.majority()).as("of three").isEqualTo(2);
     }
 
-    @Test void aNodeThatDoesNotVoteCountsForNoMajority() {
+    @Test
+    void aNodeThatDoesNotVoteCountsForNoMajority() {
         var n3 = new NodeId("n3");
         cluster.kill("n3");
         cluster.run(3000);
@@ -59,7 +66,8 @@ class SlotsTest {
     }
 
     /** A backup tool's, for example: its copies go where it has confirmed, and with the slot. */
-    @Test void everyStandbyCopiesWhatOthersHaveOnThePrimary() {
+    @Test
+    void everyStandbyCopiesWhatOthersHaveOnThePrimary() {
         var backup = new Action.Slot("backup", new Lsn(0x1500000), false);
         cluster.give("n1", new Event.SlotsSeen(List.of(backup)));
         cluster.run(100);
@@ -70,10 +78,12 @@ class SlotsTest {
     }
 
     /** A standby's own slots are nobody else's affair, and a former primary's are out of date. */
-    @Test void nobodyCopiesWhatAStandbyHas() {
+    @Test
+    void nobodyCopiesWhatAStandbyHas() {
         cluster.done.clear();
         cluster.give("n2", new Event.SlotsSeen(List.of(new Action.Slot("reports", new Lsn(0x1500000), false))));
-        cluster.inside("n2", turn -> turn.send(new NodeId("n3"), new PeerMessage.ForwardedRequest(0, "slots_of_others", List.of("reports", "1"))));
+        cluster.inside("n2", turn -> turn.send(new NodeId("n3"),
+                new PeerMessage.ForwardedRequest(0, "slots_of_others", List.of("reports", "1"))));
         cluster.run(100);
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.CopySlots);
     }
@@ -82,7 +92,8 @@ class SlotsTest {
         return cluster.last(node, Action.CopySlots.class).orElseThrow().slots();
     }
 
-    @Test void whoIsPromotedLeavesThemToPostgres() {
+    @Test
+    void whoIsPromotedLeavesThemToPostgres() {
         cluster.run(1000);
         cluster.done.clear();
         cluster.kill("n1");

@@ -110,11 +110,13 @@ final class SmallCluster {
             return new Observation(phase, systemIdentifier, timeline, replayed, new Lsn(end.value() + halfRecordBytes),
                     endProven && phase != Phase.STARTING,
                     upstream.isPresent(), upstream.map(NodeId::name).orElse(""), parent, fork,
-                    true, pristine, flags, identity, List.of(), phase == Phase.PRIMARY ? receivers : List.of(), oldest, failure);
+                    true, pristine, flags, identity, List.of(), phase == Phase.PRIMARY ? receivers : List.of(), oldest,
+                    failure);
         }
 
         Event.Observed look() {
-            return new Event.Observed(observation(), Optional.of(new SyncReading(syncSetting, true, 1, 2, false, 2, List.of())));
+            return new Event.Observed(observation(),
+                    Optional.of(new SyncReading(syncSetting, true, 1, 2, false, 2, List.of())));
         }
     }
 
@@ -176,7 +178,8 @@ final class SmallCluster {
                         && seen.sync().equals(Optional.of(member.state.sync().reading()));
                 if (member.tellAnyway || !same) member.inbox.add(seen);
                 member.tellAnyway = false;
-                if (now % 100 == 0) abroad.ifPresent(other -> member.inbox.add(new Event.OtherClusterSeen(seenFromHere(other))));
+                if (now % 100 == 0)
+                    abroad.ifPresent(other -> member.inbox.add(new Event.OtherClusterSeen(seenFromHere(other))));
                 if (now >= member.wakeAt) member.inbox.add(new Event.TimePassed());
                 while (!member.inbox.isEmpty()) {
                     take(entry.getKey(), member, Node.step(member.state, now, member.inbox.poll()));
@@ -187,10 +190,12 @@ final class SmallCluster {
 
     private static OtherCluster seenFromHere(Member primary) {
         var steps = new ArrayList<Ancestry.Step>();
-        if (primary.parent.isAfter(Timeline.NONE)) steps.add(new Ancestry.Step(primary.parent, Optional.of(primary.fork)));
+        if (primary.parent.isAfter(Timeline.NONE))
+            steps.add(new Ancestry.Step(primary.parent, Optional.of(primary.fork)));
         steps.add(new Ancestry.Step(primary.timeline, Optional.empty()));
         boolean reached = primary.up && primary.phase == Phase.PRIMARY;
-        return new OtherCluster(reached, reached ? "at a1:5432" : "cannot be reached: connection refused", primary.systemIdentifier,
+        return new OtherCluster(reached, reached ? "at a1:5432" : "cannot be reached: connection refused",
+                primary.systemIdentifier,
                 new Ancestry(steps), primary.end, primary.oldest, true);
     }
 
@@ -242,10 +247,10 @@ final class SmallCluster {
             case Action.Promote(var timeline) -> assertThat(cluster.isAppointed(id, timeline))
                     .as("A3: the reservation of timeline %s is committed before %s is promoted", timeline, id).isTrue();
             case Action.SetLease lease -> assertThat(
-                            lease.untilMillis() == 0 || cluster.latest().orElseThrow().fork().isPresent())
+                    lease.untilMillis() == 0 || cluster.latest().orElseThrow().fork().isPresent())
                     .as("A2: the fork is recorded before %s serves", id).isTrue();
             case Action.Send(_, Envelope(_, _, _, PeerMessage.Raft(Message.VoteReply vote))) -> assertThat(
-                            !vote.granted() || member.sealed.equals(Optional.of(vote.term())))
+                    !vote.granted() || member.sealed.equals(Optional.of(vote.term())))
                     .as("A7: %s votes in term %s, sealed in %s", id, vote.term(), member.sealed).isTrue();
             case Action.Restart _ -> assertThat(member.lease)
                     .as("P2: the fence of %s is closed before its server is asked to stop", id).isZero();
@@ -256,8 +261,10 @@ final class SmallCluster {
     }
 
     /** A node's settings but for these. */
-    static Settings like(Settings had, int priority, long maxFailoverLagBytes, boolean witness, long wallClockOffsetMillis) {
-        return new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), priority, had.crashRestartGraceMillis(),
+    static Settings like(Settings had, int priority, long maxFailoverLagBytes, boolean witness,
+            long wallClockOffsetMillis) {
+        return new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), priority,
+                had.crashRestartGraceMillis(),
                 maxFailoverLagBytes, had.sync(), witness, had.version(), had.collation(), had.beforeStart(),
                 wallClockOffsetMillis);
     }
@@ -269,7 +276,8 @@ final class SmallCluster {
     /** Only the first nodes stand in its list. */
     static Settings listing(Settings had, int nodes) {
         return new Settings(had.self(), had.listed().subList(0, nodes), had.electionTimeoutMillis(), had.priority(),
-                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(), had.version(), had.collation(),
+                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(), had.version(),
+                had.collation(),
                 had.beforeStart(), had.wallClockOffsetMillis());
     }
 
@@ -339,7 +347,8 @@ final class SmallCluster {
                 member.timeline = timeline;
                 member.phase = Phase.PRIMARY;
             }
-            case Action.SetSync(var setting, _) -> member.syncSetting = member.keepsSyncSetting ? member.syncSetting : setting;
+            case Action.SetSync(var setting, _) ->
+                member.syncSetting = member.keepsSyncSetting ? member.syncSetting : setting;
             case Action.CompareWal(var questionId, var summary) -> {
                 if (!member.comparesNothing) member.inbox.add(compare(member, questionId, summary));
             }
@@ -350,9 +359,12 @@ final class SmallCluster {
             case Action.Restart restart -> restart(member, restart);
             case Action.WriteIdentity(var identity) -> member.identity = identity;
             case Action.Log(_, var text) -> log.add(now + " " + text);
-            case Action.NoteFloor _, Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _, Action.PersistInstance _,
-                    Action.Checkpoint _, Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _, Action.StartAfter _,
-                    Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.ForUsers _ -> {}
+            case Action.NoteFloor _, Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _,
+                    Action.PersistInstance _,
+                    Action.Checkpoint _, Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _,
+                    Action.StartAfter _,
+                    Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.ForUsers _ ->
+                {}
             case Action.ReadSettings() -> member.waiting = List.of();
         }
     }

@@ -13,7 +13,8 @@ import pgreplica.raft.Input;
 class SmallClusterTest {
     private static final NodeId N1 = new NodeId("n1");
 
-    @Test void threeNodesFoundWithTheDataOfTheFirstAndTheOthersClone() {
+    @Test
+    void threeNodesFoundWithTheDataOfTheFirstAndTheOthersClone() {
         var cluster = new SmallCluster(3);
         cluster.run(6000);
 
@@ -24,7 +25,8 @@ class SmallClusterTest {
         }
     }
 
-    @Test void aKilledPrimaryIsReplacedAndComesBackAsAStandby() {
+    @Test
+    void aKilledPrimaryIsReplacedAndComesBackAsAStandby() {
         var cluster = new SmallCluster(3);
         cluster.run(6000);
         cluster.members.get(N1).end = new Lsn(0x2000000);
@@ -44,7 +46,8 @@ class SmallClusterTest {
     }
 
     /** A late word of its former life made the leader take it for another while it was a learner. */
-    @Test void aNodeWithoutAPlaceIsAdmittedAlsoIfItHasTheLog() {
+    @Test
+    void aNodeWithoutAPlaceIsAdmittedAlsoIfItHasTheLog() {
         var cluster = new SmallCluster(3);
         cluster.run(6000);
         var n3 = cluster.member("n3").state.raft().self();
@@ -57,12 +60,15 @@ class SmallClusterTest {
     }
 
     /** Rule A9: a backup put back into the same directory has the right identity and the wrong WAL. */
-    @Test void dataOlderThanWhatItReportedIsNotTrusted() {
-        assertThat(voidReasonOfDataThatEndsAt(0x2000000, Observation.Flags.NONE)).contains("0/5000000 that it reported earlier");
+    @Test
+    void dataOlderThanWhatItReportedIsNotTrusted() {
+        assertThat(voidReasonOfDataThatEndsAt(0x2000000, Observation.Flags.NONE))
+                .contains("0/5000000 that it reported earlier");
     }
 
     /** Without a backup_label so little may be a record that a primary had flushed in part. */
-    @Test void aRestoredBackupIsNotTrustedHoweverLittleItLacks() {
+    @Test
+    void aRestoredBackupIsNotTrustedHoweverLittleItLacks() {
         assertThat(voidReasonOfDataThatEndsAt(0x4ffff00, Observation.Flags.NONE)).isEmpty();
         var restored = new Observation.Flags(true, false, false, false, false, false);
         assertThat(voidReasonOfDataThatEndsAt(0x4ffff00, restored)).contains("0/5000000 that it reported earlier");

@@ -21,7 +21,8 @@ class StatusTest {
     }
 
     private String shown(String node, String column) {
-        var page = cluster.last(node, Action.Publish.class, publish -> publish.page() == Action.Page.MOVING).orElseThrow();
+        var page = cluster.last(node, Action.Publish.class, publish -> publish.page() == Action.Page.MOVING)
+                .orElseThrow();
         var table = page.tables().getFirst();
         assertThat(table.name()).isEqualTo("status");
         return table.rows().getFirst().get(table.columns().indexOf(column));
@@ -39,7 +40,8 @@ class StatusTest {
         cluster.give(name, cluster.member(name).look());
     }
 
-    @Test void aPrimaryShowsThatItServes() {
+    @Test
+    void aPrimaryShowsThatItServes() {
         cluster.run(3000);
         assertThat(shown("n1", "role")).isEqualTo("primary");
         assertThat(shown("n1", "raft_role")).isEqualTo("leader");
@@ -56,7 +58,8 @@ class StatusTest {
         assertThat(shown("n1", "sync_state")).isEmpty();
     }
 
-    @Test void aStandbyShowsWhomItFollows() {
+    @Test
+    void aStandbyShowsWhomItFollows() {
         cluster.run(3000);
         assertThat(shown("n2", "role")).isEqualTo("standby");
         assertThat(shown("n2", "raft_role")).isEqualTo("follower");
@@ -68,7 +71,8 @@ class StatusTest {
         assertThat(shown("n2", "reason")).isEmpty();
     }
 
-    @Test void everyPhaseHasAWordAndARole() {
+    @Test
+    void everyPhaseHasAWordAndARole() {
         var words = Map.of(Phase.DOWN, "down", Phase.STARTING, "starting", Phase.STOPPING, "stopping",
                 Phase.CRASH_RECOVERY, "crash recovery");
         var roles = Map.of(Phase.DOWN, "down", Phase.STARTING, "standby", Phase.STOPPING, "down",
@@ -87,7 +91,8 @@ class StatusTest {
         });
     }
 
-    @Test void aStandbyThatDoesNotStreamIsConnectingOrWaits() {
+    @Test
+    void aStandbyThatDoesNotStreamIsConnectingOrWaits() {
         var n2 = cluster.member("n2");
         n2.upstream = Optional.empty();
         look("n2");
@@ -102,7 +107,8 @@ class StatusTest {
         assertThat(OwnStatus.reason(turn("n1"))).startsWith("this node is not the primary");
     }
 
-    @Test void whatIsWrongWithTheDataIsSaid() {
+    @Test
+    void whatIsWrongWithTheDataIsSaid() {
         var n2 = cluster.member("n2");
         var flags = Map.of(
                 "a rewind or clone is not complete", new Flags(false, false, false, true, false, false),
@@ -126,19 +132,23 @@ class StatusTest {
     }
 
     /** P8: it is told what to do, and nothing is done to it. */
-    @Test void aStrangersDataIsLeftAlone() {
+    @Test
+    void aStrangersDataIsLeftAlone() {
         cluster.member("n2").identity = new DataIdentity("another", 5);
         cluster.member("n2").upstream = Optional.empty();
         cluster.run(2000);
-        assertThat(OwnStatus.reason(turn("n2"))).startsWith("it holds data of another cluster with the same system identifier; "
-                + "point it at its own cluster");
+        assertThat(OwnStatus.reason(turn("n2")))
+                .startsWith("it holds data of another cluster with the same system identifier; "
+                        + "point it at its own cluster");
         cluster.member("n2").systemIdentifier = 5;
         cluster.run(2000);
-        assertThat(OwnStatus.reason(turn("n2"))).startsWith("it holds data of system identifier 5, this cluster's is 7000; ");
+        assertThat(OwnStatus.reason(turn("n2")))
+                .startsWith("it holds data of system identifier 5, this cluster's is 7000; ");
         assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
     }
 
-    @Test void aNodeThatIsNotHeardIsUnreachable() {
+    @Test
+    void aNodeThatIsNotHeardIsUnreachable() {
         cluster.kill("n3");
         cluster.run(3000);
         assertThat(member("n1", "n3")).containsEntry("state", "unreachable").containsEntry("voter", "true")
@@ -153,14 +163,16 @@ class StatusTest {
                 .containsEntry("role", "").containsEntry("address", "127.0.0.1:5433");
     }
 
-    @Test void aStandbyThatLagsShowsByHowMuch() {
+    @Test
+    void aStandbyThatLagsShowsByHowMuch() {
         cluster.member("n2").stalled = true;
         cluster.member("n1").end = new Lsn(0x1000800);
         cluster.run(600);
         assertThat(member("n1", "n2")).containsEntry("lag_bytes", "2048").containsEntry("received_lsn", "0/1000000");
     }
 
-    @Test void nobodyIsPrimaryWhenItIsNotHeard() {
+    @Test
+    void nobodyIsPrimaryWhenItIsNotHeard() {
         assertThat(Primary.name(turn("n2"))).isEqualTo("n1");
         cluster.kill("n1");
         cluster.run(5);
@@ -169,7 +181,8 @@ class StatusTest {
         assertThat(Primary.end(turn("n1"))).isEqualTo(new Lsn(0x1000000));
     }
 
-    @Test void whoBelongsToNoClusterSaysSo() {
+    @Test
+    void whoBelongsToNoClusterSaysSo() {
         var young = new SmallCluster(3);
         young.member("n2").up = false;
         young.run(1500);
@@ -182,10 +195,12 @@ class StatusTest {
         assertThat(n3.cluster.latest()).isEmpty();
         assertThat(n3.observed.timeline()).isEqualTo(new Timeline(1));
         assertThat(young.last("n3", Action.Publish.class, publish -> publish.page() == Action.Page.MOVING).orElseThrow()
-                .tables().getFirst().rows().getFirst()).contains("none").containsAll(List.of("n3", "standby", "waiting"));
+                .tables().getFirst().rows().getFirst()).contains("none")
+                .containsAll(List.of("n3", "standby", "waiting"));
     }
 
-    @Test void whatIsUnderWayHasAWord() {
+    @Test
+    void whatIsUnderWayHasAWord() {
         var turn = turn("n2");
         turn.operation = PendingOperation.restart(Event.Work.REWIND, cluster.now);
         assertThat(OwnStatus.state(turn)).isEqualTo("rewinding");
@@ -197,7 +212,8 @@ class StatusTest {
         assertThat(OwnStatus.state(turn)).isEqualTo("promoting");
     }
 
-    @Test void aWitnessIsOneAndLacksNothing() {
+    @Test
+    void aWitnessIsOneAndLacksNothing() {
         var turn = turn("n2");
         turn.settings = SmallCluster.asWitness(turn.settings);
         cluster.member("n2").upstream = Optional.empty();
@@ -207,7 +223,8 @@ class StatusTest {
     }
 
     /** Others judge and route by what it says of itself, so they hear of a change before the next regular word. */
-    @Test void aChangeIsToldAtOnce() {
+    @Test
+    void aChangeIsToldAtOnce() {
         assertThat(OwnStatus.status(turn("n2")).address()).isEqualTo("127.0.0.1:5432");
         cluster.run(1000);
         changes(() -> cluster.member("n2").upstream = Optional.empty());
@@ -224,10 +241,12 @@ class StatusTest {
         cluster.done.clear();
         what.run();
         cluster.run(5);
-        return cluster.last("n2", Action.Send.class, sent -> sent.envelope().message() instanceof PeerMessage.Status).isPresent();
+        return cluster.last("n2", Action.Send.class, sent -> sent.envelope().message() instanceof PeerMessage.Status)
+                .isPresent();
     }
 
-    @Test void whatWasNotLookedAtIsNotTrusted() {
+    @Test
+    void whatWasNotLookedAtIsNotTrusted() {
         var turn = turn("n2");
         turn.seen = false;
         assertThat(OwnData.report(turn).voidReason()).isEqualTo("Postgres was not looked at yet");

@@ -30,7 +30,8 @@ class StepTest {
     }
 
     /** A11: a number that was told and then forgotten would be two voters. */
-    @Test void aNewVotersNumberIsOnDiskBeforeItIsTold() {
+    @Test
+    void aNewVotersNumberIsOnDiskBeforeItIsTold() {
         assertThat(ballots(start(Optional.empty(), 1))).hasSize(1);
         assertThat(start(Optional.empty(), 1).actions().getFirst()).isInstanceOf(Action.PersistBallot.class);
         var known = cluster.member("n1").state.raft().self();
@@ -38,20 +39,23 @@ class StepTest {
         assertThat(start(Optional.of(known), 1).state().raft().self()).isEqualTo(known);
     }
 
-    @Test void numbersAreNotNegative() {
+    @Test
+    void numbersAreNotNegative() {
         for (int seed = 1; seed <= 50; seed++) {
             assertThat(start(Optional.empty(), seed).state().raft().self().number()).isPositive();
         }
     }
 
     /** Every event carries the time: a node that is never told that time passes stands all the same. */
-    @Test void anyEventBringsWhatIsOverdue() {
+    @Test
+    void anyEventBringsWhatIsOverdue() {
         var look = cluster.member("n2").look();
         cluster.give("n2", look);
         assertThat(cluster.member("n2").state.raft().leader()).isPresent();
         cluster.now += 5000;
         cluster.done.clear();
         cluster.give("n2", look);
-        assertThat(cluster.last("n2", Action.Send.class, sent -> sent.toString().contains("PreVoteRequest"))).isPresent();
+        assertThat(cluster.last("n2", Action.Send.class, sent -> sent.toString().contains("PreVoteRequest")))
+                .isPresent();
     }
 }

@@ -279,7 +279,8 @@ class ElectionTest {
     void refusalsMeanASplitVoteAndAnotherRoundSoon() {
         var voter = Voter.started(3).pass(1300).hear(2, new Message.PreVoteReply(TWO, true));
         voter.hear(2, new Message.VoteReply(TWO, false, 0, Optional.empty()));
-        assertThat(voter.state.nextDeadlineMillis() - voter.now).as("node 3 may be sealing itself").isBetween(200L, 299L);
+        assertThat(voter.state.nextDeadlineMillis() - voter.now).as("node 3 may be sealing itself").isBetween(200L,
+                299L);
         voter.hear(3, new Message.VoteReply(TWO, false, 0, Optional.empty()));
         assertThat(voter.state.nextDeadlineMillis() - voter.now).as("it is lost").isBetween(0L, 99L);
     }
@@ -287,7 +288,8 @@ class ElectionTest {
     @Test
     void aVoterThatIsGoneIsNotWaitedForAfterARefusal() {
         var voter = Voter.started(3).feed(new Input.ProcessGone(Sample.voter(3).node())).pass(1300);
-        voter.hear(2, new Message.PreVoteReply(TWO, true)).hear(2, new Message.VoteReply(TWO, false, 0, Optional.empty()));
+        voter.hear(2, new Message.PreVoteReply(TWO, true)).hear(2,
+                new Message.VoteReply(TWO, false, 0, Optional.empty()));
         assertThat(voter.state.nextDeadlineMillis() - voter.now).isBetween(0L, 99L);
     }
 
@@ -311,7 +313,8 @@ class ElectionTest {
     @Test
     void ofTwoThatAskAtOnceOneGoesFirst() {
         assertThat(thirdBeside(1, Sample.FOUNDING).state.role()).isInstanceOf(Role.PreCandidate.class);
-        assertThat(thirdBeside(4, Sample.at(1, 2)).state.role()).as("a longer log").isInstanceOf(Role.PreCandidate.class);
+        assertThat(thirdBeside(4, Sample.at(1, 2)).state.role()).as("a longer log")
+                .isInstanceOf(Role.PreCandidate.class);
         assertThat(thirdBeside(4, Sample.FOUNDING).state.role()).isInstanceOf(Role.Candidate.class);
         assertThat(thirdBeside(1, Sample.at(1, 0)).state.role()).as("it cannot win").isInstanceOf(Role.Candidate.class);
     }

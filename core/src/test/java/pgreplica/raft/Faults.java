@@ -95,8 +95,8 @@ final class Faults {
     }
 
     /**
-     * One node asks for votes for a while; then the leader is cut off, and those who kept to it start again. Nobody writes
-     * meanwhile, or the one that asks would have missed too much to be elected.
+     * One node asks for votes for a while; then the leader is cut off, and those who kept to it start again. Nobody
+     * writes meanwhile, or the one that asks would have missed too much to be elected.
      */
     private void restartLoyalVoters(Host leader) {
         var asking = anyHost();

@@ -6,8 +6,8 @@ import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 
 /**
- * One simulated machine: a clock of its own, a disk, perhaps a running voter, and the deadline in shared memory
- * that its backends look at. Only the disk survives a crash; the deadline survives that of the voter alone.
+ * One simulated machine: a clock of its own, a disk, perhaps a running voter, and the deadline in shared memory that
+ * its backends look at. Only the disk survives a crash; the deadline survives that of the voter alone.
  */
 final class Host {
     final NodeId node;
@@ -57,7 +57,8 @@ final class Host {
         return raft != null && raft.isLeader();
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return node.name();
     }
 }

@@ -66,7 +66,8 @@ class LeaseTest {
     @Test
     void aPromiseIsAsLongAsTheLeadersLeaseNeeds() {
         var voter = followingALongLease();
-        assertThat(voter.state.deadlineMillis()).as("nor does it campaign itself").isGreaterThanOrEqualTo(voter.now + LONG_PROMISE);
+        assertThat(voter.state.deadlineMillis()).as("nor does it campaign itself")
+                .isGreaterThanOrEqualTo(voter.now + LONG_PROMISE);
         assertThat(promisedWhenVotingFor(voter, 3, wants(3, null))).isEqualTo(LONG_PROMISE);
     }
 
@@ -76,14 +77,18 @@ class LeaseTest {
         var voter = followingALongLease();
         var ballot = Sample.ballot(TWO, Optional.empty()).promising(LONG_PROMISE);
         assertThat(voter.notSent()).contains(new Output.PersistBallot(ballot));
-        assertThat(voter.hear(2, new Message.AppendRequest(TWO, Sample.at(2, 2), List.of(), 2, 78, LONG_PROMISE)).notSent())
+        assertThat(voter.hear(2, new Message.AppendRequest(TWO, Sample.at(2, 2), List.of(), 2, 78, LONG_PROMISE))
+                .notSent())
                 .as("written once").isEmpty();
 
         var restarted = Raft.start(Sample.voter(1), ballot, voter.state.log(), Sample.SETTINGS, voter.now, 7);
         assertThat(promisedWhenVotingFor(new Voter(restarted), 3, wants(3, null))).isGreaterThan(LONG_PROMISE - 1000);
     }
 
-    /** It hears such a leader less often than by its own setting, and would let whoever is cut off from it take over (P14). */
+    /**
+     * It hears such a leader less often than by its own setting, and would let whoever is cut off from it take over
+     * (P14).
+     */
     @Test
     void whoHasPromisedToALeaderStaysLoyalAsLong() {
         var voter = followingALongLease();
@@ -109,7 +114,8 @@ class LeaseTest {
     @Test
     void aLeaderForgetsALongPromiseToo() {
         var voter = followingALongLease().hear(2, new Message.TimeoutNow(TWO, Optional.empty()));
-        voter.feed(new Input.GrantReady(THREE, Optional.empty())).hear(3, new Message.VoteReply(THREE, true, 0, Optional.empty()));
+        voter.feed(new Input.GrantReady(THREE, Optional.empty())).hear(3,
+                new Message.VoteReply(THREE, true, 0, Optional.empty()));
         for (long passed = 0; passed < LONG_PROMISE - 100; passed += 100) voter.answer(3).pass(100);
         assertThat(voter.state.ballot().promisedMillis()).as("it still runs").isEqualTo(LONG_PROMISE);
         voter.answer(3).pass(100);

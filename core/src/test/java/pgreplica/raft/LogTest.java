@@ -41,7 +41,8 @@ class LogTest {
     @Test
     void theMembersAreTheNewestThatItNames() {
         assertThat(FOUNDED.configurationIndex()).isEqualTo(1);
-        var changed = FOUNDED.append(Voter.command(1, 2)).append(Voter.entry(1, 3, new Payload.Configure(Sample.voters(2))))
+        var changed = FOUNDED.append(Voter.command(1, 2))
+                .append(Voter.entry(1, 3, new Payload.Configure(Sample.voters(2))))
                 .append(Voter.command(1, 4));
         assertThat(changed.configurationIndex()).isEqualTo(3);
         assertThat(changed.configuration()).isEqualTo(Sample.voters(2));

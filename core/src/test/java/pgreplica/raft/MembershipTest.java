@@ -73,7 +73,8 @@ class MembershipTest {
     void nobodyLeavesBeforeMostOfThoseWhoStayHaveTheLog() {
         var voter = Voter.leading(3).feed(new Input.Propose(new Sample.Cmd(1)));
         voter.answer(3);
-        assertThat(voter.state.configurationRefusal(Sample.voters(2))).contains("too few of those who stay have the log");
+        assertThat(voter.state.configurationRefusal(Sample.voters(2)))
+                .contains("too few of those who stay have the log");
         assertThat(voter.state.configurationRefusal(three().without(Sample.voter(2)))).isEmpty();
         voter.answer(2);
         assertThat(voter.state.configurationRefusal(Sample.voters(2))).isEmpty();

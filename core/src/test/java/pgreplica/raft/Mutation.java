@@ -16,14 +16,16 @@ enum Mutation {
 
     /** A4. */
     PROMISES_FORGOTTEN_AT_RESTART("P2") {
-        @Override RaftState started(RaftState state) {
+        @Override
+        RaftState started(RaftState state) {
             return state.withPromises(Promises.toEveryoneUntil(0));
         }
     },
 
     /** A5: a promise to the leader of today replaces the one to yesterday's. */
     NEWEST_PROMISE_ONLY("P2") {
-        @Override RaftState afterStep(RaftState before, RaftState after) {
+        @Override
+        RaftState afterStep(RaftState before, RaftState after) {
             var newest = new TreeMap<NodeId, Promise>();
             for (var made : after.promises().byNode().entrySet()) {
                 boolean grew = !made.getValue().equals(before.promises().byNode().get(made.getKey()));
@@ -36,7 +38,8 @@ enum Mutation {
 
     /** A5: the voter promised to let the old leader be for less long than that leader's lease. */
     PROMISE_SHORTER_THAN_LEASE("P2") {
-        @Override RaftState beforeGrant(RaftState state) {
+        @Override
+        RaftState beforeGrant(RaftState state) {
             var shorter = new TreeMap<NodeId, Promise>();
             for (var made : state.promises().byNode().entrySet()) {
                 shorter.put(made.getKey(), new Promise(made.getValue().untilMillis() - 400, made.getValue().term()));
@@ -47,7 +50,8 @@ enum Mutation {
 
     /** A5: a candidate asks the others what they promised, and not itself. */
     OWN_PROMISE_LEFT_OUT("P2") {
-        @Override RaftState beforeGrant(RaftState state) {
+        @Override
+        RaftState beforeGrant(RaftState state) {
             boolean own = state.ballot().votedFor().equals(Optional.of(state.self()));
             return own ? state.withPromises(Promises.toEveryoneUntil(0)) : state;
         }
@@ -55,7 +59,8 @@ enum Mutation {
 
     /** A6. */
     RELEASE_TAKEN_BACK("P2") {
-        @Override RaftState afterStep(RaftState before, RaftState after) {
+        @Override
+        RaftState afterStep(RaftState before, RaftState after) {
             if (!(after.role() instanceof Role.Leader leader) || !leader.released()) return after;
             return after.withRole(new Role.Leader(leader.progress(), leader.grants(), leader.sinceMillis(),
                     leader.firstIndex(), 0, leader.othersLeaseOverAtMillis(), false, Optional.empty()));
@@ -64,21 +69,24 @@ enum Mutation {
 
     /** P9: the ballot gets to the disk some time after it was acted on. */
     BALLOT_PERSISTED_AFTER_SENDING("P1", 300) {
-        @Override boolean ballotIsLate() {
+        @Override
+        boolean ballotIsLate() {
             return true;
         }
     },
 
     /** P9: entries get to the disk some time after they were acted on. */
     ENTRIES_PERSISTED_AFTER_SENDING("P1") {
-        @Override boolean entriesAreLate() {
+        @Override
+        boolean entriesAreLate() {
             return true;
         }
     },
 
     /** Elections are won with one vote less: the missing one is made up. */
     VOTES_OFF_BY_ONE("P1") {
-        @Override List<Input> forged(RaftState state, long nowMillis) {
+        @Override
+        List<Input> forged(RaftState state, long nowMillis) {
             if (!(state.role() instanceof Role.Candidate asking)) return List.of();
             boolean oneShort = asking.votes().containsKey(state.self())
                     && asking.votes().size() == state.configuration().majority() - 1;
@@ -94,7 +102,8 @@ enum Mutation {
 
     /** Entries are committed, and leases renewed, with one answer less: the missing one is made up. */
     ANSWERS_OFF_BY_ONE("P1") {
-        @Override List<Input> forged(RaftState state, long nowMillis) {
+        @Override
+        List<Input> forged(RaftState state, long nowMillis) {
             if (!(state.role() instanceof Role.Leader leader)) return List.of();
             for (Map.Entry<VoterId, Progress> peer : leader.progress().entrySet()) {
                 if (!state.configuration().voters().contains(peer.getKey())) continue;

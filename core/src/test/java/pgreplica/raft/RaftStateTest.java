@@ -40,7 +40,8 @@ class RaftStateTest {
     @Test
     void theTermIsNotOlderThanTheLog() {
         var state = Voter.following(3).state;
-        impossible(() -> state.withBallot(Sample.ballot(new Term(1), Optional.empty()), state.role()), "no entry is newer");
+        impossible(() -> state.withBallot(Sample.ballot(new Term(1), Optional.empty()), state.role()),
+                "no entry is newer");
     }
 
     @Test

@@ -61,7 +61,8 @@ final class Sample {
         return new Ballot(term, votedFor, SETTINGS.promiseMillis());
     }
 
-    static Message.AppendRequest append(Term term, LogPosition previous, List<Entry> entries, long commitIndex, long sentAt) {
+    static Message.AppendRequest append(Term term, LogPosition previous, List<Entry> entries, long commitIndex,
+            long sentAt) {
         return new Message.AppendRequest(term, previous, entries, commitIndex, sentAt, SETTINGS.promiseMillis());
     }
 

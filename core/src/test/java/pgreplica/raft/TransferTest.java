@@ -95,7 +95,8 @@ class TransferTest {
     void theTargetPreparesItsOwnVoteWhenTheOthersHaveVoted() {
         var voter = toldToTakeOver();
         voter.hear(3, new Message.VoteReply(THREE, true, 0, Optional.empty()));
-        assertThat(voter.outputs).as("the former leader may still send WAL").doesNotContain(new Output.PrepareGrant(THREE));
+        assertThat(voter.outputs).as("the former leader may still send WAL")
+                .doesNotContain(new Output.PrepareGrant(THREE));
         voter.hear(2, new Message.VoteReply(THREE, true, 0, Optional.empty()));
         assertThat(voter.outputs).contains(new Output.PrepareGrant(THREE));
     }
@@ -109,7 +110,8 @@ class TransferTest {
     }
 
     private static Voter toldToTakeOver() {
-        var voter = Voter.following(3).hear(2, new Message.TimeoutNow(TWO, Optional.of(new Release(Sample.voter(2), TWO))));
+        var voter = Voter.following(3).hear(2,
+                new Message.TimeoutNow(TWO, Optional.of(new Release(Sample.voter(2), TWO))));
         assertThat(voter.outputs).doesNotContain(new Output.PrepareGrant(THREE));
         return voter;
     }

@@ -14,8 +14,8 @@ import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 
 /**
- * A group of voters with a network, clocks that drift, disks and operators, all from one seed. Voters run the
- * shipped code; their hosts carry out what it asks for, and may die between any two outputs of a step.
+ * A group of voters with a network, clocks that drift, disks and operators, all from one seed. Voters run the shipped
+ * code; their hosts carry out what it asks for, and may die between any two outputs of a step.
  */
 final class World {
     private record Event(long atMicros, long number, Runnable what) {}
@@ -23,8 +23,8 @@ final class World {
     final TreeMap<NodeId, Host> hosts = new TreeMap<>();
     final Promisekeeper keeper = new Promisekeeper();
     final Set<List<NodeId>> blocked = new HashSet<>();
-    private final PriorityQueue<Event> agenda =
-            new PriorityQueue<>(Comparator.comparingLong(Event::atMicros).thenComparingLong(Event::number));
+    private final PriorityQueue<Event> agenda = new PriorityQueue<>(
+            Comparator.comparingLong(Event::atMicros).thenComparingLong(Event::number));
     private final Mutation mutation;
     private final Random network;
     private final Random disk;
@@ -196,13 +196,13 @@ final class World {
                     write(host, mutation.ballotIsLate(), () -> host.diskBallot = ballot);
             case Output.PersistEntries(var entries) ->
                     write(host, mutation.entriesAreLate(), () -> {
-                        var log = host.diskLog;
-                        long first = entries.get(0).index();
-                        if (log.has(first)) log = log.truncatedBefore(first);
-                        for (var entry : entries) log = log.append(entry);
-                        host.diskLog = log;
-                        keeper.stored(log);
-                    });
+                    var log = host.diskLog;
+                    long first = entries.get(0).index();
+                    if (log.has(first)) log = log.truncatedBefore(first);
+                    for (var entry : entries) log = log.append(entry);
+                    host.diskLog = log;
+                    keeper.stored(log);
+                });
             case Output.PersistLog(var log) -> write(host, false, () -> host.diskLog = log);
             case Output.Send(var to, var message) -> send(host, to, message);
             case Output.PrepareGrant(var term) -> {

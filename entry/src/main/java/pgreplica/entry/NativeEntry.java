@@ -8,8 +8,8 @@ import pgreplica.codec.Malformed;
 import pgreplica.codec.Session;
 
 /**
- * Where the host calls in: bytes in, bytes out. The core never calls back, and no exception leaves.
- * The C file node/core.c wraps these functions into those the host sees.
+ * Where the host calls in: bytes in, bytes out. The core never calls back, and no exception leaves. The C file
+ * node/core.c wraps these functions into those the host sees.
  */
 public final class NativeEntry {
     static final int REPLY_TOO_LARGE = -1;
@@ -72,8 +72,8 @@ public final class NativeEntry {
     }
 
     /**
-     * Collects garbage. Only called between two steps, when the state is all that matters: so the
-     * state's encoding tells whether the collector has damaged anything that will ever be read.
+     * Collects garbage. Only called between two steps, when the state is all that matters: so the state's encoding
+     * tells whether the collector has damaged anything that will ever be read.
      */
     @Export(name = "pgr_java_collect")
     static int collect() {
@@ -81,9 +81,10 @@ public final class NativeEntry {
             var before = SESSION.state();
             System.gc();
             var after = SESSION.state();
-            return Arrays.equals(before, after) ? 0 : failed(STATE_CHANGED,
-                    new IllegalStateException("a collection changed the state: " + before.length
-                            + " bytes before, " + after.length + " after"));
+            return Arrays.equals(before, after) ? 0
+                    : failed(STATE_CHANGED,
+                            new IllegalStateException("a collection changed the state: " + before.length
+                                    + " bytes before, " + after.length + " after"));
         } catch (Throwable broken) {
             return failed(INVARIANT_BROKEN, broken);
         }

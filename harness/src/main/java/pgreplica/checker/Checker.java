@@ -89,7 +89,8 @@ public final class Checker {
     private void contents(Contents contents) {
         var seen = new HashSet<Long>();
         for (var row : contents.rows()) {
-            if (!seen.add((long) row.list() << 32 | row.id())) broken(Rule.ONCE, "twice on " + contents.node() + ": " + row);
+            if (!seen.add((long) row.list() << 32 | row.id()))
+                broken(Rule.ONCE, "twice on " + contents.node() + ": " + row);
             var attempt = attempts.getOrDefault(row.list(), Map.of()).get(row.id());
             if (attempt == null) broken(Rule.NOTHING_INVENTED, "on " + contents.node() + ": " + row);
             else if (attempt.outcome() == Append.Outcome.REFUSED) {
@@ -103,10 +104,10 @@ public final class Checker {
         var expected = new HashSet<>(first.rows());
         for (var other : nodes.subList(1, nodes.size())) {
             var actual = new HashSet<>(other.rows());
-            expected.stream().filter(row -> !actual.contains(row)).forEach(row ->
-                    broken(Rule.NODES_AGREE, "on " + first.node() + " and not on " + other.node() + ": " + row));
-            actual.stream().filter(row -> !expected.contains(row)).forEach(row ->
-                    broken(Rule.NODES_AGREE, "on " + other.node() + " and not on " + first.node() + ": " + row));
+            expected.stream().filter(row -> !actual.contains(row)).forEach(
+                    row -> broken(Rule.NODES_AGREE, "on " + first.node() + " and not on " + other.node() + ": " + row));
+            actual.stream().filter(row -> !expected.contains(row)).forEach(
+                    row -> broken(Rule.NODES_AGREE, "on " + other.node() + " and not on " + first.node() + ": " + row));
         }
     }
 
@@ -137,7 +138,8 @@ public final class Checker {
 
     private BitSet mayReturn(int list) {
         var ids = new BitSet();
-        attempts.getOrDefault(list, Map.of()).values().stream().filter(this::mayReturn).forEach(append -> ids.set(append.id()));
+        attempts.getOrDefault(list, Map.of()).values().stream().filter(this::mayReturn)
+                .forEach(append -> ids.set(append.id()));
         return ids;
     }
 
@@ -183,7 +185,8 @@ public final class Checker {
                     missed.and(held.getOrDefault(list, NOTHING));
                     missed.andNot(mayReturn(list));
                 }
-                if (!missed.isEmpty()) broken(Rule.READS_GO_FORWARD, seenBy(read, list) + " missed " + Ids.text(missed));
+                if (!missed.isEmpty())
+                    broken(Rule.READS_GO_FORWARD, seenBy(read, list) + " missed " + Ids.text(missed));
             });
         }
     }
@@ -219,7 +222,8 @@ public final class Checker {
     private void own(Map<Integer, String> owners, int timeline, String node) {
         if (timeline == 0) return;
         var owner = owners.putIfAbsent(timeline, node);
-        if (owner != null && !owner.equals(node)) broken(Rule.ONE_OWNER, "timeline " + timeline + " of " + owner + " and " + node);
+        if (owner != null && !owner.equals(node))
+            broken(Rule.ONE_OWNER, "timeline " + timeline + " of " + owner + " and " + node);
     }
 
     /**

@@ -22,8 +22,9 @@ public record Contents(String node, List<Row> rows) {
     }
 
     public void write(Path file) throws IOException {
-        Files.write(file, rows.stream().map(row -> String.join(" ", String.valueOf(row.list()), String.valueOf(row.id()),
-                String.valueOf(row.after()), row.node(), String.valueOf(row.timeline()))).toList());
+        Files.write(file,
+                rows.stream().map(row -> String.join(" ", String.valueOf(row.list()), String.valueOf(row.id()),
+                        String.valueOf(row.after()), row.node(), String.valueOf(row.timeline()))).toList());
     }
 
     public static Contents read(String node, Path file) throws IOException {

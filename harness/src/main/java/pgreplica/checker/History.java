@@ -64,7 +64,8 @@ public final class History implements AutoCloseable {
         }
     }
 
-    @Override public synchronized void close() throws IOException {
+    @Override
+    public synchronized void close() throws IOException {
         if (file != null) file.close();
     }
 }

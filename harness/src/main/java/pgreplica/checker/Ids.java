@@ -9,7 +9,7 @@ public final class Ids {
 
     public static String text(BitSet ids) {
         var ranges = new StringJoiner(",");
-        for (int first = ids.nextSetBit(0); first >= 0; ) {
+        for (int first = ids.nextSetBit(0); first >= 0;) {
             int end = ids.nextClearBit(first);
             ranges.add(end == first + 1 ? String.valueOf(first) : first + "-" + (end - 1));
             first = ids.nextSetBit(end);

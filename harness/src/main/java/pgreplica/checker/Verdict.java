@@ -8,7 +8,8 @@ import java.util.TreeMap;
 public record Verdict(List<Violation> violations, List<Append> lost) {
 
     public record Violation(Rule rule, String what) {
-        @Override public String toString() {
+        @Override
+        public String toString() {
             return rule + ": " + what;
         }
     }
@@ -28,7 +29,8 @@ public record Verdict(List<Violation> violations, List<Append> lost) {
         if (holds()) return "nothing is wrong";
         var text = new StringBuilder();
         counts().forEach((rule, count) -> {
-            text.append(rule).append(" (").append(rule.sentence()).append("): broken ").append(count).append(" times\n");
+            text.append(rule).append(" (").append(rule.sentence()).append("): broken ").append(count)
+                    .append(" times\n");
             violations.stream().filter(violation -> violation.rule() == rule).limit(5)
                     .forEach(violation -> text.append("    ").append(violation.what()).append('\n'));
         });

@@ -116,7 +116,8 @@ public record Blueprint(String name, Path home, String version, Network network,
             nodes.add(new NodeSpec((String) fields.get(0), number(fields.get(1)), (String) fields.get(2),
                     number(fields.get(3)), number(fields.get(4))));
         }
-        return new Blueprint((String) json.get("name"), Path.of((String) json.get("home")), (String) json.get("version"),
+        return new Blueprint((String) json.get("name"), Path.of((String) json.get("home")),
+                (String) json.get("version"),
                 network, options, settings,
                 new Passwords((String) secrets.get(0), (String) secrets.get(1), (String) secrets.get(2)), nodes);
     }

@@ -167,8 +167,9 @@ public final class Cluster implements AutoCloseable {
     }
 
     /**
-     * Cuts a node off from all other nodes; clients still reach it. A cut takes some commands, on a busy machine a while:
-     * returns System.nanoTime when nothing gets through any more, since that is when a lease is renewed for the last time.
+     * Cuts a node off from all other nodes; clients still reach it. A cut takes some commands, on a busy machine a
+     * while: returns System.nanoTime when nothing gets through any more, since that is when a lease is renewed for the
+     * last time.
      */
     public long isolate(Node node) {
         for (var other : others(node)) {
@@ -178,7 +179,9 @@ public final class Cluster implements AutoCloseable {
         return System.nanoTime();
     }
 
-    /** Cuts a node off from the clients, too: its host is gone. Returns System.nanoTime just before, as other faults do. */
+    /**
+     * Cuts a node off from the clients, too: its host is gone. Returns System.nanoTime just before, as other faults do.
+     */
     public long isolateCompletely(Node node) {
         long instant = System.nanoTime();
         blueprint.network().cut(node.spec().number(), 0);
@@ -241,7 +244,8 @@ public final class Cluster implements AutoCloseable {
     }
 
     /** A JVM that is told to end closes as well, perhaps at the same moment: one does it all, the other waits. */
-    @Override public synchronized void close() {
+    @Override
+    public synchronized void close() {
         if (closed) return;
         closed = true;
         writers.forEach(Writer::close);
@@ -267,7 +271,8 @@ public final class Cluster implements AutoCloseable {
                     var trace = Path.of(node.files().trace() + end);
                     if (!Files.isReadable(trace)) continue;
                     var directory = Files.createDirectories(Path.of(kept, blueprint.name()));
-                    Files.copy(trace, directory.resolve(node.name() + ".trace" + end), StandardCopyOption.REPLACE_EXISTING);
+                    Files.copy(trace, directory.resolve(node.name() + ".trace" + end),
+                            StandardCopyOption.REPLACE_EXISTING);
                 }
             }
         } catch (IOException failure) {

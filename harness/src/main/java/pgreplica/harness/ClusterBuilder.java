@@ -107,8 +107,8 @@ public final class ClusterBuilder {
     }
 
     /**
-     * Plain servers to compare with. They keep as much WAL as ours: who keeps less soon uses old segments again, where the other fills
-     * new ones with zeros until it has them all.
+     * Plain servers to compare with. They keep as much WAL as ours: who keeps less soon uses old segments again, where
+     * the other fills new ones with zeros until it has them all.
      */
     public ClusterBuilder plainForComparison() {
         return plain().set("wal_log_hints", "on").set("wal_keep_size", "512MB");
@@ -142,7 +142,8 @@ public final class ClusterBuilder {
         makeHome(place);
         Network network = namespaces ? Namespaces.choose(place) : new Loopback();
         var options = new Blueprint.Options(plain, checksums, fsync, configInside, superuser);
-        var blueprint = new Blueprint(name, place, version, network, options, settings, PASSWORDS, nodes(network, place));
+        var blueprint = new Blueprint(name, place, version, network, options, settings, PASSWORDS,
+                nodes(network, place));
         blueprint.write();
         var cluster = Cluster.own(blueprint);
         try {
@@ -181,7 +182,8 @@ public final class ClusterBuilder {
     private void provideExtension(Blueprint blueprint) {
         var installed = PgInstall.find(blueprint.version());
         var build = breakable ? ServerCopy.breakableFor(blueprint.version()) : ServerCopy.builtFor(blueprint.version());
-        if (breakable && build.isEmpty()) throw new HarnessException("there is no build/breakable: run ./dev cluster-tests");
+        if (breakable && build.isEmpty())
+            throw new HarnessException("there is no build/breakable: run ./dev cluster-tests");
         if (build.isPresent()) blueprint.serverCopy().create(installed, build.get());
         else installed.requireExtension();
     }
@@ -200,7 +202,8 @@ public final class ClusterBuilder {
     private static void makeHome(Path place) {
         try {
             if (Files.exists(place.resolve(Blueprint.FILE))) {
-                throw new HarnessException("there already is a cluster in " + place + ". Remove it with: ./dev cluster down");
+                throw new HarnessException(
+                        "there already is a cluster in " + place + ". Remove it with: ./dev cluster down");
             }
             Files.createDirectories(place);
         } catch (IOException failure) {

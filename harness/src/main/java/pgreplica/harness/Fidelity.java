@@ -23,12 +23,14 @@ public final class Fidelity {
             "tablespaces", "select (spcname, spcacl)::text from pg_tablespace");
 
     private static final Map<String, String> OF_A_DATABASE = Map.of(
-            "relations", "select (oid, relname, relkind, relpersistence, relowner, relacl, reloptions)::text from pg_class"
+            "relations",
+            "select (oid, relname, relkind, relpersistence, relowner, relacl, reloptions)::text from pg_class"
                     + " where relkind <> 't' and oid >= 16384",
             "indexes", "select (pg_get_indexdef(indexrelid), indisvalid)::text from pg_index where indexrelid >= 16384",
             "constraints", "select (conname, pg_get_constraintdef(oid))::text from pg_constraint where oid >= 16384",
             "functions", "select (oid, proname, prosrc, proacl)::text from pg_proc where oid >= 16384",
-            "schemas", "select (nspname, nspowner, nspacl)::text from pg_namespace where nspname !~ '^pg_(toast_)?temp_'",
+            "schemas",
+            "select (nspname, nspowner, nspacl)::text from pg_namespace where nspname !~ '^pg_(toast_)?temp_'",
             "extensions", "select (extname, extversion)::text from pg_extension",
             "large objects", "select (oid, lomowner, lomacl, md5(lo_get(oid)))::text from pg_largeobject_metadata",
             "types", "select (oid, typname, typowner, typacl)::text from pg_type where oid >= 16384",
@@ -52,7 +54,8 @@ public final class Fidelity {
         var differences = new ArrayList<String>();
         expected.forEach((what, fingerprint) -> {
             if (!fingerprint.equals(actual.get(what))) {
-                differences.add(what + ": " + primary + " has " + fingerprint + ", " + standby + " has " + actual.get(what));
+                differences.add(
+                        what + ": " + primary + " has " + fingerprint + ", " + standby + " has " + actual.get(what));
             }
         });
         actual.keySet().stream().filter(what -> !expected.containsKey(what))
@@ -81,10 +84,13 @@ public final class Fidelity {
     }
 
     /** All queries in one session: a session costs a server more than they do. */
-    private static void add(Map<String, String> all, String prefix, Node node, String database, Map<String, String> queries) {
+    private static void add(Map<String, String> all, String prefix, Node node, String database,
+            Map<String, String> queries) {
         var names = List.copyOf(queries.keySet());
-        var columns = names.stream().map(name -> "(select count(*) || ' rows ' || coalesce(md5(string_agg(line, chr(10) order by line"
-                + " collate \"C\")), '') from (" + queries.get(name) + ") as lines (line))").toList();
+        var columns = names.stream()
+                .map(name -> "(select count(*) || ' rows ' || coalesce(md5(string_agg(line, chr(10) order by line"
+                        + " collate \"C\")), '') from (" + queries.get(name) + ") as lines (line))")
+                .toList();
         var row = node.sql(database, "select " + String.join(", ", columns), QUERY_LIMIT).values().getFirst();
         for (int i = 0; i < names.size(); i++) all.put(prefix + names.get(i), row.get(i));
     }

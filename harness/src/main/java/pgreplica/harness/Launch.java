@@ -6,7 +6,7 @@ import java.util.function.UnaryOperator;
 /**
  * How an operator runs a server: what becomes of the plain command.
  *
- * @param inside as the server's own user
+ * @param inside  as the server's own user
  * @param outside as ourselves, around the change of user
  */
 public record Launch(UnaryOperator<List<String>> inside, UnaryOperator<List<String>> outside) {

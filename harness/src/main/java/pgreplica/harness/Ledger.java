@@ -29,7 +29,8 @@ public final class Ledger {
         }
         var missing = new ArrayList<Acknowledgement>();
         for (var acknowledgement : acknowledged) {
-            if (!present.contains(acknowledgement.connection() + "/" + acknowledgement.id())) missing.add(acknowledgement);
+            if (!present.contains(acknowledgement.connection() + "/" + acknowledgement.id()))
+                missing.add(acknowledgement);
         }
         return missing;
     }

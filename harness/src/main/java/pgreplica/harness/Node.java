@@ -79,7 +79,8 @@ public final class Node {
         var postmaster = postmasterEntry();
         if (postmaster.isPresent()) return postmaster.get().frozen() ? NodeStatus.Life.FROZEN : NodeStatus.Life.RUNNING;
         return ProcessTable.look().belongingTo(Optional.empty(), files.home()).isEmpty()
-                ? NodeStatus.Life.DOWN : NodeStatus.Life.ORPHANED;
+                ? NodeStatus.Life.DOWN
+                : NodeStatus.Life.ORPHANED;
     }
 
     private Optional<ProcessTable.Entry> postmasterEntry() {
@@ -225,7 +226,8 @@ public final class Node {
             var order = Files.writeString(files().data().resolve("core_breaks.new"), way);
             Files.move(order, files().data().resolve("core_breaks"), StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException failure) {
-            throw new HarnessException("cannot order " + name() + " to break its core: " + failure.getMessage(), failure);
+            throw new HarnessException("cannot order " + name() + " to break its core: " + failure.getMessage(),
+                    failure);
         }
         return instant;
     }
@@ -240,7 +242,8 @@ public final class Node {
     /** SIGSTOP to those whose title contains this text, such as "walsender". */
     public void freezeTitled(String title) {
         var pids = processesTitled(title);
-        if (pids.isEmpty()) throw new HarnessException(name() + " has no process titled \"" + title + "\": " + processes());
+        if (pids.isEmpty())
+            throw new HarnessException(name() + " has no process titled \"" + title + "\": " + processes());
         ProcessTable.signal("STOP", pids);
     }
 
@@ -279,13 +282,15 @@ public final class Node {
         if (life() != NodeStatus.Life.DOWN) throw new HarnessException(name() + " is running; stop it first");
     }
 
-    /** Writes the configuration anew, with changes to what the cluster has in common. Takes effect at the next start. */
+    /**
+     * Writes the configuration anew, with changes to what the cluster has in common. Takes effect at the next start.
+     */
     public void reconfigure(Map<String, String> changes) {
         try {
             new NodeSetup(blueprint, spec).configure();
             var text = new StringBuilder(Files.readString(files.config()));
-            changes.forEach((setting, value) ->
-                    text.append(setting).append(" = '").append(value.replace("'", "''")).append("'\n"));
+            changes.forEach((setting, value) -> text.append(setting).append(" = '").append(value.replace("'", "''"))
+                    .append("'\n"));
             Files.writeString(files.config(), text);
         } catch (IOException failure) {
             throw new HarnessException("cannot write " + files.config() + ": " + failure.getMessage(), failure);
@@ -395,7 +400,8 @@ public final class Node {
         return "== " + status() + "\n" + tail.indent(4);
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return name();
     }
 }

@@ -14,8 +14,8 @@ import pgreplica.harness.run.Account;
 /**
  * Makes a node's directories, its data directory and its configuration.
  *
- * <p>Only the first node is given roles and a database, by single-user mode and so before the extension ever ran; it
- * is the one with user data and founds the cluster. The others stay as initdb left them and clone themselves.
+ * <p>Only the first node is given roles and a database, by single-user mode and so before the extension ever ran; it is
+ * the one with user data and founds the cluster. The others stay as initdb left them and clone themselves.
  */
 final class NodeSetup {
     private final Blueprint blueprint;
@@ -50,8 +50,8 @@ final class NodeSetup {
     /** Writes postgresql.conf and pg_hba.conf anew. */
     void configure() {
         var text = new StringBuilder();
-        settings().forEach((name, value) ->
-                text.append(name).append(" = '").append(value.replace("'", "''")).append("'\n"));
+        settings().forEach(
+                (name, value) -> text.append(name).append(" = '").append(value.replace("'", "''")).append("'\n"));
         write(files.config(), text.toString(), "rw-------");
         write(files.hba(), hba(), "rw-------");
         account.own(files.config());
@@ -106,7 +106,8 @@ final class NodeSetup {
         var passwords = blueprint.passwords();
         var sql = new ArrayList<String>();
         sql.add("alter role " + blueprint.options().superuser() + " password '" + passwords.superuser() + "'");
-        sql.add("create role " + Blueprint.REPLICATION + " login replication password '" + passwords.replication() + "'");
+        sql.add("create role " + Blueprint.REPLICATION + " login replication password '" + passwords.replication()
+                + "'");
         for (var function : List.of("pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)",
                 "pg_read_binary_file(text)", "pg_read_binary_file(text, bigint, bigint, boolean)")) {
             sql.add("grant execute on function pg_catalog." + function + " to " + Blueprint.REPLICATION);

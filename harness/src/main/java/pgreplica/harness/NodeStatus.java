@@ -8,11 +8,17 @@ import java.util.Optional;
 public record NodeStatus(String name, Life life, Optional<Server> server, Optional<ReplicaStatus> extension,
         Optional<String> problem) {
 
-    /** FROZEN: its postmaster is stopped by a signal. ORPHANED: the postmaster is gone, others of its processes are not. */
-    public enum Life { DOWN, RUNNING, FROZEN, ORPHANED }
+    /**
+     * FROZEN: its postmaster is stopped by a signal. ORPHANED: the postmaster is gone, others of its processes are not.
+     */
+    public enum Life {
+        DOWN, RUNNING, FROZEN, ORPHANED
+    }
 
     /** FENCED: not in recovery, yet new sessions are told that it is read-only. SILENT: it runs and does not answer. */
-    public enum Role { PRIMARY, FENCED, STANDBY, SILENT, DOWN }
+    public enum Role {
+        PRIMARY, FENCED, STANDBY, SILENT, DOWN
+    }
 
     /** Facts asked over SQL. {@code streaming}: a WAL receiver is connected. */
     public record Server(boolean inRecovery, boolean readOnly, int timeline, long lsn, boolean streaming,
@@ -59,10 +65,12 @@ public record NodeStatus(String name, Life life, Optional<Server> server, Option
         return json;
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         var facts = server.map(known -> " timeline " + known.timeline() + " at " + known.lsnText()
                 + (known.inRecovery() ? known.streaming() ? " streaming" : " not streaming" : "")).orElse("");
-        return name + ": " + role().toString().toLowerCase() + " (processes " + life.toString().toLowerCase() + ")" + facts
+        return name + ": " + role().toString().toLowerCase() + " (processes " + life.toString().toLowerCase() + ")"
+                + facts
                 + extension.map(told -> "; " + told).orElse("") + problem.map(text -> " problem: " + text).orElse("");
     }
 }

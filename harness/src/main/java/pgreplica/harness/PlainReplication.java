@@ -19,12 +19,14 @@ public final class PlainReplication {
         var primary = cluster.nodes().getFirst();
         var others = cluster.others(primary);
         others.forEach(standby -> clone(primary, standby));
-        Await.condition("all standbys stream", LIMIT, () -> others.stream().allMatch(node -> node.status().isStreamingStandby()),
+        Await.condition("all standbys stream", LIMIT,
+                () -> others.stream().allMatch(node -> node.status().isStreamingStandby()),
                 cluster::describe);
         primary.sql("alter system set synchronous_standby_names = 'ANY " + standbys + " (*)'");
         primary.sql("select pg_reload_conf()");
         Await.condition("commits wait for standbys", LIMIT, () -> primary.sql(
-                "select count(*) from pg_stat_replication where sync_state = 'quorum'").single().equals("" + others.size()),
+                "select count(*) from pg_stat_replication where sync_state = 'quorum'").single()
+                .equals("" + others.size()),
                 cluster::describe);
     }
 
@@ -43,7 +45,8 @@ public final class PlainReplication {
     public static void follow(Node primary, Node standby) {
         // Over TCP and with a password, as between machines; a socket in the file system is faster.
         var connection = "host=" + primary.spec().host() + " port=" + primary.spec().port() + " user="
-                + Blueprint.REPLICATION + " passfile=" + standby.files().passfile() + " application_name=" + standby.name();
+                + Blueprint.REPLICATION + " passfile=" + standby.files().passfile() + " application_name="
+                + standby.name();
         try {
             var data = standby.files().data();
             Files.writeString(data.resolve("postgresql.auto.conf"), "primary_conninfo = '" + connection + "'\n",

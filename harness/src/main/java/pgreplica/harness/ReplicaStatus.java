@@ -22,8 +22,10 @@ public record ReplicaStatus(String role, String raftRole, long term, String lead
         return text.isEmpty() ? 0 : Long.parseLong(text);
     }
 
-    @Override public String toString() {
-        return raftRole + " of term " + term + (leader.isEmpty() ? ", no leader" : ", leader " + leader) + ", state " + state
+    @Override
+    public String toString() {
+        return raftRole + " of term " + term + (leader.isEmpty() ? ", no leader" : ", leader " + leader) + ", state "
+                + state
                 + (reason.isEmpty() ? "" : " (" + reason + ")")
                 + (fenced && !fenceReason.isEmpty() ? ", fenced: " + fenceReason : "");
     }

@@ -15,17 +15,20 @@ public final class Trees {
         if (!Files.exists(root)) return;
         try {
             Files.walkFileTree(root, new SimpleFileVisitor<>() {
-                @Override public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) throws IOException {
+                @Override
+                public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) throws IOException {
                     Files.deleteIfExists(file);
                     return FileVisitResult.CONTINUE;
                 }
 
-                @Override public FileVisitResult visitFileFailed(Path file, IOException failure) {
+                @Override
+                public FileVisitResult visitFileFailed(Path file, IOException failure) {
                     // A server that is just ending removes its own files meanwhile.
                     return FileVisitResult.CONTINUE;
                 }
 
-                @Override public FileVisitResult postVisitDirectory(Path directory, IOException failure) throws IOException {
+                @Override
+                public FileVisitResult postVisitDirectory(Path directory, IOException failure) throws IOException {
                     Files.deleteIfExists(directory);
                     return FileVisitResult.CONTINUE;
                 }

@@ -73,7 +73,8 @@ public final class Writer implements AutoCloseable {
     private Writer(Options options) throws IOException {
         this.options = options;
         this.file = options.file().isEmpty() ? Optional.empty()
-                : Optional.of(Files.newBufferedWriter(options.file().get(), StandardOpenOption.CREATE, StandardOpenOption.APPEND));
+                : Optional.of(Files.newBufferedWriter(options.file().get(), StandardOpenOption.CREATE,
+                        StandardOpenOption.APPEND));
     }
 
     static Writer start(Options options) {
@@ -137,7 +138,8 @@ public final class Writer implements AutoCloseable {
 
     public Writer awaitRows(int more) {
         int wanted = count() + more;
-        Await.condition(more + " more acknowledged rows", Cluster.PRIMARY_LIMIT, () -> count() >= wanted, this::describe);
+        Await.condition(more + " more acknowledged rows", Cluster.PRIMARY_LIMIT, () -> count() >= wanted,
+                this::describe);
         return this;
     }
 
@@ -261,7 +263,8 @@ public final class Writer implements AutoCloseable {
         return this;
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         stop();
     }
 }

@@ -49,7 +49,8 @@ class CheckerTest {
         return Checker.checkAllowingLoss(history, List.of(new Contents("n1", rows)), forks);
     }
 
-    @Test void whatHappensInGoodOrderIsFine() {
+    @Test
+    void whatHappensInGoodOrderIsFine() {
         for (int id = 1; id <= 5; id++) acknowledged(id);
         read(16, 18, "1");
         read(22, 36, "1-3");
@@ -57,25 +58,29 @@ class CheckerTest {
         assertThat(broken(new Contents("n2", List.copyOf(rows)))).isEmpty();
     }
 
-    @Test void anAcknowledgedAppendThatIsMissing() {
+    @Test
+    void anAcknowledgedAppendThatIsMissing() {
         acknowledged(1);
         append(2, "n1", 1, 20, 25, ACKNOWLEDGED);
         assertThat(broken()).containsExactly(Rule.ACKNOWLEDGED_STAYS);
     }
 
-    @Test void anAcknowledgedAppendThatIsMissingFromAnotherNode() {
+    @Test
+    void anAcknowledgedAppendThatIsMissingFromAnotherNode() {
         acknowledged(1);
         acknowledged(2);
         assertThat(broken(new Contents("n2", rows.subList(0, 1))))
                 .containsExactly(Rule.ACKNOWLEDGED_STAYS, Rule.NODES_AGREE);
     }
 
-    @Test void aPreparedAppendThatIsMissing() {
+    @Test
+    void aPreparedAppendThatIsMissing() {
         append(1, "n1", 1, 10, 15, PREPARED);
         assertThat(broken()).containsExactly(Rule.ACKNOWLEDGED_STAYS);
     }
 
-    @Test void anUnknownAppendIsFreeToBeThereOnceOrNot() {
+    @Test
+    void anUnknownAppendIsFreeToBeThereOnceOrNot() {
         append(1, "n1", 1, 10, 15, UNKNOWN);
         append(2, "n1", 1, 20, 25, UNKNOWN);
         row(2, 0);
@@ -84,32 +89,37 @@ class CheckerTest {
         assertThat(broken()).containsExactly(Rule.ONCE);
     }
 
-    @Test void anAppendThatIsThereTwice() {
+    @Test
+    void anAppendThatIsThereTwice() {
         acknowledged(1);
         row(1, 0);
         assertThat(broken()).containsExactly(Rule.ONCE);
     }
 
-    @Test void aRefusedAppendThatIsThere() {
+    @Test
+    void aRefusedAppendThatIsThere() {
         append(1, "n1", 1, 10, 15, REFUSED);
         row(1, 0);
         assertThat(broken()).containsExactly(Rule.REFUSED_IS_ABSENT);
     }
 
-    @Test void anAppendThatNobodySent() {
+    @Test
+    void anAppendThatNobodySent() {
         row(1, 0);
         assertThat(broken()).containsExactly(Rule.NOTHING_INVENTED);
     }
 
     /** The acknowledged append was away when the next transaction looked, and came back. */
-    @Test void anAppendThatDidNotSeeTheOneBefore() {
+    @Test
+    void anAppendThatDidNotSeeTheOneBefore() {
         acknowledged(1);
         append(2, "n1", 1, 20, 25, ACKNOWLEDGED);
         row(2, 0);
         assertThat(broken()).containsExactly(Rule.ORDER_KEPT);
     }
 
-    @Test void anAppendNeedNotSeeOneThatWasStillUnderWay() {
+    @Test
+    void anAppendNeedNotSeeOneThatWasStillUnderWay() {
         append(1, "n1", 1, 10, 25, UNKNOWN);
         row(1, 0);
         append(2, "n1", 1, 20, 28, ACKNOWLEDGED);
@@ -117,7 +127,8 @@ class CheckerTest {
         assertThat(broken()).isEmpty();
     }
 
-    @Test void anAppendThatSawWhatIsGone() {
+    @Test
+    void anAppendThatSawWhatIsGone() {
         append(1, "n1", 1, 10, 15, UNKNOWN);
         append(2, "n1", 1, 20, 25, ACKNOWLEDGED);
         row(2, 1);
@@ -125,13 +136,15 @@ class CheckerTest {
     }
 
     /** A commit that waits for its standby is in doubt; who shows it must not lose it. */
-    @Test void aReaderThatSawWhatIsGone() {
+    @Test
+    void aReaderThatSawWhatIsGone() {
         append(1, "n1", 1, 10, 15, UNKNOWN);
         read(16, 18, "1");
         assertThat(broken()).containsExactly(Rule.SEEN_STAYS);
     }
 
-    @Test void aReadThatMissesWhatAnotherSaw() {
+    @Test
+    void aReadThatMissesWhatAnotherSaw() {
         append(1, "n1", 1, 10, 15, UNKNOWN);
         row(1, 0);
         read(16, 18, "1");
@@ -139,7 +152,8 @@ class CheckerTest {
         assertThat(broken()).containsExactly(Rule.READS_GO_FORWARD);
     }
 
-    @Test void aReadThatBeganEarlierMayMissIt() {
+    @Test
+    void aReadThatBeganEarlierMayMissIt() {
         append(1, "n1", 1, 10, 15, UNKNOWN);
         row(1, 0);
         read(16, 18, "1");
@@ -147,19 +161,22 @@ class CheckerTest {
         assertThat(broken()).isEmpty();
     }
 
-    @Test void aReadThatMissesWhatWasAcknowledged() {
+    @Test
+    void aReadThatMissesWhatWasAcknowledged() {
         acknowledged(1);
         read(16, 18, "");
         assertThat(broken()).containsExactly(Rule.READS_GO_FORWARD);
     }
 
-    @Test void whatAFencedServerShowsPromisesNothing() {
+    @Test
+    void whatAFencedServerShowsPromisesNothing() {
         acknowledged(1);
         history.add(new Read("r", "n2", false, 16, 18, new TreeMap<>(Map.of(7, Ids.parse("")))));
         assertThat(broken()).isEmpty();
     }
 
-    @Test void anAcknowledgementByAnOlderTimeline() {
+    @Test
+    void anAcknowledgementByAnOlderTimeline() {
         append(1, "n2", 2, 10, 15, ACKNOWLEDGED);
         rows.add(new Contents.Row(7, 1, 0, "n2", 2));
         append(2, "n1", 1, 20, 25, ACKNOWLEDGED);
@@ -168,7 +185,8 @@ class CheckerTest {
     }
 
     /** It was sent, and maybe answered, before the newer primary answered; the answer arrived late. */
-    @Test void anAnswerThatWasOnTheWayIsNotLate() {
+    @Test
+    void anAnswerThatWasOnTheWayIsNotLate() {
         append(1, "n1", 1, 10, 30, ACKNOWLEDGED);
         row(1, 0);
         history.add(new Append(8, 1, "n2", 2, 0, 12, 20, ACKNOWLEDGED, "plain"));
@@ -176,7 +194,8 @@ class CheckerTest {
         assertThat(broken()).isEmpty();
     }
 
-    @Test void aTimelineWithTwoOwners() {
+    @Test
+    void aTimelineWithTwoOwners() {
         acknowledged(1);
         append(2, "n2", 1, 20, 25, ACKNOWLEDGED);
         rows.add(new Contents.Row(7, 2, 1, "n2", 1));
@@ -188,7 +207,8 @@ class CheckerTest {
     /** Positions are 1000 + the time of sending: what was sent from 30 on is past the fork. */
     private static final Forks LEFT_AT_1029 = new Forks(2, Map.of(1, 1029L));
 
-    @Test void theTailOfATimelineMayBeLost() {
+    @Test
+    void theTailOfATimelineMayBeLost() {
         acknowledged(1);
         acknowledged(2);
         append(3, "n1", 1, 30, 35, ACKNOWLEDGED);
@@ -197,24 +217,28 @@ class CheckerTest {
         assertThat(verdict.lost()).extracting(Append::id).containsExactly(3);
     }
 
-    @Test void theLastCommitBeforeTheForkMayBeLost() {
+    @Test
+    void theLastCommitBeforeTheForkMayBeLost() {
         acknowledged(1);
         append(2, "n1", 1, 20, 25, ACKNOWLEDGED);
         assertThat(allowingLoss(LEFT_AT_1029).violations()).isEmpty();
     }
 
-    @Test void whatLiesBeforeTheForkMustNotBeLost() {
+    @Test
+    void whatLiesBeforeTheForkMustNotBeLost() {
         append(1, "n1", 1, 10, 15, ACKNOWLEDGED);
         acknowledged(2);
         assertThat(allowingLoss(LEFT_AT_1029).counts()).containsOnlyKeys(Rule.LOSS_IS_BOUNDED);
     }
 
-    @Test void whatTheTimelineInForceAcknowledgedMustNotBeLost() {
+    @Test
+    void whatTheTimelineInForceAcknowledgedMustNotBeLost() {
         append(1, "n2", 2, 40, 45, ACKNOWLEDGED);
         assertThat(allowingLoss(LEFT_AT_1029).counts()).containsOnlyKeys(Rule.LOSS_IS_BOUNDED);
     }
 
-    @Test void whatIsLostIsLostForReadersToo() {
+    @Test
+    void whatIsLostIsLostForReadersToo() {
         acknowledged(1);
         append(2, "n1", 1, 30, 35, ACKNOWLEDGED);
         read(36, 38, "1-2");
@@ -226,7 +250,8 @@ class CheckerTest {
 
     // ---- files
 
-    @Test void whatIsWrittenIsReadBack(@TempDir Path directory) throws IOException {
+    @Test
+    void whatIsWrittenIsReadBack(@TempDir Path directory) throws IOException {
         try (var written = History.to(directory.resolve("history"))) {
             for (int id = 1; id <= 3; id++) acknowledged(id);
             append(4, "n2", 2, 40, 45, UNKNOWN);
@@ -244,7 +269,8 @@ class CheckerTest {
         assertThat(Contents.read("n1", directory.resolve("n1"))).isEqualTo(contents);
     }
 
-    @Test void idsAreWrittenAsRanges() {
+    @Test
+    void idsAreWrittenAsRanges() {
         assertThat(Ids.text(Ids.parse("1-3,5,8-9"))).isEqualTo("1-3,5,8-9");
         assertThat(Ids.text(Ids.parse(""))).isEmpty();
     }
@@ -259,24 +285,28 @@ class CheckerTest {
         rows.add(new Contents.Row(7, 2, 0, "n2", 2));
     }
 
-    @Test void whereLossIsAllowedAPreparedTransactionMayLoseItsCommitAndGetItAgain() {
+    @Test
+    void whereLossIsAllowedAPreparedTransactionMayLoseItsCommitAndGetItAgain() {
         committedOnceMore("two_phase");
         assertThat(allowingLoss(new Forks(2, Map.of(1, 1500L))).violations()).isEmpty();
     }
 
-    @Test void onTheTimelineInForceNoCommitMayBeAwayForAWhile() {
+    @Test
+    void onTheTimelineInForceNoCommitMayBeAwayForAWhile() {
         committedOnceMore("two_phase");
         assertThat(allowingLoss(new Forks(1, Map.of())).violations()).extracting(Verdict.Violation::rule)
                 .contains(Rule.READS_GO_FORWARD);
     }
 
-    @Test void noOtherAppendMayBeAwayForAWhile() {
+    @Test
+    void noOtherAppendMayBeAwayForAWhile() {
         committedOnceMore("plain");
         assertThat(allowingLoss(new Forks(2, Map.of(1, 1500L))).violations()).extracting(Verdict.Violation::rule)
                 .containsOnly(Rule.ORDER_KEPT, Rule.READS_GO_FORWARD);
     }
 
-    @Test void whereNothingMayBeLostNotEvenACommitOfAPreparedTransactionMay() {
+    @Test
+    void whereNothingMayBeLostNotEvenACommitOfAPreparedTransactionMay() {
         committedOnceMore("two_phase");
         assertThat(broken()).containsExactly(Rule.ORDER_KEPT, Rule.READS_GO_FORWARD);
     }

@@ -19,7 +19,8 @@ import pgreplica.harness.run.Exec;
 /** Network cuts are silent, can be one-way, and end. They need root, and are left out for others. */
 @Tag("postgres")
 class CutTest {
-    @Test void aCutDropsOneDirectionInSilenceAndHeals() throws IOException {
+    @Test
+    void aCutDropsOneDirectionInSilenceAndHeals() throws IOException {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         Path namespace;
         Object made;
@@ -53,9 +54,11 @@ class CutTest {
         assertThat(Files.exists(namespace) ? Files.getAttribute(namespace, "unix:ino") : "none").isNotEqualTo(made);
     }
 
-    @Test void aClusterHealsItsOwnCutsOnly() {
+    @Test
+    void aClusterHealsItsOwnCutsOnly() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
-        try (var one = Cluster.of(2).plain().namespaces().start(); var other = Cluster.of(2).plain().namespaces().start()) {
+        try (var one = Cluster.of(2).plain().namespaces().start();
+                var other = Cluster.of(2).plain().namespaces().start()) {
             one.isolateCompletely(one.node("n1"));
             other.isolateCompletely(other.node("n1"));
             one.heal();
@@ -64,7 +67,8 @@ class CutTest {
         }
     }
 
-    @Test void onePortCanBeCutAlone() {
+    @Test
+    void onePortCanBeCutAlone() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).plain().namespaces().start()) {
             var n1 = cluster.node("n1");

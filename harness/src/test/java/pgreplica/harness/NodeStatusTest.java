@@ -10,12 +10,14 @@ import org.junit.jupiter.api.Test;
 class NodeStatusTest {
     private static final NodeStatus.Server CONNECTED = new NodeStatus.Server(true, true, 2, 0, true, "1");
 
-    @Test void aStreamThatIsNotGrantedYetIsNone() {
+    @Test
+    void aStreamThatIsNotGrantedYetIsNone() {
         assertThat(standby(Optional.of("connecting")).isStreamingStandby()).isFalse();
         assertThat(standby(Optional.of("streaming")).isStreamingStandby()).isTrue();
     }
 
-    @Test void aPlainServerIsBelieved() {
+    @Test
+    void aPlainServerIsBelieved() {
         assertThat(standby(Optional.empty()).isStreamingStandby()).isTrue();
     }
 

@@ -11,7 +11,8 @@ import org.junit.jupiter.api.Test;
 class OutageTest {
     private final List<Acknowledgement> rows = new ArrayList<>();
 
-    @Test void theLongestSilenceThatEndsAfterTheFaultCounts() {
+    @Test
+    void theLongestSilenceThatEndsAfterTheFaultCounts() {
         row("n1", 0);
         row("n1", 900);
         row("n1", 1000);
@@ -24,7 +25,8 @@ class OutageTest {
         assertThat(outage.silenceMillis()).isEqualTo(796.0);
     }
 
-    @Test void withoutAnAcknowledgementSinceThereIsNoEnd() {
+    @Test
+    void withoutAnAcknowledgementSinceThereIsNoEnd() {
         row("n1", 100);
         assertThat(Outage.after(200_000_000L, rows)).isEqualTo(Optional.empty());
     }

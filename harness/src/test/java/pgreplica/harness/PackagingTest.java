@@ -16,7 +16,10 @@ import org.junit.jupiter.api.Test;
 
 import pgreplica.harness.run.Json;
 
-/** What is said of a release in several places is the same in all of them, and what PGXN's specification 1.0.0 asks is said. */
+/**
+ * What is said of a release in several places is the same in all of them, and what PGXN's specification 1.0.0 asks is
+ * said.
+ */
 class PackagingTest {
     private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
     private static final String DOCKERFILE = "packaging/docker/Dockerfile";
@@ -26,11 +29,13 @@ class PackagingTest {
             "mozilla_1_0", "mozilla_1_1", "openssl", "perl_5", "postgresql", "qpl_1_0", "ssleay", "sun", "zlib",
             "open_source", "restricted", "unrestricted", "unknown");
 
-    @Test void pgxnTakesTheMetadata() throws IOException {
+    @Test
+    void pgxnTakesTheMetadata() throws IOException {
         assertThat(mistakes(meta())).isEmpty();
     }
 
-    @Test void eachMistakeInTheMetadataIsSeen() throws IOException {
+    @Test
+    void eachMistakeInTheMetadataIsSeen() throws IOException {
         for (var missing : List.of("name", "abstract", "version", "maintainer", "license", "provides", "meta-spec")) {
             var meta = meta();
             meta.remove(missing);
@@ -47,7 +52,8 @@ class PackagingTest {
         }
     }
 
-    @Test void allPlacesNameTheSameVersion() throws IOException {
+    @Test
+    void allPlacesNameTheSameVersion() throws IOException {
         var meta = meta();
         var version = meta.get("version").toString();
         var provided = Json.object(Json.object(meta.get("provides")).get("pg_replica"));
@@ -61,12 +67,15 @@ class PackagingTest {
     }
 
     /** What the image copies is there, and it is made on the Debian that has the server that it asks for. */
-    @Test void theImageIsMadeOfWhatThereIs() throws IOException {
+    @Test
+    void theImageIsMadeOfWhatThereIs() throws IOException {
         var instructions = instructions();
-        assertThat(instructions).extracting(words -> words.split(" ")[0]).as("each is looked at here").containsOnly("FROM", "ARG",
+        assertThat(instructions).extracting(words -> words.split(" ")[0]).as("each is looked at here").containsOnly(
+                "FROM", "ARG",
                 "COPY", "RUN", "ENV", "VOLUME", "USER", "STOPSIGNAL", "EXPOSE", "ENTRYPOINT");
         var version = first(DOCKERFILE, "ARG PG=(\\d+)");
-        assertThat(first("tools/servers", version + "\\) echo (\\w+) ;;")).isEqualTo(first(DOCKERFILE, "FROM debian:(\\w+)-slim"));
+        assertThat(first("tools/servers", version + "\\) echo (\\w+) ;;"))
+                .isEqualTo(first(DOCKERFILE, "FROM debian:(\\w+)-slim"));
         var sources = instructions.stream().filter(words -> words.startsWith("COPY ")).map(words -> words.split(" "))
                 .map(words -> words[words.length - 2]).toList();
         assertThat(sources).hasSize(2);
@@ -77,8 +86,12 @@ class PackagingTest {
         assertThat(first(DOCKERFILE, "COPY .*/usr/local/bin/(.*)")).isEqualTo("pg_replica-entrypoint");
     }
 
-    /** Image and composition give the entrypoint all that it asks for, and volumes hold all that must outlive a container. */
-    @Test void theCompositionFitsTheImage() throws IOException {
+    /**
+     * Image and composition give the entrypoint all that it asks for, and volumes hold all that must outlive a
+     * container.
+     */
+    @Test
+    void theCompositionFitsTheImage() throws IOException {
         var volume = first(DOCKERFILE, "VOLUME (.*)");
         var image = first(DOCKERFILE, "(?m)^ENV (.*)$");
         var composition = Files.readString(ROOT.resolve("packaging/docker/compose.yaml"));
@@ -98,10 +111,12 @@ class PackagingTest {
             var name = node.replaceAll("=.*", "");
             // As in the first release: a server whose port is another one is lost to the others until it reaches them.
             assertThat(node).isEqualTo(name + "=" + name + ":5432/5433");
-            assertThat(composition).contains("PGREPLICA_NODE: " + name + "}", "volumes: [\"" + name + ":" + volume + "\"]");
+            assertThat(composition).contains("PGREPLICA_NODE: " + name + "}",
+                    "volumes: [\"" + name + ":" + volume + "\"]");
         }
         assertThat(first(DOCKERFILE, "EXPOSE (.*)")).isEqualTo("5432 5433");
-        assertThat(first("packaging/docker/compose.yaml", "image: (.*)")).isEqualTo("pg_replica:" + first(DOCKERFILE, "ARG PG=(\\d+)"));
+        assertThat(first("packaging/docker/compose.yaml", "image: (.*)"))
+                .isEqualTo("pg_replica:" + first(DOCKERFILE, "ARG PG=(\\d+)"));
         for (var secret : List.of("secret", "passwords")) {
             assertThat(composition).contains("/run/secrets/" + secret + "\n", secret + ": {file: ");
         }
@@ -129,10 +144,12 @@ class PackagingTest {
         expect(mistakes, isVersion(meta.get("version")), "version");
         expect(mistakes, isTextOrTexts(meta.get("maintainer")), "maintainer");
         expect(mistakes, meta.get("license") instanceof String license && LICENSES.contains(license), "license");
-        expect(mistakes, meta.get("meta-spec") instanceof Map<?, ?> spec && "1.0.0".equals(spec.get("version")), "meta-spec");
+        expect(mistakes, meta.get("meta-spec") instanceof Map<?, ?> spec && "1.0.0".equals(spec.get("version")),
+                "meta-spec");
         expect(mistakes, meta.get("provides") instanceof Map<?, ?> provides && !provides.isEmpty()
                 && provides.entrySet().stream().allMatch(PackagingTest::isProvided), "provides");
-        expect(mistakes, Set.of("stable", "testing", "unstable").contains(meta.getOrDefault("release_status", "stable")),
+        expect(mistakes,
+                Set.of("stable", "testing", "unstable").contains(meta.getOrDefault("release_status", "stable")),
                 "release_status");
         expect(mistakes, meta.getOrDefault("tags", List.of()) instanceof List<?> tags
                 && tags.stream().allMatch(PackagingTest::isTerm), "tags");
@@ -151,9 +168,9 @@ class PackagingTest {
     }
 
     private static boolean isPhase(Object phase) {
-        return phase instanceof Map<?, ?> relations && relations.values().stream().allMatch(relation ->
-                relation instanceof Map<?, ?> needed && needed.values().stream().allMatch(version ->
-                        version.toString().equals("0") || isVersion(version)));
+        return phase instanceof Map<?, ?> relations
+                && relations.values().stream().allMatch(relation -> relation instanceof Map<?, ?> needed && needed
+                        .values().stream().allMatch(version -> version.toString().equals("0") || isVersion(version)));
     }
 
     private static boolean isVersion(Object value) {
@@ -165,7 +182,8 @@ class PackagingTest {
     }
 
     private static boolean isTextOrTexts(Object value) {
-        return isText(value) || value instanceof List<?> list && !list.isEmpty() && list.stream().allMatch(PackagingTest::isText);
+        return isText(value)
+                || value instanceof List<?> list && !list.isEmpty() && list.stream().allMatch(PackagingTest::isText);
     }
 
     /** At least two characters, no control characters and no slashes. */

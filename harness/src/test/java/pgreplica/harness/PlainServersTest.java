@@ -31,24 +31,28 @@ class PlainServersTest {
     private final Node node = cluster.node("n1");
     private final Node bystander = cluster.node("n2");
 
-    @BeforeAll static void start() {
+    @BeforeAll
+    static void start() {
         cluster = Cluster.of(2).plain().start();
     }
 
-    @AfterAll static void stop() {
+    @AfterAll
+    static void stop() {
         var home = cluster.blueprint().home();
         cluster.close();
         assertThat(home).doesNotExist();
         assertThat(cluster.node("n1").processes()).isEmpty();
     }
 
-    @BeforeEach void running() {
+    @BeforeEach
+    void running() {
         if (node.life() != RUNNING) node.kill();
         if (node.life() == DOWN) node.start();
         node.awaitRole(NodeStatus.Role.PRIMARY, LIMIT);
     }
 
-    @Test void everyAcknowledgedRowIsThereAndARowThatIsNotIsMissed() {
+    @Test
+    void everyAcknowledgedRowIsThereAndARowThatIsNotIsMissed() {
         var writer = cluster.startWriter(Writer.Options.pinnedTo(node)).awaitRows(50).stop();
         assertThat(writer.acknowledgedButMissingFrom(node)).isEmpty();
         var removed = writer.acknowledged().get(20);
@@ -56,7 +60,8 @@ class PlainServersTest {
         assertThat(writer.acknowledgedButMissingFrom(node)).containsExactly(removed);
     }
 
-    @Test void killedIsGoneAndNobodyElseIs() {
+    @Test
+    void killedIsGoneAndNobodyElseIs() {
         node.kill();
         assertThat(node.life()).isEqualTo(DOWN);
         assertThat(node.processes()).isEmpty();
@@ -64,7 +69,8 @@ class PlainServersTest {
     }
 
     /** Identifiers of it are few (kernel.shmmni), and nothing but Postgres's next start would remove it. */
-    @Test void theSharedMemoryOfKilledServersIsRemovedWithTheCluster(@TempDir Path kept) throws IOException {
+    @Test
+    void theSharedMemoryOfKilledServersIsRemovedWithTheCluster(@TempDir Path kept) throws IOException {
         var notes = kept.resolve("notes");
         try (var another = Cluster.of(2).plain().start()) {
             // More statistics than fit into what the postmaster maps.
@@ -83,7 +89,8 @@ class PlainServersTest {
         assertThat(SharedMemory.left(notes)).isEmpty();
     }
 
-    @Test void aWriterSeesTheOutageOfAKilledServer() {
+    @Test
+    void aWriterSeesTheOutageOfAKilledServer() {
         var writer = cluster.startWriter(Writer.Options.following(java.util.List.of(node))).awaitRows(20);
         long killed = node.kill();
         node.start();
@@ -92,7 +99,8 @@ class PlainServersTest {
         assertThat(writer.stop().acknowledgedButMissingFrom(node)).isEmpty();
     }
 
-    @Test void orphansOfAKilledPostmasterAreFound() throws Exception {
+    @Test
+    void orphansOfAKilledPostmasterAreFound() throws Exception {
         try (var session = pgreplica.harness.wire.Session.open(node.superuser("postgres"), LIMIT)) {
             var busy = Thread.ofVirtual().start(() -> assertThatThrownBy(() -> session.query(
                     "do $$ begin for i in 1..2000000000 loop end loop; end $$", Duration.ofMinutes(1))));
@@ -107,26 +115,31 @@ class PlainServersTest {
         }
     }
 
-    @Test void frozenIsSilentAndGoesOnAfterTheThaw() {
+    @Test
+    void frozenIsSilentAndGoesOnAfterTheThaw() {
         var writer = cluster.startWriter(Writer.Options.pinnedTo(node)).awaitRows(10);
         long frozen = node.freeze();
         assertThat(node.life()).isEqualTo(FROZEN);
         assertThat(node.status().role()).isEqualTo(NodeStatus.Role.SILENT);
         int before = writer.count();
-        Await.staysTrue("nothing is acknowledged", Duration.ofMillis(500), () -> writer.count() <= before + 2, node::describe);
+        Await.staysTrue("nothing is acknowledged", Duration.ofMillis(500), () -> writer.count() <= before + 2,
+                node::describe);
         node.thaw();
         writer.awaitRows(10);
         assertThat(writer.outageAfter(frozen).orElseThrow().millis()).isGreaterThan(500);
     }
 
-    @Test void stoppedByTheBookNeedsNoRecovery() {
+    @Test
+    void stoppedByTheBookNeedsNoRecovery() {
         long mark = node.logMark();
         node.restart();
         node.awaitRole(NodeStatus.Role.PRIMARY, LIMIT);
-        assertThat(node.logSince(mark)).contains("received fast shutdown request").doesNotContain("not properly shut down");
+        assertThat(node.logSince(mark)).contains("received fast shutdown request")
+                .doesNotContain("not properly shut down");
     }
 
-    @Test void aWaitThatRunsOutShowsStatusAndLog() {
+    @Test
+    void aWaitThatRunsOutShowsStatusAndLog() {
         assertThatThrownBy(() -> node.awaitStreaming(Duration.ofMillis(50)))
                 .isInstanceOf(HarnessException.class)
                 .hasMessageContaining("n1 is a streaming standby")
@@ -134,13 +147,15 @@ class PlainServersTest {
                 .hasMessageContaining("database system is ready to accept connections");
     }
 
-    @Test void twoServersWithDifferentDataDiffer() {
+    @Test
+    void twoServersWithDifferentDataDiffer() {
         node.sql("create table if not exists only_here (i int)");
         assertThat(Fidelity.fingerprints(node)).isNotEqualTo(Fidelity.fingerprints(bystander));
         assertThat(Fidelity.fingerprints(node)).isEqualTo(Fidelity.fingerprints(node));
     }
 
-    @Test void wipedIsFreshAndKeepsItsConfiguration() throws Exception {
+    @Test
+    void wipedIsFreshAndKeepsItsConfiguration() throws Exception {
         var other = cluster.node("n2");
         var identifier = other.status().server().orElseThrow().systemIdentifier();
         assertThatThrownBy(other::wipeData).hasMessageContaining("n2 is running");
@@ -153,7 +168,8 @@ class PlainServersTest {
         assertThat(other.status().server().orElseThrow().systemIdentifier()).isNotEqualTo(identifier);
     }
 
-    @Test void theCommandLineReachesTheSameCluster() {
+    @Test
+    void theCommandLineReachesTheSameCluster() {
         var reopened = Cluster.open(cluster.blueprint().home());
         assertThat(reopened.blueprint()).isEqualTo(cluster.blueprint());
         assertThat(reopened.node("n1").postmaster()).isEqualTo(node.postmaster());

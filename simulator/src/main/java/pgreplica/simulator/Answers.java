@@ -35,8 +35,9 @@ final class Answers {
 
     void answered(Host host, long id, boolean ok, String text) {
         var question = new Question(host, host.life, id);
-        var answered = waiting.stream().filter(one -> one.question.equals(question)).findFirst().orElseThrow(() ->
-                new Promises.Broken("P11: " + host.id + " answers request " + id + ", which nobody waits for: " + text));
+        var answered = waiting.stream().filter(one -> one.question.equals(question)).findFirst()
+                .orElseThrow(() -> new Promises.Broken(
+                        "P11: " + host.id + " answers request " + id + ", which nobody waits for: " + text));
         waiting.remove(answered);
         // Passed on by another node the answer may come late, when this one is primary again.
         boolean handsOver = host.state().map(state -> state.raft().handover().isPresent()).orElse(false);

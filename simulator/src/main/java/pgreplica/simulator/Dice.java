@@ -2,7 +2,9 @@ package pgreplica.simulator;
 
 import java.util.SplittableRandom;
 
-/** Chance, as one concern sees it. Each concern has its own, so that a new kind of fault does not reshuffle the rest. */
+/**
+ * Chance, as one concern sees it. Each concern has its own, so that a new kind of fault does not reshuffle the rest.
+ */
 final class Dice {
     private final SplittableRandom random;
 

@@ -8,8 +8,9 @@ import pgreplica.codec.HostAction;
 import pgreplica.codec.HostEvent;
 
 /**
- * The state directory of one host, as state/state_directory.c uses it: what its processes read, and what is left of it when the power
- * fails. A write has a beginning and an end, with time between them in which the power can fail or the process be killed.
+ * The state directory of one host, as state/state_directory.c uses it: what its processes read, and what is left of it
+ * when the power fails. A write has a beginning and an end, with time between them in which the power can fail or the
+ * process be killed.
  */
 final class Disk {
     /** @param renamed it replaced {@code durable}, and the directory is not synced yet */
@@ -77,12 +78,16 @@ final class Disk {
                 throw new Promises.Broken("P9: " + owner + " appends at " + append.offset() + " to " + append.name()
                         + " of " + (old == null ? "no" : old.seen().length) + " bytes");
             }
-            if (!full) files.put(append.name(), new Content(longer(old.seen(), append.content()), old.durable(), false));
+            if (!full)
+                files.put(append.name(), new Content(longer(old.seen(), append.content()), old.durable(), false));
         }
         return !full;
     }
 
-    /** fsync() returns. If it failed, state/state_directory.c has cut off again what was appended; of a new file nothing was seen. */
+    /**
+     * fsync() returns. If it failed, state/state_directory.c has cut off again what was appended; of a new file nothing
+     * was seen.
+     */
     boolean finish(HostAction action) {
         boolean failed = fails();
         switch (action) {
@@ -124,7 +129,8 @@ final class Disk {
         files.replaceAll((name, content) -> {
             var kept = content.renamed() && dice.chance(0.5) ? content.seen()
                     : !content.renamed() && content.seen().length > content.durable().length
-                            ? torn(content.durable(), content.seen()) : content.durable();
+                            ? torn(content.durable(), content.seen())
+                            : content.durable();
             return new Content(kept, kept, false);
         });
         files.values().removeIf(content -> content.seen() == null);

@@ -250,7 +250,10 @@ final class Faults {
         ask(host, number, "reinit", List.of(named));
     }
 
-    /** Whoever paused failover or took a node out undoes it when all is well, and looks again: it may still be on its way. */
+    /**
+     * Whoever paused failover or took a node out undoes it when all is well, and looks again: it may still be on its
+     * way.
+     */
     private void resume(int looks) {
         for (var host : world.hosts) {
             var cluster = host.state().map(NodeState::cluster).orElse(ClusterState.EMPTY);
@@ -270,8 +273,8 @@ final class Faults {
         boolean fewCopies = world.hosts.stream().anyMatch(other -> other.witness);
         if ((quorum || fewCopies) && !world.promises.unwell().isEmpty()) return;
         // Nobody but an operator can say that the last copy is one.
-        boolean another = world.hosts.stream().anyMatch(other ->
-                other != host && (other.postgres.isPrimary() || other.postgres.isStreaming()));
+        boolean another = world.hosts.stream()
+                .anyMatch(other -> other != host && (other.postgres.isPrimary() || other.postgres.isStreaming()));
         if (!another) return;
         lostState = true;
         host.losePower();

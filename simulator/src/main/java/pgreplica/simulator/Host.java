@@ -167,7 +167,9 @@ final class Host {
         return storing.isPresent();
     }
 
-    /** Only the process in which the core runs; the server goes on, and its watchdog thaws or ends it (node/watchdog.c). */
+    /**
+     * Only the process in which the core runs; the server goes on, and its watchdog thaws or ends it (node/watchdog.c).
+     */
     void freezeWorker(long millis, boolean ends) {
         if (session.isEmpty() || isStuck()) return;
         workerFrozen = true;
@@ -249,7 +251,8 @@ final class Host {
         }
         session = Optional.of(new Session());
         // Wall clocks may show anything: they are for people's eyes only.
-        var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, 5000, world.maxFailoverLagBytes, world.sync, witness, "15.1",
+        var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, 5000, world.maxFailoverLagBytes,
+                world.sync, witness, "15.1",
                 collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
     }
@@ -258,7 +261,8 @@ final class Host {
     private void leave() {
         world.say(this, "WORKER LEAVES: its disk failed");
         failures = world.nowMillis - startedMillis >= QUICK_FAILURE_MILLIS ? 1 : failures + 1;
-        long pause = failures <= 1 ? 0 : Math.min(BACK_OFF_MILLIS << Math.min(failures - 2, 20), LONGEST_BACK_OFF_MILLIS);
+        long pause = failures <= 1 ? 0
+                : Math.min(BACK_OFF_MILLIS << Math.min(failures - 2, 20), LONGEST_BACK_OFF_MILLIS);
         endProcess();
         boolean child = beforeStart;
         int sameLife = life;
@@ -440,7 +444,8 @@ final class Host {
                 if (!wake.routine()) eventfulMillis = world.nowMillis;
                 wakeAt(wake.atMillis());
             }
-            case Action.LookOften(var until) -> postgres.observer.oftenUntilMillis = world.nowMillis + clock.until(until);
+            case Action.LookOften(var until) ->
+                postgres.observer.oftenUntilMillis = world.nowMillis + clock.until(until);
             case Action.Log(var level, var text) -> world.promises.logged(this, text);
             case Action.Reply(var request, var ok, var text) -> world.answers.answered(this, request, ok, text);
             case Action.SetLease lease -> postgres.setLease(lease, beforeStart);

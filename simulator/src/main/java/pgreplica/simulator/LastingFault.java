@@ -6,8 +6,8 @@ import java.util.Optional;
 import pgreplica.node.SyncWish;
 
 /**
- * One node is never promoted however often it is asked, and has the most WAL of those that are left when the primary is lost. All other
- * faults end before a cluster has to be well again; with this one it must do without that node (P11).
+ * One node is never promoted however often it is asked, and has the most WAL of those that are left when the primary is
+ * lost. All other faults end before a cluster has to be well again; with this one it must do without that node (P11).
  */
 final class LastingFault {
     /** After thirty election timeouts a promotion is given up. */
@@ -24,7 +24,8 @@ final class LastingFault {
     void strike() {
         var primary = primary();
         // Where commits wait, what it has more may have been acknowledged, and then nobody else may take over.
-        boolean possible = world.present() > 2 && world.everyHostVotes() && primary.isPresent() && world.sync.mode() == SyncWish.Mode.OFF
+        boolean possible = world.present() > 2 && world.everyHostVotes() && primary.isPresent()
+                && world.sync.mode() == SyncWish.Mode.OFF
                 && world.hosts.stream().allMatch(host -> host.upgradesAtBoot == 0 && !host.witness);
         if (!possible || !dice.chance(0.5)) return;
 
@@ -53,8 +54,9 @@ final class LastingFault {
         long end = world.nowMillis + WRITABLE_WITHIN_MILLIS;
         while (primary().isEmpty()) {
             if (world.nowMillis >= end) {
-                throw new Promises.Broken("P11: " + WRITABLE_WITHIN_MILLIS / 1000 + " s after the primary was lost one node that is "
-                        + "never promoted keeps the other " + (others.size() - 1) + " from taking over");
+                throw new Promises.Broken(
+                        "P11: " + WRITABLE_WITHIN_MILLIS / 1000 + " s after the primary was lost one node that is "
+                                + "never promoted keeps the other " + (others.size() - 1) + " from taking over");
             }
             world.runUntil(world.nowMillis + 100);
         }

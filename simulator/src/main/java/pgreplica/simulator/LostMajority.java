@@ -6,8 +6,8 @@ import pgreplica.cluster.Founding;
 import pgreplica.node.NodeState;
 
 /**
- * All nodes but one are lost for good, and an operator lets that one go on alone (B15). Some of the others come back all the
- * same, as they were, before they are made afresh.
+ * All nodes but one are lost for good, and an operator lets that one go on alone (B15). Some of the others come back
+ * all the same, as they were, before they are made afresh.
  */
 final class LostMajority {
     /** Out of the way of the requests among the faults. */
@@ -54,7 +54,8 @@ final class LostMajority {
     }
 
     private boolean isAlone() {
-        return survivor.state().map(NodeState::raft).filter(raft -> raft.configuration().members().size() == 1).isPresent();
+        return survivor.state().map(NodeState::raft).filter(raft -> raft.configuration().members().size() == 1)
+                .isPresent();
     }
 
     private void comeBack(Host host) {

@@ -129,7 +129,8 @@ final class Network {
         boolean hears = other.powered && !cut[i][j] && !cut[j][i];
         if (hears) {
             unreachableSince[i][j] = 0;
-            boolean sameProcess = other.isRunning() && other.life == lifeSeen[i][j] && (connected[j][i] || !mutual[i][j]);
+            boolean sameProcess = other.isRunning() && other.life == lifeSeen[i][j]
+                    && (connected[j][i] || !mutual[i][j]);
             if (!sameProcess) lose(host, other, !other.isRunning() && other.postgres.isGone());
             return;
         }

@@ -17,7 +17,10 @@ import pgreplica.node.Event;
 import pgreplica.node.Event.Task;
 import pgreplica.node.Event.Work;
 
-/** The Postgres server of one host: abstract in what it stores, faithful in how it starts, streams, is promoted and dies. */
+/**
+ * The Postgres server of one host: abstract in what it stores, faithful in how it starts, streams, is promoted and
+ * dies.
+ */
 final class Postgres {
     private final Host host;
     private final World world;
@@ -237,7 +240,9 @@ final class Postgres {
         later(dice.between(200, 5000), this::start);
     }
 
-    /** A backend dies, so the postmaster ends all others and executes itself anew: a start like any other (decision 4). */
+    /**
+     * A backend dies, so the postmaster ends all others and executes itself anew: a start like any other (decision 4).
+     */
     void crash() {
         crash(dice.chance(0.25) ? dice.between(1000, 4000) : dice.between(5, 100));
     }
@@ -390,8 +395,9 @@ final class Postgres {
 
     /** By the assistant, which reads the end of the WAL: what it finds there tells which promotion wrote it. */
     void compareWal(long questionId, String summary) {
-        later(dice.between(5, 300), () -> host.give(new Event.WalCompared(questionId, summary.isEmpty() || data.wal.hasAll(summary),
-                summary.isEmpty() ? data.wal.summary(data.standby) : "has other WAL there")));
+        later(dice.between(5, 300),
+                () -> host.give(new Event.WalCompared(questionId, summary.isEmpty() || data.wal.hasAll(summary),
+                        summary.isEmpty() ? data.wal.summary(data.standby) : "has other WAL there")));
     }
 
     /** As a standby that was made from that server, before either was a node. */
@@ -403,8 +409,9 @@ final class Postgres {
     /** As a backup of that server that was restored, and so promoted, and went on by itself. */
     void becomeRestoredCopyOf(Postgres primary) {
         becomeStandbyOf(primary);
-        data.wal.fork(new Wal.Branch(world.nextBranch(), data.wal.timeline() + 1, data.wal.timeline(), data.wal.completeEnd(),
-                new TreeSet<>()));
+        data.wal.fork(
+                new Wal.Branch(world.nextBranch(), data.wal.timeline() + 1, data.wal.timeline(), data.wal.completeEnd(),
+                        new TreeSet<>()));
         holdUserData();
         data.standby = false;
         data.checkpointBranch = data.wal.branch().id();
@@ -454,8 +461,10 @@ final class Postgres {
     private Observation observe() {
         var flags = new Flags(false, minimumRecoveryPending, false, data.unfinishedWork.isPresent(), diskFails, false);
         if (phase == Phase.DOWN) {
-            return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO, false, false, "",
-                    Timeline.NONE, Lsn.ZERO, false, false, flags, data.identity, List.of(), List.of(), Lsn.ZERO, promotion.failure());
+            return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO,
+                    false, false, "",
+                    Timeline.NONE, Lsn.ZERO, false, false, flags, data.identity, List.of(), List.of(), Lsn.ZERO,
+                    promotion.failure());
         }
         boolean primary = phase == Phase.PRIMARY;
         var branch = data.wal.branch();
@@ -464,7 +473,8 @@ final class Postgres {
                 primary || !replaying, isStreaming(),
                 receiver.upstream(), new Timeline(branch.parentTimeline()),
                 branch.parentTimeline() == 0 ? Lsn.ZERO : new Lsn(branch.start()), data.checkpointBranch == branch.id(),
-                data.pristine, flags, data.identity, data.slots, primary ? receivers() : List.of(), Lsn.ZERO, promotion.failure());
+                data.pristine, flags, data.identity, data.slots, primary ? receivers() : List.of(), Lsn.ZERO,
+                promotion.failure());
     }
 
     List<Receiver> receivers() {

@@ -97,7 +97,10 @@ final class Promises {
         bounded(host, "log", raft.log().entries().size(), 200);
     }
 
-    /** An operator has another cluster founded from the same data: its terms are its own, timelines are still used up (P5). */
+    /**
+     * An operator has another cluster founded from the same data: its terms are its own, timelines are still used up
+     * (P5).
+     */
     void foundedAnew() {
         leaders.clear();
         committed.clear();
@@ -112,7 +115,8 @@ final class Promises {
         while (first < actions.size() && !Disk.isWrite(actions.get(first))) first++;
         boolean stores = first < actions.size();
         var after = host.state().orElseThrow().raft();
-        boolean changed = !after.ballot().equals(before.ballot()) || !after.lastPosition().equals(before.lastPosition());
+        boolean changed = !after.ballot().equals(before.ballot())
+                || !after.lastPosition().equals(before.lastPosition());
         if (changed && !stores) throw new Broken("P9: " + host.id + " stores neither a new ballot nor a new log");
         for (int i = 0; stores && i < first; i++) {
             if (!(actions.get(i) instanceof HostAction.Send(var to, var payload))) continue;
@@ -132,7 +136,7 @@ final class Promises {
             case Message.VoteRequest _ -> ofTerm && votedFor.equals(Optional.of(disk.self().node()));
             case Message.VoteReply reply -> ofTerm && (!reply.granted() || votedFor.equals(Optional.of(to)));
             case Message.AppendReply reply ->
-                    ofTerm && (!reply.success() || reply.matchIndex() <= disk.lastPosition().index());
+                ofTerm && (!reply.success() || reply.matchIndex() <= disk.lastPosition().index());
             case Message.AppendRequest _, Message.InstallSnapshot _, Message.TimeoutNow _ -> ofTerm;
         };
     }
@@ -169,7 +173,10 @@ final class Promises {
         }
     }
 
-    /** P3: as long as the operators want standbys to be waited for, no leader makes an end of it; two nodes need none (B7). */
+    /**
+     * P3: as long as the operators want standbys to be waited for, no leader makes an end of it; two nodes need none
+     * (B7).
+     */
     private void asksOn(Host host, Entry entry) {
         var state = host.state().orElseThrow();
         boolean own = state.raft().isLeader() && entry.position().term().equals(state.raft().term());
@@ -183,8 +190,8 @@ final class Promises {
     }
 
     /**
-     * P3: what others see of a primary stays, from when the log says that commits wait. An election asks |S| - k members of the
-     * sync set, so more than k of them must have it (A8).
+     * P3: what others see of a primary stays, from when the log says that commits wait. An election asks |S| - k
+     * members of the sync set, so more than k of them must have it (A8).
      */
     void shows(Host host, Wal.Branch branch, long lsn) {
         if (host.state().isEmpty() || !host.waitsByLog || !host.postgres.isOpen()) return;
@@ -192,7 +199,8 @@ final class Promises {
         long holders = world.hosts.stream().filter(other -> sync.has(other.id, other.postgres.incarnation())
                 && other.postgres.wal().contains(branch, lsn)).count();
         if (holders > sync.standbys()) return;
-        throw new Broken("P3: " + host.id + " shows the commit at " + Long.toHexString(lsn) + ", which " + holders + " members of "
+        throw new Broken("P3: " + host.id + " shows the commit at " + Long.toHexString(lsn) + ", which " + holders
+                + " members of "
                 + sync + " have: an election can lose it");
     }
 
@@ -224,15 +232,17 @@ final class Promises {
         for (var commit : acknowledged) {
             boolean here = primary.postgres.hasWritten(commit.branch(), commit.lsn());
             if (here && !target.postgres.wal().contains(commit.branch(), commit.lsn())) {
-                throw new Broken("P4: " + primary.id + " is handing over to " + target.id + ", which lacks the commit at "
-                        + Long.toHexString(commit.lsn()) + " of timeline " + commit.branch().timeline());
+                throw new Broken(
+                        "P4: " + primary.id + " is handing over to " + target.id + ", which lacks the commit at "
+                                + Long.toHexString(commit.lsn()) + " of timeline " + commit.branch().timeline());
             }
         }
     }
 
     /**
-     * The log says that acknowledged commits are on a quorum: so are those of this primary from before (A8). It says that
-     * none is asked for, as an operator wished it: what one confirmed is from then on as safe as all the rest (P4).
+     * The log says that acknowledged commits are on a quorum: so are those of this primary from before (A8). It says
+     * that none is asked for, as an operator wished it: what one confirmed is from then on as safe as all the rest
+     * (P4).
      */
     private void followTheMode(Host host, NodeState state) {
         if (state.settings().sync().mode() == SyncWish.Mode.OFF) {
@@ -265,7 +275,9 @@ final class Promises {
         promised.clear();
     }
 
-    /** P7: only complete data of the cluster is promoted; P4: and not while leadership is on its way to a better node. */
+    /**
+     * P7: only complete data of the cluster is promoted; P4: and not while leadership is on its way to a better node.
+     */
     void promotes(Host host, int timeline) {
         var state = host.state().orElseThrow();
         var founding = state.cluster().founding().orElseThrow();
@@ -362,7 +374,8 @@ final class Promises {
 
     /** P10. */
     void bounded(Host host, String what, long size, long limit) {
-        if (size > limit) throw new Broken("P10: the " + what + " of " + host.id + " grew to " + size + ", more than " + limit);
+        if (size > limit)
+            throw new Broken("P10: the " + what + " of " + host.id + " grew to " + size + ", more than " + limit);
     }
 
     void logged(Host host, String text) {

@@ -24,7 +24,7 @@ public final class RecordedEvents implements Iterator<byte[]> {
 
     /**
      * @param times how often each cluster's events come before the next one is simulated: cheaper events, which find
-     *     another heap but the same states
+     *              another heap but the same states
      */
     public RecordedEvents(long seed, int times) {
         this(seed, times, which -> new Run(which, false, line -> {}));
@@ -36,11 +36,13 @@ public final class RecordedEvents implements Iterator<byte[]> {
         this.clusters = clusters;
     }
 
-    @Override public boolean hasNext() {
+    @Override
+    public boolean hasNext() {
         return true;
     }
 
-    @Override public byte[] next() {
+    @Override
+    public byte[] next() {
         while (!current.hasNext()) {
             var recorded = recorded(seed++);
             var repeated = new ArrayList<byte[]>(recorded.size() * times);

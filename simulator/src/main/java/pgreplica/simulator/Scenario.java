@@ -23,7 +23,8 @@ final class Scenario {
     private static final Pattern TERM_AND_NODE = Pattern.compile("\\[(term \\d+) node n\\d+]");
     private static final List<String> SAID_BETWEEN_NODES = List.of("PreVoteRequest", "PreVoteReply", "VoteRequest",
             "VoteReply", "TimeoutNow", "InstallSnapshot", "StandbyInstruction[");
-    private static final List<String> ASKED_OF_POSTGRES = List.of("Seal[", "Follow[", "Promote[", "Restart[", "SetSync[", "LOG ",
+    private static final List<String> ASKED_OF_POSTGRES = List.of("Seal[", "Follow[", "Promote[", "Restart[",
+            "SetSync[", "LOG ",
             "Reply[");
 
     private final List<String> output = new ArrayList<>();
@@ -93,7 +94,10 @@ final class Scenario {
         }
     }
 
-    /** The other cluster: {@code other leads}, {@code other succeeds n1} (with a copy of its data), {@code fails-over}, {@code lost}. */
+    /**
+     * The other cluster: {@code other leads}, {@code other succeeds n1} (with a copy of its data), {@code fails-over},
+     * {@code lost}.
+     */
     private void other(String[] words) {
         var other = world().withOther();
         switch (words[1]) {
@@ -101,15 +105,20 @@ final class Scenario {
             case "lost" -> other.answer(false);
             case "fails-over" -> other.failOver();
             case "succeeds" -> other.takeOverFrom(host(words[2]));
-            default -> throw new IllegalArgumentException("the other cluster leads, succeeds, fails-over or is lost, not \"" + words[1] + "\"");
+            default -> throw new IllegalArgumentException(
+                    "the other cluster leads, succeeds, fails-over or is lost, not \"" + words[1] + "\"");
         }
     }
 
-    /** {@code nodes 3 quorum n3}: the sync mode and the witnesses, where there are any; {@code nodes 3+1}: n4 comes later. */
+    /**
+     * {@code nodes 3 quorum n3}: the sync mode and the witnesses, where there are any; {@code nodes 3+1}: n4 comes
+     * later.
+     */
     private void begin(String nodes, List<String> more) {
         boolean later = nodes.endsWith("+1");
-        world = Optional.of(new World(seed, later ? Integer.parseInt(nodes.replace("+1", "")) + 1 : Integer.parseInt(nodes),
-                true, this::hear));
+        world = Optional
+                .of(new World(seed, later ? Integer.parseInt(nodes.replace("+1", "")) + 1 : Integer.parseInt(nodes),
+                        true, this::hear));
         if (later) world().leaveOutTheLast();
         if (!more.isEmpty()) world().sync = syncWish(more.getFirst());
         for (var witness : more.subList(Math.min(1, more.size()), more.size())) host(witness).witness = true;
@@ -204,7 +213,8 @@ final class Scenario {
                 else host.postgres.crash();
             }
             case "worker" -> host.postgres.killWorker();
-            default -> throw new IllegalArgumentException("kill postmaster, backend or worker, not \"" + words[1] + "\"");
+            default ->
+                throw new IllegalArgumentException("kill postmaster, backend or worker, not \"" + words[1] + "\"");
         }
     }
 
@@ -281,8 +291,9 @@ final class Scenario {
         boolean now = !text.contains("untilMillis=0,");
         if (open.getOrDefault(node, false) == now) return;
         open.put(node, now);
-        if (!quiet) output.add("  " + node + (now ? " OPENS its fence" : " CLOSES its fence: "
-                + text.replaceFirst(".*why=", "").replaceFirst(", quorum=(true|false)]$", "")));
+        if (!quiet) output.add("  " + node + (now ? " OPENS its fence"
+                : " CLOSES its fence: "
+                        + text.replaceFirst(".*why=", "").replaceFirst(", quorum=(true|false)]$", "")));
     }
 
     private void roles() {

@@ -21,7 +21,8 @@ final class ScenarioCommand implements Callable<Integer> {
     @Option(names = "--rewrite", description = "write what happens into the files; review the difference")
     private boolean rewrite;
 
-    @Override public Integer call() throws IOException {
+    @Override
+    public Integer call() throws IOException {
         int different = 0;
         for (var file : files == null ? all(DIRECTORY) : files) {
             var written = Files.readAllLines(file);
@@ -32,7 +33,8 @@ final class ScenarioCommand implements Callable<Integer> {
             else System.out.println(file + ":" + firstDifference(written, played));
         }
         System.out.println(different == 0 ? "every scenario goes as written"
-                : different + (rewrite ? " rewritten, review the difference" : " scenarios differ; --rewrite shows all"));
+                : different
+                        + (rewrite ? " rewritten, review the difference" : " scenarios differ; --rewrite shows all"));
         return different == 0 || rewrite ? 0 : 1;
     }
 

@@ -32,7 +32,8 @@ final class SimCommand implements Callable<Integer> {
     @Option(names = "--keep-going", description = "go on after a failure")
     private boolean keepGoing;
 
-    @Override public Integer call() {
+    @Override
+    public Integer call() {
         return seed != null ? replay() : many();
     }
 
@@ -54,8 +55,9 @@ final class SimCommand implements Callable<Integer> {
                 + broken.getMessage() + (broken.getCause() == null ? "" : ": " + broken.getCause()));
         var needed = Shrinking.ofSeed(seed, run.world().faults, broken);
         System.out.println("  of its " + run.world().faults.size() + " faults these are enough: ./dev sim " + seed
-                + (needed.isEmpty() ? " --only 0" : " --only "
-                + needed.stream().map(String::valueOf).collect(Collectors.joining(","))));
+                + (needed.isEmpty() ? " --only 0"
+                        : " --only "
+                                + needed.stream().map(String::valueOf).collect(Collectors.joining(","))));
     }
 
     /** Cluster time and processor time of the runs of one kind. */
@@ -92,14 +94,16 @@ final class SimCommand implements Callable<Integer> {
             double seconds = (System.nanoTime() - startNanos) / 1e9;
             long millis = costs.values().stream().mapToLong(cost -> cost.clusterMillis).sum();
             return String.format("%d seeds, %d failed, %.1f seeds/s, %.0f events/s, %d promotions, %d quorum commits, "
-                    + "%d simulated minutes", seeds, failed, seeds / seconds, events / seconds, promotions, durable, millis / 60_000);
+                    + "%d simulated minutes", seeds, failed, seeds / seconds, events / seconds, promotions, durable,
+                    millis / 60_000);
         }
 
         String speed() {
             var all = new Cost();
             costs.values().forEach(cost -> all.clusterMillis += cost.clusterMillis);
             all.cpuNanos = ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO).toNanos();
-            return String.format("%.1f simulated hours per CPU-minute, the compiler's included; without it, by nodes: %s",
+            return String.format(
+                    "%.1f simulated hours per CPU-minute, the compiler's included; without it, by nodes: %s",
                     all.hoursPerCpuMinute(), costs.entrySet().stream()
                             .map(kind -> String.format("%d: %.1f", kind.getKey(), kind.getValue().hoursPerCpuMinute()))
                             .collect(Collectors.joining(", ")));

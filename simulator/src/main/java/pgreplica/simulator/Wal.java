@@ -142,7 +142,8 @@ final class Wal {
         return byTimeline != 0 ? byTimeline : Long.compare(completeEnd(), other.completeEnd());
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return "timeline " + timeline() + " up to " + Long.toHexString(completeEnd());
     }
 }

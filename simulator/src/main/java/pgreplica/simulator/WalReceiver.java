@@ -89,7 +89,8 @@ final class WalReceiver {
 
     private boolean receiveFrom(OtherSite other, int timeline) {
         boolean admitted = !postgres.promotion.isUnderWay() && other.answers() && other.data.wal.timeline() == timeline;
-        if (!admitted || stalled || writing.isPresent()) return streaming && admitted && other.startNumber() == upstreamStart;
+        if (!admitted || stalled || writing.isPresent())
+            return streaming && admitted && other.startNumber() == upstreamStart;
         if (!streaming) postgres.wal().cutIncompleteRecord();
         upstreamStart = other.startNumber();
         world.promises.streams(host, OtherSite.PRIMARY, other.data.wal);
@@ -98,10 +99,12 @@ final class WalReceiver {
     }
 
     private boolean receive(Action.Follow follow) {
-        if (follow.upstream().equals(OtherSite.PRIMARY)) return receiveFrom(world.other.orElseThrow(), follow.timeline().number());
+        if (follow.upstream().equals(OtherSite.PRIMARY))
+            return receiveFrom(world.other.orElseThrow(), follow.timeline().number());
         var upstream = world.host(follow.upstream());
         boolean admitted = !postgres.promotion.isUnderWay() && upstream.postgres.admits(follow.applicationName());
-        if (stalled || writing.isPresent()) return streaming && admitted && upstream.postgres.startNumber() == upstreamStart;
+        if (stalled || writing.isPresent())
+            return streaming && admitted && upstream.postgres.startNumber() == upstreamStart;
         if (!admitted || !world.network.dataFlows(host, upstream)) return false;
         // It looks itself, since nobody else can have known when it was told to follow (A1).
         if (wroteLate && !postgres.wal().isPrefixOf(upstream.postgres.wal())) return false;
@@ -114,7 +117,9 @@ final class WalReceiver {
         return true;
     }
 
-    /** It takes what comes next, and is long in writing it: that is told to nobody before, and no closed gate stops it. */
+    /**
+     * It takes what comes next, and is long in writing it: that is told to nobody before, and no closed gate stops it.
+     */
     void beginWrite() {
         if (!streaming || writing.isPresent() || gate.get().upstream().equals(OtherSite.PRIMARY)) return;
         var source = world.host(gate.get().upstream()).postgres.wal();

@@ -20,9 +20,10 @@ public final class Words {
         return switch (event) {
             case HostEvent.Start start -> "Start" + (start.settings().beforeStart() ? " of the voter child" : "");
             case HostEvent.MessageReceived(var from, var payload) -> from + ": " + message(payload);
-            case HostEvent.Plain(Event.Observed(var seen, var sync)) -> "Observed " + of(seen) + sync.map(read -> " " + read).orElse("");
+            case HostEvent.Plain(Event.Observed(var seen, var sync)) ->
+                "Observed " + of(seen) + sync.map(read -> " " + read).orElse("");
             case HostEvent.Plain(Event.Sealed(var term, var closed, var seen)) ->
-                    (closed ? "Sealed in term " : "NOT sealed in term ") + term + " " + of(seen);
+                (closed ? "Sealed in term " : "NOT sealed in term ") + term + " " + of(seen);
             case HostEvent.Plain(var plain) -> plain.toString();
         };
     }
@@ -31,9 +32,9 @@ public final class Words {
     public static Optional<String> of(HostAction action) {
         return switch (action) {
             case HostAction.StoreReplace(var name, var content) ->
-                    Optional.of("stores " + name + ", " + content.length + " bytes");
+                Optional.of("stores " + name + ", " + content.length + " bytes");
             case HostAction.StoreAppend(var name, _, var content) ->
-                    Optional.of("appends " + content.length + " bytes to " + name);
+                Optional.of("appends " + content.length + " bytes to " + name);
             case HostAction.StoreLater _ -> Optional.empty();
             case HostAction.Send(var to, var payload) -> Optional.of(to + ": " + message(payload));
             case HostAction.Plain(Action.Log(_, var text)) -> Optional.of("LOG " + text);
@@ -55,7 +56,8 @@ public final class Words {
         return switch (message) {
             case PeerMessage.Raft(var raft) -> raft.toString();
             case PeerMessage.Status(var status) -> of(status);
-            case PeerMessage.StandbyInstruction(var term, var directive) -> "StandbyInstruction[term=" + term + ", " + of(directive) + "]";
+            case PeerMessage.StandbyInstruction(var term, var directive) ->
+                "StandbyInstruction[term=" + term + ", " + of(directive) + "]";
             case PeerMessage.ForwardedRequest _, PeerMessage.RequestReply _ -> message.toString();
         };
     }

@@ -16,7 +16,8 @@ import pgreplica.node.SyncWish;
 /** A whole cluster in one thread: true time, what is about to happen, and everybody it happens to. */
 final class World {
     private record Due(long atMillis, long order, Runnable what) implements Comparable<Due> {
-        @Override public int compareTo(Due other) {
+        @Override
+        public int compareTo(Due other) {
             int byTime = Long.compare(atMillis, other.atMillis);
             return byTime != 0 ? byTime : Long.compare(order, other.order);
         }
@@ -86,10 +87,14 @@ final class World {
         for (var host : hosts) host.listed = List.copyOf(listed.subList(0, listed.size() - 1));
     }
 
-    /** While a host is being added, or was taken out and comes back, there are fewer voters than hosts, and fewer of them may be lost. */
+    /**
+     * While a host is being added, or was taken out and comes back, there are fewer voters than hosts, and fewer of
+     * them may be lost.
+     */
     boolean everyHostVotes() {
-        return hosts.stream().flatMap(host -> host.state().stream()).allMatch(state ->
-                state.cluster().removed().isEmpty() && state.raft().configuration().voters().size() == present());
+        return hosts.stream().flatMap(host -> host.state().stream())
+                .allMatch(state -> state.cluster().removed().isEmpty()
+                        && state.raft().configuration().voters().size() == present());
     }
 
     int present() {
@@ -158,6 +163,7 @@ final class World {
     }
 
     void say(Host host, String text) {
-        if (traces) trace.accept(String.format("%9.3f %s  %s", nowMillis / 1000.0, host == null ? "--" : host.id, text));
+        if (traces)
+            trace.accept(String.format("%9.3f %s  %s", nowMillis / 1000.0, host == null ? "--" : host.id, text));
     }
 }

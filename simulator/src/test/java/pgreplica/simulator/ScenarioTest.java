@@ -24,7 +24,8 @@ class ScenarioTest {
         assertThat(Scenario.play(Files.readAllLines(file))).isEqualTo(Files.readAllLines(file));
     }
 
-    @Test void everyRuleOfThePolicyDecidesInOne() throws IOException {
+    @Test
+    void everyRuleOfThePolicyDecidesInOne() throws IOException {
         var decided = new StringBuilder();
         for (var file : scenarios()) decided.append(Files.readString(file));
         assertThat(Rule.ALL).allSatisfy(rule -> assertThat(decided).contains("] rule " + rule.id() + ": "));
@@ -32,7 +33,8 @@ class ScenarioTest {
 
     /** The rules of safety that a decision can break; what is not here is C's or the harness's to show. */
     @ParameterizedTest
-    @ValueSource(strings = {"A1", "A2", "A3", "A4", "A5", "A6", "A7", "A8", "A9", "A10", "A11", "A13", "B1", "B3", "B4", "B5",
+    @ValueSource(strings = {"A1", "A2", "A3", "A4", "A5", "A6", "A7", "A8", "A9", "A10", "A11", "A13", "B1", "B3", "B4",
+            "B5",
             "B7", "B8", "B9", "B10", "B13", "B14", "B15", "B19"})
     void everySafetyRuleIsShownByOne(String rule) throws IOException {
         assertThat(scenarios()).anySatisfy(file -> {

@@ -11,19 +11,23 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class ShrinkingTest {
-    private static final Set<Integer> MANY = IntStream.rangeClosed(1, 100).boxed().collect(Collectors.toCollection(TreeSet::new));
+    private static final Set<Integer> MANY = IntStream.rangeClosed(1, 100).boxed()
+            .collect(Collectors.toCollection(TreeSet::new));
 
-    @Test void onlyWhatIsNeededIsLeft() {
+    @Test
+    void onlyWhatIsNeededIsLeft() {
         var needed = Set.of(7, 23, 24, 99);
         assertThat(Shrinking.of(MANY, faults -> faults.containsAll(needed))).isEqualTo(needed);
     }
 
-    @Test void whatNeedsNoFaultIsLeftWithNone() {
+    @Test
+    void whatNeedsNoFaultIsLeftWithNone() {
         assertThat(Shrinking.of(MANY, faults -> true)).isEmpty();
     }
 
     /** Otherwise what was left out would change what is left. */
-    @Test void aFaultIsTheSameWithoutTheOthers() {
+    @Test
+    void aFaultIsTheSameWithoutTheOthers() {
         var all = faultsOf(Optional.empty());
         assertThat(all).hasSizeGreaterThan(3);
         int third = Integer.parseInt(all.get(2).replaceAll("(?s).*FAULT (\\d+).*", "$1"));

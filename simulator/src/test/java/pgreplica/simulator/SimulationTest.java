@@ -72,14 +72,16 @@ class SimulationTest {
         }
         assertThat(standby.postgres.isPrimary()).isTrue();
         standby.postgres.setLease(new Action.SetLease(Long.MAX_VALUE, new Term(1), "", false), false);
-        assertThatThrownBy(world.promises::oneOpenFence).isInstanceOf(Promises.Broken.class).hasMessageStartingWith("P2");
+        assertThatThrownBy(world.promises::oneOpenFence).isInstanceOf(Promises.Broken.class)
+                .hasMessageStartingWith("P2");
     }
 
     /** A lease rests on clocks whose rates differ by 1 % at most: with others two nodes are open, and that is seen. */
     @Test
     void clocksOutsideTheirBoundAreSeen() {
         cutOffThePrimary(4_900);
-        assertThatThrownBy(() -> cutOffThePrimary(300_000)).isInstanceOf(Promises.Broken.class).hasMessageStartingWith("P2");
+        assertThatThrownBy(() -> cutOffThePrimary(300_000)).isInstanceOf(Promises.Broken.class)
+                .hasMessageStartingWith("P2");
     }
 
     /** Its clock is slow by {@code millionths}, the others' are fast by as much. */

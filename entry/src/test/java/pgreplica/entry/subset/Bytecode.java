@@ -78,7 +78,7 @@ final class Bytecode {
                     add(place, instruction, pushed);
                     pushed = constantOf(instruction);
                 }
-                default -> { }
+                default -> {}
             }
         }
     }
@@ -86,7 +86,8 @@ final class Bytecode {
     private static OptionalLong constantOf(Instruction instruction) {
         return instruction instanceof ConstantInstruction constant
                 && (constant.constantValue() instanceof Integer || constant.constantValue() instanceof Long)
-                ? OptionalLong.of(((Number) constant.constantValue()).longValue()) : OptionalLong.empty();
+                        ? OptionalLong.of(((Number) constant.constantValue()).longValue())
+                        : OptionalLong.empty();
     }
 
     private void add(Use.Place place, Instruction instruction, OptionalLong pushed) {
@@ -104,7 +105,7 @@ final class Bytecode {
             case NewReferenceArrayInstruction made -> addType(place, made.componentType().asSymbol());
             case NewMultiArrayInstruction made -> addType(place, made.arrayType().asSymbol());
             case TypeCheckInstruction check -> addType(place, check.type().asSymbol());
-            default -> { }
+            default -> {}
         }
     }
 

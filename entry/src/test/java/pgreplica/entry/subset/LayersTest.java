@@ -22,42 +22,49 @@ class LayersTest {
             .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)
             .importPackages("pgreplica");
 
-    @Test void baseKnowsNobody() {
+    @Test
+    void baseKnowsNobody() {
         classes().that().resideInAPackage("pgreplica.base..")
                 .should().onlyDependOnClassesThat().resideInAnyPackage("pgreplica.base..", "java..")
                 .check(CODE);
     }
 
-    @Test void raftDoesNotKnowWhatItReplicates() {
+    @Test
+    void raftDoesNotKnowWhatItReplicates() {
         knowsOnly("pgreplica.raft..", "pgreplica.base..").check(CODE);
     }
 
     /** Except the two empty interfaces by which Raft names what it carries. */
-    @Test void theReplicatedStateDoesNotKnowRaft() {
+    @Test
+    void theReplicatedStateDoesNotKnowRaft() {
         noClasses().that().resideInAPackage("pgreplica.cluster..")
                 .should().dependOnClassesThat(resideInAnyPackage("pgreplica.raft..", "pgreplica.node..")
                         .and(not(equivalentTo(Command.class))).and(not(equivalentTo(Snapshot.class))))
                 .check(CODE);
     }
 
-    @Test void theCoreKnowsNoBytes() {
+    @Test
+    void theCoreKnowsNoBytes() {
         noClasses().that().resideOutsideOfPackages("pgreplica.codec..", "pgreplica.entry..")
                 .should().dependOnClassesThat().resideInAnyPackage("pgreplica.codec..", "pgreplica.entry..", "org..")
                 .check(CODE);
     }
 
-    @Test void onlyTheEntryKnowsThatItIsCompiledToC() {
+    @Test
+    void onlyTheEntryKnowsThatItIsCompiledToC() {
         noClasses().that().resideOutsideOfPackage("pgreplica.entry..")
                 .should().dependOnClassesThat().resideInAPackage("org.teavm..")
                 .check(CODE);
     }
 
-    @Test void packagesFormNoCycle() {
+    @Test
+    void packagesFormNoCycle() {
         slices().matching("pgreplica.(*)..").should().beFreeOfCycles().check(CODE);
     }
 
     /** The rules above are able to fail. */
-    @Test void aForbiddenDirectionIsNoticed() {
+    @Test
+    void aForbiddenDirectionIsNoticed() {
         assertThatThrownBy(() -> knowsOnly("pgreplica.entry..", "pgreplica.base..").check(CODE))
                 .isInstanceOf(AssertionError.class);
     }

@@ -57,7 +57,13 @@ final class Offenders {
 
     static final class Threads { Object of() { return Thread.currentThread(); } }
 
-    static final class Monitor { int of(Object o) { synchronized (o) { return 1; } } }
+    static final class Monitor {
+        int of(Object o) {
+            synchronized (o) {
+                return 1;
+            }
+        }
+    }
 
     static final class Clock { long of() { return System.nanoTime(); } }
 
@@ -66,13 +72,18 @@ final class Offenders {
     static final class View { Object of(TreeMap<String, String> map) { return map.headMap("x"); } }
 
     interface Door extends AutoCloseable {
-        @Override void close();
+        @Override
+        void close();
 
         int enter();
     }
 
     static final class Resources {
-        int of(Door door) { try (door) { return door.enter(); } }
+        int of(Door door) {
+            try (door) {
+                return door.enter();
+            }
+        }
     }
 
     static final class Divide { int of(int a, int b) { return a / b; } }

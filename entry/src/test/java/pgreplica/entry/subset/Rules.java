@@ -44,8 +44,9 @@ final class Rules {
                     || isCall(use, "java/lang/System", "nanoTime")
                     || isTypeBelow(use, "java/time/") || types("java/util/Date", "java/util/Timer").test(use),
                     "time comes with the event"),
-            new Rule("random", use -> types("java/util/Random", "java/util/SplittableRandom", "java/util/UUID").test(use)
-                    || isTypeBelow(use, "java/util/random/") || isCall(use, "java/lang/Math", "random"),
+            new Rule("random",
+                    use -> types("java/util/Random", "java/util/SplittableRandom", "java/util/UUID").test(use)
+                            || isTypeBelow(use, "java/util/random/") || isCall(use, "java/lang/Math", "random"),
                     "use pgreplica.base.Xorshift, seeded by the Start event"),
             // A map of our own may offer the method, which SortedMap demands; nobody may use it.
             new Rule("view of a sorted collection", use -> use instanceof Call call
@@ -111,7 +112,7 @@ final class Rules {
             case Type(_, var name) -> name.equals("java/lang/Double") || name.equals("java/lang/Float")
                     || name.equals("[D") || name.equals("[F");
             case Instruction(_, var opcode, _) -> opcode.startsWith("F") || opcode.startsWith("D")
-                            && !opcode.startsWith("DUP")
+                    && !opcode.startsWith("DUP")
                     || opcode.endsWith("2F") || opcode.endsWith("2D");
         };
     }
@@ -121,7 +122,7 @@ final class Rules {
             switch (descriptor.charAt(i)) {
                 case 'D', 'F' -> { return true; }
                 case 'L' -> i = descriptor.indexOf(';', i);
-                default -> { }
+                default -> {}
             }
         }
         return false;

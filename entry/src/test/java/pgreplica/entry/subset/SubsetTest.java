@@ -18,7 +18,8 @@ import pgreplica.entry.NativeEntry;
 
 /** What is compiled to C stays in the part of Java where both builds were shown to agree. */
 class SubsetTest {
-    @Test void compiledCodeStaysInTheSubset() throws IOException, URISyntaxException {
+    @Test
+    void compiledCodeStaysInTheSubset() throws IOException, URISyntaxException {
         var found = new ArrayList<String>();
         int classes = 0;
         for (var one : List.of(NodeId.class, ByteReader.class, NativeEntry.class)) {
@@ -34,7 +35,8 @@ class SubsetTest {
         assertThat(found).isEmpty();
     }
 
-    @TestFactory List<DynamicTest> everyRuleCatchesItsOffenders() {
+    @TestFactory
+    List<DynamicTest> everyRuleCatchesItsOffenders() {
         var tests = new ArrayList<DynamicTest>();
         for (var rule : Rules.ALL) {
             tests.add(DynamicTest.dynamicTest(rule.name(), () -> {

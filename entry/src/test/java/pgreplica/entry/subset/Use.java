@@ -8,7 +8,8 @@ sealed interface Use {
     Place place();
 
     record Place(String declaring, boolean inEnum, String method, int line) {
-        @Override public String toString() {
+        @Override
+        public String toString() {
             return declaring.replace('/', '.') + "." + method + " line " + line;
         }
     }

@@ -32,7 +32,8 @@ final class Clients implements AutoCloseable {
         this.statement = statement;
         threads = Executors.newFixedThreadPool(count);
         try {
-            for (int client = 0; client < count; client++) sessions.add(Session.open(server.superuser("postgres"), LIMIT));
+            for (int client = 0; client < count; client++)
+                sessions.add(Session.open(server.superuser("postgres"), LIMIT));
         } catch (IOException | SqlFailure failure) {
             close();
             throw new HarnessException("a client cannot connect to " + server + ": " + failure.getMessage(), failure);
@@ -84,7 +85,8 @@ final class Clients implements AutoCloseable {
         return sum;
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         threads.shutdownNow();
         sessions.forEach(Session::close);
     }

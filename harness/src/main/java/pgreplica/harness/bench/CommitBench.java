@@ -7,8 +7,8 @@ import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.PlainReplication;
 
 /**
- * What a commit costs with sync_mode = quorum, beside three servers without the extension whose primary waits for
- * ANY 1 (*), as one sets it up by hand.
+ * What a commit costs with sync_mode = quorum, beside three servers without the extension whose primary waits for ANY 1
+ * (*), as one sets it up by hand.
  */
 public final class CommitBench {
     private CommitBench() {}
@@ -34,7 +34,8 @@ public final class CommitBench {
         try (var first = control ? plain(Cluster.of(3).version(version))
                 : Cluster.of(3).version(version).syncMode(syncMode).untraced().start();
                 var second = plain(Cluster.of(3).programsOf(first))) {
-            var primaries = List.of(control ? first.nodes().getFirst() : first.awaitPrimary(), second.nodes().getFirst());
+            var primaries = List.of(control ? first.nodes().getFirst() : first.awaitPrimary(),
+                    second.nodes().getFirst());
             primaries.forEach(primary -> primary.sql("create table commits (i int)"));
             for (int clients : List.of(1, 8)) {
                 sides.compare(primaries, "insert", clients, random -> "insert into commits values (1)");

@@ -18,11 +18,16 @@ public final class FailoverBench {
 
     /** What happens to the primary. */
     public enum Case {
-        /** SIGKILL to all of its processes. */ crash,
-        /** SIGKILL to its postmaster only. */ postmaster,
-        /** Its host vanishes from the network. */ silent,
-        /** SIGSTOP to all of its processes. */ freeze,
-        /** Nothing is wrong with it: an operator calls {@code failover()}. */ request
+        /** SIGKILL to all of its processes. */
+        crash,
+        /** SIGKILL to its postmaster only. */
+        postmaster,
+        /** Its host vanishes from the network. */
+        silent,
+        /** SIGSTOP to all of its processes. */
+        freeze,
+        /** Nothing is wrong with it: an operator calls {@code failover()}. */
+        request
     }
 
     private final Case fault;
@@ -73,7 +78,9 @@ public final class FailoverBench {
         // What was on the wire when the network was cut arrives when it is healed; it was sent in time.
         zombies.add((double) pinned.stop().acknowledgedBy(primary, opened).stream()
                 .filter(late -> fault != Case.silent || late.sentNanos() > struck).count());
-        System.out.printf("run %d: %s -> %s in %.0f ms, rejoined after %.0f ms, lost %.0f, late acknowledgements %.0f, rewound %.0f, reattached after %.0f ms%n",
+        System.out.printf(
+                "run %d: %s -> %s in %.0f ms, rejoined after %.0f ms, lost %.0f, late acknowledgements %.0f, rewound "
+                        + "%.0f, reattached after %.0f ms%n",
                 run, primary, promoted, gap, rejoins.getLast(), lost.getLast(), zombies.getLast(), rewinds.getLast(),
                 reattached.getLast());
     }
@@ -113,7 +120,8 @@ public final class FailoverBench {
         var report = new Report("failover", version);
         report.condition("case", fault);
         report.condition("sync_mode", syncMode);
-        report.condition("client", "2 connections, tries every node each 20 ms, connect limit 500 ms, statement limit 1000 ms");
+        report.condition("client",
+                "2 connections, tries every node each 20 ms, connect limit 500 ms, statement limit 1000 ms");
         report.add(new Statistics("from the fault (" + fault + ") to the first commit", "ms", gaps));
         report.add(new Statistics("from the promotion to the other standby streaming from it", "ms", reattached));
         report.add(new Statistics("from the repair to three healthy nodes", "ms", rejoins));

@@ -56,7 +56,8 @@ final class IdleWorker implements AutoCloseable {
         return directory.resolve(NAME).toString();
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         Trees.delete(directory);
     }
 }

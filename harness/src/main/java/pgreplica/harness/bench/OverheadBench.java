@@ -41,8 +41,9 @@ public final class OverheadBench {
             servers.forEach(server -> fill(server, scale));
             sides.compare(servers, "read-only", CLIENTS,
                     random -> "select abalance from pgbench_accounts where aid = " + account(random, scale));
-            sides.compare(servers, "single-row update", CLIENTS, random -> "update pgbench_accounts set abalance = abalance + "
-                    + random.nextInt(-5000, 5001) + " where aid = " + account(random, scale));
+            sides.compare(servers, "single-row update", CLIENTS,
+                    random -> "update pgbench_accounts set abalance = abalance + "
+                            + random.nextInt(-5000, 5001) + " where aid = " + account(random, scale));
         }
     }
 

@@ -17,7 +17,8 @@ import pgreplica.harness.Node;
  */
 final class Reattachment {
     private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss.SSS");
-    private static final Pattern PROMOTED = Pattern.compile("^(\\S+ \\S+) .*promoted to timeline (\\d+) in", Pattern.MULTILINE);
+    private static final Pattern PROMOTED = Pattern.compile("^(\\S+ \\S+) .*promoted to timeline (\\d+) in",
+            Pattern.MULTILINE);
 
     private Reattachment() {}
 
@@ -39,10 +40,13 @@ final class Reattachment {
     }
 
     private static double millisUntilStreaming(Node standby, String timeline, LocalDateTime opened) {
-        var started = Pattern.compile("^(\\S+ \\S+) .*(?:started streaming WAL from primary|restarted WAL streaming) at \\S+ on timeline " + timeline + "$",
+        var started = Pattern.compile(
+                "^(\\S+ \\S+) .*(?:started streaming WAL from primary|restarted WAL streaming) at \\S+ on timeline "
+                        + timeline + "$",
                 Pattern.MULTILINE).matcher(standby.log());
         if (!started.find()) {
-            throw new HarnessException("the log of " + standby + " does not say that it streams on timeline " + timeline);
+            throw new HarnessException(
+                    "the log of " + standby + " does not say that it streams on timeline " + timeline);
         }
         return Duration.between(opened, LocalDateTime.parse(started.group(1), TIME)).toMillis();
     }

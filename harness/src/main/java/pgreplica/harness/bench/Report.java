@@ -22,7 +22,8 @@ public final class Report {
     public Report(String benchmark, String version) {
         head.put("benchmark", benchmark);
         head.put("at", Instant.now().toString());
-        head.put("commit", Exec.attempt(List.of("git", "-C", System.getProperty("user.dir"), "rev-parse", "HEAD")).output().trim());
+        head.put("commit", Exec.attempt(List.of("git", "-C", System.getProperty("user.dir"), "rev-parse", "HEAD"))
+                .output().trim());
         head.put("machine", machine());
         head.put("postgresql", PgInstall.find(version).fullVersion());
     }
@@ -52,7 +53,8 @@ public final class Report {
 
     private static String machine() {
         try {
-            var model = Files.readAllLines(Path.of("/proc/cpuinfo")).stream().filter(line -> line.startsWith("model name"))
+            var model = Files.readAllLines(Path.of("/proc/cpuinfo")).stream()
+                    .filter(line -> line.startsWith("model name"))
                     .map(line -> line.substring(line.indexOf(':') + 2)).findFirst().orElse("unknown CPU");
             var memory = Files.readAllLines(Path.of("/proc/meminfo")).getFirst().replaceAll("\\D+", "");
             return Runtime.getRuntime().availableProcessors() + " x " + model + ", " + Long.parseLong(memory) / 1024

@@ -29,9 +29,11 @@ final class Samples {
                 recorder.destroy(); // Asks it to write down what it has.
                 recorder.waitFor();
             }
-            return percentIn(file, Exec.run(List.of("perf", "report", "-q", "--stdio", "--sort", "dso", "-i", data.toString())));
+            return percentIn(file,
+                    Exec.run(List.of("perf", "report", "-q", "--stdio", "--sort", "dso", "-i", data.toString())));
         } catch (IOException failure) {
-            throw new HarnessException("cannot run perf, which Debian has in linux-perf: " + failure.getMessage(), failure);
+            throw new HarnessException("cannot run perf, which Debian has in linux-perf: " + failure.getMessage(),
+                    failure);
         } catch (InterruptedException interrupted) {
             Thread.currentThread().interrupt();
             throw new HarnessException("interrupted while samples are taken", interrupted);

@@ -12,11 +12,12 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.ServerCopy;
 
 /**
- * The same load on two servers that run all the time and take turns of a fraction of a second: what else the machine does
- * then meets both, where turns of seconds stray by a third.
+ * The same load on two servers that run all the time and take turns of a fraction of a second: what else the machine
+ * does then meets both, where turns of seconds stray by a third.
  *
- * <p>Where a backend's memory lies makes it faster or slower by several percent, and where the server's lies by one or two.
- * So the clients connect anew for each pair of turns, and there are several starts, whose medians are values of their own.
+ * <p>Where a backend's memory lies makes it faster or slower by several percent, and where the server's lies by one or
+ * two. So the clients connect anew for each pair of turns, and there are several starts, whose medians are values of
+ * their own.
  */
 final class SideBySide {
     private static final Duration TURN = Duration.ofMillis(250);
@@ -42,7 +43,8 @@ final class SideBySide {
     }
 
     void compare(List<Node> servers, String what, int clients, Function<Random, String> statement) {
-        var load = loads.computeIfAbsent(what + ", " + clients + (clients == 1 ? " client, " : " clients, "), name -> new Load());
+        var load = loads.computeIfAbsent(what + ", " + clients + (clients == 1 ? " client, " : " clients, "),
+                name -> new Load());
         var turns = List.of(new ArrayList<Clients.Turn>(), new ArrayList<Clients.Turn>());
         for (int pair = 0; pair < pairs; pair++) {
             int earlier = pair % 2;
@@ -71,7 +73,8 @@ final class SideBySide {
                 report.add(new Statistics(name + "throughput", "tps", each(turns, Clients.Turn::perSecond)));
                 report.add(new Statistics(name + "CPU of the backends", "us", each(turns, Clients.Turn::cpuMicros)));
             }
-            report.add(new Statistics(by + "latency longer by (each pair)", "%", more(load.turns, Clients.Turn::meanMillis)));
+            report.add(new Statistics(by + "latency longer by (each pair)", "%",
+                    more(load.turns, Clients.Turn::meanMillis)));
             report.add(new Statistics(by + "latency longer by (each start)", "%", load.latency));
             report.add(new Statistics(by + "more CPU by (each pair)", "%", more(load.turns, Clients.Turn::cpuMicros)));
             report.add(new Statistics(by + "more CPU by (each start)", "%", load.cpu));

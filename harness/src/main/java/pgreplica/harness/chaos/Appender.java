@@ -13,12 +13,18 @@ import pgreplica.harness.wire.SqlFailure;
 final class Appender implements Runnable {
     /** How it commits, and what is done to it meanwhile. */
     enum Style {
-        /** One statement, one transaction. */ PLAIN,
-        /** BEGIN, INSERT, COMMIT. */ BLOCK,
-        /** As PLAIN, and queries are cancelled. */ CANCELLED,
-        /** As BLOCK, and the backend is terminated. */ TERMINATED,
-        /** COMMIT inside of a DO block, the only place where a statement_timeout meets the wait of a commit. */ TIMED,
-        /** PREPARE TRANSACTION, COMMIT PREPARED, both cancelled and terminated. */ TWO_PHASE
+        /** One statement, one transaction. */
+        PLAIN,
+        /** BEGIN, INSERT, COMMIT. */
+        BLOCK,
+        /** As PLAIN, and queries are cancelled. */
+        CANCELLED,
+        /** As BLOCK, and the backend is terminated. */
+        TERMINATED,
+        /** COMMIT inside of a DO block, the only place where a statement_timeout meets the wait of a commit. */
+        TIMED,
+        /** PREPARE TRANSACTION, COMMIT PREPARED, both cancelled and terminated. */
+        TWO_PHASE
     }
 
     static final int LISTS_EACH = 10_000;
@@ -44,7 +50,8 @@ final class Appender implements Runnable {
         this.list = (number + 1) * LISTS_EACH;
     }
 
-    @Override public void run() {
+    @Override
+    public void run() {
         board.startsList(number, list);
         int preferred = 0;
         while (!board.isStopping()) {

@@ -30,8 +30,8 @@ public final class Chaos implements AutoCloseable {
 
     /**
      * @param patience no new fault after this time
-     * @param keep where history, contents and logs are left
-     * @param only the kinds of faults, in small letters; all if it is empty
+     * @param keep     where history, contents and logs are left
+     * @param only     the kinds of faults, in small letters; all if it is empty
      */
     public record Options(int nodes, String syncMode, int runs, Duration patience, long seed, boolean namespaces,
             String version, Path keep, List<String> only) {}
@@ -180,8 +180,10 @@ public final class Chaos implements AutoCloseable {
 
     private static void awaitReplayed(Node primary, Node standby) {
         var end = primary.sql("select pg_current_wal_flush_lsn()").single();
-        Await.condition(standby + " has replayed " + end, LIMIT, () -> standby.sql("select pg_last_wal_replay_lsn() >= '"
-                + end + "'::pg_lsn").single().equals("t"), () -> primary.describe() + standby.describe());
+        Await.condition(standby + " has replayed " + end, LIMIT,
+                () -> standby.sql("select pg_last_wal_replay_lsn() >= '"
+                        + end + "'::pg_lsn").single().equals("t"),
+                () -> primary.describe() + standby.describe());
     }
 
     // ---- what stays
@@ -213,7 +215,8 @@ public final class Chaos implements AutoCloseable {
         return Checker.check(History.read(kept.resolve("history")), List.copyOf(contents.values()));
     }
 
-    @Override public void close() throws IOException {
+    @Override
+    public void close() throws IOException {
         stopClients();
         cluster.close();
         history.close();

@@ -57,7 +57,8 @@ public final class ChaosReport {
         wrong = verdict.holds() ? "" : verdict.text();
         report.condition("tally", tally);
         report.condition("lost", verdict.lost().size());
-        report.condition("violations", verdict.violations().stream().map(Verdict.Violation::toString).limit(100).toList());
+        report.condition("violations",
+                verdict.violations().stream().map(Verdict.Violation::toString).limit(100).toList());
         System.out.println(tally);
         System.out.println(runs.size() + " faults, " + changes + " changes of the primary, " + appends + " appends, "
                 + reads + " reads; acknowledged and missing: " + verdict.lost().size());

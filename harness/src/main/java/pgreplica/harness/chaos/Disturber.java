@@ -12,7 +12,8 @@ import pgreplica.harness.wire.SqlFailure;
 /** Cancels queries and terminates backends of the clients that put up with it, with a liking for commits that wait. */
 final class Disturber implements Runnable {
     private static final Duration LIMIT = Duration.ofMillis(800);
-    private static final String WAITING = "select pid from pg_stat_activity where usename = 'app' and wait_event = 'SyncRep'";
+    private static final String WAITING = "select pid from pg_stat_activity where usename = 'app' and wait_event = "
+            + "'SyncRep'";
 
     private final Board board;
     private final Random random;
@@ -22,7 +23,8 @@ final class Disturber implements Runnable {
         this.random = new Random(seed);
     }
 
-    @Override public void run() {
+    @Override
+    public void run() {
         while (!board.isStopping()) {
             board.newestAcknowledged().map(Append::node).ifPresent(name -> board.nodes().stream()
                     .filter(node -> node.name().equals(name)).forEach(this::disturb));

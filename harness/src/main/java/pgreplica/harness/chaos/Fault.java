@@ -17,16 +17,23 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
     enum Kind {
         KILL_ALL, KILL_POSTMASTER, KILL_BACKEND, KILL_WORKER,
         FREEZE_ALL,
-        /** The watchdog continues it. */ FREEZE_WORKER,
+        /** The watchdog continues it. */
+        FREEZE_WORKER,
         FREEZE_WORKER_AND_WATCHDOG,
-        /** An operator restarts the server. */ RESTART,
-        /** An operator asks for another primary. */ FAILOVER,
-        /** No standby receives; commits that wait are cancelled and terminated. */ HOLD_COMMITS,
-        /** The same, and then the primary dies. */ HOLD_COMMITS_AND_KILL,
-        /** From everybody, clients included. */ CUT_ALL,
+        /** An operator restarts the server. */
+        RESTART,
+        /** An operator asks for another primary. */
+        FAILOVER,
+        /** No standby receives; commits that wait are cancelled and terminated. */
+        HOLD_COMMITS,
+        /** The same, and then the primary dies. */
+        HOLD_COMMITS_AND_KILL,
+        /** From everybody, clients included. */
+        CUT_ALL,
         CUT_FROM_NODES, CUT_OUTGOING, CUT_INCOMING, CUT_DATA, CUT_CONTROL;
 
-        @Override public String toString() {
+        @Override
+        public String toString() {
             return name().toLowerCase();
         }
 
@@ -136,7 +143,8 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         }
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return kind + " " + victims.stream().map(Node::name).collect(Collectors.joining("+"));
     }
 }

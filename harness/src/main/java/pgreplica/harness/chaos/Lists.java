@@ -60,7 +60,8 @@ final class Lists {
 
     static Contents contentsOf(Node node) {
         var rows = new ArrayList<Contents.Row>();
-        for (var row : node.sql(Blueprint.APPLICATION, "select list, id, after, node, timeline from appends").values()) {
+        for (var row : node.sql(Blueprint.APPLICATION, "select list, id, after, node, timeline from appends")
+                .values()) {
             rows.add(new Contents.Row(Integer.parseInt(row.get(0)), Integer.parseInt(row.get(1)),
                     Integer.parseInt(row.get(2)), row.get(3), Integer.parseInt(row.get(4))));
         }

@@ -26,7 +26,8 @@ final class Published {
         var published = primary.sql("select timeline, fork_lsn from pg_replica.history()").values();
         for (var row : published) {
             var before = leftAt.lowerKey(Integer.parseInt(row.get(0)));
-            boolean onTheWay = Integer.parseInt(row.get(0)) == current || leftAt.containsKey(Integer.parseInt(row.get(0)));
+            boolean onTheWay = Integer.parseInt(row.get(0)) == current
+                    || leftAt.containsKey(Integer.parseInt(row.get(0)));
             if (!onTheWay || before == null || row.get(1) == null) continue;
             if (leftAt.get(before) != position(row.get(1))) {
                 throw new HarnessException("history() says that timeline " + row.get(0) + " began at " + row.get(1)

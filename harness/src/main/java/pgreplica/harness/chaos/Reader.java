@@ -25,7 +25,8 @@ final class Reader implements Runnable {
         this.staysConnected = staysConnected;
     }
 
-    @Override public void run() {
+    @Override
+    public void run() {
         while (!board.isStopping()) {
             for (var node : board.nodes()) {
                 if (!board.isStopping()) readFrom(node);

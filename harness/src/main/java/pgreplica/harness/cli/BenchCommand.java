@@ -18,7 +18,8 @@ import pgreplica.harness.bench.StallsBench;
 
 /** Measurements. Each prints every run, a summary, and on request JSON with all values. */
 @Command(name = "bench", mixinStandardHelpOptions = true, description = "Measure.",
-        subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class, BenchCommand.Overhead.class,
+        subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
+                BenchCommand.Overhead.class,
                 BenchCommand.Commit.class, BenchCommand.Stalls.class})
 public final class BenchCommand {
 
@@ -32,7 +33,8 @@ public final class BenchCommand {
 
         abstract Report measure();
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             var report = measure();
             report.print();
             if (json != null) report.write(json);
@@ -61,10 +63,12 @@ public final class BenchCommand {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
         private int runs;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off", description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
+                description = "off, quorum or quorum_available")
         private String syncMode;
 
-        @Override Report measure() {
+        @Override
+        Report measure() {
             return FailoverBench.run(fault, runs, syncMode, version);
         }
     }
@@ -82,10 +86,12 @@ public final class BenchCommand {
                 description = "how much there is, such as 500MB or 8GB; half as much WAL is kept")
         private long megabytes;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off", description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
+                description = "off, quorum or quorum_available")
         private String syncMode;
 
-        @Override Report measure() {
+        @Override
+        Report measure() {
             return RejoinBench.run(fault, runs, megabytes, syncMode, version);
         }
     }
@@ -95,17 +101,20 @@ public final class BenchCommand {
         @Option(names = "--seconds", paramLabel = "N", defaultValue = "60")
         private int seconds;
 
-        @Override Report measure() {
+        @Override
+        Report measure() {
             return FootprintBench.run(Duration.ofSeconds(seconds), version);
         }
     }
 
-    @Command(name = "overhead", mixinStandardHelpOptions = true, description = "pgbench with and without the extension.")
+    @Command(name = "overhead", mixinStandardHelpOptions = true,
+            description = "pgbench with and without the extension.")
     static final class Overhead extends Comparison {
         @Option(names = "--scale", paramLabel = "N", defaultValue = "1")
         private int scale;
 
-        @Override Report measure() {
+        @Override
+        Report measure() {
             return OverheadBench.run(starts, pairs, scale, control, version);
         }
     }
@@ -113,10 +122,12 @@ public final class BenchCommand {
     @Command(name = "commit", mixinStandardHelpOptions = true,
             description = "What a commit costs, beside plain servers with a hand-written ANY 1 (*).")
     static final class Commit extends Comparison {
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "quorum", description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "quorum",
+                description = "off, quorum or quorum_available")
         private String syncMode;
 
-        @Override Report measure() {
+        @Override
+        Report measure() {
             return CommitBench.run(starts, pairs, syncMode, control, version);
         }
     }
@@ -131,7 +142,8 @@ public final class BenchCommand {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "20", description = "stalls of each case and length")
         private int runs;
 
-        @Override Report measure() {
+        @Override
+        Report measure() {
             return StallsBench.run(cases, runs, version);
         }
     }

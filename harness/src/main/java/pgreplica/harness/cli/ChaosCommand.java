@@ -18,7 +18,8 @@ public final class ChaosCommand implements Callable<Integer> {
     @Option(names = "--nodes", paramLabel = "N", defaultValue = "3", description = "how many (default 3)")
     private int nodes;
 
-    @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off", description = "off, quorum or quorum_available")
+    @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
+            description = "off, quorum or quorum_available")
     private String syncMode;
 
     @Option(names = "--runs", paramLabel = "N", defaultValue = "20", description = "faults (default 20)")
@@ -33,10 +34,12 @@ public final class ChaosCommand implements Callable<Integer> {
     @Option(names = "--netns", description = "nodes in network namespaces, and cuts among the faults; needs root")
     private boolean namespaces;
 
-    @Option(names = "--only", paramLabel = "KIND", split = ",", description = "faults of these kinds, as a run prints them")
+    @Option(names = "--only", paramLabel = "KIND", split = ",",
+            description = "faults of these kinds, as a run prints them")
     private List<String> only = List.of();
 
-    @Option(names = "--pg", paramLabel = "VERSION", defaultValue = "${env:PGREPLICA_PG:-15}", description = "major version of PostgreSQL")
+    @Option(names = "--pg", paramLabel = "VERSION", defaultValue = "${env:PGREPLICA_PG:-15}",
+            description = "major version of PostgreSQL")
     private String version;
 
     @Option(names = "--json", paramLabel = "FILE", description = "write all figures there")
@@ -49,7 +52,8 @@ public final class ChaosCommand implements Callable<Integer> {
     @Option(names = "--again", paramLabel = "DIR", description = "only check what a run in quorum mode left there")
     private Path again;
 
-    @Override public Integer call() throws IOException {
+    @Override
+    public Integer call() throws IOException {
         if (again != null) {
             var verdict = Chaos.again(again);
             System.out.println(verdict.text());
@@ -61,8 +65,9 @@ public final class ChaosCommand implements Callable<Integer> {
         var report = done.report();
         report.print();
         if (json != null) report.write(json);
-        System.out.println(done.isGood() ? "good, seed " + chosen : "FAILED seed=" + chosen + ", see " + keep + "; replay with: "
-                + done.replay());
+        System.out.println(done.isGood() ? "good, seed " + chosen
+                : "FAILED seed=" + chosen + ", see " + keep + "; replay with: "
+                        + done.replay());
         return done.isGood() ? 0 : 1;
     }
 }

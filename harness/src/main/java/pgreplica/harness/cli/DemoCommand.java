@@ -54,7 +54,8 @@ public final class DemoCommand implements Callable<Integer> {
     private int play() {
         System.out.println("pg_replica on three PostgreSQL " + PgInstall.find(version).fullVersion() + " servers\n");
         display.event("making three servers; only n1 has data");
-        var cluster = Cluster.of(3).name("demo").home(Homes.ofName("demo")).version(version).syncMode("quorum").create();
+        var cluster = Cluster.of(3).name("demo").home(Homes.ofName("demo")).version(version).syncMode("quorum")
+                .create();
         var pages = HealthPorts.give(cluster);
         cluster.startAll();
         display.event("started all three at once; they elect a primary, and the others clone it");
@@ -117,7 +118,7 @@ public final class DemoCommand implements Callable<Integer> {
     }
 
     private int conclude(Cluster cluster, Writer writer, Outage crash, Outage handover, double back,
-                         List<String> pages) {
+            List<String> pages) {
         var primary = cluster.awaitPrimary();
         for (var standby : cluster.others(primary)) standby.awaitStreaming(Cluster.WHOLE_LIMIT);
         int lost = writer.acknowledgedButMissingFrom(primary).size();
@@ -135,7 +136,8 @@ public final class DemoCommand implements Callable<Integer> {
         System.out.println(
                 "The cluster keeps running. A client names all servers, and finds the primary, whichever it is:\n"
                         + "  psql '" + cluster.uri() + "'\n"
-                        + "A browser on this machine shows the cluster, as each node sees it:\n  " + String.join("  ", pages)
+                        + "A browser on this machine shows the cluster, as each node sees it:\n  "
+                        + String.join("  ", pages)
                         + "\nKill the primary meanwhile, look at the nodes, and end it all:\n"
                         + "  ./dev cluster kill " + primary
                         + " --name demo\n  ./dev cluster status --name demo\n  ./dev demo --stop");

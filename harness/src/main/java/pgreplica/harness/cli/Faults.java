@@ -14,12 +14,14 @@ final class Faults {
 
     @Command(name = "kill", mixinStandardHelpOptions = true, description = "SIGKILL all processes of a node, or one.")
     static final class Kill implements Callable<Integer> {
-        @Mixin private OneNode chosen;
+        @Mixin
+        private OneNode chosen;
 
         @Option(names = "--only", description = "${COMPLETION-CANDIDATES}")
         private Victim only;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             var victim = chosen.node();
             switch (only) {
                 case null -> victim.kill();
@@ -31,14 +33,17 @@ final class Faults {
         }
     }
 
-    @Command(name = "freeze", mixinStandardHelpOptions = true, description = "SIGSTOP all processes of a node, or its worker.")
+    @Command(name = "freeze", mixinStandardHelpOptions = true,
+            description = "SIGSTOP all processes of a node, or its worker.")
     static final class Freeze implements Callable<Integer> {
-        @Mixin private OneNode chosen;
+        @Mixin
+        private OneNode chosen;
 
         @Option(names = "--only", description = "worker")
         private Victim only;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             var victim = chosen.node();
             switch (only) {
                 case null -> victim.freeze();
@@ -52,9 +57,11 @@ final class Faults {
 
     @Command(name = "thaw", mixinStandardHelpOptions = true, description = "SIGCONT all processes of a node.")
     static final class Thaw implements Callable<Integer> {
-        @Mixin private OneNode chosen;
+        @Mixin
+        private OneNode chosen;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             var victim = chosen.node();
             victim.thaw();
             System.out.println("thawed " + victim);
@@ -65,9 +72,11 @@ final class Faults {
     @Command(name = "cut", mixinStandardHelpOptions = true,
             description = "Drop packets between a node and others in silence. Needs a cluster made with --netns.")
     static final class Cut implements Callable<Integer> {
-        @Mixin private OneNode chosen;
+        @Mixin
+        private OneNode chosen;
 
-        @Option(names = "--from", paramLabel = "NODE", description = "only between these two (default: from all other nodes)")
+        @Option(names = "--from", paramLabel = "NODE",
+                description = "only between these two (default: from all other nodes)")
         private String from;
 
         @Option(names = "--one-way", description = "only what NODE sends is lost; it still receives")
@@ -76,7 +85,8 @@ final class Faults {
         @Option(names = "--clients", description = "from the clients as well, as if its host were gone")
         private boolean clients;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             var cluster = chosen.cluster();
             var victim = chosen.in(cluster);
             var peers = from == null ? cluster.others(victim) : java.util.List.of(cluster.node(from));
@@ -94,9 +104,11 @@ final class Faults {
 
     @Command(name = "heal", mixinStandardHelpOptions = true, description = "End all cuts.")
     static final class Heal implements Callable<Integer> {
-        @Mixin private Named named;
+        @Mixin
+        private Named named;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             named.cluster().heal();
             System.out.println("all packets arrive again");
             return 0;

@@ -22,12 +22,14 @@ final class Observing {
 
     @Command(name = "status", mixinStandardHelpOptions = true, description = "Show what every node says.")
     static final class Status implements Callable<Integer> {
-        @Mixin private Named named;
+        @Mixin
+        private Named named;
 
         @Option(names = "--json", description = "as JSON")
         private boolean json;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             var statuses = named.cluster().statuses();
             if (json) System.out.print(Json.write(statuses.stream().map(NodeStatus::toJson).toList()));
             else statuses.forEach(System.out::println);
@@ -37,16 +39,19 @@ final class Observing {
 
     @Command(name = "psql", description = "Open psql on a node as superuser.")
     static final class Psql implements Callable<Integer> {
-        @Mixin private OneNode chosen;
+        @Mixin
+        private OneNode chosen;
 
         @Parameters(index = "1..*", paramLabel = "ARGUMENT", description = "for psql; put -- before options")
         private List<String> arguments = new ArrayList<>();
 
-        @Override public Integer call() throws IOException, InterruptedException {
+        @Override
+        public Integer call() throws IOException, InterruptedException {
             var cluster = chosen.cluster();
             var target = chosen.in(cluster).superuser("postgres");
             var command = new ArrayList<>(cluster.blueprint().install().command("psql",
-                    "-h", target.host(), "-p", String.valueOf(target.port()), "-U", target.user(), "-d", target.database()));
+                    "-h", target.host(), "-p", String.valueOf(target.port()), "-U", target.user(), "-d",
+                    target.database()));
             command.addAll(arguments);
             return new ProcessBuilder(command).inheritIO().start().waitFor();
         }
@@ -54,12 +59,14 @@ final class Observing {
 
     @Command(name = "logs", mixinStandardHelpOptions = true, description = "Print a node's server log.")
     static final class Logs implements Callable<Integer> {
-        @Mixin private OneNode chosen;
+        @Mixin
+        private OneNode chosen;
 
         @Option(names = "--tail", paramLabel = "LINES", description = "only the last lines")
         private Integer tail;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             var lines = chosen.node().log().lines().toList();
             int from = tail == null ? 0 : Math.max(0, lines.size() - tail);
             lines.subList(from, lines.size()).forEach(System.out::println);
@@ -67,21 +74,27 @@ final class Observing {
         }
     }
 
-    @Command(name = "url", mixinStandardHelpOptions = true, description = "Print a connection string that finds the primary.")
+    @Command(name = "url", mixinStandardHelpOptions = true,
+            description = "Print a connection string that finds the primary.")
     static final class Url implements Callable<Integer> {
-        @Mixin private Named named;
+        @Mixin
+        private Named named;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             System.out.println(named.cluster().uri());
             return 0;
         }
     }
 
-    @Command(name = "env", mixinStandardHelpOptions = true, description = "Print ports, directories and process ids as JSON.")
+    @Command(name = "env", mixinStandardHelpOptions = true,
+            description = "Print ports, directories and process ids as JSON.")
     static final class Environment implements Callable<Integer> {
-        @Mixin private Named named;
+        @Mixin
+        private Named named;
 
-        @Override public Integer call() {
+        @Override
+        public Integer call() {
             var cluster = named.cluster();
             var json = new LinkedHashMap<String, Object>();
             json.put("name", cluster.blueprint().name());

@@ -9,7 +9,8 @@ import pgreplica.harness.Node;
 
 /** Which node of which cluster a command means. */
 public final class OneNode {
-    @Mixin private Named named;
+    @Mixin
+    private Named named;
 
     @Parameters(index = "0", paramLabel = "NODE", description = "its name, or the word primary")
     private String name;
@@ -24,6 +25,7 @@ public final class OneNode {
 
     Node in(Cluster cluster) {
         if (!name.equals("primary")) return cluster.node(name);
-        return cluster.primary().orElseThrow(() -> new HarnessException("there is no primary now: " + cluster.statuses()));
+        return cluster.primary()
+                .orElseThrow(() -> new HarnessException("there is no primary now: " + cluster.statuses()));
     }
 }

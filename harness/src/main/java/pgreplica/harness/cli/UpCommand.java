@@ -15,7 +15,8 @@ import pgreplica.harness.Homes;
 /** Starts a cluster and leaves it running. */
 @Command(name = "up", mixinStandardHelpOptions = true, description = "Make a cluster and start it.")
 final class UpCommand implements Callable<Integer> {
-    @Mixin private Named named;
+    @Mixin
+    private Named named;
 
     @Option(names = "--nodes", paramLabel = "N", defaultValue = "3", description = "how many (default 3)")
     private int nodes;
@@ -41,7 +42,8 @@ final class UpCommand implements Callable<Integer> {
     @Option(names = "--config-inside", description = "configuration files in the data directory, not outside")
     private boolean configInside;
 
-    @Override public Integer call() {
+    @Override
+    public Integer call() {
         if (noFsync && !plain) {
             System.err.println("--no-fsync needs --plain: a node whose WAL may not be on disk is never promoted");
             return 2;

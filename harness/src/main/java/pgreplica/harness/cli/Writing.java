@@ -24,7 +24,8 @@ final class Writing {
     static final class Write implements Callable<Integer> {
         private static final double REPORTED_GAP_MILLIS = 250;
 
-        @Mixin private Named named;
+        @Mixin
+        private Named named;
 
         @Option(names = "--seconds", paramLabel = "N", description = "end after this time (default: until interrupted)")
         private Integer seconds;
@@ -32,10 +33,12 @@ final class Writing {
         @Option(names = "--connections", paramLabel = "N", defaultValue = "2")
         private int connections;
 
-        @Option(names = "--pace", paramLabel = "MS", defaultValue = "5", description = "pause between two rows (default 5)")
+        @Option(names = "--pace", paramLabel = "MS", defaultValue = "5",
+                description = "pause between two rows (default 5)")
         private int pace;
 
-        @Override public Integer call() throws InterruptedException {
+        @Override
+        public Integer call() throws InterruptedException {
             var cluster = named.cluster();
             var options = Writer.Options.following(cluster.nodes()).connections(connections)
                     .pace(Duration.ofMillis(pace)).file(Acknowledgements.file(cluster));
@@ -58,7 +61,8 @@ final class Writing {
             for (int i = Math.max(1, before); i < rows.size(); i++) {
                 double gap = (rows.get(i).nanos() - rows.get(i - 1).nanos()) / 1e6;
                 if (gap < REPORTED_GAP_MILLIS) continue;
-                System.out.printf("gap of %.0f ms between %s and %s%n", gap, rows.get(i - 1).node(), rows.get(i).node());
+                System.out.printf("gap of %.0f ms between %s and %s%n", gap, rows.get(i - 1).node(),
+                        rows.get(i).node());
             }
             return rows.size();
         }
@@ -67,16 +71,20 @@ final class Writing {
     @Command(name = "verify", mixinStandardHelpOptions = true,
             description = "Check that acknowledged rows are on the primary and that all nodes are identical.")
     static final class Verify implements Callable<Integer> {
-        @Mixin private Named named;
+        @Mixin
+        private Named named;
 
-        @Override public Integer call() throws IOException {
+        @Override
+        public Integer call() throws IOException {
             var cluster = named.cluster();
             var primary = cluster.awaitPrimary();
             var problems = new ArrayList<String>();
             var acknowledged = Acknowledgements.read(cluster);
-            Ledger.missing(acknowledged, primary).forEach(row -> problems.add("acknowledged but not on " + primary + ": " + row));
+            Ledger.missing(acknowledged, primary)
+                    .forEach(row -> problems.add("acknowledged but not on " + primary + ": " + row));
             int missing = problems.size();
-            System.out.println(acknowledged.size() + " acknowledged rows, " + missing + " of them missing from " + primary);
+            System.out.println(
+                    acknowledged.size() + " acknowledged rows, " + missing + " of them missing from " + primary);
 
             for (var standby : cluster.others(primary)) {
                 if (standby.status().role() != NodeStatus.Role.STANDBY) {
@@ -84,7 +92,8 @@ final class Writing {
                     continue;
                 }
                 var differences = Fidelity.differences(primary, standby);
-                System.out.println(standby + (differences.isEmpty() ? " is identical to " : " differs from ") + primary);
+                System.out
+                        .println(standby + (differences.isEmpty() ? " is identical to " : " differs from ") + primary);
                 problems.addAll(differences);
             }
             problems.stream().limit(20).forEach(problem -> System.out.println("  " + problem));

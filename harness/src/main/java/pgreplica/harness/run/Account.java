@@ -19,7 +19,8 @@ public record Account(String name, int uid, int gid, boolean switchTo) {
         if (uid != 0) return find(uid).orElse(new Account(String.valueOf(uid), uid, uid, false));
         var existing = find("postgres").or(() -> find(OWN_ACCOUNT));
         if (existing.isPresent()) return existing.get().switched();
-        Exec.run(List.of("useradd", "--system", "--home-dir", "/nonexistent", "--shell", "/usr/sbin/nologin", OWN_ACCOUNT));
+        Exec.run(List.of("useradd", "--system", "--home-dir", "/nonexistent", "--shell", "/usr/sbin/nologin",
+                OWN_ACCOUNT));
         return find(OWN_ACCOUNT).orElseThrow(() -> new HarnessException("user " + OWN_ACCOUNT + " was not created"))
                 .switched();
     }

@@ -63,7 +63,8 @@ public final class Exec {
             }
             return new Result(command, process.exitValue(), Files.readString(output));
         } catch (IOException failure) {
-            throw new HarnessException("cannot run " + String.join(" ", command) + ": " + failure.getMessage(), failure);
+            throw new HarnessException("cannot run " + String.join(" ", command) + ": " + failure.getMessage(),
+                    failure);
         } catch (InterruptedException interrupted) {
             Thread.currentThread().interrupt();
             throw new HarnessException("interrupted while running " + command.get(0), interrupted);

@@ -87,7 +87,7 @@ public final class Json {
             case VALUE_NUMBER_FLOAT -> parser.getDoubleValue();
             case VALUE_STRING -> parser.getText();
             case NOT_AVAILABLE, END_OBJECT, END_ARRAY, FIELD_NAME, VALUE_EMBEDDED_OBJECT ->
-                    throw new HarnessException("unexpected JSON token " + parser.currentToken());
+                throw new HarnessException("unexpected JSON token " + parser.currentToken());
         };
     }
 

@@ -7,12 +7,12 @@ import java.util.stream.IntStream;
 import pgreplica.harness.HarnessException;
 
 /**
- * Each node in a network namespace of its own, all joined by a bridge in one more namespace; clients reach them
- * through a pair of interfaces that ends outside. Needs root.
+ * Each node in a network namespace of its own, all joined by a bridge in one more namespace; clients reach them through
+ * a pair of interfaces that ends outside. Needs root.
  *
- * <p>A cut gives the sender a wrong, permanent link address for the receiver: packets leave and nobody takes them.
- * That is silent (no error reaches either side), works on open connections, and cuts one direction at a time. To cut
- * one port only, a rule routes what belongs to it over such an address.
+ * <p>A cut gives the sender a wrong, permanent link address for the receiver: packets leave and nobody takes them. That
+ * is silent (no error reaches either side), works on open connections, and cuts one direction at a time. To cut one
+ * port only, a rule routes what belongs to it over such an address.
  */
 public record Namespaces(String id, int subnet) implements Network {
     private static final String NOBODY = "02:00:00:00:00:99";
@@ -25,24 +25,29 @@ public record Namespaces(String id, int subnet) implements Network {
     public static Namespaces choose(Path home) {
         if (!Account.isRoot()) throw new HarnessException("network namespaces (--netns) need root");
         var addresses = Exec.run(List.of("ip", "-o", "-4", "addr"));
-        var free = IntStream.range(1, 255).filter(subnet -> !addresses.contains("10.213." + subnet + ".")).boxed().toList();
+        var free = IntStream.range(1, 255).filter(subnet -> !addresses.contains("10.213." + subnet + ".")).boxed()
+                .toList();
         int subnet = Ports.reserveSubnet(free, home);
         return new Namespaces("pgr" + subnet, subnet);
     }
 
-    @Override public String addressOf(int node) {
+    @Override
+    public String addressOf(int node) {
         return "10.213." + subnet + "." + (node == 0 ? CLIENTS_ADDRESS : node);
     }
 
-    @Override public String range() {
+    @Override
+    public String range() {
         return "10.213." + subnet + ".0/24";
     }
 
-    @Override public List<String> prefix(int node) {
+    @Override
+    public List<String> prefix(int node) {
         return List.of("nsenter", "--net=/var/run/netns/" + namespace(node));
     }
 
-    @Override public void create(int nodes) {
+    @Override
+    public void create(int nodes) {
         remove();
         ip("netns", "add", hub());
         in(hub(), "link", "add", "name", "bridge", "type", "bridge");
@@ -64,21 +69,25 @@ public record Namespaces(String id, int subnet) implements Network {
         in(namespace, "link", "set", "lo", "up");
     }
 
-    @Override public void remove() {
+    @Override
+    public void remove() {
         for (var line : Exec.run(List.of("ip", "netns", "list")).lines().toList()) {
             var name = line.split(" ")[0];
             if (name.startsWith(id + "-")) ip("netns", "del", name);
         }
         // The interface outside goes with its peer in the hub, a little later; a half-made one has none.
         Exec.attempt(List.of("ip", "link", "del", id));
-        if (Exec.attempt(List.of("ip", "link", "show", id)).ok()) throw new HarnessException("cannot remove interface " + id);
+        if (Exec.attempt(List.of("ip", "link", "show", id)).ok())
+            throw new HarnessException("cannot remove interface " + id);
     }
 
-    @Override public void cut(int from, int to) {
+    @Override
+    public void cut(int from, int to) {
         onSide(from, "neigh", "replace", addressOf(to), "lladdr", NOBODY, "nud", "permanent", "dev", device(from));
     }
 
-    @Override public void cutPort(int from, int to, int port) {
+    @Override
+    public void cutPort(int from, int to, int port) {
         cut(from, NOBODYS_ADDRESS);
         onSide(from, "route", "replace", addressOf(to), "via", addressOf(NOBODYS_ADDRESS), "dev", device(from),
                 "table", NOWHERE_TABLE);
@@ -88,7 +97,8 @@ public record Namespaces(String id, int subnet) implements Network {
         }
     }
 
-    @Override public void heal(int nodes) {
+    @Override
+    public void heal(int nodes) {
         for (int from = 0; from <= nodes; from++) {
             healPorts(from);
             for (var line : onSide(from, "neigh", "show", "dev", device(from)).lines().toList()) {

@@ -15,7 +15,10 @@ import pgreplica.harness.HarnessException;
  */
 public record PgInstall(String version, Path binaries, Optional<Path> system) {
 
-    /** Looks at $PGREPLICA_PG_BIN_{version}, where Debian, RPM and source installations live, and what ./dev servers fetched. */
+    /**
+     * Looks at $PGREPLICA_PG_BIN_{version}, where Debian, RPM and source installations live, and what ./dev servers
+     * fetched.
+     */
     public static PgInstall find(String version) {
         var places = new ArrayList<String>();
         var configured = System.getenv("PGREPLICA_PG_BIN_" + version);
@@ -62,9 +65,9 @@ public record PgInstall(String version, Path binaries, Optional<Path> system) {
     }
 
     /**
-     * The command with /usr being that of the system that these programs belong to. That takes root, so a change of user
-     * belongs inside. Each program of the chain replaces the one before, so the process id stays. What is unmounted below a
-     * shared mount of this machine is unmounted for them, too.
+     * The command with /usr being that of the system that these programs belong to. That takes root, so a change of
+     * user belongs inside. Each program of the chain replaces the one before, so the process id stays. What is
+     * unmounted below a shared mount of this machine is unmounted for them, too.
      */
     public List<String> inItsSystem(List<String> command) {
         if (system.isEmpty()) return command;
@@ -96,8 +99,9 @@ public record PgInstall(String version, Path binaries, Optional<Path> system) {
         var control = configured("--sharedir").resolve("extension").resolve("pg_replica.control");
         for (var file : List.of(libraries, control)) {
             if (!Files.isReadable(seenFromOutside(file))) {
-                throw new HarnessException("the extension is neither built nor installed for PostgreSQL " + version + ": " + file
-                        + " does not exist. Run ./dev build, or start plain servers with --plain.");
+                throw new HarnessException(
+                        "the extension is neither built nor installed for PostgreSQL " + version + ": " + file
+                                + " does not exist. Run ./dev build, or start plain servers with --plain.");
             }
         }
     }

@@ -16,8 +16,8 @@ import java.util.List;
 import pgreplica.harness.HarnessException;
 
 /**
- * Free ports and subnets for clusters of this machine. A port stays reserved while its node is down, by a file that names the
- * cluster's home; a reservation whose home is gone is void.
+ * Free ports and subnets for clusters of this machine. A port stays reserved while its node is down, by a file that
+ * names the cluster's home; a reservation whose home is gone is void.
  */
 public final class Ports {
     private static final Path RESERVATIONS = Path.of("/var/tmp/pg_replica-ports");
@@ -34,7 +34,8 @@ public final class Ports {
                 if (take(port, home)) reserved.add(port);
             }
         } catch (IOException failure) {
-            throw new HarnessException("cannot reserve ports in " + RESERVATIONS + ": " + failure.getMessage(), failure);
+            throw new HarnessException("cannot reserve ports in " + RESERVATIONS + ": " + failure.getMessage(),
+                    failure);
         }
         if (reserved.size() < count) {
             release(home);
@@ -52,7 +53,8 @@ public final class Ports {
                 if (claim(RESERVATIONS.resolve("subnet" + subnet), home)) return subnet;
             }
         } catch (IOException failure) {
-            throw new HarnessException("cannot reserve a subnet in " + RESERVATIONS + ": " + failure.getMessage(), failure);
+            throw new HarnessException("cannot reserve a subnet in " + RESERVATIONS + ": " + failure.getMessage(),
+                    failure);
         }
         throw new HarnessException("no subnet of 10.213.0.0/16 is free");
     }
@@ -65,7 +67,8 @@ public final class Ports {
                 if (ownerOf(file).equals(home.toString())) Files.deleteIfExists(file);
             }
         } catch (IOException failure) {
-            throw new HarnessException("cannot release ports in " + RESERVATIONS + ": " + failure.getMessage(), failure);
+            throw new HarnessException("cannot release ports in " + RESERVATIONS + ": " + failure.getMessage(),
+                    failure);
         }
     }
 

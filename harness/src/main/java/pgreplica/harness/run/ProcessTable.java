@@ -23,7 +23,7 @@ public final class ProcessTable {
      * One process.
      *
      * @param program the file's name; one that executes itself anew has no command line for a moment, but this
-     * @param state the kernel's letter: T is stopped, Z a zombie
+     * @param state   the kernel's letter: T is stopped, Z a zombie
      */
     public record Entry(long pid, long parent, String program, char state, String commandLine, String directory) {
         public boolean frozen() {
@@ -59,9 +59,9 @@ public final class ProcessTable {
     }
 
     /**
-     * Everything that belongs to a server: its postmaster, whatever descends from it, and orphans, which are known by
-     * a working directory below the node's home or by naming that home on their command line. The postmaster comes
-     * first: one that sees a process killed before itself tells the others that this server will be back.
+     * Everything that belongs to a server: its postmaster, whatever descends from it, and orphans, which are known by a
+     * working directory below the node's home or by naming that home on their command line. The postmaster comes first:
+     * one that sees a process killed before itself tells the others that this server will be back.
      */
     public List<Entry> belongingTo(Optional<Long> postmaster, Path home) {
         var pids = new TreeSet<Long>();
@@ -77,13 +77,15 @@ public final class ProcessTable {
             for (var entry : entries.values()) grown |= pids.contains(entry.parent()) && pids.add(entry.pid());
         }
         pids.remove(ProcessHandle.current().pid());
-        return pids.stream().sorted(Comparator.comparing(pid -> !postmaster.equals(Optional.of(pid)))).map(entries::get).toList();
+        return pids.stream().sorted(Comparator.comparing(pid -> !postmaster.equals(Optional.of(pid)))).map(entries::get)
+                .toList();
     }
 
     /** The server that works in this data directory; what it forked before its start is not it. */
     public Optional<Entry> postmasterIn(Path data) {
         return entries.values().stream().filter(entry -> isPostmasterIn(entry, data))
-                .filter(entry -> entries.get(entry.parent()) == null || !isPostmasterIn(entries.get(entry.parent()), data))
+                .filter(entry -> entries.get(entry.parent()) == null
+                        || !isPostmasterIn(entries.get(entry.parent()), data))
                 .findFirst();
     }
 
@@ -154,7 +156,8 @@ public final class ProcessTable {
             var fields = stat.substring(stat.lastIndexOf(')') + 2).split(" ");
             char state = fields[0].charAt(0);
             if (state == 'Z' || state == 'X') return Optional.empty();
-            return Optional.of(new Entry(pid, Long.parseLong(fields[1]), name, state, commandLine(pid), directory(pid)));
+            return Optional
+                    .of(new Entry(pid, Long.parseLong(fields[1]), name, state, commandLine(pid), directory(pid)));
         } catch (IOException gone) {
             return Optional.empty();
         }

@@ -11,8 +11,8 @@ import java.util.Optional;
 import pgreplica.harness.HarnessException;
 
 /**
- * A server of one's own, with the extension as it was just built: nothing is installed system-wide, and a rebuild
- * does not change a running cluster.
+ * A server of one's own, with the extension as it was just built: nothing is installed system-wide, and a rebuild does
+ * not change a running cluster.
  *
  * <p>Postgres finds its libraries and its share directory relative to where its program really lies. So the programs
  * are copied, everything else is linked to, and below a new root all keep the paths that they had.
@@ -59,7 +59,8 @@ public record ServerCopy(Path root) {
     }
 
     private static Optional<Path> variant(String name, String version) {
-        return builtFor(version).map(build -> build.resolve(name)).filter(build -> Files.isReadable(build.resolve(LIBRARY)));
+        return builtFor(version).map(build -> build.resolve(name))
+                .filter(build -> Files.isReadable(build.resolve(LIBRARY)));
     }
 
     public static boolean exists(Path root) {
@@ -87,7 +88,10 @@ public record ServerCopy(Path root) {
         install(original, build);
     }
 
-    /** The same files, if the other has any: two copies lie otherwise in memory, which shows in what a server does with them. */
+    /**
+     * The same files, if the other has any: two copies lie otherwise in memory, which shows in what a server does with
+     * them.
+     */
     public void shareWith(ServerCopy other) {
         if (!exists(other.root)) return;
         try {
@@ -135,7 +139,8 @@ public record ServerCopy(Path root) {
         try (var entries = Files.list(original.seenFromOutside(directory))) {
             for (var entry : entries.map(found -> directory.resolve(found.getFileName())).toList()) {
                 // The programs may lie below the library directory, as on Debian, and are already there.
-                if (!Files.exists(below(entry), LinkOption.NOFOLLOW_LINKS)) Files.createSymbolicLink(below(entry), entry);
+                if (!Files.exists(below(entry), LinkOption.NOFOLLOW_LINKS))
+                    Files.createSymbolicLink(below(entry), entry);
             }
         }
     }
@@ -147,8 +152,8 @@ public record ServerCopy(Path root) {
     }
 
     /**
-     * Written piece by piece, as a package manager writes it. What the kernel copies at one go lies scattered in its memory, and
-     * a process that has slept pays several times as much to reach it there.
+     * Written piece by piece, as a package manager writes it. What the kernel copies at one go lies scattered in its
+     * memory, and a process that has slept pays several times as much to reach it there.
      */
     private static void copy(Path file, Path copy) throws IOException {
         Files.copy(file, copy, StandardCopyOption.REPLACE_EXISTING);

@@ -33,7 +33,8 @@ public final class SharedMemory {
             // Of a cluster that was not made to its end there may be no directory for it.
             if (!found.isEmpty()) Files.write(notes, found);
         } catch (IOException failure) {
-            throw new HarnessException("cannot note the shared memory of " + pids + ": " + failure.getMessage(), failure);
+            throw new HarnessException("cannot note the shared memory of " + pids + ": " + failure.getMessage(),
+                    failure);
         }
     }
 
@@ -60,7 +61,8 @@ public final class SharedMemory {
             var left = new TreeSet<String>();
             var identifiers = new TreeSet<String>();
             // key, shmid, ...
-            for (var line : Files.readAllLines(Path.of("/proc/sysvipc/shm"))) identifiers.add(line.trim().split(" +")[1]);
+            for (var line : Files.readAllLines(Path.of("/proc/sysvipc/shm")))
+                identifiers.add(line.trim().split(" +")[1]);
             for (var noted : Files.readAllLines(notes)) {
                 if (identifiers.contains(noted)) left.add(noted);
                 if (!noted.startsWith("/") || !Files.exists(Path.of(noted))) continue;
@@ -69,7 +71,8 @@ public final class SharedMemory {
             }
             return List.copyOf(left);
         } catch (IOException failure) {
-            throw new HarnessException("cannot tell which shared memory of " + notes + " is left: " + failure.getMessage(),
+            throw new HarnessException(
+                    "cannot tell which shared memory of " + notes + " is left: " + failure.getMessage(),
                     failure);
         }
     }

@@ -103,7 +103,8 @@ final class Channel implements AutoCloseable {
         if (Thread.currentThread().isInterrupted()) throw new java.io.InterruptedIOException("interrupted");
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         try {
             selector.close();
             socket.close();

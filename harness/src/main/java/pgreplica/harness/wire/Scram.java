@@ -50,7 +50,8 @@ final class Scram {
     /** A server that does not know the password is not the server. */
     void verify(byte[] serverFinal) throws IOException {
         var text = new String(serverFinal, StandardCharsets.US_ASCII);
-        if (!text.equals("v=" + serverSignature)) throw new IOException("the server's SCRAM signature is wrong: " + text);
+        if (!text.equals("v=" + serverSignature))
+            throw new IOException("the server's SCRAM signature is wrong: " + text);
     }
 
     private byte[] salted(String salt, int iterations) {

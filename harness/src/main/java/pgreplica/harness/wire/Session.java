@@ -12,8 +12,8 @@ import java.util.Map;
 
 /**
  * A database session over PostgreSQL's protocol 3.0 with the simple query cycle. It exists because a measuring client
- * needs deadlines in milliseconds and must know for every statement whether its commit was acknowledged, which
- * drivers hide behind retries, host caches and time-outs in whole seconds.
+ * needs deadlines in milliseconds and must know for every statement whether its commit was acknowledged, which drivers
+ * hide behind retries, host caches and time-outs in whole seconds.
  */
 public final class Session implements AutoCloseable {
     private static final int PROTOCOL = 3 << 16;
@@ -79,7 +79,8 @@ public final class Session implements AutoCloseable {
         }
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         try {
             channel.allow(Duration.ofMillis(50));
             channel.send(new Frame('X').bytes());
@@ -116,7 +117,7 @@ public final class Session implements AutoCloseable {
     private void authenticate(ByteBuffer body, Scram scram) throws IOException {
         int kind = body.getInt();
         switch (kind) {
-            case 0 -> { }
+            case 0 -> {}
             case 10 -> channel.send(new Frame('p').text(Scram.MECHANISM).number(scram.first().length)
                     .raw(scram.first()).bytes());
             case 11 -> channel.send(new Frame('p').raw(scram.answer(remaining(body))).bytes());

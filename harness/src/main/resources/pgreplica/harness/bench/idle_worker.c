@@ -66,8 +66,8 @@ static void
 rest(int for_ms)
 {
 	CHECK_FOR_INTERRUPTS();
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (for_ms > 0 ? WL_TIMEOUT : 0),
-					 for_ms, PG_WAIT_EXTENSION);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (for_ms > 0 ? WL_TIMEOUT : 0), for_ms,
+					 PG_WAIT_EXTENSION);
 	ResetLatch(MyLatch);
 }
 
@@ -84,15 +84,15 @@ static void
 answer(int listener)
 {
 	struct pollfd peers[PEERS];
-	char		message[MESSAGE_SIZE];
+	char message[MESSAGE_SIZE];
 
 	for (int i = 0; i < PEERS; i++)
-		peers[i] = (struct pollfd) {.fd = accept(listener, NULL, NULL), .events = POLLIN};
+		peers[i] = (struct pollfd){.fd = accept(listener, NULL, NULL), .events = POLLIN};
 	while (poll(peers, PEERS, -1) > 0)
 		for (int i = 0; i < PEERS; i++)
 			if (peers[i].revents != 0)
 			{
-				ssize_t		n = recv(peers[i].fd, message, sizeof(message), 0);
+				ssize_t n = recv(peers[i].fd, message, sizeof(message), 0);
 
 				if (n <= 0 || send(peers[i].fd, message, n, MSG_NOSIGNAL) != n)
 					_exit(0);
@@ -103,14 +103,14 @@ answer(int listener)
 static int
 listen_here(struct sockaddr_in *address)
 {
-	socklen_t	length = sizeof(*address);
-	int			listener = socket(AF_INET, SOCK_STREAM, 0);
+	socklen_t length = sizeof(*address);
+	int listener = socket(AF_INET, SOCK_STREAM, 0);
 
 	memset(address, 0, sizeof(*address));
 	address->sin_family = AF_INET;
 	address->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-	if (listener < 0 || bind(listener, (struct sockaddr *) address, length) != 0 ||
-		listen(listener, PEERS) != 0 || getsockname(listener, (struct sockaddr *) address, &length) != 0)
+	if (listener < 0 || bind(listener, (struct sockaddr *) address, length) != 0 || listen(listener, PEERS) != 0 ||
+		getsockname(listener, (struct sockaddr *) address, &length) != 0)
 		ereport(FATAL, (errmsg("the talking worker could not listen: %m")));
 	return listener;
 }
@@ -119,9 +119,9 @@ void
 talking_worker_main(Datum argument)
 {
 	struct sockaddr_in address;
-	int			listener = listen_here(&address);
-	int			peers[PEERS];
-	char		message[MESSAGE_SIZE] = "";
+	int listener = listen_here(&address);
+	int peers[PEERS];
+	char message[MESSAGE_SIZE] = "";
 
 	BackgroundWorkerUnblockSignals();
 	if (fork() == 0)
@@ -131,7 +131,7 @@ talking_worker_main(Datum argument)
 	}
 	for (int i = 0; i < PEERS; i++)
 	{
-		int			on = 1;
+		int on = 1;
 
 		peers[i] = socket(AF_INET, SOCK_STREAM, 0);
 		if (connect(peers[i], (struct sockaddr *) &address, sizeof(address)) != 0 ||

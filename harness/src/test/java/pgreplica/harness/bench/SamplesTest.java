@@ -14,12 +14,14 @@ class SamplesTest {
                  0.38%  pg_replica.so    \s
             """;
 
-    @Test void theShareOfAFileIsFound() {
+    @Test
+    void theShareOfAFileIsFound() {
         assertThat(Samples.percentIn("pg_replica.so", REPORT)).isEqualTo(0.38);
         assertThat(Samples.percentIn("libm.so.6", REPORT)).isZero();
     }
 
-    @Test void nothingSeenIsNoShareOfZero() {
+    @Test
+    void nothingSeenIsNoShareOfZero() {
         assertThatThrownBy(() -> Samples.percentIn("pg_replica.so", "")).isInstanceOf(HarnessException.class);
     }
 }

@@ -10,7 +10,8 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class JsonTest {
-    @Test void whatIsWrittenIsReadBack() {
+    @Test
+    void whatIsWrittenIsReadBack() {
         var object = new LinkedHashMap<String, Object>();
         object.put("text", "quote \" and line\n");
         object.put("number", 4294967296L);
@@ -20,7 +21,8 @@ class JsonTest {
         assertThat(Json.readObject(Json.write(object))).isEqualTo(object);
     }
 
-    @Test void aPathIsText() {
+    @Test
+    void aPathIsText() {
         assertThat(Json.write(Path.of("/a/b"))).isEqualTo("\"/a/b\"\n");
     }
 }

@@ -13,7 +13,8 @@ import org.junit.jupiter.api.io.TempDir;
 
 class ProcessTableTest {
     /** As a server does that pg_replica restarts in place: each look finds it, at whatever moment. */
-    @Test void aServerThatExecutesItselfAnewIsThere(@TempDir Path home) throws IOException {
+    @Test
+    void aServerThatExecutesItselfAnewIsThere(@TempDir Path home) throws IOException {
         var program = home.resolve("postgres");
         Files.copy(Path.of("/bin/bash"), program, StandardCopyOption.COPY_ATTRIBUTES);
         var data = Files.createDirectory(home.resolve("data"));
@@ -32,7 +33,8 @@ class ProcessTableTest {
     }
 
     /** Its number is the highest where those of processes have begun anew since it was started. */
-    @Test void thePostmasterIsKilledFirst(@TempDir Path home) throws IOException {
+    @Test
+    void thePostmasterIsKilledFirst(@TempDir Path home) throws IOException {
         var program = Files.copy(Path.of("/bin/sleep"), home.resolve("postgres"), StandardCopyOption.COPY_ATTRIBUTES);
         var child = new ProcessBuilder(program.toString(), "60").start();
         var postmaster = new ProcessBuilder(program.toString(), "60").start();

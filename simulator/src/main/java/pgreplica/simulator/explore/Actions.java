@@ -31,13 +31,17 @@ final class Actions {
                 case Action.Send(_, var envelope) -> switch (envelope.message()) {
                     case PeerMessage.Raft(Message.AppendRequest request) -> !request.entries().isEmpty();
                     case PeerMessage.Raft(Message.AppendReply _), PeerMessage.Raft(Message.PreVoteRequest _),
-                            PeerMessage.Raft(Message.PreVoteReply _), PeerMessage.Status _ -> false;
+                            PeerMessage.Raft(Message.PreVoteReply _), PeerMessage.Status _ ->
+                        false;
                     case PeerMessage.Raft _, PeerMessage.StandbyInstruction _, PeerMessage.ForwardedRequest _,
-                            PeerMessage.RequestReply _ -> true;
+                            PeerMessage.RequestReply _ ->
+                        true;
                 };
                 case Action.Log _, Action.Reply _, Action.AllowReplication _, Action.EnsureSlots _, Action.WakeAt _,
-                        Action.NoteFloor _, Action.FlushWal _, Action.CompareWal _, Action.ListNodes _, Action.ReadFiles _,
-                        Action.LookOften _, Action.ForUsers _ -> false;
+                        Action.NoteFloor _, Action.FlushWal _, Action.CompareWal _, Action.ListNodes _,
+                        Action.ReadFiles _,
+                        Action.LookOften _, Action.ForUsers _ ->
+                    false;
                 default -> true;
             };
             if (matters) return true;
@@ -49,7 +53,7 @@ final class Actions {
         var server = draft.server(index);
         switch (action) {
             case Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _, Action.PersistInstance _ ->
-                    store(draft, index, action);
+                store(draft, index, action);
             case Action.Send(var to, var envelope) -> send(draft, index, draft.machine.index(to), envelope);
             case Action.SetLease lease -> lease(draft, index, lease);
             case Action.Seal(var term) -> draft.enqueue(new Item.Sealing(index, term));
@@ -85,8 +89,10 @@ final class Actions {
                 draft.look(index);
             }
             case Action.EnsureSlots _, Action.NoteFloor _, Action.Reply _, Action.Log _, Action.WakeAt _,
-                    Action.FlushWal _, Action.CompareWal _, Action.StartAfter _, Action.ListNodes _, Action.ReadSettings _,
-                    Action.ReadFiles _, Action.LookOften _, Action.ForUsers _ -> {}
+                    Action.FlushWal _, Action.CompareWal _, Action.StartAfter _, Action.ListNodes _,
+                    Action.ReadSettings _,
+                    Action.ReadFiles _, Action.LookOften _, Action.ForUsers _ ->
+                {}
         }
     }
 
@@ -118,10 +124,10 @@ final class Actions {
         var files = switch (action) {
             case Action.PersistBallot(var ballot) -> new StoredFiles(self, ballot, old.log(), old.instance());
             case Action.PersistEntries(var entries) ->
-                    new StoredFiles(old.self(), old.ballot(), appended(old.log(), entries), old.instance());
+                new StoredFiles(old.self(), old.ballot(), appended(old.log(), entries), old.instance());
             case Action.PersistLog(var log) -> new StoredFiles(old.self(), old.ballot(), log, old.instance());
             case Action.PersistInstance(var instance) ->
-                    new StoredFiles(old.self(), old.ballot(), old.log(), instance);
+                new StoredFiles(old.self(), old.ballot(), old.log(), instance);
             default -> throw new IllegalArgumentException("nothing to store: " + action);
         };
         draft.members.set(index, member.withDisk(draft.machine.disks.of(files)));
@@ -140,7 +146,8 @@ final class Actions {
 
     private static void send(Draft draft, int from, int to, Envelope envelope) {
         if (!draft.canReach(from, to) || !draft.member(to).isRunning()) return;
-        if (envelope.message() instanceof PeerMessage.Status(var status) && isKnown(draft, from, to, envelope, status)) {
+        if (envelope.message() instanceof PeerMessage.Status(var status)
+                && isKnown(draft, from, to, envelope, status)) {
             return;
         }
         draft.enqueueOnce(new Item.Said(from, to, envelope));

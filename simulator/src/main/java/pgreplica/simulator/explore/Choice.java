@@ -76,8 +76,10 @@ record Choice(Kind kind, int a, int b) {
             case CUT -> "cut " + first + " n" + (b + 1);
             case JOIN -> "join";
             case CONFIGURE -> "configure " + first + " " + Machine.WISHES.get(b);
-            case ISOLATE, FREEZE, THAW, POWER_OFF, BOOT, KILL_POSTMASTER, CRASH_BACKEND, KILL_WORKER, START_WORKER, WRITE, FLOW,
-                    REQUEST, LOSE_DATA, LOSE_STATE -> kind.name().toLowerCase().replace('_', ' ') + " " + first;
+            case ISOLATE, FREEZE, THAW, POWER_OFF, BOOT, KILL_POSTMASTER, CRASH_BACKEND, KILL_WORKER, START_WORKER,
+                    WRITE, FLOW,
+                    REQUEST, LOSE_DATA, LOSE_STATE ->
+                kind.name().toLowerCase().replace('_', ' ') + " " + first;
         };
     }
 }

@@ -6,13 +6,13 @@ import java.util.List;
  * A whole cluster at one moment: what is explored. Items happen in the order of {@code queue} if nothing is chosen
  * otherwise.
  *
- * @param held messages that are late, and come when they are let go
- * @param cuts a bit for each pair of nodes that cannot reach each other
- * @param last the node whose step, just now, did something that matters; -1 if none did
+ * @param held   messages that are late, and come when they are let go
+ * @param cuts   a bit for each pair of nodes that cannot reach each other
+ * @param last   the node whose step, just now, did something that matters; -1 if none did
  * @param losses how often data or a state directory was lost
  */
 record Cluster(List<Member> members, List<Interner.Unique<Item>> queue, List<Interner.Unique<Item>> held, long cuts,
-               Interner.Unique<Ledger> ledger, int last, int losses) {
+        Interner.Unique<Ledger> ledger, int last, int losses) {
 
     int size() {
         return members.size();

@@ -10,7 +10,7 @@ import java.util.List;
 /**
  * A search that knows what it is after.
  *
- * @param rule the safety rule that it would find missing
+ * @param rule  the safety rule that it would find missing
  * @param terms after the first one
  */
 record Directed(String rule, Property property, int nodes, int terms, Plan plan, String text) {

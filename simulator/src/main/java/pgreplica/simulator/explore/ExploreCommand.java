@@ -15,19 +15,22 @@ import picocli.CommandLine.Parameters;
 public final class ExploreCommand implements Callable<Integer> {
     private static final int STEPS_OF_A_WALK = 150;
 
-    @Parameters(index = "0..*", description = "split-brain (P2), durability (P3): all within bounds, then random walks; "
-            + "setting: the processes of one server that read synchronous_standby_names (A13); "
-            + "directed: that, and the searches of simulator/src/explorations.txt; all if none is named")
+    @Parameters(index = "0..*",
+            description = "split-brain (P2), durability (P3): all within bounds, then random walks; "
+                    + "setting: the processes of one server that read synchronous_standby_names (A13); "
+                    + "directed: that, and the searches of simulator/src/explorations.txt; all if none is named")
     private List<String> what;
 
     @Option(names = "--nodes", defaultValue = "3", description = "of the exhaustive search (default: ${DEFAULT-VALUE})")
     private int nodes;
 
     @Option(names = "--deviations", defaultValue = "2",
-            description = "faults, lost and late messages in the exhaustive search; -1 for none (default: ${DEFAULT-VALUE})")
+            description = "faults, lost and late messages in the exhaustive search; -1 for none (default: "
+                    + "${DEFAULT-VALUE})")
     private int deviations;
 
-    @Option(names = "--terms", defaultValue = "2", description = "terms after the first one (default: ${DEFAULT-VALUE})")
+    @Option(names = "--terms", defaultValue = "2",
+            description = "terms after the first one (default: ${DEFAULT-VALUE})")
     private int terms;
 
     @Option(names = "--losses", defaultValue = "0", description = "data or state directories that may be lost")
@@ -49,7 +52,8 @@ public final class ExploreCommand implements Callable<Integer> {
     @Option(names = "--seed", defaultValue = "1", description = "of the random walks")
     private long seed;
 
-    @Override public Integer call() throws IOException {
+    @Override
+    public Integer call() throws IOException {
         for (var name : what == null ? List.of("directed", "split-brain", "durability") : what) {
             try {
                 boolean holds = switch (name) {
@@ -67,7 +71,8 @@ public final class ExploreCommand implements Callable<Integer> {
     }
 
     private boolean property(Property property) {
-        return (deviations < 0 || search(property, nodes, everything(property), Plan.anything(deviations), "everything", System.out::println))
+        return (deviations < 0 || search(property, nodes, everything(property), Plan.anything(deviations), "everything",
+                System.out::println))
                 && walks(property, 3) && walks(property, 5);
     }
 
@@ -102,7 +107,8 @@ public final class ExploreCommand implements Callable<Integer> {
         report.accept(property + ", " + size + " nodes, " + called + " within " + bounds + ":");
         var search = new Search(machine, bounds, plan, states, seconds, report);
         var found = search.from(first);
-        String all = search.exhausted() ? "nothing found, all within the bounds" : "nothing found, NOT all within the bounds";
+        String all = search.exhausted() ? "nothing found, all within the bounds"
+                : "nothing found, NOT all within the bounds";
         System.out.printf("%s, %d nodes, %s: %s, %,d states, %.0f s%n", property, size, called,
                 found.isEmpty() ? all : "found", search.states(), (System.nanoTime() - start) / 1e9);
         return tell(machine, first, found);

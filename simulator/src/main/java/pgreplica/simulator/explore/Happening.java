@@ -66,7 +66,7 @@ final class Happening {
                     : Optional.empty();
             case Item.PeerCame(_, var peer) -> Optional.of(new Event.PeerConnected(draft.machine.id(peer)));
             case Item.PeerWent(_, var peer, var gone) ->
-                    Optional.of(new Event.PeerLost(draft.machine.id(peer), gone ? REFUSED_MILLIS : 0));
+                Optional.of(new Event.PeerLost(draft.machine.id(peer), gone ? REFUSED_MILLIS : 0));
             case Item.Timer _ -> Optional.of(new Event.TimePassed());
             case Item.Look(_, var anyway) -> {
                 var seen = observed(draft, index);
@@ -77,7 +77,8 @@ final class Happening {
             }
             case Item.Sealing(_, var term) -> Optional.of(new Event.Sealed(term, true, observed(draft, index)));
             case Item.Flow _, Item.Promoting _, Item.Checkpointing _, Item.Restarting _, Item.Starting _,
-                    Item.Working _, Item.Recovering _ -> Optional.empty();
+                    Item.Working _, Item.Recovering _ ->
+                Optional.empty();
         };
     }
 
@@ -147,7 +148,8 @@ final class Happening {
     private static void worked(Draft draft, int index) {
         var ordered = draft.server(index).work();
         if (ordered.isEmpty()) return;
-        boolean fromStandby = !ordered.get().standby().isEmpty() && gives(draft, index, ordered.get().standby(), Phase.STANDBY);
+        boolean fromStandby = !ordered.get().standby().isEmpty()
+                && gives(draft, index, ordered.get().standby(), Phase.STANDBY);
         String name = fromStandby ? ordered.get().standby() : ordered.get().source();
         int source = draft.machine.index(new NodeId(name));
         boolean reachable = fromStandby || gives(draft, index, name, Phase.PRIMARY);
@@ -164,6 +166,7 @@ final class Happening {
 
     private static boolean gives(Draft draft, int to, String name, Phase as) {
         int source = draft.machine.index(new NodeId(name));
-        return draft.dataFlows(to, source) && draft.server(source).phase() == as && !draft.server(source).admitted().isEmpty();
+        return draft.dataFlows(to, source) && draft.server(source).phase() == as
+                && !draft.server(source).admitted().isEmpty();
     }
 }

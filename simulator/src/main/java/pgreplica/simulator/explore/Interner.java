@@ -16,26 +16,31 @@ final class Interner<T> {
             this.number = number;
         }
 
-        @Override public int hashCode() {
+        @Override
+        public int hashCode() {
             return number * 0x9E3779B1;
         }
 
-        @Override public boolean equals(Object other) {
+        @Override
+        public boolean equals(Object other) {
             return this == other;
         }
 
-        @Override public String toString() {
+        @Override
+        public String toString() {
             return value.toString();
         }
     }
 
     /** A value with its hash, which may be dear to compute. */
     private record Hashed(Object value, int hash) {
-        @Override public int hashCode() {
+        @Override
+        public int hashCode() {
             return hash;
         }
 
-        @Override public boolean equals(Object other) {
+        @Override
+        public boolean equals(Object other) {
             return other instanceof Hashed(var theirs, var theirHash) && hash == theirHash && value.equals(theirs);
         }
     }

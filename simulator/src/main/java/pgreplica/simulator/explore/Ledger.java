@@ -14,17 +14,17 @@ import pgreplica.base.VoterId;
 /**
  * What the promises are about and no node remembers.
  *
- * @param leaders by term, as long as some node may still enter that term
- * @param committed where each committed index of the log stands
- * @param timelines which promotion took which number
- * @param opened the WAL with which each primary opened first, by its timeline
- * @param openedTerm the highest term in which a fence was opened
- * @param written commits that clients have asked for
+ * @param leaders      by term, as long as some node may still enter that term
+ * @param committed    where each committed index of the log stands
+ * @param timelines    which promotion took which number
+ * @param opened       the WAL with which each primary opened first, by its timeline
+ * @param openedTerm   the highest term in which a fence was opened
+ * @param written      commits that clients have asked for
  * @param acknowledged commits that clients were told of
  */
 record Ledger(SortedMap<Term, VoterId> leaders, SortedMap<Long, LogPosition> committed,
-              SortedMap<Integer, NodeId> timelines, SortedMap<Integer, Wal> opened, Term openedTerm,
-              SortedSet<Wal.Commit> written, SortedSet<Wal.Commit> acknowledged) {
+        SortedMap<Integer, NodeId> timelines, SortedMap<Integer, Wal> opened, Term openedTerm,
+        SortedSet<Wal.Commit> written, SortedSet<Wal.Commit> acknowledged) {
 
     static final Ledger EMPTY = new Ledger(new TreeMap<>(), new TreeMap<>(), new TreeMap<>(), new TreeMap<>(),
             Term.ZERO, new TreeSet<>(), new TreeSet<>());

@@ -62,7 +62,9 @@ final class Machine {
         throw new IllegalArgumentException("no node " + node);
     }
 
-    /** While an operator wants no quorum for a time, nothing is promised; a search without one sees what it would cost. */
+    /**
+     * While an operator wants no quorum for a time, nothing is promised; a search without one sees what it would cost.
+     */
     boolean promises(Server server) {
         return sync.equals(SyncWish.OFF) || server.sync().demanded();
     }

@@ -7,12 +7,12 @@ import pgreplica.node.StoredFiles;
 /**
  * One node: what its voting core knows, while a process runs it, what its state directory holds, and its server.
  *
- * @param wakeAt when the core wants to be woken
+ * @param wakeAt     when the core wants to be woken
  * @param lostStates how often its state directory was lost
  */
 record Member(Optional<Interner.Unique<NodeState>> core, boolean beforeStart, long wakeAt,
-              Interner.Unique<StoredFiles> disk, Interner.Unique<Server> server, boolean powered, boolean frozen,
-              int lostStates) {
+        Interner.Unique<StoredFiles> disk, Interner.Unique<Server> server, boolean powered, boolean frozen,
+        int lostStates) {
 
     boolean isRunning() {
         return core.isPresent();

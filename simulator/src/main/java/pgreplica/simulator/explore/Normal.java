@@ -33,8 +33,8 @@ import pgreplica.raft.Promise;
 
 /**
  * States in a form in which those that will act alike are equal: every moment is told as seen from {@link #NOW},
- * nothing is older than anybody asks, and what is only for people is left out. docs/internals/exploration.md says why each of
- * these is no loss.
+ * nothing is older than anybody asks, and what is only for people is left out. docs/internals/exploration.md says why
+ * each of these is no loss.
  */
 final class Normal {
     /** The time at which every step of the explorer happens, on every node's clock. */
@@ -203,7 +203,7 @@ final class Normal {
         int index = 0;
         while (!settings.listed().get(index).node().equals(settings.self())) index++;
         int order = (index + settings.listed().size() - 1) % settings.listed().size();
-        for (long seed = 1; ; seed++) {
+        for (long seed = 1;; seed++) {
             var before = Xorshift.of(seed);
             var drawn = before.next();
             if (drawn.below(300) == order * 50 && drawn.below(56) == order * 10) return before;
@@ -218,12 +218,13 @@ final class Normal {
             case "NodeState.settings", "RaftState.settings", "NodeState.random" -> (value, _) -> value;
             case "RaftState.random" -> (_, _) -> chance;
             case "Promises.byNode" -> (value, elapsed) -> running((SortedMap<?, ?>) shape.of(value, elapsed));
-            case "LastSent.publishedKey", "LastSent.settledKey", "LastSent.slots", "Leadership.ruleText", "Appoint.why", "Appointment.why",
-                    "NodeStatus.reason", "NodeStatus.state" -> (_, _) -> "";
+            case "LastSent.publishedKey", "LastSent.settledKey", "LastSent.slots", "Leadership.ruleText",
+                    "Appoint.why", "Appointment.why",
+                    "NodeStatus.reason", "NodeStatus.state" ->
+                (_, _) -> "";
             case "WalReport.voidReason" -> (value, _) -> value.equals("") ? "" : "void";
             case "LastSent.logged" -> (_, _) -> List.of();
-            case "Peer.status" -> (value, _) ->
-                    ((Optional<?>) value).isEmpty() ? value : lasting((Optional<?>) value);
+            case "Peer.status" -> (value, _) -> ((Optional<?>) value).isEmpty() ? value : lasting((Optional<?>) value);
             default -> plain ? (value, _) -> value : shape::of;
         };
     }
@@ -232,7 +233,8 @@ final class Normal {
     private Object lasting(Object value) {
         if (lasting.containsKey(value)) return value;
         var one = equal.computeIfAbsent(value instanceof Optional<?> optional
-                ? Optional.of(lasting(optional.get())) : shape.record((Record) value, 0), same -> same);
+                ? Optional.of(lasting(optional.get()))
+                : shape.record((Record) value, 0), same -> same);
         lasting.put(one, one.hashCode());
         return one;
     }

@@ -14,7 +14,7 @@ record Plan(List<Part> parts) {
     /**
      * One deviation.
      *
-     * @param node to whom it happens; -1 for anybody
+     * @param node  to whom it happens; -1 for anybody
      * @param quiet only while nothing is under way
      */
     record Part(Set<Kind> kinds, int node, boolean quiet) {

@@ -32,7 +32,7 @@ final class Prologue {
             if (choices.size() > MOST_CHOICES) throw new Broken("P11: the cluster does not get well");
             var choice = !cluster.isQuiet() ? Choice.of(Choice.Kind.NEXT)
                     : machine.clock == Clock.SHARED ? Choice.of(Choice.Kind.TIME)
-                    : Choice.of(Choice.Kind.TICK, turn++ % machine.nodes());
+                            : Choice.of(Choice.Kind.TICK, turn++ % machine.nodes());
             choices.add(choice);
             var draft = machine.draft(cluster).take(choice);
             if (!draft.broken.isEmpty()) throw new Broken(draft.broken);

@@ -24,7 +24,8 @@ enum Property {
         return valueOf(name.toUpperCase().replace('-', '_'));
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return name().toLowerCase().replace('_', '-');
     }
 }

@@ -7,8 +7,8 @@ import java.util.List;
 
 /**
  * The clusters that were reached, each as a fingerprint of 128 bits, and how: some 30 bytes for each. Two different
- * clusters with one fingerprint would hide one of them; with 100 million clusters the chance of any such pair is
- * below 1 in 10^22.
+ * clusters with one fingerprint would hide one of them; with 100 million clusters the chance of any such pair is below
+ * 1 in 10^22.
  */
 final class Seen {
     private long[] high = new long[1 << 16];

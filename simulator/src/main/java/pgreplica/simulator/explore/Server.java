@@ -16,18 +16,18 @@ import pgreplica.node.Action;
 /**
  * The Postgres server of one node, as little of it as decides what is stored, streamed, acknowledged and promoted.
  *
- * @param promotingTo the timeline of the promotion under way; 0 without one
- * @param gate where the WAL receiver may connect to; empty while it is closed
- * @param leaseUntil what backends compare the clock with before they write or acknowledge
+ * @param promotingTo  the timeline of the promotion under way; 0 without one
+ * @param gate         where the WAL receiver may connect to; empty while it is closed
+ * @param leaseUntil   what backends compare the clock with before they write or acknowledge
  * @param orphansUntil the same for those that outlived their postmaster
  */
 record Server(Phase phase, long systemIdentifier, boolean pristine, Wal wal, DataIdentity identity,
-              boolean checkpointed, Optional<Action.Restart> work, int promotingTo, Optional<Action.Follow> gate,
-              boolean streaming, List<String> admitted, Sync sync, long leaseUntil, long orphansUntil) {
+        boolean checkpointed, Optional<Action.Restart> work, int promotingTo, Optional<Action.Follow> gate,
+        boolean streaming, List<String> admitted, Sync sync, long leaseUntil, long orphansUntil) {
 
     /**
-     * @param setting {@code synchronous_standby_names}; it outlives the server
-     * @param settled every process was seen to use it
+     * @param setting  {@code synchronous_standby_names}; it outlives the server
+     * @param settled  every process was seen to use it
      * @param demanded no commit is acknowledged without it
      */
     record Sync(String setting, boolean settled, boolean demanded) {
@@ -133,7 +133,8 @@ record Server(Phase phase, long systemIdentifier, boolean pristine, Wal wal, Dat
     /** Rewound or cloned: all from the source but the identity, which was ordered. */
     Server replacedBy(Server source, DataIdentity renewed) {
         return new Server(phase, source.systemIdentifier, source.pristine, source.wal, renewed, source.checkpointed,
-                Optional.empty(), 0, Optional.empty(), false, List.of(), new Sync(source.sync.setting(), false, false), 0,
+                Optional.empty(), 0, Optional.empty(), false, List.of(), new Sync(source.sync.setting(), false, false),
+                0,
                 orphansUntil);
     }
 

@@ -77,10 +77,11 @@ final class Steps {
         for (var action : step.actions()) {
             switch (action) {
                 case Action.Send(var to, var envelope) ->
-                        actions.add(new Action.Send(to, normal.of(envelope, elapsed)));
+                    actions.add(new Action.Send(to, normal.of(envelope, elapsed)));
                 case Action.SetLease(var until, var term, var why, var quorum) ->
-                        actions.add(new Action.SetLease(until == 0 ? 0 : until - elapsed, term, why, quorum));
-                case Action.Publish _, Action.EnsureSlots _, Action.NoteFloor _, Action.WakeAt _, Action.LookOften _ -> {}
+                    actions.add(new Action.SetLease(until == 0 ? 0 : until - elapsed, term, why, quorum));
+                case Action.Publish _, Action.EnsureSlots _, Action.NoteFloor _, Action.WakeAt _,
+                        Action.LookOften _ -> {}
                 default -> actions.add(action);
             }
         }
@@ -97,8 +98,8 @@ final class Steps {
     }
 
     Unique<NodeState> later(Unique<NodeState> state, long elapsed) {
-        return shifts.computeIfAbsent(new Later(state, elapsed), key ->
-                states.of(normal.of(key.state().value, key.elapsed())));
+        return shifts.computeIfAbsent(new Later(state, elapsed),
+                key -> states.of(normal.of(key.state().value, key.elapsed())));
     }
 
     String sizes() {

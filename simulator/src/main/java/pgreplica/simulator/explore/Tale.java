@@ -18,7 +18,7 @@ final class Tale {
         var to = draft.machine.id(item.to());
         return switch (item) {
             case Item.Said(var from, _, var envelope) ->
-                    draft.machine.id(from) + "->" + to + " " + Words.of(envelope.message());
+                draft.machine.id(from) + "->" + to + " " + Words.of(envelope.message());
             default -> to + " " + item.getClass().getSimpleName();
         };
     }

@@ -15,7 +15,8 @@ record Wal(List<Piece> pieces) {
 
     /** What one promotion, or the initdb, has written from {@code start} on. */
     record Branch(int timeline, NodeId by, int parent, int start) implements Comparable<Branch> {
-        @Override public int compareTo(Branch other) {
+        @Override
+        public int compareTo(Branch other) {
             int byTimeline = Integer.compare(timeline, other.timeline);
             if (byTimeline != 0) return byTimeline;
             int byNode = by.compareTo(other.by);
@@ -24,7 +25,8 @@ record Wal(List<Piece> pieces) {
             return byParent != 0 ? byParent : Integer.compare(start, other.start);
         }
 
-        @Override public String toString() {
+        @Override
+        public String toString() {
             return by + "'s timeline " + timeline;
         }
     }
@@ -33,12 +35,14 @@ record Wal(List<Piece> pieces) {
 
     /** A record that a client may have been told of. */
     record Commit(Branch branch, int end) implements Comparable<Commit> {
-        @Override public int compareTo(Commit other) {
+        @Override
+        public int compareTo(Commit other) {
             int byBranch = branch.compareTo(other.branch);
             return byBranch != 0 ? byBranch : Integer.compare(end, other.end);
         }
 
-        @Override public String toString() {
+        @Override
+        public String toString() {
             return "record " + end + " of " + branch;
         }
     }
@@ -110,7 +114,8 @@ record Wal(List<Piece> pieces) {
         return false;
     }
 
-    @Override public String toString() {
+    @Override
+    public String toString() {
         return "timeline " + branch().timeline() + " up to record " + end();
     }
 }

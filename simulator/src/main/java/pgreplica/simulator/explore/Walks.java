@@ -65,8 +65,8 @@ final class Walks {
     private record Chosen(Choice choice, boolean deviates) {}
 
     /**
-     * What one walk is fond of. Walks that may do everything all the time rarely do the same thing twice in a row;
-     * so each has some kinds of deviations only, and does them at its own pace.
+     * What one walk is fond of. Walks that may do everything all the time rarely do the same thing twice in a row; so
+     * each has some kinds of deviations only, and does them at its own pace.
      */
     private record Temper(Set<Kind> deviations, double whenQuiet, double whenBusy, double patience) {}
 

@@ -12,12 +12,8 @@ import java.util.TreeSet;
 /**
  * A bug planted by hand, and the nets that must catch it.
  *
- * <pre>
- * # Safety rule A4: what the rule forbids, and what is now allowed.
- * in core/src/main/java/pgreplica/raft/Raft.java
- * change nowMillis + settings.promiseMillis()
- * to nowMillis
- * caught unit raft
+ * <pre> # Safety rule A4: what the rule forbids, and what is now allowed. in
+ * core/src/main/java/pgreplica/raft/Raft.java change nowMillis + settings.promiseMillis() to nowMillis caught unit raft
  * </pre>
  *
  * Several {@code change} and {@code to} may follow an {@code in}, and several {@code in} each other.

@@ -30,7 +30,8 @@ public final class MutantsMain implements Callable<Integer> {
     @Parameters(index = "2..*", description = "names of mutants; all of them if none is given")
     private List<String> names;
 
-    @Option(names = "--seconds", description = "begin no further mutant after this; those caught longest ago come first")
+    @Option(names = "--seconds",
+            description = "begin no further mutant after this; those caught longest ago come first")
     private Integer seconds;
 
     @Option(names = "--net", description = "ask this net, whether it must catch a mutant or not; may be given again")
@@ -42,7 +43,8 @@ public final class MutantsMain implements Callable<Integer> {
         System.exit(new CommandLine(new MutantsMain()).setCaseInsensitiveEnumValuesAllowed(true).execute(arguments));
     }
 
-    @Override public Integer call() throws IOException {
+    @Override
+    public Integer call() throws IOException {
         long start = System.nanoTime();
         // Whoever ends this ends the nets as well.
         Runtime.getRuntime().addShutdownHook(new Thread(

@@ -23,14 +23,16 @@ final class PlantedClasses extends URLClassLoader {
         var places = new ArrayList<URL>();
         try {
             places.add(planted.toUri().toURL());
-            for (var place : System.getProperty("java.class.path").split(":")) places.add(Path.of(place).toUri().toURL());
+            for (var place : System.getProperty("java.class.path").split(":"))
+                places.add(Path.of(place).toUri().toURL());
         } catch (MalformedURLException impossible) {
             throw new IllegalStateException(impossible);
         }
         return places.toArray(URL[]::new);
     }
 
-    @Override protected Class<?> loadClass(String name, boolean resolve) throws ClassNotFoundException {
+    @Override
+    protected Class<?> loadClass(String name, boolean resolve) throws ClassNotFoundException {
         if (!name.startsWith(OURS)) return super.loadClass(name, resolve);
         synchronized (getClassLoadingLock(name)) {
             var loaded = findLoadedClass(name);

@@ -60,7 +60,8 @@ final class Workshop implements AutoCloseable {
         var text = Files.readString(file);
         int at = text.indexOf(change.from());
         if (at < 0 || text.indexOf(change.from(), at + 1) >= 0) {
-            throw new IOException(mutant.name() + ": " + change.path() + " must contain exactly once: " + change.from());
+            throw new IOException(
+                    mutant.name() + ": " + change.path() + " must contain exactly once: " + change.from());
         }
         Files.writeString(file, text.substring(0, at) + change.to() + text.substring(at + change.from().length()));
     }
@@ -128,7 +129,8 @@ final class Workshop implements AutoCloseable {
         var said = home.resolve("said");
         var process = new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(said.toFile()).start();
         try {
-            if (!process.waitFor(patienceSeconds, TimeUnit.SECONDS)) return new Output(0, List.of("found nothing in time"));
+            if (!process.waitFor(patienceSeconds, TimeUnit.SECONDS))
+                return new Output(0, List.of("found nothing in time"));
         } catch (InterruptedException interrupted) {
             throw new IOException(interrupted);
         } finally {
@@ -159,7 +161,8 @@ final class Workshop implements AutoCloseable {
         return text.length() <= 160 ? text : text.substring(0, 160) + "...";
     }
 
-    @Override public void close() throws IOException {
+    @Override
+    public void close() throws IOException {
         try (var files = Files.walk(home)) {
             for (var file : files.sorted(Comparator.reverseOrder()).toList()) Files.delete(file);
         }

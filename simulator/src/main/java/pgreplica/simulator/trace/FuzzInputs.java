@@ -23,7 +23,8 @@ import picocli.CommandLine.Parameters;
  * What the fuzz targets of extension/fuzz begin with: lives of simulated nodes up to a moment worth being disturbed,
  * and inputs that are as they should be. Made anew at each run, so that they speak the border of today.
  */
-@Command(name = "fuzz-inputs", mixinStandardHelpOptions = true, description = "Writes what the fuzz targets begin with.")
+@Command(name = "fuzz-inputs", mixinStandardHelpOptions = true,
+        description = "Writes what the fuzz targets begin with.")
 final class FuzzInputs implements Callable<Integer> {
     private static final int SEEDS = 12;
     private static final int LONGEST_LIFE = 1000;
@@ -36,7 +37,8 @@ final class FuzzInputs implements Callable<Integer> {
 
     static {
         MOMENTS.put("1-started", node -> true);
-        MOMENTS.put("2-candidate", node -> node.raft().role() instanceof Role.Candidate && node.cluster().foundingComplete());
+        MOMENTS.put("2-candidate",
+                node -> node.raft().role() instanceof Role.Candidate && node.cluster().foundingComplete());
         MOMENTS.put("3-primary", node -> node.raft().isLeader() && node.observed().isPrimary()
                 && node.raft().leaseUntilMillis() > 0);
         MOMENTS.put("4-standby", node -> node.raft().leader().isPresent() && node.observed().streaming());
@@ -45,8 +47,10 @@ final class FuzzInputs implements Callable<Integer> {
     @Parameters(index = "0")
     private Path directory;
 
-    @Override public Integer call() throws IOException {
-        for (var kind : List.of("lives", "events", "files", "actions")) Files.createDirectories(directory.resolve(kind));
+    @Override
+    public Integer call() throws IOException {
+        for (var kind : List.of("lives", "events", "files", "actions"))
+            Files.createDirectories(directory.resolve(kind));
         // The shortest: each input lives through it first.
         var shortest = new TreeMap<String, Found>();
         for (long seed = 1; seed <= SEEDS; seed++) {

@@ -49,10 +49,12 @@ final class Replay {
                 }
                 case ACTIONS -> actions(entry.bytes());
                 case REFUSAL -> refusal.isEmpty()
-                        ? "the host ended here: " + entry.text() + "\n  the JVM goes on with: " + words(reply) : "";
+                        ? "the host ended here: " + entry.text() + "\n  the JVM goes on with: " + words(reply)
+                        : "";
                 case STATE -> state(entry.bytes());
             };
-            if (!difference.isEmpty()) return "at event " + events + "\n" + String.join("\n", latest) + "\n" + difference;
+            if (!difference.isEmpty())
+                return "at event " + events + "\n" + String.join("\n", latest) + "\n" + difference;
         }
         return "";
     }
@@ -77,14 +79,16 @@ final class Replay {
             for (var action : HostActionCodec.decode(reply)) Words.of(action).ifPresent(words -> note("  -> " + words));
             return "";
         }
-        return "recorded: " + words(recorded) + "\nthe JVM:  " + words(reply) + "\nbyte " + Arrays.mismatch(recorded, reply);
+        return "recorded: " + words(recorded) + "\nthe JVM:  " + words(reply) + "\nbyte "
+                + Arrays.mismatch(recorded, reply);
     }
 
     private String state(byte[] recorded) {
         states++;
         var now = session.state();
-        return Arrays.equals(recorded, now) ? "" : "the state differs at byte " + Arrays.mismatch(recorded, now) + " of "
-                + recorded.length + " recorded, " + now.length + " on the JVM\n" + session.node();
+        return Arrays.equals(recorded, now) ? ""
+                : "the state differs at byte " + Arrays.mismatch(recorded, now) + " of "
+                        + recorded.length + " recorded, " + now.length + " on the JVM\n" + session.node();
     }
 
     private void note(String line) {

@@ -36,7 +36,8 @@ public final class TraceMain {
         @Option(names = "--brief", description = "say nothing of a trace that goes as recorded, and count them")
         private boolean brief;
 
-        @Override public Integer call() throws IOException {
+        @Override
+        public Integer call() throws IOException {
             int different = 0;
             long events = 0;
             for (var file : files) {
@@ -51,8 +52,9 @@ public final class TraceMain {
                             + " states, as recorded");
                 }
             }
-            if (brief) System.out.println("   " + files.size() + " traces of real servers, " + events + " events, " + different
-                    + " of them differ");
+            if (brief)
+                System.out.println("   " + files.size() + " traces of real servers, " + events + " events, " + different
+                        + " of them differ");
             return different == 0 ? 0 : 1;
         }
     }
@@ -76,7 +78,8 @@ public final class TraceMain {
         @Option(names = "--events-only", description = "without the answers")
         private boolean eventsOnly;
 
-        @Override public Integer call() throws IOException {
+        @Override
+        public Integer call() throws IOException {
             var recorded = new RecordedEvents(seed);
             var session = new Session();
             int lives = 0;

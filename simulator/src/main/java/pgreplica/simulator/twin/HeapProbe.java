@@ -4,8 +4,8 @@ import org.teavm.interop.Export;
 import org.teavm.interop.Function;
 
 /**
- * Does in C what damages TeaVM's heap unless our changes to the generated code are in place. Compiled
- * to C on its own, with and without each change, never part of the extension.
+ * Does in C what damages TeaVM's heap unless our changes to the generated code are in place. Compiled to C on its own,
+ * with and without each change, never part of the extension.
  */
 public final class HeapProbe {
     private static final int LIVE = 2000;
@@ -54,8 +54,8 @@ public final class HeapProbe {
     }
 
     /**
-     * Asks young objects for their identity hash while some of them stay alive. Hashes are counted up from
-     * zero, and only one above eight million makes a size that reaches out of the collector's tables.
+     * Asks young objects for their identity hash while some of them stay alive. Hashes are counted up from zero, and
+     * only one above eight million makes a size that reaches out of the collector's tables.
      */
     @Export(name = "pgr_probe_hashes")
     static int hashes(int rounds) {

@@ -11,8 +11,8 @@ import pgreplica.codec.Session;
 import pgreplica.simulator.RecordedEvents;
 
 /**
- * One stream of events through both builds: the JVM build here, the C build in a process beside it. The process
- * lives on when a node's life ends, which the JVM build does not: a start must make both forget everything.
+ * One stream of events through both builds: the JVM build here, the C build in a process beside it. The process lives
+ * on when a node's life ends, which the JVM build does not: a start must make both forget everything.
  */
 final class Lane implements Runnable, AutoCloseable {
     /** One batch is under way while the next is made; the answers to both must fit into a pipe. */
@@ -71,7 +71,8 @@ final class Lane implements Runnable, AutoCloseable {
         return refused;
     }
 
-    @Override public void run() {
+    @Override
+    public void run() {
         try {
             var underWay = List.<Expected>of();
             while (compared + underWay.size() < steps) {
@@ -169,7 +170,8 @@ final class Lane implements Runnable, AutoCloseable {
         if (!ending.equals("exit status 0")) throw new Difference("the C build did not end well: " + ending);
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         twin.close();
     }
 }

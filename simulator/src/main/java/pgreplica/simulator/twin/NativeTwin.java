@@ -99,7 +99,8 @@ final class NativeTwin implements AutoCloseable {
         }
     }
 
-    @Override public void close() {
+    @Override
+    public void close() {
         process.destroyForcibly();
     }
 }

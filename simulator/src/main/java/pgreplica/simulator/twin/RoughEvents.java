@@ -5,9 +5,9 @@ import java.util.Iterator;
 import java.util.SplittableRandom;
 
 /**
- * What nodes of simulated clusters are told, and now and then what they never should be: damaged messages, which
- * the core must drop, and damaged events, which it must refuse. After a refusal its process ends, so nothing comes
- * until the next start.
+ * What nodes of simulated clusters are told, and now and then what they never should be: damaged messages, which the
+ * core must drop, and damaged events, which it must refuse. After a refusal its process ends, so nothing comes until
+ * the next start.
  */
 final class RoughEvents {
     private static final int START = 1;

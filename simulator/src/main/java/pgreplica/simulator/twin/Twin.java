@@ -22,7 +22,7 @@ final class Twin {
     }
 
     /**
-     * @param refused how many events both builds refused
+     * @param refused        how many events both builds refused
      * @param brokenPromises of the clusters whose nodes were told these events
      */
     record Result(long hash, long refused, List<String> brokenPromises) {}

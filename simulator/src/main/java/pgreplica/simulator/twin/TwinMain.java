@@ -24,7 +24,8 @@ public final class TwinMain implements Callable<Integer> {
     private long seed;
 
     @Option(names = "--promises",
-            description = "fails also if a simulated cluster that the events come from breaks a promise, as ./dev sim does")
+            description = "fails also if a simulated cluster that the events come from breaks a promise, as ./dev sim "
+                    + "does")
     private boolean promises;
 
     private long spokenNanos;
@@ -35,12 +36,14 @@ public final class TwinMain implements Callable<Integer> {
         System.exit(new CommandLine(new TwinMain()).execute(arguments));
     }
 
-    @Override public Integer call() throws IOException {
+    @Override
+    public Integer call() throws IOException {
         long start = System.nanoTime();
         spokenNanos = start;
         try {
             var result = new Twin(program, seed).run(steps, this::reached);
-            System.err.printf("   %d events, the same bytes from both builds (%d refused by both), hash %016x, %.1f s%n",
+            System.err.printf(
+                    "   %d events, the same bytes from both builds (%d refused by both), hash %016x, %.1f s%n",
                     steps, result.refused(), result.hash(), (System.nanoTime() - start) / 1e9);
             if (!promises || result.brokenPromises().isEmpty()) return 0;
             result.brokenPromises().forEach(broken -> System.err.println("FAILED " + broken));

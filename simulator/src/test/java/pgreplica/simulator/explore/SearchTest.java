@@ -29,7 +29,9 @@ class SearchTest {
         assertThat(search(machine, first, Plan.anything(1), property.writes)).isEmpty();
     }
 
-    /** Without a quorum the last commits are lost with their primary (P4); a search that does not see it sees nothing. */
+    /**
+     * Without a quorum the last commits are lost with their primary (P4); a search that does not see it sees nothing.
+     */
     @Test
     void aCommitThatNobodyConfirmedIsLost() {
         var machine = new Machine(3, Clock.NONE, SyncWish.OFF);

@@ -42,7 +42,8 @@ class PlantedBugsTest {
         if (net.equals("wire")) return;
         // Behind the version of PostgreSQL that it needs.
         var test = net.substring(net.indexOf(' ') + 1).split("#");
-        var code = Files.readString(ROOT.resolve("cluster-tests/src/test/java/pgreplica/clustertests").resolve(test[0] + ".java"));
+        var code = Files.readString(
+                ROOT.resolve("cluster-tests/src/test/java/pgreplica/clustertests").resolve(test[0] + ".java"));
         assertThat(code).contains("void " + test[1] + "(");
         // What stands between it and the method before, and before the class: ./dev test has to run it.
         var before = code.substring(0, code.indexOf("void " + test[1] + "("));

@@ -52,7 +52,8 @@ public final class TestRun implements TestExecutionListener {
         return failure.isEmpty() ? run.passed + " tests passed" : failure;
     }
 
-    @Override public void executionFinished(TestIdentifier test, TestExecutionResult result) {
+    @Override
+    public void executionFinished(TestIdentifier test, TestExecutionResult result) {
         if (result.getStatus() == TestExecutionResult.Status.SUCCESSFUL) {
             if (test.isTest()) passed++;
             return;
@@ -65,7 +66,8 @@ public final class TestRun implements TestExecutionListener {
 
     /** Found by its service entry, and asked only here. */
     public static final class NothingAfterAFailure implements ExecutionCondition {
-        @Override public ConditionEvaluationResult evaluateExecutionCondition(ExtensionContext context) {
+        @Override
+        public ConditionEvaluationResult evaluateExecutionCondition(ExtensionContext context) {
             return failure.isEmpty() ? ConditionEvaluationResult.enabled("nothing has failed")
                     : ConditionEvaluationResult.disabled("one failure is enough");
         }
