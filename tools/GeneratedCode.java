@@ -88,7 +88,7 @@ final class GeneratedCode {
         for (var file : files) {
             var before = Files.readString(file);
             var after = SPILLED_POINTER.matcher(before).replaceAll("$1$2* volatile $3;");
-            repaired += SPILLED_POINTER.matcher(before).results().count();
+            repaired += (int) SPILLED_POINTER.matcher(before).results().count();
             long declared = SPILL.matcher(after).results().count();
             long sound = SOUND_SPILL.matcher(after).results().count();
             if (declared != sound) {

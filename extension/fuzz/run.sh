@@ -13,6 +13,7 @@ PG_CONFIG=${PG_CONFIG:-pg_config}
 CLANG=${CLANG:-clang}
 mkdir -p "$work"
 
+# shellcheck disable=SC2054 # The commas belong to options.
 host_flags=(-std=gnu11 -O1 -g -fwrapv -fno-strict-aliasing -Wall -Wno-unused-function -Werror -D_GNU_SOURCE
     -fsanitize=address,undefined -fno-sanitize-recover=undefined -I. -I../src
     -isystem "$("$PG_CONFIG" --includedir-server)")
@@ -77,7 +78,8 @@ for target in "${targets[@]}"; do
         -rss_limit_mb=1024 \
         -max_len=65536 -print_final_stats=1 -artifact_prefix="$work/$target-found-" \
         "${directories[@]}" >"$log" 2>&1; then
-        awk -v target="$target" '/number_of_executed_units/ {runs = $2} /cov: / {for (i = 1; i < NF; i++) if ($i == "cov:") cov = $(i + 1)}
+        awk -v target="$target" '/number_of_executed_units/ {runs = $2}
+            /cov: / {for (i = 1; i < NF; i++) if ($i == "cov:") cov = $(i + 1)}
             END {printf "   %s: %d inputs, %d branches reached, nothing found\n", target, runs, cov}' "$log"
     else
         echo "FAILED fuzz target $target; the input is in $work/$target-found-*:" >&2

@@ -75,6 +75,7 @@ make(const char *format, int segment)
 {
 	char path[MAXPGPATH];
 
+	/* cppcheck-suppress wrongPrintfScanfArgNum ; a name may be without a number */
 	snprintf(path, sizeof(path), format, segment);
 	CHECK(close(open(path, O_WRONLY | O_CREAT, 0600)) == 0);
 }
@@ -84,6 +85,7 @@ is_there(const char *format, int segment)
 {
 	char path[MAXPGPATH];
 
+	/* cppcheck-suppress wrongPrintfScanfArgNum ; a name may be without a number */
 	snprintf(path, sizeof(path), format, segment);
 	return access(path, F_OK) == 0;
 }

@@ -24,12 +24,12 @@ build() {
 }
 
 # Each of these calls of the system goes through the test.
-through() { printf -- '-Wl,--wrap=%s ' "$@"; }
+through() { echo "-Wl$(printf ',--wrap=%s' "$@")"; }
 
 build wire_test wire_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
-    $(through fsync read renameat)
+    "$(through fsync read renameat)"
 "$work/wire_test" "$work"
-build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ../src/peers/auth.c $(through errstart)
+build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ../src/peers/auth.c "$(through errstart)"
 "$work/handshake_test" "$work" "$PWD/goldens"
 build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
@@ -39,7 +39,7 @@ build sync_test sync_test.c ../src/node/sync_setting.c
 sed -f ../src/http/page.sed ../src/http/page.html >"$work/page.c"
 build http_test http_test.c ../src/http/{request,answer,json,metrics,page}.c "$work/page.c"
 "$work/http_test"
-build disk_test disk_test.c $(through open pwrite fdatasync nanosleep)
+build disk_test disk_test.c "$(through open pwrite fdatasync nanosleep)"
 "$work/disk_test" "$work"
 build segments_test segments_test.c ../src/wal/fork_segment.c
 "$work/segments_test" "$work"
@@ -54,18 +54,18 @@ build query_test query_test.c ../src/peers/query.c
 build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
 build swap_test swap_test.c ../fuzz/host.c ../src/rejoin/swap_data.c ../src/rejoin/own_files.c ../src/base/files.c \
-    $(through fsync)
+    "$(through fsync)"
 "$work/swap_test" "$work"
-build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c $(through clock_gettime _exit)
+build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"
 "$work/job_test"
-build paused_test paused_test.c ../fuzz/host.c $(through clock_gettime)
+build paused_test paused_test.c ../fuzz/host.c "$(through clock_gettime)"
 "$work/paused_test"
 build tablespaces_test tablespaces_test.c ../src/rejoin/tablespaces.c ../src/base/files.c
 "$work/tablespaces_test" "$work"
 build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \
-    ../src/wal/timeline_history.c ../src/base/files.c $(through fsync)
+    ../src/wal/timeline_history.c ../src/base/files.c "$(through fsync)"
 "$work/promote_test" "$work"
-build gate_test gate_test.c ../fuzz/host.c $(through pfree)
+build gate_test gate_test.c ../fuzz/host.c "$(through pfree)"
 "$work/gate_test"
 build addresses_test addresses_test.c ../fuzz/host.c
 "$work/addresses_test"
@@ -90,5 +90,5 @@ build retract_test retract_test.c ../src/rejoin/retract_decision.c
 "$work/retract_test"
 build repair_test repair_test.c ../src/rejoin/retract_repair.c ../src/base/files.c
 "$work/repair_test" "$work"
-build cut_test cut_test.c ../src/rejoin/retract_cut.c ../src/base/files.c $(through pwrite fsync unlink)
+build cut_test cut_test.c ../src/rejoin/retract_cut.c ../src/base/files.c "$(through pwrite fsync unlink)"
 "$work/cut_test" "$work"

@@ -63,7 +63,7 @@ write_segment(TimeLineID timeline, int pages, char filling)
 	}
 	XLogFilePath(path, timeline, START / SEGMENT, SEGMENT);
 	file = open(path, O_RDWR | O_CREAT | O_TRUNC, 0600);
-	CHECK(file >= 0 && write(file, content, SEGMENT) == SEGMENT);
+	CHECK(write(file, content, SEGMENT) == SEGMENT);
 	close(file);
 	return content;
 }
@@ -77,7 +77,7 @@ read_segment(TimeLineID timeline)
 
 	XLogFilePath(path, timeline, START / SEGMENT, SEGMENT);
 	file = open(path, O_RDONLY);
-	CHECK(file >= 0 && read(file, content, SEGMENT) == SEGMENT);
+	CHECK(read(file, content, SEGMENT) == SEGMENT);
 	close(file);
 	return content;
 }

@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2153 # ./dev sets the variables in capitals.
 # Part of ./dev: Java to bytecode, bytecode to C, C to one library for each server; and the release.
 
 # True when something the Java build reads is newer than its last success.

@@ -43,18 +43,18 @@ lint_java() {
     class_path=$(printf '%s:' ./*/target/classes ./*/target/test-classes "$tools")
     class_path+=$(cat ./*/target/test.classpath | tr '\n' :)
     nice "$JAVA_HOME/bin/javac" "${exports[@]}" -J-XX:+UseSerialGC -J-XX:TieredStopAtLevel=1 \
-        -XDcompilePolicy=simple -XDaddTypeAnnotationsToSymbol=true --should-stop=ifError=FLOW -Werror -proc:none \
+        -XDcompilePolicy=simple -XDaddTypeAnnotationsToSymbol=true --should-stop=ifError=FLOW -proc:none \
         -processorpath "$tools" "-Xplugin:ErrorProne $(grep -v '^#' tools/lint/errorprone | tr '\n' ' ')" \
-        -cp "$class_path" -d "$BUILD/lint" "$@"
+        -cp "$class_path" -d "$BUILD/lint" "$@" >"$BUILD/lint.log" 2>&1 || echo "javac has failed" >>"$BUILD/lint.log"
+    # Not -Werror, with which javac tells of the first file alone.
+    cat "$BUILD/lint.log" >&2
+    [ ! -s "$BUILD/lint.log" ]
 }
 
-# Released files that new ones include are read, too, and what is found in them is not told.
 lint_c() {
     command -v cppcheck >/dev/null || install_packages cppcheck
-    cp tools/lint/cppcheck "$BUILD/lint.suppressions"
-    sources | grep '\.[ch]$' | grep -vxF "$(printf '%s\n' "$@")" | sed 's/^/*:/' >>"$BUILD/lint.suppressions"
     nice cppcheck --quiet --std=c11 --language=c --library=posix --enable=warning,performance,portability \
-        --inline-suppr --suppressions-list="$BUILD/lint.suppressions" --template=gcc --error-exitcode=1 -j 2 \
+        --inline-suppr --suppressions-list=tools/lint/cppcheck --template=gcc --error-exitcode=1 -j 2 \
         -I extension/src "$@"
 }
 
@@ -97,7 +97,39 @@ lint_with() {
 }
 
 # Those of the lines read that are among $@; all of them if there is none.
-among() { if [ $# = 0 ]; then cat; else grep -xF "$(printf '%s\n' "$@")" || true; fi; }
+among() { if [ $# = 0 ]; then cat; else grep -xF "$(realpath -m --relative-to=. -- "$@")" || true; fi; }
+
+# The formatters. Each takes "write" or "check", and files. "check" names those that differ, and fails.
+format_java() {
+    need_java
+    "$JAVA_HOME/bin/java" -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$(java_tools)" tools/lint/FormatJava.java "$@"
+}
+
+# Other versions of clang-format break some lines elsewhere.
+format_c() {
+    command -v clang-format-14 >/dev/null || (install_packages clang-format-14) || {
+        say "NOT FORMATTED: C, without clang-format-14"
+        return 0
+    }
+    if [ "$1" = check ]; then clang-format-14 --dry-run -Werror "${@:2}"; else clang-format-14 -i "${@:2}"; fi
+}
+
+format_shell() {
+    command -v shfmt >/dev/null || install_packages shfmt
+    if [ "$1" = check ]; then shfmt -i 4 -ci -d "${@:2}"; else shfmt -i 4 -ci -w "${@:2}"; fi
+}
+
+# $1 is "write" or "check"; then files, or none for all.
+format_files() {
+    local language files failed=0
+    for language in java c shell; do
+        mapfile -t files < <(sources_in "$language" | among "${@:2}")
+        [ ${#files[@]} = 0 ] || "format_$language" "$1" "${files[@]}" || failed=1
+    done
+    return "$failed"
+}
+
+format() { format_files write "$@"; }
 
 lint() {
     local java c shell failed=0
@@ -106,38 +138,10 @@ lint() {
     mapfile -t c < <(sources_in c | among "$@")
     mapfile -t shell < <(sources_in shell | among "$@")
     lint_docs || failed=1
+    format_files check "$@" || failed=1
     lint_with lint_lines "${java[@]}" "${c[@]}" "${shell[@]}" || failed=1
     lint_with lint_shell "${shell[@]}" || failed=1
     lint_with lint_c "${c[@]}" || failed=1
     lint_with lint_java "${java[@]}" || failed=1
-    [ "$failed" = 0 ] || die "lint found what is above. ./dev format mends what is about lines"
-}
-
-# The files that are named, or all that are linted.
-format() {
-    local java=() c=() shell=() file
-    if [ $# = 0 ]; then
-        mapfile -t java < <(sources_in java)
-        mapfile -t c < <(sources_in c)
-        mapfile -t shell < <(sources_in shell)
-    fi
-    for file in "$@"; do
-        case $file in
-            *.java) java+=("$file") ;;
-            *.[ch]) c+=("$file") ;;
-            *) shell+=("$file") ;;
-        esac
-    done
-    if [ ${#java[@]} -gt 0 ]; then
-        need_java
-        "$JAVA_HOME/bin/java" -cp "$(java_tools)" tools/lint/FormatJava.java "${java[@]}"
-    fi
-    if [ ${#c[@]} -gt 0 ]; then
-        command -v clang-format >/dev/null || install_packages clang-format
-        clang-format -i "${c[@]}"
-    fi
-    if [ ${#shell[@]} -gt 0 ]; then
-        command -v shfmt >/dev/null || install_packages shfmt
-        shfmt -i 4 -ci -w "${shell[@]}"
-    fi
+    [ "$failed" = 0 ] || die "lint found what is above. ./dev format mends what is about the format"
 }

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Part of ./dev: what this machine must have, found or installed.
 
 # A fresh machine may be installing updates of its own.
@@ -61,7 +62,7 @@ need_c() {
 }
 
 # "PostgreSQL 17.12 (Debian ...)" is 17.
-major() { echo "$1" | sed 's/[^0-9]*\([0-9]*\).*/\1/'; }
+major() { [[ $1 =~ [0-9]+ ]] && echo "${BASH_REMATCH[0]}"; }
 
 # The pg_config of the major version $1: this machine's, that of the server that PGREPLICA_PG_BIN_$1 names, or that of a
 # server of another Debian.
@@ -82,12 +83,14 @@ pg_config_of() {
 # $1 the major version, $2 the directory of its programs.
 named_pg_config() {
     local pg_config=$2/pg_config found headers
-    [ -x "$pg_config" ] && [ -x "$2/postgres" ] ||
-        die "PGREPLICA_PG_BIN_$1 is \"$2\", where postgres or pg_config is missing: name the directory with the programs of PostgreSQL $1"
+    [[ -x $pg_config && -x $2/postgres ]] ||
+        die "PGREPLICA_PG_BIN_$1 is \"$2\", where postgres or pg_config is missing:" \
+            "name the directory with the programs of PostgreSQL $1"
     found=$("$pg_config" --version)
     [ "$(major "$found")" = "$1" ] || die "PGREPLICA_PG_BIN_$1 is \"$2\", but the server there is $found"
     headers=$("$pg_config" --includedir-server)
-    [ -f "$headers/postgres.h" ] || die "the server that PGREPLICA_PG_BIN_$1 names has no headers in $headers: install them"
+    [ -f "$headers/postgres.h" ] ||
+        die "the server that PGREPLICA_PG_BIN_$1 names has no headers in $headers: install them"
     echo "$pg_config"
 }
 

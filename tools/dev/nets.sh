@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Part of ./dev: everything that tests, each by itself.
 
 # Runs the main class $2 of the module $1.
@@ -6,7 +7,7 @@ java_main() {
     shift 2
     need_java
     build_java
-    exec "$JAVA_HOME/bin/java" -XX:+UseSerialGC ${JAVA_MEMORY:-} \
+    exec "$JAVA_HOME/bin/java" -XX:+UseSerialGC ${JAVA_MEMORY:+"$JAVA_MEMORY"} \
         -cp "$module/target/classes:$(cat "$module/target/classpath")" "$class" "$@"
 }
 
@@ -184,6 +185,7 @@ one_unit() {
     file=$(find "$module/target/surefire-reports" -name 'TEST-*' -newer "$begun")
     rm -f "$begun"
     [ -n "$file" ] || die "$1 ran no test: the method is not there, or runs on real servers only (./dev cluster-tests)"
+    # shellcheck disable=SC2086 # One word for each file.
     sed -n 's/^<testsuite .* time="\([^"]*\)" tests="\([^"]*\)".*/\2 tests passed in \1 s/p' $file
 }
 
@@ -192,7 +194,7 @@ goldens() {
     need_java
     need_c
     quiet_maven -pl core,codec -Dtest=GoldenTest -Dsurefire.failIfNoSpecifiedTests=false -Dpgreplica.goldens=write test
-    PGR_GOLDENS=write extension/test/run.sh
+    PGR_GOLDENS='write' extension/test/run.sh
 }
 
 # Bugs planted by hand, each run against the nets that must catch it.
@@ -201,8 +203,9 @@ mutants() {
     quiet_maven -pl core,codec,entry,simulator test-compile dependency:build-classpath \
         -Dmdep.outputFile=target/test.classpath -Dmdep.includeScope=test
     mkdir -p target # jqwik keeps its notes there, and fails without it.
-    exec nice "$JAVA_HOME/bin/java" -XX:+UseSerialGC \
-        -cp "$(printf "%s:" {simulator,core,codec}/target/{classes,test-classes})$(cat simulator/target/test.classpath)" \
+    local classes
+    classes=$(printf "%s:" {simulator,core,codec}/target/{classes,test-classes})
+    exec nice "$JAVA_HOME/bin/java" -XX:+UseSerialGC -cp "$classes$(cat simulator/target/test.classpath)" \
         pgreplica.simulator.mutants.MutantsMain "$BUILD/twin" "$BUILD/mutants" "$@"
 }
 
@@ -293,12 +296,13 @@ cluster_tests() {
             --essential) groups=essential ;;
             --short) excluded=long ;;
             --pg | --pg=* | [1-9]*) ;;
-            *) die "cluster-tests does not know \"$argument\". It takes: [--pg VERSION] [--essential] [--short] [-Dtest=NAME]" ;;
+            *) die "cluster-tests does not know \"$argument\"." \
+                "It takes: [--pg VERSION] [--essential] [--short] [-Dtest=NAME]" ;;
         esac
     done
     version=$(versions_in "$@")
-    [ "${version%%[!0-9]*}" = "$version" ] || die "cluster-tests takes one version at a time, not" $version
-    build_for $version
+    [ "${version%%[!0-9]*}" = "$version" ] || die "cluster-tests takes one version at a time, not ${version//$'\n'/ }"
+    build_for ${version:+"$version"}
     [ -n "$groups" ] || build_variants "${version:-$PGREPLICA_PG}"
     # Tests are left out without them.
     command -v haproxy >/dev/null || (install_packages haproxy) || true

@@ -13,22 +13,31 @@ import org.eclipse.jdt.core.formatter.CodeFormatter;
 import org.eclipse.jface.text.BadLocationException;
 import org.eclipse.jface.text.Document;
 
-/** Formats the named Java files in place. Where the author broke a line of code it stays broken. */
+/**
+ * {@code write FILE...} formats Java files in place; {@code check FILE...} fails if that would change one. Where the
+ * author broke a line of code it stays broken.
+ */
 final class FormatJava {
     private static final String JAVA = "25";
     private static final Pattern PATTERNS = Pattern.compile("case [^;{}]*?,[^;{}]*?->");
 
     private FormatJava() {}
 
-    public static void main(String[] files) throws IOException, BadLocationException {
+    public static void main(String[] arguments) throws IOException, BadLocationException {
         var formatter = ToolFactory.createCodeFormatter(style());
-        for (var file : files) {
+        boolean checks = arguments[0].equals("check");
+        boolean failed = false;
+        for (var file : List.of(arguments).subList(1, arguments.length)) {
             var path = Path.of(file);
             var text = Files.readString(path);
             var formatted = format(formatter, text);
             if (formatted == null) throw new IOException(file + " is no Java that can be parsed");
-            if (!formatted.equals(text)) Files.writeString(path, formatted);
+            if (formatted.equals(text)) continue;
+            if (checks) System.err.println(file + ": not formatted");
+            else Files.writeString(path, formatted);
+            failed |= checks;
         }
+        if (failed) System.exit(1);
     }
 
     private static String format(CodeFormatter formatter, String text) throws BadLocationException {

@@ -9,8 +9,8 @@
 static void
 begin(StringInfo out, const char *name, const char *help)
 {
-	size_t length = strlen(name);
-	bool counts = length > 6 && strcmp(name + length - 6, "_total") == 0;
+	const char *last_word = strrchr(name, '_');
+	bool counts = last_word != NULL && strcmp(last_word, "_total") == 0;
 
 	appendStringInfo(out, "# HELP pg_replica_%s %s\n# TYPE pg_replica_%s %s\n", name, help, name,
 					 counts ? "counter" : "gauge");

@@ -64,6 +64,7 @@ ready(void)
 static int
 heap_can_be_had(void)
 {
+	/* cppcheck-suppress invalidFunctionArg ; an anonymous mapping has no file */
 	void *trial = mmap(NULL, PGR_CORE_HEAP, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
 	return trial != MAP_FAILED && munmap(trial, PGR_CORE_HEAP) == 0;

@@ -21,6 +21,7 @@ pgr_shared_part(size_t size)
 
 	if (memory == NULL)
 	{
+		/* cppcheck-suppress invalidFunctionArg ; an anonymous mapping has no file */
 		void *mapped = mmap(NULL, MAPPED_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
 		if (mapped == MAP_FAILED)

@@ -8,6 +8,7 @@ import static pgreplica.clustertests.Guarantee.P13;
 import static pgreplica.clustertests.Guarantee.P14;
 
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -117,7 +118,7 @@ class HttpTest {
     private void startWhileThePortIsTaken(Node node) throws IOException {
         try (var taken = new ServerSocket()) {
             taken.setReuseAddress(true);
-            taken.bind(new InetSocketAddress("127.0.0.1", port(node)));
+            taken.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port(node)));
             node.start().awaitAccepting(LIMIT);
             Await.condition("check() names it", LIMIT, () -> node.sql("select problem from pg_replica.check()"
                     + " where setting = 'pg_replica.http_listen' and not ok").values().toString()
@@ -235,7 +236,7 @@ class HttpTest {
 
     private Socket open(Node node, byte[] bytes) throws IOException {
         var socket = new Socket();
-        socket.connect(new InetSocketAddress("127.0.0.1", port(node)), 2000);
+        socket.connect(new InetSocketAddress(InetAddress.getLoopbackAddress(), port(node)), 2000);
         try {
             socket.getOutputStream().write(bytes);
         } catch (IOException refusedHalfway) {

@@ -69,7 +69,7 @@ class LayoutsTest {
             for (var node : cluster.nodes()) {
                 assertThat(Files.readString(node.files().data().resolve("log/collected"))).as("log of " + node)
                         .contains("pg_replica restarts this server", "following ");
-                assertThat(Files.list(node.files().home().resolve("archive"))).as("archive of " + node).isNotEmpty();
+                assertThat(node.files().home().resolve("archive")).as("archive of " + node).isNotEmptyDirectory();
             }
             for (var node : hasDebiansTools ? List.of(byHand, byPgCtl) : cluster.nodes()) {
                 assertThat(Files.readString(node.files().home().resolve("external.pid")).trim())

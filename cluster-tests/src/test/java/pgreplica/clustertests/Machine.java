@@ -24,7 +24,7 @@ record Machine(String name, Process holder, long first) {
     private static final Path TOOLS = Path.of(System.getProperty("user.dir")).resolveSibling("tools");
     private static final Duration LIMIT = Duration.ofSeconds(20);
     /** Long enough to compile the extension on a busy machine. */
-    private static final Duration COMMAND_LIMIT = Duration.ofSeconds(300);
+    private static final Duration COMMAND_LIMIT = Duration.ofMinutes(5);
 
     /** @param shared is /shared on the machine */
     static Machine start(String name, Network network, int number, String hosts, Path home, Path shared)

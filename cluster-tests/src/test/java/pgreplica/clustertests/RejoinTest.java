@@ -239,9 +239,10 @@ class RejoinTest {
                 cluster.awaitPrimaryOtherThan(former);
                 former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
                 assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
-                assertThat(Files.walk(rewoundWal(former))
-                        .filter(file -> file.getFileName().toString().matches("[0-9A-F]{24}")))
-                        .as("segments kept").hasSizeBetween(1, 3);
+                try (var kept = Files.walk(rewoundWal(former))) {
+                    assertThat(kept.filter(file -> file.getFileName().toString().matches("[0-9A-F]{24}")))
+                            .as("segments kept").hasSizeBetween(1, 3);
+                }
             }
         }
     }

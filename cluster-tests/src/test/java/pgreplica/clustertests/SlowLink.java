@@ -76,6 +76,7 @@ final class SlowLink implements AutoCloseable {
         Thread.ofPlatform().daemon().start(() -> carry(far, near, limit));
     }
 
+    @SuppressWarnings("FutureReturnValueIgnored") // A closed connection ends the relay by itself.
     private void carry(Socket from, Socket to, long limit) {
         try (var line = Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().factory())) {
             var buffer = new byte[1 << 16];

@@ -112,7 +112,7 @@ final class Anything {
             } catch (InvocationTargetException refused) {
                 if (!(refused.getCause() instanceof InvariantViolation)) throw new AssertionError(refused);
             } catch (ReflectiveOperationException impossible) {
-                throw new AssertionError(impossible);
+                throw new LinkageError(impossible.getMessage(), impossible);
             }
         }
         throw new AssertionError("no valid " + type.getSimpleName() + " in 10000 attempts");

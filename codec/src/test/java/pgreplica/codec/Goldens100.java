@@ -2,6 +2,7 @@ package pgreplica.codec;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
 import java.util.TreeSet;
 import pgreplica.base.LogPosition;
@@ -164,6 +165,6 @@ final class Goldens100 {
 
     /** AppendRequest is append-request. */
     private static String nameOf(Object value) {
-        return value.getClass().getSimpleName().replaceAll("(?<=.)([A-Z])", "-$1").toLowerCase();
+        return value.getClass().getSimpleName().replaceAll("(?<=.)([A-Z])", "-$1").toLowerCase(Locale.ROOT);
     }
 }

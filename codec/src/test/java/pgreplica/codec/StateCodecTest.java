@@ -97,8 +97,8 @@ class StateCodecTest {
     private List<Variant> variants(Type type, Object value) {
         if (value instanceof Log) return List.of(new Variant(List.of("Log"), any.log()));
         if (type instanceof ParameterizedType generic) return containerVariants(generic, value);
-        if (!(value instanceof Record)) return List.of(new Variant(List.of(), any.of(type)));
-        var found = recordVariants((Record) value);
+        if (!(value instanceof Record record)) return List.of(new Variant(List.of(), any.of(type)));
+        var found = recordVariants(record);
         if (type instanceof Class<?> open && !open.isRecord()) found.add(new Variant(List.of(), any.of(type)));
         return found;
     }
@@ -131,7 +131,7 @@ class StateCodecTest {
             }
             return found;
         } catch (ReflectiveOperationException impossible) {
-            throw new AssertionError(impossible);
+            throw new LinkageError(impossible.getMessage(), impossible);
         }
     }
 

@@ -12,6 +12,7 @@ import java.util.SortedMap;
  * A map in the natural order of its keys that cannot change, in one array: most of these hold an entry for each node,
  * and are read in every step. The C build's library has no unmodifiableSortedMap.
  */
+@SuppressWarnings("JdkObsolete") // The class library of the C build has little of the navigable one.
 public final class FrozenMap<K, V> extends AbstractMap<K, V> implements SortedMap<K, V> {
     private final Map.Entry<K, V>[] entries;
 

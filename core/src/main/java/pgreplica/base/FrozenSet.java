@@ -7,6 +7,7 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 
 /** A set in natural order that cannot change, in one array. The C build's library has no unmodifiableSortedSet. */
+@SuppressWarnings("JdkObsolete") // The class library of the C build has little of the navigable one.
 public final class FrozenSet<E> extends AbstractSet<E> implements SortedSet<E> {
     private static final SortedSet<?> EMPTY = new FrozenSet<>(new Object[0]);
 

@@ -176,10 +176,8 @@ final class Standbys {
         var report = status.report().get();
         return switch (ancestry.relationOf(report.timeline(), report.end())) {
             case PREFIX -> follow;
-            case BEYOND_A_FORK -> {
-                // Without proof of where complete records end, only what was replayed says that it is too far (B17).
-                yield report.endProven() || past ? rewind(turn, ancestry) : new Directive.Hold("");
-            }
+            // Without proof of where complete records end, only what was replayed says that it is too far (B17).
+            case BEYOND_A_FORK -> report.endProven() || past ? rewind(turn, ancestry) : new Directive.Hold("");
             case ELSEWHERE -> rewind(turn, ancestry);
         };
     }

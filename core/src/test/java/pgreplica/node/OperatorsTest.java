@@ -15,7 +15,6 @@ import pgreplica.raft.Message;
 class OperatorsTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N2 = new NodeId("n2");
-    private static final NodeId N3 = new NodeId("n3");
 
     private SmallCluster cluster;
 

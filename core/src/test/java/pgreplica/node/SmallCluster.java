@@ -134,7 +134,7 @@ final class SmallCluster {
             var listed = List.copyOf(all.subList(0, listedBy.applyAsInt(all.get(i).node())));
             var member = new Member();
             member.pristine = i > 0;
-            member.systemIdentifier = 7000 + i;
+            member.systemIdentifier = 7000L + i;
             members.put(listed.get(i).node(), member);
             var settings = new Settings(listed.get(i).node(), listed, 1000, 100, 5000, -1, wish, false, "test",
                     new Collation(member.collation, false), false, 0);

@@ -41,7 +41,7 @@ class FailoverTimeTest {
             var world = new World(size, seed, Mutation.NONE);
             world.fastestMicros = fastestMicros;
             world.slowestMicros = 1_000;
-            world.runUntil(6 * SECOND + seed * 7_000);
+            world.runUntil(6 * SECOND + seed * 7_000L);
             var old = world.newestLeader().orElseThrow();
             var oldTerm = old.raft.term();
             long start = world.nowMicros;

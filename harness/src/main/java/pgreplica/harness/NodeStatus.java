@@ -1,6 +1,7 @@
 package pgreplica.harness;
 
 import java.util.LinkedHashMap;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 
@@ -25,7 +26,8 @@ public record NodeStatus(String name, Life life, Optional<Server> server, Option
             String systemIdentifier) {
 
         public String lsnText() {
-            return Long.toHexString(lsn >>> 32).toUpperCase() + "/" + Long.toHexString(lsn & 0xFFFFFFFFL).toUpperCase();
+            return Long.toHexString(lsn >>> 32).toUpperCase(Locale.ROOT) + "/"
+                    + Long.toHexString(lsn & 0xFFFFFFFFL).toUpperCase(Locale.ROOT);
         }
     }
 
@@ -52,8 +54,8 @@ public record NodeStatus(String name, Life life, Optional<Server> server, Option
     public Map<String, Object> toJson() {
         var json = new LinkedHashMap<String, Object>();
         json.put("node", name);
-        json.put("processes", life.toString().toLowerCase());
-        json.put("role", role().toString().toLowerCase());
+        json.put("processes", life.toString().toLowerCase(Locale.ROOT));
+        json.put("role", role().toString().toLowerCase(Locale.ROOT));
         server.ifPresent(facts -> {
             json.put("timeline", facts.timeline());
             json.put("lsn", facts.lsnText());
@@ -69,7 +71,8 @@ public record NodeStatus(String name, Life life, Optional<Server> server, Option
     public String toString() {
         var facts = server.map(known -> " timeline " + known.timeline() + " at " + known.lsnText()
                 + (known.inRecovery() ? known.streaming() ? " streaming" : " not streaming" : "")).orElse("");
-        return name + ": " + role().toString().toLowerCase() + " (processes " + life.toString().toLowerCase() + ")"
+        return name + ": " + role().toString().toLowerCase(Locale.ROOT) + " (processes "
+                + life.toString().toLowerCase(Locale.ROOT) + ")"
                 + facts
                 + extension.map(told -> "; " + told).orElse("") + problem.map(text -> " problem: " + text).orElse("");
     }

@@ -178,7 +178,7 @@ final class Faults {
 
     /** All that was written and not synced is lost at once, everywhere. */
     private void blackOut(Host writing) {
-        var back = new TreeMap<Host, Long>(Comparator.comparing(host -> host.index));
+        var back = new TreeMap<Host, Long>(Comparator.comparingInt(host -> host.index));
         for (var host : world.hosts) back.put(host, dice.between(100, 6000));
         inAWriteOrNow(writing, () -> {
             world.say(null, "BLACKOUT");

@@ -47,7 +47,7 @@ final class LastingFault {
 
     private Optional<Host> primary() {
         return world.hosts.stream().filter(host -> host.postgres.isPrimary() && host.postgres.isOpen())
-                .min(Comparator.comparing(host -> host.index));
+                .min(Comparator.comparingInt(host -> host.index));
     }
 
     private void awaitAnother(List<Host> others) {

@@ -90,6 +90,7 @@ final class Offenders {
 
     static final class LongRemainder { long of(long a) { return a % -1L; } }
 
+    @SuppressWarnings("BadShiftAmount") // This is the offence.
     static final class Shift { int of(int a) { return a << 32; } }
 
     static final class LongShift { long of(long a) { return a >>> -1; } }

@@ -1,6 +1,7 @@
 package pgreplica.harness.chaos;
 
 import java.io.IOException;
+import java.util.Locale;
 import java.util.Optional;
 
 import pgreplica.checker.Append;
@@ -106,7 +107,7 @@ final class Appender implements Runnable {
         }
         id++;
         var attempt = new Append(list, id, node.name(), timeline, 0, System.nanoTime(), 0, Outcome.UNKNOWN,
-                style.toString().toLowerCase());
+                style.toString().toLowerCase(Locale.ROOT));
         switch (style) {
             case PLAIN, CANCELLED -> appendInOneStatement(session, attempt);
             case BLOCK, TERMINATED -> appendInBlock(session, attempt);

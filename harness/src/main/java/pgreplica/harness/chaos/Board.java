@@ -3,6 +3,7 @@ package pgreplica.harness.chaos;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
@@ -58,7 +59,7 @@ final class Board {
 
     void note(Append append) {
         history.add(append);
-        count(append.outcome().toString().toLowerCase());
+        count(append.outcome().toString().toLowerCase(Locale.ROOT));
         if (append.outcome() == Append.Outcome.ACKNOWLEDGED) newestAcknowledged = Optional.of(append);
     }
 

@@ -1,6 +1,7 @@
 package pgreplica.harness.chaos;
 
 import java.util.List;
+import java.util.Locale;
 import java.util.Random;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -34,7 +35,7 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
 
         @Override
         public String toString() {
-            return name().toLowerCase();
+            return name().toLowerCase(Locale.ROOT);
         }
 
         boolean isCut() {

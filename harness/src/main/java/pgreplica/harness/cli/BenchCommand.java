@@ -24,7 +24,7 @@ import pgreplica.harness.bench.StallsBench;
 public final class BenchCommand {
 
     /** Options that every measurement has. */
-    private abstract static class Measurement implements Callable<Integer> {
+    abstract static class Measurement implements Callable<Integer> {
         @Option(names = "--json", paramLabel = "FILE", description = "write all values there")
         private Path json;
 
@@ -43,7 +43,7 @@ public final class BenchCommand {
     }
 
     /** Of servers with the extension and without it, which take turns. */
-    private abstract static class Comparison extends Measurement {
+    abstract static class Comparison extends Measurement {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "8", description = "starts of all servers")
         int starts;
 

@@ -13,6 +13,7 @@ final class Display {
     private static final long PLAIN_INTERVAL_NANOS = 1_000_000_000L;
 
     private final long startNanos = System.nanoTime();
+    @SuppressWarnings("SystemConsoleNull") // JDK 25 has no console again where there is no terminal.
     private final boolean terminal = System.console() != null && System.console().isTerminal()
             && !"dumb".equals(System.getenv("TERM"));
     private long lastLineNanos;

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.concurrent.Callable;
 
 import picocli.CommandLine.Command;
@@ -118,7 +119,7 @@ final class Observing {
             json.put("socket", node.files().socket());
             json.put("config", node.files().config());
             json.put("log", node.files().log());
-            json.put("life", node.life().toString().toLowerCase());
+            json.put("life", node.life().toString().toLowerCase(Locale.ROOT));
             json.put("postmaster", node.postmaster().orElse(null));
             json.put("worker", node.worker().orElse(null));
             json.put("processes", node.processes().stream().map(ProcessTable.Entry::pid).toList());

@@ -13,7 +13,7 @@ import pgreplica.harness.HarnessException;
 
 /** Runs commands of the machine to their end. */
 public final class Exec {
-    private static final Duration LIMIT = Duration.ofSeconds(120);
+    private static final Duration LIMIT = Duration.ofMinutes(2);
 
     private Exec() {}
 

@@ -9,7 +9,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.SortedMap;
+import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Stream;
@@ -33,9 +33,9 @@ public final class ProcessTable {
 
     private static final Set<String> SERVER_PROGRAMS = Set.of("postgres", "pg_rewind", "pg_basebackup");
 
-    private final SortedMap<Long, Entry> entries;
+    private final NavigableMap<Long, Entry> entries;
 
-    private ProcessTable(SortedMap<Long, Entry> entries) {
+    private ProcessTable(NavigableMap<Long, Entry> entries) {
         this.entries = entries;
     }
 

@@ -191,7 +191,7 @@ public final class Session implements AutoCloseable {
 
     private static String text(ByteBuffer body) {
         int start = body.position();
-        while (body.get() != 0) continue;
+        while (body.get() != 0) {}
         return new String(body.array(), start, body.position() - 1 - start, StandardCharsets.UTF_8);
     }
 

@@ -1,5 +1,7 @@
 package pgreplica.simulator.explore;
 
+import java.util.Locale;
+
 /** One thing that may happen next; {@code a} and {@code b} are nodes, or places in a list. */
 record Choice(Kind kind, int a, int b) {
     enum Kind {
@@ -52,6 +54,7 @@ record Choice(Kind kind, int a, int b) {
         return new Choice(kind, a, 0);
     }
 
+    @SuppressWarnings("EnumOrdinal") // The number lives for one search only.
     int packed() {
         return kind.ordinal() << 16 | a << 8 | b;
     }
@@ -79,7 +82,7 @@ record Choice(Kind kind, int a, int b) {
             case ISOLATE, FREEZE, THAW, POWER_OFF, BOOT, KILL_POSTMASTER, CRASH_BACKEND, KILL_WORKER, START_WORKER,
                     WRITE, FLOW,
                     REQUEST, LOSE_DATA, LOSE_STATE ->
-                kind.name().toLowerCase().replace('_', ' ') + " " + first;
+                kind.name().toLowerCase(Locale.ROOT).replace('_', ' ') + " " + first;
         };
     }
 }

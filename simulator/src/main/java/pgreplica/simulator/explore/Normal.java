@@ -161,7 +161,7 @@ final class Normal {
     private final Shape shape = new Shape(this::part);
     private final Map<NodeId, Xorshift> chances = new HashMap<>();
     private Xorshift chance = Xorshift.of(1);
-    private final Map<Object, Integer> lasting = new IdentityHashMap<>();
+    private final IdentityHashMap<Object, Integer> lasting = new IdentityHashMap<>();
     private final Map<Object, Object> equal = new HashMap<>();
 
     Normal(Clock clock) {

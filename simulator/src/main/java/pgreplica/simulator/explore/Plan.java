@@ -3,6 +3,7 @@ package pgreplica.simulator.explore;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Locale;
 import java.util.Set;
 import pgreplica.simulator.explore.Choice.Kind;
 
@@ -25,7 +26,8 @@ record Plan(List<Part> parts) {
             boolean quiet = word.startsWith(QUIETLY);
             var halves = (quiet ? word.substring(QUIETLY.length()) : word).split(":n");
             var kinds = EnumSet.noneOf(Kind.class);
-            for (var kind : halves[0].split("\\|")) kinds.add(Kind.valueOf(kind.toUpperCase().replace('-', '_')));
+            for (var kind : halves[0].split("\\|"))
+                kinds.add(Kind.valueOf(kind.toUpperCase(Locale.ROOT).replace('-', '_')));
             return new Part(kinds, halves.length > 1 ? Integer.parseInt(halves[1]) - 1 : -1, quiet);
         }
 

@@ -1,5 +1,6 @@
 package pgreplica.simulator.explore;
 
+import java.util.Locale;
 import pgreplica.node.SyncWish;
 
 /** What is looked for, and what of the world it takes. */
@@ -11,6 +12,7 @@ enum Property {
     DURABILITY(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM, 0), 1);
 
     final Clock clock;
+    @SuppressWarnings("ImmutableEnumChecker") // A SyncWish is a record of plain values.
     final SyncWish sync;
     final int writes;
 
@@ -21,11 +23,11 @@ enum Property {
     }
 
     static Property named(String name) {
-        return valueOf(name.toUpperCase().replace('-', '_'));
+        return valueOf(name.toUpperCase(Locale.ROOT).replace('-', '_'));
     }
 
     @Override
     public String toString() {
-        return name().toLowerCase().replace('_', '-');
+        return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 }

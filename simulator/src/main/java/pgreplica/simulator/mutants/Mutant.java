@@ -6,6 +6,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Locale;
 import java.util.Set;
 import java.util.TreeSet;
 
@@ -16,7 +17,7 @@ import java.util.TreeSet;
  * core/src/main/java/pgreplica/raft/Raft.java change nowMillis + settings.promiseMillis() to nowMillis caught unit raft
  * </pre>
  *
- * Several {@code change} and {@code to} may follow an {@code in}, and several {@code in} each other.
+ * Several pairs of "change" and "to" may follow an "in", and several "in" each other.
  */
 record Mutant(String name, String rule, List<Change> changes, Set<Net> caught) {
 
@@ -59,7 +60,8 @@ record Mutant(String name, String rule, List<Change> changes, Set<Net> caught) {
     /** The rule that its name begins with, as the rules are written: {@code A4}, {@code P9}, {@code raft}. */
     String shortRule() {
         var first = name.substring(0, name.indexOf('_'));
-        return first.matches("[a-z]\\d+") ? first.substring(0, 1).toUpperCase() + Integer.parseInt(first.substring(1))
+        return first.matches("[a-z]\\d+")
+                ? first.substring(0, 1).toUpperCase(Locale.ROOT) + Integer.parseInt(first.substring(1))
                 : first;
     }
 

@@ -3,6 +3,7 @@ package pgreplica.simulator.mutants;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Set;
 
 /** What may catch a planted bug, and how it is run against one. */
@@ -59,11 +60,11 @@ enum Net {
     };
 
     static Net named(String name) {
-        return valueOf(name.toUpperCase());
+        return valueOf(name.toUpperCase(Locale.ROOT));
     }
 
     String label() {
-        return name().toLowerCase();
+        return name().toLowerCase(Locale.ROOT);
     }
 
     /**

@@ -69,6 +69,7 @@ public final class TraceFile {
     }
 
     /** Writes such a file. */
+    @SuppressWarnings("EnumOrdinal") // The order of the kinds is the numbering of the file.
     public static final class Writer implements AutoCloseable {
         private final DataOutputStream out;
 

@@ -58,6 +58,7 @@ public final class HeapProbe {
      * only one above eight million makes a size that reaches out of the collector's tables.
      */
     @Export(name = "pgr_probe_hashes")
+    @SuppressWarnings("ArrayHashCode") // The identity hash is what is probed.
     static int hashes(int rounds) {
         try {
             var live = new Object[LIVE];

@@ -127,6 +127,7 @@ final class Lane implements Runnable, AutoCloseable {
         return new Expected(code, hash.value(), life, index);
     }
 
+    @SuppressWarnings("NonAtomicVolatileUpdate") // One thread writes it.
     private void check(List<Expected> batch) throws IOException {
         for (int i = 0; i < batch.size(); i++) {
             var expected = batch.get(i);
