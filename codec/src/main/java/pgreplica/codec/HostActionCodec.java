@@ -6,8 +6,8 @@ import pgreplica.base.InvariantViolation;
 import pgreplica.base.NodeId;
 import pgreplica.node.Action;
 import pgreplica.node.Action.Level;
-import pgreplica.node.Action.Slot;
 import pgreplica.node.Action.Table;
+import pgreplica.node.Slot;
 
 /** The actions of docs/internals/border.md. */
 public final class HostActionCodec {

@@ -43,27 +43,22 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
     }
 
     public static ClusterState founded(Founding founding) {
-        return new ClusterState(Optional.of(founding), false, List.of(), SyncSet.NONE, false, FrozenSet.empty(),
-                Following.NO);
+        return EMPTY.withFounding(Optional.of(founding), false);
     }
 
     public ClusterState apply(LogPosition position, ClusterCommand command) {
         return switch (command) {
-            case ClusterCommand.CompleteFounding() ->
-                new ClusterState(founding, true, appointments, sync, paused, removed, following);
+            case ClusterCommand.CompleteFounding() -> withFounding(founding, true);
             case ClusterCommand.Appoint appoint -> appoint(position, appoint);
             case ClusterCommand.RecordFork fork -> recordFork(fork);
-            case ClusterCommand.SetSync(var changed) ->
-                new ClusterState(founding, foundingComplete, appointments, changed, paused, removed, following);
-            case ClusterCommand.SetPaused(var wanted) ->
-                new ClusterState(founding, foundingComplete, appointments, sync, wanted, removed, following);
+            case ClusterCommand.SetSync(var changed) -> withSync(changed);
+            case ClusterCommand.SetPaused(var wanted) -> withPaused(wanted);
             case ClusterCommand.SetRemoved(var node, var gone) ->
-                new ClusterState(founding, foundingComplete, appointments, sync, paused,
-                        gone ? FrozenSet.with(removed, node) : without(node), following);
+                withRemoved(gone ? FrozenSet.with(removed, node) : without(node));
             case ClusterCommand.FollowAnother(var system, var timeline) -> followAnother(system, timeline);
             case ClusterCommand.StandAlone(var highest) ->
-                new ClusterState(founding.map(founded -> founded.withHighest(highest)),
-                        foundingComplete, appointments, sync, paused, removed, Following.ENDS);
+                withFounding(founding.map(founded -> founded.withHighest(highest)), foundingComplete)
+                        .withFollowing(Following.ENDS);
         };
     }
 
@@ -75,9 +70,8 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
                 : new Founding(founded.clusterId(), systemIdentifier, founded.primary(), timeline,
                         founded.highestTimeline(),
                         founded.nodes()).withHighest(nextTimeline()).withHighest(timeline);
-        return new ClusterState(Optional.of(followed), foundingComplete, same ? appointments : List.of(), SyncSet.NONE,
-                false,
-                removed, Following.YES);
+        return withFounding(Optional.of(followed), foundingComplete).withAppointments(same ? appointments : List.of())
+                .withSync(SyncSet.NONE).withPaused(false).withFollowing(Following.YES);
     }
 
     private SortedSet<NodeId> without(NodeId node) {
@@ -134,7 +128,7 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
         grown.add(new Appointment(position.index(), position.term(), appoint.node(), appoint.timeline(),
                 appoint.parent(), Optional.empty(), appoint.collation(), appoint.atMillis(), appoint.why()));
         while (grown.size() > MAX_APPOINTMENTS) grown.removeFirst();
-        return new ClusterState(founding, foundingComplete, List.copyOf(grown), sync, paused, removed, Following.NO);
+        return withAppointments(grown).withFollowing(Following.NO);
     }
 
     private ClusterState recordFork(ClusterCommand.RecordFork recorded) {
@@ -143,6 +137,30 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
             boolean here = appointment.timeline().equals(recorded.timeline()) && appointment.fork().isEmpty();
             changed.add(here ? appointment.withFork(recorded.parent(), recorded.fork()) : appointment);
         }
-        return new ClusterState(founding, foundingComplete, List.copyOf(changed), sync, paused, removed, following);
+        return withAppointments(changed);
+    }
+
+    private ClusterState withFounding(Optional<Founding> next, boolean complete) {
+        return new ClusterState(next, complete, appointments, sync, paused, removed, following);
+    }
+
+    private ClusterState withAppointments(List<Appointment> next) {
+        return new ClusterState(founding, foundingComplete, List.copyOf(next), sync, paused, removed, following);
+    }
+
+    private ClusterState withSync(SyncSet next) {
+        return new ClusterState(founding, foundingComplete, appointments, next, paused, removed, following);
+    }
+
+    private ClusterState withPaused(boolean next) {
+        return new ClusterState(founding, foundingComplete, appointments, sync, next, removed, following);
+    }
+
+    private ClusterState withRemoved(SortedSet<NodeId> next) {
+        return new ClusterState(founding, foundingComplete, appointments, sync, paused, next, following);
+    }
+
+    private ClusterState withFollowing(Following next) {
+        return new ClusterState(founding, foundingComplete, appointments, sync, paused, removed, next);
     }
 }

@@ -149,9 +149,6 @@ public sealed interface Action {
     /** Where the nodes are. A host that was told so takes calls of others that know the secret, too. */
     record ListNodes(List<Settings.ListedNode> nodes) implements Plain {}
 
-    /** @param votes the node that it is for does */
-    record Slot(String name, Lsn restart, boolean votes) {}
-
     record Table(String name, List<String> columns, List<List<String>> rows) {}
 
     /** What SQL functions show: of every moment, or only of decisions. */

@@ -29,7 +29,7 @@ final class ClusterFounding {
         var primary = FoundingData.owner(turn);
         var nodes = new TreeSet<NodeId>();
         for (var listed : turn.settings.listed()) nodes.add(listed.node());
-        var source = FoundingData.facts(turn, primary);
+        var source = OwnStatus.of(turn, primary);
         var founding = new Founding(clusterId(turn), source.systemIdentifier(), primary, source.timeline(),
                 FoundingData.highestTimeline(turn), nodes);
 
@@ -54,7 +54,7 @@ final class ClusterFounding {
         var log = new Log(new SnapshotImage(turn.applied, new Configuration(alone, new TreeSet<>()), turn.cluster),
                 List.of());
         turn.act(new Action.PersistLog(log));
-        turn.raft = Raft.start(turn.raft.self(), turn.raft.ballot(), log, Node.timing(turn.settings), turn.now,
+        turn.raft = Raft.start(turn.raft.self(), turn.raft.ballot(), log, turn.settings.timing(), turn.now,
                 turn.drawn());
     }
 

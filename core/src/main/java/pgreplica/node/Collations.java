@@ -39,7 +39,7 @@ final class Collations {
     /** The nodes that could be primary but for this, each with the way out. */
     static String heldBack(Turn turn) {
         var text = new StringBuilder();
-        for (var report : LeaderView.reports(turn).entrySet()) {
+        for (var report : Reports.of(turn).entrySet()) {
             if (!report.getValue().isValid() || !isHeldBack(turn, report.getKey())) continue;
             text.append("; ").append(report.getKey()).append(": ")
                     .append(obstacle(turn, turn.peer(report.getKey()).status().get().collation()));

@@ -58,7 +58,7 @@ final class Consensus {
                 // Granting a vote seals (P6): if this term is sealed already the vote can go out at once,
                 // otherwise it follows the Sealed event.
                 if (turn.gate.isSealedIn(term) && turn.gate.following().number() == 0) grant(turn);
-                else OwnServer.seal(turn);
+                else OwnWal.seal(turn);
             }
             case Output.CloseFence() -> Lease.close(turn, "another node may become primary");
             case Output.Committed(var entry) -> apply(turn, entry);

@@ -8,10 +8,10 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
+import pgreplica.node.NodeState.LastSent;
 import pgreplica.node.NodeState.Leadership;
 import pgreplica.node.NodeState.Leaving;
 import pgreplica.node.NodeState.Syncing;
-import pgreplica.node.NodeState.LastSent;
 
 /** The records with many independent facts, open to change while a step is being made. */
 final class Draft {
@@ -20,28 +20,31 @@ final class Draft {
     /** {@link LastSent} in the making. */
     static final class Sending {
         long leaseUntilMillis;
-        String leaseWhy;
+        String leaseWhy = "";
         boolean leaseQuorum;
         boolean closedSeen;
         long statusAtMillis;
-        String statusKey;
+        String statusKey = "";
         long publishAtMillis;
-        String publishedKey;
-        String settledKey;
+        String publishedKey = "";
+        String settledKey = "";
         long instructedAtMillis;
-        String instructionsKey;
-        String slots;
+        String instructionsKey = "";
+        String slots = "";
         long slotsAtMillis;
-        List<String> admitted;
-        Timeline checkpointed;
+        List<String> admitted = List.of();
+        Timeline checkpointed = Timeline.NONE;
         long identityToldAtMillis;
         long floorAtMillis;
-        Lsn floor;
-        String sync;
+        Lsn floor = Lsn.ZERO;
+        String sync = SyncUse.UNKNOWN;
         long syncAtMillis;
         boolean reads;
-        String collation;
+        String collation = "";
         long looksOftenUntilMillis;
+
+        /** A node that has just started has sent nothing. */
+        Sending() {}
 
         Sending(LastSent before) {
             leaseUntilMillis = before.leaseUntilMillis();
@@ -81,21 +84,26 @@ final class Draft {
 
     /** {@link Leadership} in the making. */
     static final class Leading {
-        Term term;
+        Term term = Term.ZERO;
         long sinceMillis;
         boolean toldToLead;
-        long vacancy;
-        SortedSet<NodeId> tried;
+        long vacancy = -1;
+        SortedSet<NodeId> tried = FrozenSet.empty();
         long triedAtMillis;
         long graceSinceMillis;
         int rule;
-        String ruleText;
+        String ruleText = "";
         boolean appointing;
         boolean recordingFork;
-        Optional<Leaving> leaving;
+        Optional<Leaving> leaving = Optional.empty();
         boolean lossAllowed;
-        Syncing syncing;
+        Syncing syncing = Syncing.NONE;
         long ailingSinceMillis;
+
+        /** A node that has just started has never led. */
+        Leading(long nowMillis) {
+            sinceMillis = nowMillis;
+        }
 
         Leading(Leadership before) {
             term = before.term();

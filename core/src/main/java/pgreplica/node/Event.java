@@ -48,7 +48,7 @@ public sealed interface Event {
     record FailoverConfigured(int priority, int crashRestartGraceMillis, long maxFailoverLagBytes) implements Event {}
 
     /** The physical slots here that are not the nodes': told by a primary when they are others, and again and again. */
-    record SlotsSeen(List<Action.Slot> slots) implements Event {}
+    record SlotsSeen(List<Slot> slots) implements Event {}
 
     /**
      * When the server started, and what waits for its next start: told by a worker that begins, and whenever it is

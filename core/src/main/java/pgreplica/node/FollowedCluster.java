@@ -45,10 +45,10 @@ final class FollowedCluster {
         boolean ownData = turn.observed.identity().clusterId().equals(turn.clusterId());
         return switch (OwnData.condition(turn)) {
             case UNCLAIMED -> "it holds data that was in use before it joined the cluster; to have it cloned, "
-                    + FoundingData.START_ANEW;
+                    + OwnData.START_ANEW;
             // An operator has given up what this cluster had of its own, and nothing else.
             case STRANGER ->
-                ownData ? "" : "it holds data of another cluster; to have it cloned, " + FoundingData.START_ANEW;
+                ownData ? "" : "it holds data of another cluster; to have it cloned, " + OwnData.START_ANEW;
             default -> "";
         };
     }
@@ -106,5 +106,13 @@ final class FollowedCluster {
             if (Names.isOfFollower(receiver.applicationName())) furthest = furthest.max(receiver.flushed());
         }
         return furthest;
+    }
+
+    /** What a primary that begins at {@code end} may lack, as far as it is known here. */
+    static String gap(Turn turn, Lsn end) {
+        var other = turn.other.cluster();
+        if (other.end().equals(Lsn.ZERO)) return "how much WAL the other cluster had more is not known";
+        return "the other cluster was last seen with " + Math.max(0, other.end().bytesAfter(end))
+                + " bytes of WAL more";
     }
 }

@@ -125,9 +125,9 @@ final class ForceNewCluster {
         var log = Log.blank(ClusterState.EMPTY);
         turn.cluster = ClusterState.EMPTY;
         turn.applied = log.base().last();
-        turn.raft = Raft.start(renewed, turn.raft.ballot(), log, Node.timing(turn.settings), turn.now, turn.drawn());
+        turn.raft = Raft.start(renewed, turn.raft.ballot(), log, turn.settings.timing(), turn.now, turn.drawn());
         turn.act(new Action.PersistBallot(turn.raft.ballot()));
         turn.act(new Action.PersistLog(log));
-        OwnServer.seal(turn);
+        OwnWal.seal(turn);
     }
 }

@@ -5,7 +5,6 @@ import java.util.List;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataCondition;
-import pgreplica.node.PeerMessage.NodeStatus;
 
 /**
  * With whose data a cluster begins. All other nodes get it, so where several hold data that was in use, one must have
@@ -17,17 +16,13 @@ import pgreplica.node.PeerMessage.NodeStatus;
  * ({@link Standbys}).
  */
 final class FoundingData {
-    /** How an operator gives data up without losing it, and without the settings that lie beside it. */
-    static final String START_ANEW = "stop its server, put its data directory aside, run initdb, copy the *.conf files"
-            + " of the old data directory to the new one, and start it";
-
     private FoundingData() {}
 
     /** Why the cluster cannot begin with anybody's data yet, naming what to do; empty if it can. */
     static String obstacle(Turn turn) {
         boolean onlyWitnesses = true;
         for (var listed : turn.settings.listed()) {
-            var facts = facts(turn, listed.node());
+            var facts = OwnStatus.of(turn, listed.node());
             if (facts.data() == DataCondition.WITNESS) continue;
             onlyWitnesses = false;
             if (facts.data() == DataCondition.STRANGER) return ofAnotherCluster(turn, listed.node());
@@ -47,7 +42,7 @@ final class FoundingData {
         for (var node : used) {
             open |= WalComparison.isAwaited(turn, node);
             if (node.equals(holder)) continue;
-            var most = facts(turn, holder);
+            var most = OwnStatus.of(turn, holder);
             var result = isOfOneSystem(turn, holder, node)
                     ? WalComparison.of(turn, holder, node, most.timeline(), most.replayed())
                     : new WalComparison.Result(false, node + " is of another system than " + holder);
@@ -59,7 +54,7 @@ final class FoundingData {
     }
 
     private static boolean isOfOneSystem(Turn turn, NodeId one, NodeId other) {
-        return facts(turn, one).systemIdentifier() == facts(turn, other).systemIdentifier();
+        return OwnStatus.of(turn, one).systemIdentifier() == OwnStatus.of(turn, other).systemIdentifier();
     }
 
     /** If any has all that the others have, it is this one. Of equal ones the former primary, or the first listed. */
@@ -67,8 +62,8 @@ final class FoundingData {
         var furthest = used.getFirst();
         for (var node : used) {
             if (node.equals(furthest)) continue;
-            var best = facts(turn, furthest);
-            var facts = facts(turn, node);
+            var best = OwnStatus.of(turn, furthest);
+            var facts = OwnStatus.of(turn, node);
             int byTimeline = facts.timeline().compareTo(best.timeline());
             int byPosition = byTimeline != 0 ? byTimeline : facts.replayed().compareTo(best.replayed());
             boolean preferred = byPosition == 0 && WalComparison.wasPrimary(turn, node)
@@ -83,19 +78,15 @@ final class FoundingData {
         var used = used(turn);
         if (!used.isEmpty()) return furthest(turn, used);
         for (var listed : turn.settings.listed()) {
-            if (facts(turn, listed.node()).data() != DataCondition.WITNESS) return listed.node();
+            if (OwnStatus.of(turn, listed.node()).data() != DataCondition.WITNESS) return listed.node();
         }
         return turn.self();
-    }
-
-    static NodeStatus facts(Turn turn, NodeId node) {
-        return node.equals(turn.self()) ? OwnStatus.status(turn) : turn.peer(node).status().get();
     }
 
     static Timeline highestTimeline(Turn turn) {
         var highest = Timeline.NONE;
         for (var listed : turn.settings.listed()) {
-            var timeline = facts(turn, listed.node()).timeline();
+            var timeline = OwnStatus.of(turn, listed.node()).timeline();
             if (timeline.isAfter(highest)) highest = timeline;
         }
         return highest;
@@ -104,16 +95,16 @@ final class FoundingData {
     private static List<NodeId> used(Turn turn) {
         var used = new ArrayList<NodeId>();
         for (var listed : turn.settings.listed()) {
-            if (facts(turn, listed.node()).data() == DataCondition.UNCLAIMED) used.add(listed.node());
+            if (OwnStatus.of(turn, listed.node()).data() == DataCondition.UNCLAIMED) used.add(listed.node());
         }
         return used;
     }
 
     private static String ofAnotherCluster(Turn turn, NodeId node) {
         return "the data directory of " + node + " belongs to a cluster already (system identifier "
-                + facts(turn, node).systemIdentifier()
+                + OwnStatus.of(turn, node).systemIdentifier()
                 + "): restore its state directory; if every node lost its state directory, remove"
-                + " pg_replica.identity where the data is newest, and for each other node " + START_ANEW
+                + " pg_replica.identity where the data is newest, and for each other node " + OwnData.START_ANEW
                 + whichIsNewest(turn);
     }
 
@@ -121,7 +112,7 @@ final class FoundingData {
     private static String whichIsNewest(Turn turn) {
         var found = new ArrayList<NodeId>();
         for (var listed : turn.settings.listed()) {
-            var data = facts(turn, listed.node()).data();
+            var data = OwnStatus.of(turn, listed.node()).data();
             boolean isFormer = data == DataCondition.STRANGER;
             if (data == DataCondition.UNKNOWN
                     || isFormer && WalComparison.lastCheckpoint(turn, listed.node()).isEmpty())
@@ -135,7 +126,7 @@ final class FoundingData {
         return "more than one node holds data that was in use, and none is known to have all of it: "
                 + described(turn, used) + " ("
                 + differences
-                + "); decide whose data the cluster shall have, and for each other node " + START_ANEW;
+                + "); decide whose data the cluster shall have, and for each other node " + OwnData.START_ANEW;
     }
 
     private static String described(Turn turn, List<NodeId> nodes) {
@@ -145,7 +136,7 @@ final class FoundingData {
     }
 
     private static String described(Turn turn, NodeId node) {
-        var facts = facts(turn, node);
+        var facts = OwnStatus.of(turn, node);
         String checkpoint = WalComparison.lastCheckpoint(turn, node);
         return node + " with system identifier " + facts.systemIdentifier() + ", timeline " + facts.timeline()
                 + ", WAL up to "

@@ -5,8 +5,6 @@ import pgreplica.node.NodeState.Health;
 
 /** The operator's own check of the primary. One that keeps failing asks for a failover, as the operator would. */
 final class HealthCheck {
-    /** The number of its request, which no client's reaches. */
-    static final long REQUEST = Long.MAX_VALUE;
     private static final int MOST_DOUBLINGS = 6;
 
     private HealthCheck() {}
@@ -25,7 +23,7 @@ final class HealthCheck {
                 + (turn.now - health.failingSinceMillis()) + " ms");
         turn.health = new Health(health.passedAtMillis(), health.failingSinceMillis(), health.graceMillis(), turn.now,
                 health.requests() + 1);
-        Requests.ask(turn, REQUEST, Verb.FAILOVER.word(), List.of(Requests.AUTOMATIC));
+        OperatorCommands.ask(turn, Requests.OF_HEALTH_CHECK, Verb.FAILOVER.word(), List.of(Verb.AUTOMATIC));
     }
 
     /**
@@ -35,12 +33,8 @@ final class HealthCheck {
     static long dueMillis(Turn turn) {
         var health = turn.health;
         boolean counts = health.passedAtMillis() > 0 && health.failingSinceMillis() > 0;
-        if (!counts || turn.requests.containsKey(REQUEST)) return Long.MAX_VALUE;
+        if (!counts || turn.requests.containsKey(Requests.OF_HEALTH_CHECK)) return Long.MAX_VALUE;
         long patience = (long) health.graceMillis() << Math.min(health.requests(), MOST_DOUBLINGS);
         return Math.max(health.failingSinceMillis(), health.requestedAtMillis()) + patience;
-    }
-
-    static void answered(Turn turn, boolean ok, String text) {
-        turn.log("the health check was " + (ok ? "granted" : "refused") + " its failover: " + text);
     }
 }

@@ -21,19 +21,20 @@ final class Inbox {
         switch (envelope.message()) {
             case PeerMessage.Status(var status) -> status(turn, envelope, status);
             case PeerMessage.Raft(var message) -> {
-                if (isForMe(turn, envelope) && isOfMyCluster(turn, envelope)) raft(turn, envelope.from(), message);
+                if (isForMe(turn, envelope) && Membership.isOfMyCluster(turn, envelope))
+                    raft(turn, envelope.from(), message);
             }
             case PeerMessage.StandbyInstruction(var term, var directive) -> {
-                if (isOfMyCluster(turn, envelope)) OwnServer.obey(turn, from, term, directive);
+                if (Membership.isOfMyCluster(turn, envelope)) OwnServer.obey(turn, from, term, directive);
             }
             case PeerMessage.ForwardedRequest(var requestId, var verb, var arguments) -> {
                 // Said also before there is a cluster; it changes nothing here.
                 if (WalComparison.isAsked(verb)) WalComparison.asked(turn, from, requestId, arguments);
                 else if (PendingRestarts.isAbout(verb)) PendingRestarts.heard(turn, from, arguments);
-                else if (!isOfMyCluster(turn, envelope)) return;
+                else if (!Membership.isOfMyCluster(turn, envelope)) return;
                 else if (RollingRestart.isInstruction(verb)) RollingRestart.obey(turn, from, arguments);
                 else if (SlotsOfOthers.isAbout(verb)) SlotsOfOthers.heard(turn, from, arguments);
-                else Requests.forwarded(turn, from, requestId, verb, arguments);
+                else OperatorCommands.forwarded(turn, from, requestId, verb, arguments);
             }
             case PeerMessage.RequestReply(var requestId, var ok, var text) -> {
                 if (requestId >= 0) Requests.answered(turn, requestId, ok, text);
@@ -45,18 +46,6 @@ final class Inbox {
     private static boolean isForMe(Turn turn, Envelope envelope) {
         // A message to an earlier life of this node must not be answered by the present one (A11).
         return envelope.to().number() == turn.raft.self().number();
-    }
-
-    /** A node that belongs to no cluster yet is told by the leader that admits it. */
-    static boolean isOfMyCluster(Turn turn, Envelope envelope) {
-        if (turn.isMember()) {
-            // A learner does not know the cluster's name before it has the first snapshot, but its number is known.
-            boolean admitted = envelope.clusterId().isEmpty()
-                    && turn.raft.configuration().hasMember(envelope.from());
-            return admitted || turn.clusterId().equals(envelope.clusterId());
-        }
-        String ofData = turn.observed.identity().clusterId();
-        return !envelope.clusterId().isEmpty() && (ofData.isEmpty() || ofData.equals(envelope.clusterId()));
     }
 
     private static void raft(Turn turn, VoterId from, Message message) {

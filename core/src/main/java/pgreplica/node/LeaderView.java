@@ -2,7 +2,6 @@ package pgreplica.node;
 
 import java.util.Optional;
 import java.util.SortedMap;
-import java.util.TreeMap;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.Appointment;
@@ -100,7 +99,7 @@ final class LeaderView implements View {
 
     @Override
     public String awaitedReports() {
-        return awaited(turn, reports(turn));
+        return awaited(turn, Reports.of(turn));
     }
 
     @Override
@@ -125,7 +124,7 @@ final class LeaderView implements View {
     public Optional<NodeId> returned() {
         var last = turn.cluster.latest().map(Appointment::node);
         if (last.isEmpty() || last.get().equals(turn.self())) return Optional.empty();
-        var reports = reports(turn);
+        var reports = Reports.of(turn);
         var report = reports.get(last.get());
         if (report == null || !mayLead(turn, last.get(), report)) return Optional.empty();
         reports.put(turn.self(), OwnData.report(turn));
@@ -147,7 +146,7 @@ final class LeaderView implements View {
         var own = OwnData.report(turn);
         if (holdsWhatTheLastPrimaryHeld(turn, own)) return 0;
         int valid = own.isValid() && sync.has(turn.self(), own.incarnation()) ? 1 : 0;
-        for (var report : reports(turn).entrySet()) {
+        for (var report : Reports.of(turn).entrySet()) {
             boolean counts = report.getValue().isValid() && report.getValue().compareProgress(own) <= 0
                     && sync.has(report.getKey(), report.getValue().incarnation());
             if (counts) valid++;
@@ -168,14 +167,14 @@ final class LeaderView implements View {
         var latest = turn.cluster.latest();
         if (!own.isValid() || latest.isEmpty()) return false;
         var last = latest.get().node();
-        var report = last.equals(turn.self()) ? own : reports(turn).get(last);
+        var report = last.equals(turn.self()) ? own : Reports.of(turn).get(last);
         return report != null && report.isValid() && report.timeline().equals(latest.get().timeline())
                 && turn.cluster.sync().has(last, report.incarnation()) && report.compareProgress(own) <= 0;
     }
 
     @Override
     public Optional<NodeId> better() {
-        return best(turn, reports(turn), OwnData.report(turn), true);
+        return best(turn, Reports.of(turn), OwnData.report(turn), true);
     }
 
     /** One that is better, if there is one: who was told to take over passes it on to a standby rather than back. */
@@ -188,7 +187,7 @@ final class LeaderView implements View {
     @Override
     public boolean ahead() {
         var own = OwnData.report(turn);
-        for (var report : reports(turn).entrySet()) {
+        for (var report : Reports.of(turn).entrySet()) {
             boolean more = own.isValid() && report.getValue().compareProgress(own) > 0;
             if (more && mayLead(turn, report.getKey(), report.getValue())) return true;
         }
@@ -206,7 +205,7 @@ final class LeaderView implements View {
         var primary = Primary.last(turn);
         if (primary.isEmpty()) return 0;
         var other = selfObstacle().isEmpty() ? better() : successor();
-        var report = other.isPresent() ? reports(turn).get(other.get()) : OwnData.report(turn);
+        var report = other.isPresent() ? Reports.of(turn).get(other.get()) : OwnData.report(turn);
         return Math.max(0, Primary.lastKnownEndOf(turn, primary.get()).bytesAfter(report.end()));
     }
 
@@ -229,28 +228,6 @@ final class LeaderView implements View {
         var node = primary.get().node();
         return node.equals(turn.self()) || turn.cluster.removed().contains(node)
                 || Primary.lastKnownEndOf(turn, primary.get()).isAfter(Lsn.ZERO);
-    }
-
-    /**
-     * The reports that count: given in this term after sealing, so nobody can acknowledge anything more to an earlier
-     * primary behind the leader's back (B20). A node's latest word in the term replaces the one beside its vote.
-     */
-    static SortedMap<NodeId, WalReport> reports(Turn turn) {
-        var reports = new TreeMap<NodeId, WalReport>();
-        for (var grant : turn.raft.grants().entrySet()) {
-            var attachment = grant.getValue().attachment();
-            if (attachment.isPresent() && attachment.get() instanceof WalReport report) {
-                reports.put(grant.getKey().node(), report);
-            }
-        }
-        for (var peer : turn.peers.entrySet()) {
-            var status = peer.getValue().status();
-            if (status.isEmpty() || status.get().report().isEmpty()) continue;
-            boolean ofThisTerm = status.get().sealedTerm().equals(Optional.of(turn.term()));
-            if (ofThisTerm) reports.put(peer.getKey(), status.get().report().get());
-        }
-        reports.remove(turn.self());
-        return reports;
     }
 
     private static String founders(Turn turn) {
@@ -368,17 +345,14 @@ final class LeaderView implements View {
         if (!own.isValid()) return own.voidReason();
         String collation = Collations.obstacle(turn);
         if (!collation.isEmpty()) return collation;
-        return isOutside(turn, turn.self(), own) ? "its data is not in the sync set (" + turn.cluster.sync() + ")" : "";
-    }
-
-    /** Only a member is primary, so that what it acknowledges is on as many members as elections count with. */
-    static boolean isOutside(Turn turn, NodeId node, WalReport report) {
-        var sync = turn.cluster.sync();
-        return !sync.members().isEmpty() && !sync.has(node, report.incarnation());
+        return Reports.isOutside(turn, turn.self(), own)
+                ? "its data is not in the sync set (" + turn.cluster.sync() + ")"
+                : "";
     }
 
     private static boolean mayLead(Turn turn, NodeId node, WalReport report) {
-        if (!report.isValid() || isOutside(turn, node, report) || turn.leadership.tried.contains(node)) return false;
+        if (!report.isValid() || Reports.isOutside(turn, node, report)) return false;
+        if (turn.leadership.tried.contains(node)) return false;
         if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
         if (Collations.isHeldBack(turn, node)) return false;
         var status = turn.peer(node).status();
@@ -387,7 +361,7 @@ final class LeaderView implements View {
 
     /** Who would lead if this node did not, whether or not it has less. */
     static Optional<NodeId> bestOther(Turn turn) {
-        return best(turn, reports(turn), OwnData.report(turn), false);
+        return best(turn, Reports.of(turn), OwnData.report(turn), false);
     }
 
     /** The node with the most WAL; with {@code betterOnly}, only if it is better than this one. */

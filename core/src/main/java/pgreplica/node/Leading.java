@@ -144,7 +144,7 @@ final class Leading {
         var before = turn.cluster.latest();
         if (turn.cluster.following() == Following.ENDS) {
             return "an operator called promote_cluster(), WAL ends here at " + OwnData.end(turn) + ", "
-                    + SiteChange.gap(turn, OwnData.end(turn));
+                    + FollowedCluster.gap(turn, OwnData.end(turn));
         }
         if (before.isEmpty()) return "founding primary";
         var primary = Primary.last(turn).get().node();

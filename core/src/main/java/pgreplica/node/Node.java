@@ -1,26 +1,16 @@
 package pgreplica.node;
 
 import java.util.List;
-import java.util.Optional;
 import java.util.TreeMap;
-import java.util.TreeSet;
-import pgreplica.base.Division;
-import pgreplica.base.Lsn;
-import pgreplica.base.Term;
-import pgreplica.base.Timeline;
 import pgreplica.base.VoterId;
 import pgreplica.base.Xorshift;
 import pgreplica.cluster.ClusterState;
 import pgreplica.instance.Gate;
 import pgreplica.instance.Observation;
 import pgreplica.node.NodeState.Health;
-import pgreplica.node.NodeState.Leadership;
 import pgreplica.node.NodeState.Other;
-import pgreplica.node.NodeState.Syncing;
-import pgreplica.node.NodeState.LastSent;
 import pgreplica.raft.Input;
 import pgreplica.raft.Raft;
-import pgreplica.raft.RaftSettings;
 
 /**
  * One node of the cluster: consensus, its own Postgres, and, while it leads, the failover policy. Every event first
@@ -32,15 +22,11 @@ public final class Node {
     public static NodeStep start(Settings settings, StoredFiles files, long seed, long nowMillis) {
         var random = Xorshift.of(seed);
         var self = files.self().orElse(new VoterId(settings.self(), random.state() >>> 1));
-        var raft = Raft.start(self, files.ballot(), files.log(), timing(settings), nowMillis, random.next().state());
+        var raft = Raft.start(self, files.ballot(), files.log(), settings.timing(), nowMillis, random.next().state());
         var cluster = (ClusterState) files.log().base().snapshot();
         var state = new NodeState(settings, random.next().next(), raft, cluster, files.log().base().last(),
                 files.instance(), Observation.NOTHING, false, false, SyncUse.NONE, Gate.CLOSED, PendingOperation.NONE,
-                "", new TreeMap<>(),
-                noLeadership(Term.ZERO, nowMillis),
-                new LastSent(0, "", false, false, 0, "", 0, "", "", 0, "", "", 0, List.of(), Timeline.NONE, 0, 0,
-                        Lsn.ZERO,
-                        SyncUse.UNKNOWN, 0, false, "", 0),
+                "", new TreeMap<>(), new Draft.Leading(nowMillis).done(), new Draft.Sending().done(),
                 new TreeMap<>(), 1, new TreeMap<>(), Health.UNKNOWN, Restarts.NONE, Other.UNKNOWN);
         var turn = new Turn(state, nowMillis);
         if (files.self().isEmpty()) turn.act(new Action.PersistBallot(files.ballot()));
@@ -71,7 +57,7 @@ public final class Node {
             case Event.TaskDone(var task, var ok, var detail) -> OwnServer.taskDone(turn, task, ok, detail);
             case Event.WalCompared(var questionId, var yes, var words) ->
                 WalComparison.answered(turn, turn.self(), questionId, WalComparison.answer(yes, words));
-            case Event.Requested(var id, var verb, var arguments) -> Requests.ask(turn, id, verb, arguments);
+            case Event.Requested(var id, var verb, var arguments) -> OperatorCommands.ask(turn, id, verb, arguments);
             case Event.WorkProgress(var work, var phase, var done, var total) ->
                 OwnServer.workProgress(turn, work, phase, done, total);
             case Event.SlotsSeen(var slots) -> SlotsOfOthers.tell(turn, slots);
@@ -101,7 +87,7 @@ public final class Node {
         Leading.tend(turn);
         Standbys.keepSlots(turn);
         HealthCheck.tend(turn);
-        Requests.tend(turn);
+        OperatorCommands.tend(turn);
         SyncSetChange.tend(turn);
         Lease.tend(turn);
         Consensus.compact(turn);
@@ -118,21 +104,6 @@ public final class Node {
         long othersOver = turn.raft.othersLeaseOverAtMillis();
         if (turn.raft.isLeader() && othersOver > turn.now) wake = Math.min(wake, othersOver);
         return Math.max(wake, turn.now + 1);
-    }
-
-    /** Everything follows from the election timeout. */
-    static RaftSettings timing(Settings settings) {
-        long election = settings.electionTimeoutMillis();
-        long heartbeat = settings.heartbeatMillis();
-        long lease = Division.quotient(election * 4, 5);
-        // A promise is longer than the lease by 1 %, the stated bound on how much two clocks' rates may differ.
-        long promise = lease + Division.quotient(lease, 100) + 1;
-        return new RaftSettings(election, heartbeat, lease, promise);
-    }
-
-    static Leadership noLeadership(Term term, long nowMillis) {
-        return new Leadership(term, nowMillis, false, -1, new TreeSet<>(), 0, 0, 0, "", false, false,
-                Optional.empty(), false, Syncing.NONE, 0);
     }
 
 }

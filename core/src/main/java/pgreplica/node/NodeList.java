@@ -20,7 +20,7 @@ final class NodeList {
     /** Servers of a cluster take in whoever knows the secret; those that found one have agreed on a list (B13). */
     static void learn(Turn turn, Envelope envelope, NodeStatus status) {
         var from = envelope.from().node();
-        boolean ofMine = Inbox.isOfMyCluster(turn, envelope);
+        boolean ofMine = Membership.isOfMyCluster(turn, envelope);
         boolean ofNone = envelope.clusterId().isEmpty();
         for (var said : read(status.listText())) {
             if (said.node().equals(from)) {

@@ -181,11 +181,11 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         }
 
         boolean lossAllowed() {
-            return has(Requests.ALLOW_LOSS);
+            return has(Verb.ALLOW_LOSS);
         }
 
         boolean isAutomatic() {
-            return has(Requests.AUTOMATIC);
+            return has(Verb.AUTOMATIC);
         }
 
         /** A node may have the name of an option. */

@@ -59,19 +59,6 @@ final class OwnServer {
         turn.remember(turn.instance.withFloor(report.timeline(), report.end()));
     }
 
-    static void seal(Turn turn) {
-        if (turn.gate.requested().isPresent() && turn.gate.requested().get().equals(turn.term())
-                && turn.gate.sealed().isEmpty())
-            return; // Asked already; the answer is on its way.
-        turn.gate = turn.gate.closing(turn.term());
-        turn.act(new Action.Seal(turn.term()));
-    }
-
-    /** Not on a disk that takes no writes: a failed flush of WAL would end the server. */
-    static void flushWal(Turn turn) {
-        if (!turn.observed.flags().probeFailed()) turn.act(new Action.FlushWal());
-    }
-
     static void taskDone(Turn turn, Event.Task task, boolean ok, String detail) {
         if (!ok) turn.log(Action.Level.WARNING, failure(task) + ": " + detail);
         switch (task) {
@@ -112,7 +99,7 @@ final class OwnServer {
         // A gate that could not be closed in time is asked again: its node's reports are void until it is.
         boolean left = turn.gate.following().isAfter(Timeline.NONE) && turn.cluster.removed().contains(turn.self())
                 || FollowedCluster.hasWrongUpstream(turn);
-        if (!turn.raft.sealsLast() && (!asked || turn.gate.stuck() || left)) seal(turn);
+        if (!turn.raft.sealsLast() && (!asked || turn.gate.stuck() || left)) OwnWal.seal(turn);
         if (!turn.seen || turn.settings.beforeStart()) return;
         giveUpOverdueOperation(turn);
         adoptFoundingData(turn);
@@ -219,7 +206,7 @@ final class OwnServer {
         turn.log("restarting Postgres as a standby: " + why);
         Lease.close(turn, why);
         turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
-        if (RollingRestart.isOwnTurn(turn)) turn.act(new Action.ReadSettings());
+        if (turn.restarts.isTurnOf(turn.self())) turn.act(new Action.ReadSettings());
         turn.act(Action.Restart.of(immediate, why));
     }
 
@@ -304,7 +291,7 @@ final class OwnServer {
         turn.remember(turn.instance.replacedBy(renewed, ancestry.timelines()));
         Lease.close(turn, why);
         turn.operation = PendingOperation.restart(work, turn.now);
-        if (RollingRestart.isOwnTurn(turn)) turn.act(new Action.ReadSettings());
+        if (turn.restarts.isTurnOf(turn.self())) turn.act(new Action.ReadSettings());
         turn.act(new Action.Restart(turn.observed.isPrimary(), work, source.name(),
                 standby.map(NodeId::name).orElse(""), renewed, why));
     }

@@ -91,7 +91,7 @@ final class OwnStatus {
     }
 
     static String leftBehindBy(NodeId survivor) {
-        return survivor + " went on without this node; to have it join again, " + FoundingData.START_ANEW;
+        return survivor + " went on without this node; to have it join again, " + OwnData.START_ANEW;
     }
 
     /** Why this node belongs to no cluster yet; empty if it does. Whoever founds it knows, and tells the others. */
@@ -118,5 +118,10 @@ final class OwnStatus {
     /** Nobody was appointed since. */
     static boolean isPromotionWanted(Turn turn) {
         return turn.cluster.latest().map(Appointment::timeline).equals(Optional.of(turn.operation.promotingTo()));
+    }
+
+    /** The status of this node, or the last one of another node that has been heard. */
+    static NodeStatus of(Turn turn, NodeId node) {
+        return node.equals(turn.self()) ? status(turn) : turn.peer(node).status().get();
     }
 }

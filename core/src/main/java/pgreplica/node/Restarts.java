@@ -53,4 +53,9 @@ public record Restarts(SortedMap<NodeId, Server> servers, Optional<Round> round)
     Restarts with(Optional<Round> another) {
         return new Restarts(servers, another);
     }
+
+    /** Whether the next restart of this node's server is the one that was asked for. */
+    boolean isTurnOf(NodeId node) {
+        return round.isPresent() && round.get().current().equals(node) && round.get().toldMillis() > 0;
+    }
 }

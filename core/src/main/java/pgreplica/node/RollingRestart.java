@@ -204,10 +204,4 @@ final class RollingRestart {
             if (isBegun(turn.requests.get(key))) Requests.answer(turn, key, ok, said);
         }
     }
-
-    /** Whether the next restart of the server here is the one that was asked for. */
-    static boolean isOwnTurn(Turn turn) {
-        return turn.restarts.round().filter(round -> round.current().equals(turn.self()) && round.toldMillis() > 0)
-                .isPresent();
-    }
 }

@@ -4,6 +4,7 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
+import pgreplica.raft.RaftSettings;
 
 /**
  * What the operator configured on this node. All times follow from the election timeout.
@@ -95,5 +96,13 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
 
     public boolean isFounder() {
         return listed.getFirst().node().equals(self);
+    }
+
+    /** Raft's times. */
+    RaftSettings timing() {
+        long lease = Division.quotient(electionTimeoutMillis * 4L, 5);
+        // A promise is longer than the lease by 1 %, the stated bound on how much two clocks' rates may differ.
+        long promise = lease + Division.quotient(lease, 100) + 1;
+        return new RaftSettings(electionTimeoutMillis, heartbeatMillis(), lease, promise);
     }
 }

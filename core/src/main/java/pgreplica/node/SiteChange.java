@@ -14,7 +14,7 @@ import pgreplica.node.NodeState.Request;
 final class SiteChange {
     /** So many promotions may have happened unseen, and their numbers may be in an archive (B13). */
     private static final int UNSEEN_TIMELINES = 10;
-    private static final String DOES_IT_ALL_THE_SAME = "(" + Requests.ALLOW_LOSS + " => true) does it all the same";
+    private static final String DOES_IT_ALL_THE_SAME = "(" + Verb.ALLOW_LOSS + " => true) does it all the same";
 
     private SiteChange() {}
 
@@ -110,7 +110,7 @@ final class SiteChange {
             Requests.answerAll(turn, verb -> verb == Verb.FOLLOW_CLUSTER, false,
                     why + "; the primary goes on. Try again");
         } else if (turn.observedAnew() || turn.now == leaving.sinceMillis()) {
-            OwnServer.flushWal(turn);
+            OwnWal.flushWal(turn);
         }
     }
 
@@ -131,7 +131,7 @@ final class SiteChange {
         String replaced = FollowedCluster.replacedBy(turn);
         if (replaced.isEmpty() || FollowedCluster.isSought(turn)) return replaced;
         if (!request.lossAllowed()) {
-            return replaced + "; promote_cluster(" + Requests.ALLOW_LOSS
+            return replaced + "; promote_cluster(" + Verb.ALLOW_LOSS
                     + " => true) does without what was written there";
         }
         String obstacle = obstacle(turn);
@@ -140,7 +140,7 @@ final class SiteChange {
     }
 
     private static void standAlone(Turn turn) {
-        turn.log("promote_cluster() on request: " + gap(turn, OwnData.end(turn)));
+        turn.log("promote_cluster() on request: " + FollowedCluster.gap(turn, OwnData.end(turn)));
         Consensus.propose(turn, new ClusterCommand.StandAlone(highestTimeline(turn)));
     }
 
@@ -169,14 +169,6 @@ final class SiteChange {
             if (receives) return peer.getKey() + " still receives WAL from the other cluster";
         }
         return "";
-    }
-
-    /** What a primary that begins at {@code end} may lack, as far as it is known here. */
-    static String gap(Turn turn, Lsn end) {
-        var other = turn.other.cluster();
-        if (other.end().equals(Lsn.ZERO)) return "how much WAL the other cluster had more is not known";
-        return "the other cluster was last seen with " + Math.max(0, other.end().bytesAfter(end))
-                + " bytes of WAL more";
     }
 
     static String outcomeOfPromotion(Turn turn) {

@@ -16,7 +16,7 @@ final class SlotsOfOthers {
     private SlotsOfOthers() {}
 
     /** What the server here has, if it is the one whose slots count. */
-    static void tell(Turn turn, List<Action.Slot> slots) {
+    static void tell(Turn turn, List<Slot> slots) {
         if (!Primary.servesHere(turn)) return;
         // As a standby it will know which of them are copies.
         turn.act(new Action.CopySlots(slots));
@@ -39,10 +39,10 @@ final class SlotsOfOthers {
     /** Only of the primary that this standby follows: another one's slots may be of another time. */
     static void heard(Turn turn, NodeId from, List<String> words) {
         if (!turn.observed.isStandby() || !turn.gate.upstream().equals(Optional.of(from))) return;
-        var slots = new ArrayList<Action.Slot>();
+        var slots = new ArrayList<Slot>();
         for (int i = 0; i + 1 < words.size(); i += 2) {
             if (!Texts.isNumber(words.get(i + 1))) return;
-            slots.add(new Action.Slot(words.get(i), new Lsn(Long.parseLong(words.get(i + 1))), false));
+            slots.add(new Slot(words.get(i), new Lsn(Long.parseLong(words.get(i + 1))), false));
         }
         turn.act(new Action.CopySlots(List.copyOf(slots)));
     }

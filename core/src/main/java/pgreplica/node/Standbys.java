@@ -63,7 +63,7 @@ final class Standbys {
         long interval = turn.settings.electionTimeoutMillis() * 10L;
         boolean due = turn.now - turn.lastSent.slotsAtMillis >= interval;
         if (!due && !turn.factsChanged()) return;
-        var slots = new ArrayList<Action.Slot>();
+        var slots = new ArrayList<Slot>();
         int majority = (int) Division.quotient(turn.raft.configuration().voters().size(), 2) + 1;
         var names = new StringBuilder(turn.observed.isPrimary() ? "primary" : "standby");
         for (var listed : turn.settings.listed()) {
@@ -72,7 +72,7 @@ final class Standbys {
                 continue;
             var flushed = turn.peer(node).status().map(NodeStatus::flushed).orElse(Lsn.ZERO);
             boolean votes = Membership.voterOf(turn, node).isPresent();
-            slots.add(new Action.Slot(Names.slot(node), turn.observed.isPrimary() ? Lsn.ZERO : flushed, votes));
+            slots.add(new Slot(Names.slot(node), turn.observed.isPrimary() ? Lsn.ZERO : flushed, votes));
             names.append(' ').append(Names.slot(node));
         }
         if (!due && turn.lastSent.slots.equals(names.toString())) return;
@@ -104,7 +104,7 @@ final class Standbys {
                     : "it holds data of system identifier " + status.systemIdentifier() + ", this cluster's is "
                             + turn.observed.systemIdentifier())
                     + "; point it at its own cluster, or "
-                    + FoundingData.START_ANEW + ": it is cloned");
+                    + OwnData.START_ANEW + ": it is cloned");
             case PRISTINE -> sameSystem ? judgeGivenUp(turn, peer.voter().get().node(), status, ancestry)
                     : new Directive.Clone(turn.self(), timeline, ancestry, "its data directory is fresh");
             case UNEXPLAINED -> new Directive.Clone(turn.self(), timeline, ancestry,
@@ -138,13 +138,13 @@ final class Standbys {
             return new Directive.Hold(result.isOpen() ? comparing(turn)
                     : "it holds data that was in use, and " + turn.self() + " is not known to have all of it ("
                             + result.why()
-                            + "); to have it cloned, " + FoundingData.START_ANEW);
+                            + "); to have it cloned, " + OwnData.START_ANEW);
         }
         boolean goesOn = ancestry.relationOf(status.timeline(), status.replayed()) == Ancestry.Relation.PREFIX;
         return goesOn ? new Directive.Follow(turn.self(), turn.observed.timeline(), ancestry)
                 : new Directive.Hold(
                         turn.self() + " has all of its data, which is on a timeline from before the cluster; to have it"
-                                + " cloned, " + FoundingData.START_ANEW);
+                                + " cloned, " + OwnData.START_ANEW);
     }
 
     /** A standby whose operator called {@code join()} need not be copied either. */

@@ -115,13 +115,13 @@ final class Switchover {
             } else {
                 stay(turn, target + (missing.isEmpty() ? " does not stream any more"
                         : " still lacks " + missing.get() + " bytes of WAL"),
-                        "; failover(" + Requests.ALLOW_LOSS + " => true) does without it");
+                        "; failover(" + Verb.ALLOW_LOSS + " => true) does without it");
             }
         } else if (voter.isPresent() && enough) {
             tellOfHandover(turn, target, whole, !whole && allThereWillBe);
             Consensus.feed(turn, new Input.Transfer(voter.get(), true));
         } else if (turn.observedAnew() || since == 0) {
-            OwnServer.flushWal(turn);
+            OwnWal.flushWal(turn);
         }
     }
 
@@ -141,7 +141,7 @@ final class Switchover {
             boolean heeded = request.refusal().isEmpty() && !keptBack;
             boolean ok = whole || heeded || request.lossAllowed();
             Requests.answer(turn, key, ok, "leadership is handed to " + target
-                    + (RollingRestart.isOwnTurn(turn) ? ", and " + turn.self() + " restarts" : "")
+                    + (turn.restarts.isTurnOf(turn.self()) ? ", and " + turn.self() + " restarts" : "")
                     + (ok ? ""
                             : ", which may lack acknowledged commits: "
                                     + "what ails this primary, or another request, wants that at once"));

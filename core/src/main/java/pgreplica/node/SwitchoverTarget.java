@@ -49,7 +49,7 @@ final class SwitchoverTarget {
         if (Membership.voterOf(turn, node).isEmpty()) return "it does not vote yet";
         if (status.report().isEmpty()) return "it has not reported what it holds";
         if (!status.report().get().isValid()) return status.report().get().voidReason();
-        if (LeaderView.isOutside(turn, node, status.report().get())) return "its data is not in the sync set yet";
+        if (Reports.isOutside(turn, node, status.report().get())) return "its data is not in the sync set yet";
         boolean sortsAlike = Collations.obstacle(turn, status.collation()).isEmpty();
         return sortsAlike ? "" : "it sorts text otherwise than the primary; " + Collations.REMEDY;
     }

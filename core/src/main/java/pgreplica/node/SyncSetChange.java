@@ -38,7 +38,7 @@ final class SyncSetChange {
         boolean reached = Quorum.confirming(turn, sync, mark) >= sync.standbys();
         turn.leadership.syncing = syncing.withReached(mark, reached);
         // Nobody can write before, so it is looked for at once and not at the next tick.
-        if (!reached && turn.observedAnew()) OwnServer.flushWal(turn);
+        if (!reached && turn.observedAnew()) OwnWal.flushWal(turn);
     }
 
     /**

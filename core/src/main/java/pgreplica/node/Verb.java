@@ -28,6 +28,11 @@ public enum Verb {
     /** This cluster shall have the primary, and follow no other. */
     PROMOTE_CLUSTER("promote_cluster", false);
 
+    /** The argument by which an operator accepts that acknowledged commits may be lost. */
+    static final String ALLOW_LOSS = "allow_loss";
+    /** The argument of whoever asks on an operator's standing order: a health check. */
+    static final String AUTOMATIC = "automatic";
+
     private static final List<Verb> ALL = List.of(FAILOVER, SWITCHOVER, CAN_TAKE_OVER, RESTART, PAUSE, RESUME, REINIT,
             REMOVE_NODE,
             ADD_NODE, FORCE_NEW_CLUSTER, FOLLOW_CLUSTER, PROMOTE_CLUSTER);

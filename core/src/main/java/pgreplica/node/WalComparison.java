@@ -49,7 +49,7 @@ final class WalComparison {
         var found = ask(turn, holder, reason(summary.get()));
         if (found.isEmpty()) return unanswered(turn, holder, reason(summary.get()));
         if (!isYes(found.get())) return new Result(false, holder + " " + reason(found.get()));
-        var facts = FoundingData.facts(turn, node);
+        var facts = OwnStatus.of(turn, node);
         boolean equal = facts.timeline().equals(timeline) && facts.replayed().equals(end);
         return equal || !wasPrimary(turn, node) ? new Result(true, "")
                 : new Result(false, holder + " went on after " + facts.replayed()
@@ -60,7 +60,7 @@ final class WalComparison {
     static boolean wasPrimary(Turn turn, NodeId node) {
         var summary = summary(turn, node);
         if (summary.isEmpty() || !isYes(summary.get())) return false;
-        return reason(summary.get()).startsWith(PRIMARY, end(FoundingData.facts(turn, node)).length() + TIME_LENGTH);
+        return reason(summary.get()).startsWith(PRIMARY, end(OwnStatus.of(turn, node)).length() + TIME_LENGTH);
     }
 
     /** Whether it may still say what WAL it has. */
@@ -73,7 +73,7 @@ final class WalComparison {
         var summary = summary(turn, node);
         if (summary.isEmpty() || !isYes(summary.get())) return "";
         String text = reason(summary.get());
-        int begin = end(FoundingData.facts(turn, node)).length();
+        int begin = end(OwnStatus.of(turn, node)).length();
         return text.length() >= begin + TIME_LENGTH ? text.substring(begin, begin + TIME_LENGTH) : "";
     }
 
@@ -81,7 +81,7 @@ final class WalComparison {
     private static Optional<String> summary(Turn turn, NodeId node) {
         var said = ask(turn, node, SUM_UP);
         boolean holds = said.isEmpty() || !isYes(said.get())
-                || reason(said.get()).startsWith(end(FoundingData.facts(turn, node)));
+                || reason(said.get()).startsWith(end(OwnStatus.of(turn, node)));
         if (holds) return said;
         forget(turn, node, SUM_UP);
         return ask(turn, node, SUM_UP);

@@ -195,7 +195,7 @@ class ForceNewClusterTest {
         for (var name : List.of("n1", "n2")) {
             assertThat(cluster.member(name).phase).isEqualTo(Phase.STANDBY);
             assertThat(OwnStatus.reason(new Turn(cluster.member(name).state, cluster.now)))
-                    .isEqualTo("n3 went on without this node; to have it join again, " + FoundingData.START_ANEW);
+                    .isEqualTo("n3 went on without this node; to have it join again, " + OwnData.START_ANEW);
         }
     }
 }

@@ -39,7 +39,7 @@ class LeaderRulesTest {
     @Test
     void aPromiseOutlastsTheLeaseByTheBoundOnClockRates() {
         var settings = new SmallCluster(3).member("n1").state.settings();
-        var timing = Node.timing(settings);
+        var timing = settings.timing();
         assertThat(timing.promiseMillis() * 100).isGreaterThanOrEqualTo(timing.leaseMillis() * 101);
     }
 

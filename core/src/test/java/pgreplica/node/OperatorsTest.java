@@ -235,7 +235,7 @@ class OperatorsTest {
         assertThat(cluster.log).anyMatch(line -> line.endsWith("n3 is taken out of the cluster"));
         assertThat(OwnStatus.state(new Turn(cluster.member("n3").state, cluster.now))).isEqualTo("removed");
         assertThat(cluster.member("n3").upstream).as("its gate is closed").isEmpty();
-        assertThat(cluster.last("n1", Action.EnsureSlots.class).orElseThrow().slots()).extracting(Action.Slot::name)
+        assertThat(cluster.last("n1", Action.EnsureSlots.class).orElseThrow().slots()).extracting(Slot::name)
                 .containsExactly("pg_replica_n2");
         cluster.run(20_000);
         assertThat(cluster.open()).as("it disturbs nobody").contains(N1);

@@ -217,7 +217,7 @@ class PendingOperationTest {
         cluster.member("n1").end = new Lsn(0x3000100);
         cluster.run(10);
         var slots = cluster.last("n2", Action.EnsureSlots.class).orElseThrow().slots();
-        assertThat(slots).extracting(Action.Slot::name).containsExactly("pg_replica_n1", "pg_replica_n3");
+        assertThat(slots).extracting(Slot::name).containsExactly("pg_replica_n1", "pg_replica_n3");
     }
 
     /** A9: a position that was reported is written down, but no more often than once in an election timeout. */

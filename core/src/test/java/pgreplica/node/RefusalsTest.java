@@ -27,7 +27,7 @@ class RefusalsTest {
     private String refusal(String node, Consumer<Turn> but, String verb, String... arguments) {
         var turn = new Turn(cluster.member(node).state, cluster.now);
         but.accept(turn);
-        Requests.ask(turn, 7, verb, List.of(arguments));
+        OperatorCommands.ask(turn, 7, verb, List.of(arguments));
         return turn.requests.get(7L).refusal();
     }
 
@@ -121,7 +121,7 @@ class RefusalsTest {
         var member = now.sync().members().stream().filter(one -> one.node().equals(N2)).findFirst().orElseThrow();
         turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync().without(member), false,
                 new TreeSet<>(), now.following());
-        Requests.ask(turn, 7, "switchover", List.of("n2"));
+        OperatorCommands.ask(turn, 7, "switchover", List.of("n2"));
         assertThat(turn.requests.get(7L).refusal())
                 .isEqualTo("n2 cannot take over: its data is not in the sync set yet");
     }

@@ -13,7 +13,7 @@ import pgreplica.raft.Input;
 class SlotsTest {
     private final SmallCluster cluster = SmallCluster.founded(3);
 
-    private List<Action.Slot> slots(String node) {
+    private List<Slot> slots(String node) {
         return cluster.last(node, Action.EnsureSlots.class).orElseThrow().slots();
     }
 
@@ -21,16 +21,16 @@ class SlotsTest {
     void aStandbysSlotsStandWhereTheOthersAre() {
         cluster.member("n1").end = new Lsn(0x2000000);
         cluster.run(11_000);
-        assertThat(slots("n2")).containsExactly(new Action.Slot("pg_replica_n1", new Lsn(0x2000000), true),
-                new Action.Slot("pg_replica_n3", new Lsn(0x2000000), true));
+        assertThat(slots("n2")).containsExactly(new Slot("pg_replica_n1", new Lsn(0x2000000), true),
+                new Slot("pg_replica_n3", new Lsn(0x2000000), true));
     }
 
     /** There Postgres itself moves them. */
     @Test
     void aPrimaryOnlySeesThatTheyAreThere() {
         cluster.run(11_000);
-        assertThat(slots("n1")).containsExactly(new Action.Slot("pg_replica_n2", Lsn.ZERO, true),
-                new Action.Slot("pg_replica_n3", Lsn.ZERO, true));
+        assertThat(slots("n1")).containsExactly(new Slot("pg_replica_n2", Lsn.ZERO, true),
+                new Slot("pg_replica_n3", Lsn.ZERO, true));
     }
 
     /**
@@ -45,7 +45,7 @@ class SlotsTest {
         });
         cluster.run(11_000);
         var ensured = cluster.last("n1", Action.EnsureSlots.class).orElseThrow();
-        assertThat(ensured.slots()).extracting(Action.Slot::votes).containsExactly(true, true, false, false, false,
+        assertThat(ensured.slots()).extracting(Slot::votes).containsExactly(true, true, false, false, false,
                 false);
         assertThat(ensured.majority()).as("of three").isEqualTo(2);
     }
@@ -58,17 +58,17 @@ class SlotsTest {
         cluster.inside("n1", turn -> Consensus.feed(turn, new Input.ProposeConfiguration(
                 turn.raft.configuration().without(Membership.voterOf(turn, n3).orElseThrow()))));
         cluster.run(11_000);
-        assertThat(slots("n1")).extracting(Action.Slot::votes).as("n2 and n3").containsExactly(true, false);
+        assertThat(slots("n1")).extracting(Slot::votes).as("n2 and n3").containsExactly(true, false);
         cluster.member("n3").up = true;
         cluster.give("n1", new Event.PeerConnected(n3));
         cluster.run(11_000);
-        assertThat(slots("n1")).extracting(Action.Slot::votes).as("n2 and n3").containsExactly(true, true);
+        assertThat(slots("n1")).extracting(Slot::votes).as("n2 and n3").containsExactly(true, true);
     }
 
     /** A backup tool's, for example: its copies go where it has confirmed, and with the slot. */
     @Test
     void everyStandbyCopiesWhatOthersHaveOnThePrimary() {
-        var backup = new Action.Slot("backup", new Lsn(0x1500000), false);
+        var backup = new Slot("backup", new Lsn(0x1500000), false);
         cluster.give("n1", new Event.SlotsSeen(List.of(backup)));
         cluster.run(100);
         for (var node : List.of("n1", "n2", "n3")) assertThat(copies(node)).as(node).containsExactly(backup);
@@ -81,14 +81,14 @@ class SlotsTest {
     @Test
     void nobodyCopiesWhatAStandbyHas() {
         cluster.done.clear();
-        cluster.give("n2", new Event.SlotsSeen(List.of(new Action.Slot("reports", new Lsn(0x1500000), false))));
+        cluster.give("n2", new Event.SlotsSeen(List.of(new Slot("reports", new Lsn(0x1500000), false))));
         cluster.inside("n2", turn -> turn.send(new NodeId("n3"),
                 new PeerMessage.ForwardedRequest(0, "slots_of_others", List.of("reports", "1"))));
         cluster.run(100);
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.CopySlots);
     }
 
-    private List<Action.Slot> copies(String node) {
+    private List<Slot> copies(String node) {
         return cluster.last(node, Action.CopySlots.class).orElseThrow().slots();
     }
 

@@ -16,6 +16,7 @@ import pgreplica.node.Action;
 import pgreplica.node.Event;
 import pgreplica.node.Event.Task;
 import pgreplica.node.Event.Work;
+import pgreplica.node.Slot;
 
 /**
  * The Postgres server of one host: abstract in what it stores, faithful in how it starts, streams, is promoted and
@@ -373,7 +374,7 @@ final class Postgres {
         });
     }
 
-    void ensureSlots(List<Action.Slot> wanted) {
+    void ensureSlots(List<Slot> wanted) {
         var names = new ArrayList<String>();
         for (var slot : wanted) names.add(slot.name());
         data.slots = List.copyOf(names);

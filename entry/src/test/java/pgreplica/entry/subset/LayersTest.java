@@ -8,10 +8,13 @@ import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import com.tngtech.archunit.lang.ArchRule;
+import com.tngtech.archunit.library.dependencies.SliceAssignment;
+import com.tngtech.archunit.library.dependencies.SliceIdentifier;
 import org.junit.jupiter.api.Test;
 import pgreplica.raft.Command;
 import pgreplica.raft.Snapshot;
@@ -62,6 +65,19 @@ class LayersTest {
         slices().matching("pgreplica.(*)..").should().beFreeOfCycles().check(CODE);
     }
 
+    @Test
+    void theClassesOfANodeFormNoCycle() {
+        classesFormNoCycle("pgreplica.node").check(CODE);
+    }
+
+    /** The rule for classes is able to fail: the two classes below call each other. */
+    @Test
+    void aCycleOfClassesIsNoticed() {
+        var both = new ClassFileImporter().importClasses(Hen.class, Egg.class);
+        assertThatThrownBy(() -> classesFormNoCycle(Hen.class.getPackageName()).check(both))
+                .isInstanceOf(AssertionError.class).hasMessageContaining("Cycle detected");
+    }
+
     /** The rules above are able to fail. */
     @Test
     void aForbiddenDirectionIsNoticed() {
@@ -72,5 +88,34 @@ class LayersTest {
     private static ArchRule knowsOnly(String who, String whom) {
         return classes().that().resideInAPackage(who)
                 .should().onlyDependOnClassesThat().resideInAnyPackage(who, whom, "java..");
+    }
+
+    /** A nested class counts as the class that it is in. */
+    private static ArchRule classesFormNoCycle(String packageName) {
+        return slices().assignedFrom(new SliceAssignment() {
+            @Override
+            public SliceIdentifier getIdentifierOf(JavaClass type) {
+                return type.getPackageName().equals(packageName)
+                        ? SliceIdentifier.of(type.getName().replaceFirst("\\$.*", ""))
+                        : SliceIdentifier.ignore();
+            }
+
+            @Override
+            public String getDescription() {
+                return "the classes of " + packageName;
+            }
+        }).should().beFreeOfCycles();
+    }
+}
+
+final class Hen {
+    Egg lay() {
+        return new Egg();
+    }
+}
+
+final class Egg {
+    Hen hatch() {
+        return new Hen();
     }
 }

@@ -1,0 +1,41 @@
+package pgreplica.node;
+
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import pgreplica.base.NodeId;
+import pgreplica.instance.WalReport;
+
+/** What the other nodes have told the leader about their WAL. */
+@OnlyReads
+final class Reports {
+    private Reports() {}
+
+    /**
+     * The reports that count: given in this term after sealing, so nobody can acknowledge anything more to an earlier
+     * primary behind the leader's back (B20). A node's latest word in the term replaces the one beside its vote.
+     */
+    static SortedMap<NodeId, WalReport> of(Turn turn) {
+        var reports = new TreeMap<NodeId, WalReport>();
+        for (var grant : turn.raft.grants().entrySet()) {
+            var attachment = grant.getValue().attachment();
+            if (attachment.isPresent() && attachment.get() instanceof WalReport report) {
+                reports.put(grant.getKey().node(), report);
+            }
+        }
+        for (var peer : turn.peers.entrySet()) {
+            var status = peer.getValue().status();
+            if (status.isEmpty() || status.get().report().isEmpty()) continue;
+            boolean ofThisTerm = status.get().sealedTerm().equals(Optional.of(turn.term()));
+            if (ofThisTerm) reports.put(peer.getKey(), status.get().report().get());
+        }
+        reports.remove(turn.self());
+        return reports;
+    }
+
+    /** Only a member is primary, so that what it acknowledges is on as many members as elections count with. */
+    static boolean isOutside(Turn turn, NodeId node, WalReport report) {
+        var sync = turn.cluster.sync();
+        return !sync.members().isEmpty() && !sync.has(node, report.incarnation());
+    }
+}
