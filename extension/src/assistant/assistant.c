@@ -43,9 +43,8 @@
 #include "wal/standby_signal.h"
 #include "wal/wal_position.h"
 
-/* It is woken for its tasks, and by children that end; these are for what nobody tells it. */
+/* Requests and the end of a child wake the assistant.  These times are for the tasks that must look by themselves. */
 #define TURN_MS 5000
-#define TURN_WITH_COMMAND_MS 1000
 #define TURN_UNTIL_READY_MS 200
 #define REFORK_MS 1000
 #define CHECKPOINT_AGAIN_MS 60000
@@ -60,76 +59,6 @@ typedef struct Chore
 
 static Chore chores[] = {{pgr_resolver_loop, 0, 0}, {pgr_probe_loop, 0, 0}, {pgr_other_loop, 0, 0}};
 
-void
-pgr_assistant_checkpoint(void)
-{
-	PgrAssistantShared *shared = pgr_assistant;
-
-	SpinLockAcquire(&shared->mutex);
-	shared->checkpoint.asked++;
-	SpinLockRelease(&shared->mutex);
-	pgr_assistant_wake();
-}
-
-void
-pgr_assistant_flush(void)
-{
-	pg_atomic_write_u32(&pgr_assistant->flush_asked, 1);
-	pgr_assistant_wake();
-}
-
-void
-pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majority)
-{
-	PgrAssistantShared *shared = pgr_assistant;
-
-	SpinLockAcquire(&shared->mutex);
-	shared->n_wishes = Min(n, PGR_SLOT_WISHES);
-	memcpy(shared->wishes, wishes, shared->n_wishes * sizeof(PgrSlotWish));
-	shared->majority = majority;
-	shared->slots.asked++;
-	SpinLockRelease(&shared->mutex);
-	pgr_assistant_wake();
-}
-
-void
-pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n)
-{
-	PgrAssistantShared *shared = pgr_assistant;
-
-	SpinLockAcquire(&shared->mutex);
-	shared->n_copies = Min(n, PGR_COPIED_SLOTS);
-	memcpy(shared->copies, wishes, shared->n_copies * sizeof(PgrSlotWish));
-	shared->copies_asked = true;
-	SpinLockRelease(&shared->mutex);
-	pgr_assistant_wake();
-}
-
-static bool
-collect(PgrTaskCell *cell, PgrTask task, PgrTaskResult *out)
-{
-	if (cell->answered == cell->collected)
-		return false;
-	cell->collected = cell->answered;
-	out->task = task;
-	out->ok = cell->ok;
-	memcpy(out->detail, cell->detail, sizeof(out->detail));
-	return true;
-}
-
-bool
-pgr_assistant_result(PgrTaskResult *out)
-{
-	PgrAssistantShared *shared = pgr_assistant;
-	bool found;
-
-	SpinLockAcquire(&shared->mutex);
-	found = collect(&shared->checkpoint, PGR_TASK_CHECKPOINT, out) || collect(&shared->slots, PGR_TASK_SLOTS, out) ||
-			collect(&shared->sync, PGR_TASK_SYNC, out);
-	SpinLockRelease(&shared->mutex);
-	return found;
-}
-
 /* A child without anything of Postgres but our own mapping. */
 static void
 fork_chore(Chore *chore)
@@ -143,17 +72,16 @@ fork_chore(Chore *chore)
 	pgr_child_begins(parent, SIGKILL);
 	dsm_detach_all();
 	PGSharedMemoryDetach();
-	/* Nobody waits for the end of this one, which on a slow disk comes after the postmaster's. */
+	/* On a slow disk this child outlives the postmaster, and the next start must not wait for it. */
 	(void) close(pgr_data_lock_fd);
 	chore->loop();
 }
 
-/* False: one does not run, and is to be forked again soon. */
-static bool
+/* Forks the children that do not run, each at most once in REFORK_MS. */
+static void
 tend_chores(void)
 {
-	bool all_run = true;
-
+	pgr_other_named(pgr_other_cluster);
 	for (size_t i = 0; i < lengthof(chores); i++)
 	{
 		Chore *chore = &chores[i];
@@ -164,9 +92,9 @@ tend_chores(void)
 			continue;
 		if (chore->pid <= 0 && (chore->forked_ms == 0 || pgr_now_ms() - chore->forked_ms >= REFORK_MS))
 			fork_chore(chore);
-		all_run = all_run && chore->pid > 0;
+		if (chore->pid <= 0)
+			pgr_assistant_turn_within(REFORK_MS);
 	}
-	return all_run;
 }
 
 /*
@@ -187,68 +115,20 @@ request_checkpoint(void *argument)
 	RequestCheckpoint(CHECKPOINT_IMMEDIATE | CHECKPOINT_FORCE);
 }
 
-static bool
-checkpoint_is_done(void)
-{
-	XLogRecPtr redo;
-	TimeLineID timeline;
-
-	GetOldestRestartPoint(&redo, &timeline);
-	return redo >= checkpoint.begins_after;
-}
-
-static void
-answer(PgrTaskCell *cell, uint64 request, bool ok, const char *detail)
-{
-	SpinLockAcquire(&pgr_assistant->mutex);
-	cell->answered = request;
-	cell->ok = ok;
-	strlcpy(cell->detail, detail, sizeof(cell->detail));
-	SpinLockRelease(&pgr_assistant->mutex);
-	pgr_worker_wake();
-}
-
-void
-pgr_assistant_sync_failed(const char *detail)
-{
-	PgrAssistantShared *shared = pgr_assistant;
-
-	SpinLockAcquire(&shared->mutex);
-	shared->sync.asked++;
-	SpinLockRelease(&shared->mutex);
-	answer(&shared->sync, shared->sync.asked, false, detail);
-}
-
-/* A file of the state directory that nobody waits for; one too large is the core's mistake. */
-void
-pgr_assistant_store(const char *name, const void *content, uint32 length)
-{
-	PgrAssistantShared *shared = pgr_assistant;
-
-	Assert(length > 0 && length <= PGR_LATER_FILE_SIZE);
-	SpinLockAcquire(&shared->mutex);
-	strlcpy(shared->file_name, name, sizeof(shared->file_name));
-	memcpy(shared->file_content, content, Min(length, PGR_LATER_FILE_SIZE));
-	shared->file_length = Min(length, PGR_LATER_FILE_SIZE);
-	SpinLockRelease(&shared->mutex);
-	pgr_assistant_wake();
-}
-
 static void
 store_file(void)
 {
-	PgrAssistantShared *shared = pgr_assistant;
 	char name[PGR_NAME_SIZE];
 	uint8 content[PGR_LATER_FILE_SIZE];
 	char path[MAXPGPATH];
 	uint32 length;
 
-	SpinLockAcquire(&shared->mutex);
-	length = shared->file_length;
-	strlcpy(name, shared->file_name, sizeof(name));
-	memcpy(content, shared->file_content, sizeof(content));
-	shared->file_length = 0;
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	length = pgr_assistant->file_length;
+	strlcpy(name, pgr_assistant->file_name, sizeof(name));
+	memcpy(content, pgr_assistant->file_content, sizeof(content));
+	pgr_assistant->file_length = 0;
+	SpinLockRelease(&pgr_assistant->mutex);
 	if (length == 0)
 		return;
 	snprintf(path, sizeof(path), "%s/%s", pgr_state_dir, name);
@@ -259,18 +139,17 @@ store_file(void)
 static void
 tend_slots(void)
 {
-	PgrAssistantShared *shared = pgr_assistant;
 	static PgrSlotWish wishes[PGR_SLOT_WISHES];
 	char detail[PGR_TASK_DETAIL_SIZE];
 	uint64 slots;
 	int n;
 	bool ok;
 
-	SpinLockAcquire(&shared->mutex);
-	slots = shared->slots.asked != shared->slots.answered ? shared->slots.asked : 0;
-	n = shared->n_wishes;
-	memcpy(wishes, shared->wishes, sizeof(wishes));
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	slots = pgr_assistant->slots.asked != pgr_assistant->slots.answered ? pgr_assistant->slots.asked : 0;
+	n = pgr_assistant->n_wishes;
+	memcpy(wishes, pgr_assistant->wishes, sizeof(wishes));
+	SpinLockRelease(&pgr_assistant->mutex);
 	if (slots != 0)
 	{
 		/* Before recovery begins, the slots on disk are not read yet. */
@@ -279,7 +158,7 @@ tend_slots(void)
 			ok = pgr_slots_arrange(wishes, n, detail, sizeof(detail));
 		else
 			strlcpy(detail, "the server is only starting", sizeof(detail));
-		answer(&shared->slots, slots, ok, detail);
+		pgr_assistant_answer(&pgr_assistant->slots, slots, ok, detail);
 	}
 }
 
@@ -303,13 +182,15 @@ tend_flush(void)
 	pgr_worker_wake();
 }
 
-/* One that failed is asked for again; the next one that succeeds will do. */
+/* A checkpoint that does not come is requested again.  Any that begins late enough will do. */
 static void
 tend_checkpoint(void)
 {
 	PgrTaskCell *cell = &pgr_assistant->checkpoint;
 	char detail[PGR_TASK_DETAIL_SIZE];
 	uint64 asked;
+	XLogRecPtr redo;
+	TimeLineID timeline;
 
 	SpinLockAcquire(&pgr_assistant->mutex);
 	asked = cell->asked != cell->answered ? cell->asked : 0;
@@ -318,7 +199,7 @@ tend_checkpoint(void)
 		return;
 	if (RecoveryInProgress())
 	{
-		answer(cell, asked, false, "the server is a standby");
+		pgr_assistant_answer(cell, asked, false, "the server is a standby");
 		return;
 	}
 	if (!checkpoint.under_way)
@@ -329,14 +210,16 @@ tend_checkpoint(void)
 		checkpoint.under_way = pgr_guarded(request_checkpoint, NULL, detail, sizeof(detail));
 		if (!checkpoint.under_way)
 		{
-			answer(cell, asked, false, detail);
+			pgr_assistant_answer(cell, asked, false, detail);
 			return;
 		}
 	}
-	if (!checkpoint_is_done())
-		return;
-	checkpoint.under_way = false;
-	answer(cell, asked, true, "");
+	GetOldestRestartPoint(&redo, &timeline);
+	checkpoint.under_way = redo < checkpoint.begins_after;
+	if (checkpoint.under_way)
+		pgr_assistant_turn_within(CHECKPOINT_TURN_MS);
+	else
+		pgr_assistant_answer(cell, asked, true, "");
 }
 
 static void
@@ -355,27 +238,73 @@ on_child_end(SIGNAL_ARGS)
 	errno = saved;
 }
 
-static long
-pause_ms(bool ready, bool chores_run)
+/* Notes, once, that the server takes connections. */
+static void
+tend_readiness(void)
 {
-	if (checkpoint.under_way)
-		return CHECKPOINT_TURN_MS;
-	if (!ready)
-		return TURN_UNTIL_READY_MS;
-	if (!chores_run)
-		return REFORK_MS;
-	return pgr_health_check_command[0] != '\0' || pgr_role_change_command[0] != '\0' ? TURN_WITH_COMMAND_MS : TURN_MS;
+	static bool ready = false;
+
+	if (RecoveryInProgress() && !HotStandbyActive())
+		pgr_assistant_turn_within(TURN_UNTIL_READY_MS);
+	else if (!ready)
+	{
+		ready = true;
+		pgr_machine_note_boot();
+		pgr_restart_note_ready();
+		pgr_libraries_keep();
+		/* slots are known by now */
+		pgr_next_start_look();
+	}
 }
 
-void (*pgr_assistant_reloaded)(void) = NULL;
+static void
+tend_next_start(void)
+{
+	pgr_next_start_tend();
+	pgr_restart_failure_tend(RecoveryInProgress(), GetXLogReplayRecPtr(NULL));
+}
+
+/*
+ * The tasks, in the order in which they run.  Each function may be NULL.  A task that needs its next turn sooner than
+ * in TURN_MS calls pgr_assistant_turn_within().
+ */
+static const struct
+{
+	void (*at_each_turn)(void);
+	void (*at_start)(void);
+	void (*after_reload)(void);
+} tasks[] = {
+	{tend_readiness},
+	/* A failover may wait for the next five. */
+	{tend_flush},
+	{pgr_sync_write},
+	{tend_slots},
+	{pgr_slots_tend_copies, .at_start = pgr_slots_recall_copied},
+	{tend_checkpoint},
+	{pgr_standby_signal_tend},
+	{tend_chores},
+	{store_file},
+	{pgr_assistant_tend_wal_questions},
+	{pgr_health_tend},
+	{pgr_role_tend},
+	{pgr_role_password_tend, .after_reload = pgr_role_password_reloaded},
+	{pgr_left_sessions_tend},
+	{.at_start = pgr_settings_tell, .after_reload = pgr_settings_tell},
+	{pgr_check_tend, .after_reload = pgr_check_reloaded},
+	{pgr_archive_backlog_tend},
+	{pgr_replay_resume},
+	{tend_next_start, .at_start = pgr_next_start_look, .after_reload = pgr_next_start_look},
+	{pgr_wal_room_tend},
+};
+
+#define RUN_TASKS(when)                          \
+	for (size_t i = 0; i < lengthof(tasks); i++) \
+		if (tasks[i].when != NULL)               \
+	tasks[i].when()
 
 void
 pgr_assistant_main(Datum argument)
 {
-	bool ready = false;
-	bool chores_run;
-	long next_check;
-
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGCHLD, on_child_end);
@@ -383,15 +312,13 @@ pgr_assistant_main(Datum argument)
 
 	pgr_restart_note_began();
 	pgr_files_keep(false);
-	pgr_next_start_look();
-	pgr_slots_recall_copied();
-	pgr_settings_tell();
+	RUN_TASKS(at_start);
 	before_shmem_exit(forget_assistant, 0);
 	pg_atomic_write_u32(&pgr_assistant->proc_index, MyProc - ProcGlobal->allProcs + 1);
 	for (;;)
 	{
 		CHECK_FOR_INTERRUPTS();
-		/* Status 0 would mean: never again. */
+		/* After status 0 the postmaster would never start this worker again. */
 		if (ShutdownRequestPending)
 			proc_exit(1);
 		if (ConfigReloadPending)
@@ -399,47 +326,15 @@ pgr_assistant_main(Datum argument)
 			ConfigReloadPending = false;
 			ProcessConfigFile(PGC_SIGHUP);
 			pgr_settings_reloaded();
-			pgr_role_password_reloaded();
-			pgr_settings_tell();
-			pgr_check_reloaded();
+			pgr_files_keep(true);
 			if (pgr_assistant_reloaded != NULL)
 				pgr_assistant_reloaded();
-			/* before the files change again */
-			pgr_files_keep(true);
-			pgr_next_start_look();
+			RUN_TASKS(after_reload);
 		}
-		if (!ready && (!RecoveryInProgress() || HotStandbyActive()))
-		{
-			ready = true;
-			pgr_machine_note_boot();
-			pgr_restart_note_ready();
-			pgr_libraries_keep();
-			/* slots are known by now */
-			pgr_next_start_look();
-		}
-		/* what a failover waits for comes first */
-		tend_flush();
-		pgr_sync_write();
-		tend_slots();
-		pgr_slots_tend_copies();
-		tend_checkpoint();
-		pgr_standby_signal_tend();
-		pgr_other_named(pgr_other_cluster);
-		chores_run = tend_chores();
-		store_file();
-		pgr_assistant_tend_wal_questions();
-		pgr_health_tend();
-		pgr_role_tend();
-		pgr_role_password_tend();
-		pgr_left_sessions_tend();
-		next_check = ready ? pgr_check_tend() : TURN_MS;
-		pgr_archive_backlog_tend();
-		pgr_replay_resume();
-		pgr_next_start_tend();
-		pgr_restart_failure_tend(RecoveryInProgress(), GetXLogReplayRecPtr(NULL));
-		next_check = Min(next_check, pgr_wal_room_tend());
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 Min(pause_ms(ready, chores_run), next_check), PG_WAIT_EXTENSION);
+		pgr_assistant_pause_ms = TURN_MS;
+		RUN_TASKS(at_each_turn);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pgr_assistant_pause_ms,
+						 PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 	}
 }

@@ -77,7 +77,7 @@ typedef struct PgrAssistantShared
 	slock_t mutex; /* protects what follows */
 	PgrTaskCell checkpoint;
 	PgrTaskCell slots;
-	PgrTaskCell sync; /* answered only when it failed */
+	PgrTaskCell sync; /* the assistant alone raises "asked", when it reports a failure */
 	uint32 n_wishes;
 	PgrSlotWish wishes[PGR_SLOT_WISHES];
 	uint32 majority; /* of the voters; 0: the core has not said it */
@@ -137,8 +137,26 @@ extern void pgr_assistant_compare_wal(int64 question_id, const char *summary);
 extern bool pgr_assistant_wal_answer(PgrWalQuestion *out);
 extern void pgr_assistant_wake(void);
 
-/* assistant/wal_questions.c, for the assistant alone. */
-extern void pgr_assistant_tend_wal_questions(void);
+/* For a task of the assistant: answers the node worker, and asks for its next turn within so many milliseconds. */
+extern void pgr_assistant_answer(PgrTaskCell *cell, uint64 request, bool ok, const char *detail);
+extern long pgr_assistant_pause_ms;
+#define pgr_assistant_turn_within(ms) (pgr_assistant_pause_ms = Min(pgr_assistant_pause_ms, (ms)))
+#define PGR_TURN_WITH_COMMAND_MS 1000
+
+/* The tasks that assistant.c lists; the comment at the head of each file says what it does. */
+extern void pgr_sync_write(void);		   /* sync_file.c */
+extern void pgr_slots_recall_copied(void); /* copied_slots.c */
+extern void pgr_slots_tend_copies(void);
+extern void pgr_assistant_tend_wal_questions(void); /* wal_questions.c */
+extern void pgr_health_tend(void);					/* health_check.c */
+extern void pgr_role_tend(void);					/* role_command.c */
+extern void pgr_role_password_tend(void);			/* role_password.c */
+extern void pgr_role_password_reloaded(void);
+extern void pgr_left_sessions_tend(void); /* left_sessions.c */
+extern void pgr_settings_tell(void);	  /* own_settings.c */
+extern void pgr_check_tend(void);		  /* check_turns.c */
+extern void pgr_check_reloaded(void);
+extern void pgr_replay_resume(void); /* paused_replay.c */
 
 extern bool pgr_slot_is_ours(const ReplicationSlot *slot);
 
@@ -155,21 +173,12 @@ extern bool pgr_slot_drop(const char *name, char *detail, size_t size);
 /* Drops it, also when somebody reads from it. */
 extern bool pgr_slot_give_up(const char *name, char *detail, size_t size);
 
-/*
- * assistant/copied_slots.c: the slots of others than nodes, which a standby has
- * copies of.  The first is for the node worker (-1: look again later), the second
- * for any process, the others for the assistant alone.
- */
+/* In the node worker: the slots of others than nodes, which standbys are to copy; -1: look again later. */
 extern int pgr_slots_to_copy(PgrSlotWish *out);
 extern bool pgr_slot_is_copied(const char *name);
-extern void pgr_slots_recall_copied(void);
-extern void pgr_slots_tend_copies(void);
 
 /* In a backend: slots that are not ours, for good, and that nobody reads from now; how many. */
 extern int pgr_slots_of_others(char *names, size_t size);
-
-/* In the assistant: the core is told. */
-extern void pgr_assistant_sync_failed(const char *detail);
 
 /* False when the last trial write failed, or one hangs.  The text says which. */
 extern bool pgr_assistant_disks_are_well(char *why, size_t why_size);
@@ -190,40 +199,14 @@ extern bool pgr_assistant_health_is_well(char *value, size_t value_size, char *w
 extern void pgr_probe_loop(void) pg_attribute_noreturn(); /* assistant/disk_probe.c */
 extern void pgr_sessions_probe(void);					  /* assistant/session_probe.c: tells PGR_FINDING_SESSIONS */
 
-/* assistant/sync_file.c, for the assistant: writes synchronous_standby_names if that is asked for. */
-extern void pgr_sync_write(void);
-
-/* assistant/paused_replay.c, for the assistant: restarts a server that its primary's settings keep from replaying. */
-extern void pgr_replay_resume(void);
-
-/* assistant/health_check.c, for the assistant: never waits. */
-extern void pgr_health_tend(void);
-
-/* assistant/role_command.c, for the assistant: never waits. */
-extern void pgr_role_tend(void);
-
 /*
  * A server that was ended at once has told nobody, and before it is there again
  * it may be cloned for hours.  In a child that ends when the server starts.
  */
 extern void pgr_role_tell_before_start(void);
 
-/* assistant/left_sessions.c, for the assistant: never waits. */
-extern void pgr_left_sessions_tend(void);
-
-/* assistant/role_password.c, for the assistant: never waits. */
-extern void pgr_role_password_tend(void);
-extern void pgr_role_password_reloaded(void);
-
 /* In a transaction.  False: on this primary the role has not got the password that follows from the secret. */
 extern bool pgr_role_password_is_well(char *value, size_t value_size, char *why, size_t why_size);
-
-/* assistant/check_turns.c, for the assistant: never waits.  Returns when to call it again, in milliseconds. */
-extern long pgr_check_tend(void);
-extern void pgr_check_reloaded(void);
-
-/* assistant/own_settings.c, for the assistant. */
-extern void pgr_settings_tell(void);
 
 /* False when the last run of pg_replica.role_change_command failed. */
 extern bool pgr_role_command_is_well(char *value, size_t value_size, char *why, size_t why_size);

@@ -7,6 +7,8 @@
 
 #include "base/compat.h"
 
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
 #include "postmaster/bgworker.h"
 #include "utils/memutils.h"
 
@@ -67,15 +69,17 @@ begin(bool thoroughly)
 	MemoryContextSwitchTo(before);
 }
 
-long
+void
 pgr_check_tend(void)
 {
 	int64 now = pgr_now_ms();
 
+	if (RecoveryInProgress() && !HotStandbyActive())
+		return;
 	if (due_ms == 0)
 		pgr_check_reloaded();
 	if (is_running())
-		return TURN_MS;
+		return;
 	if (now >= due_ms)
 	{
 		due_ms = now + TURN_MS;
@@ -86,5 +90,5 @@ pgr_check_tend(void)
 			thorough_pause_ms = Min(2 * thorough_pause_ms, THOROUGH_PAUSE_MS);
 		}
 	}
-	return (long) (due_ms - now);
+	pgr_assistant_turn_within(due_ms - now);
 }

@@ -83,6 +83,8 @@ pgr_health_tend(void)
 	/* What fails behind a closed fence may fail for that. */
 	bool counts = is_asked && pgr_fence_is_open();
 
+	if (pgr_health_check_command[0] != '\0')
+		pgr_assistant_turn_within(PGR_TURN_WITH_COMMAND_MS);
 	if (!counts)
 		pgr_shell_kill(&check.shell);
 	if (check.shell.pid != 0)

@@ -175,6 +175,7 @@ pgr_role_tend(void)
 	}
 	if (pgr_role_change_command[0] == '\0')
 		return;
+	pgr_assistant_turn_within(PGR_TURN_WITH_COMMAND_MS);
 	if (!command.tells_end)
 		before_shmem_exit(tell_end, 0);
 	command.tells_end = true;

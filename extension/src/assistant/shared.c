@@ -1,7 +1,6 @@
 /*
  * assistant/shared.c
- *		What the assistant shares with the other processes of this server, and
- *		how they wake it.
+ *		How the node worker gives the assistant its tasks, and gets the answers.
  */
 #include "postgres.h"
 
@@ -11,35 +10,25 @@
 #include "assistant/assistant.h"
 #include "base/process.h"
 #include "state/shared_memory.h"
+#include "state/wake.h"
 
 PgrAssistantShared *pgr_assistant = NULL;
+long pgr_assistant_pause_ms;
+void (*pgr_assistant_reloaded)(void) = NULL;
 
 void
 pgr_assistant_init(void)
 {
-	PgrAssistantShared *shared = pgr_assistant = pgr_shared_part(sizeof(PgrAssistantShared));
-
-	SpinLockInit(&shared->mutex);
-	pg_atomic_init_u32(&shared->flush_asked, 0);
-	pg_atomic_init_u32(&shared->proc_index, 0);
-	pg_atomic_init_u64(&shared->probe_begun_ms, 0);
-	pg_atomic_init_u64(&shared->probe_done_ms, 0);
-	pg_atomic_init_u32(&shared->probe_errno, 0);
-	pg_atomic_init_u32(&shared->no_sessions, 0);
-	pg_atomic_init_u64(&shared->health_passed_ms, 0);
-	pg_atomic_init_u64(&shared->health_failing_ms, 0);
-	pg_atomic_init_u32(&shared->role_told, PGR_ROLE_UNKNOWN);
-	pg_atomic_init_u32(&shared->role_status, 0);
-	pg_atomic_init_u32(&shared->secrets, 1);
-	pg_atomic_init_u32(&shared->password_of, 0);
-
+	pgr_assistant = pgr_shared_part(sizeof(PgrAssistantShared));
+	SpinLockInit(&pgr_assistant->mutex);
+	pg_atomic_init_u32(&pgr_assistant->secrets, 1);
 	pgr_process_register_worker("pg_replica assistant", "pgr_assistant_main", 1);
 }
 
 void
 pgr_assistant_reset(void)
 {
-	/* The process that was ended may have held it. */
+	/* A process that was killed may have held the lock. */
 	SpinLockInit(&pgr_assistant->mutex);
 }
 
@@ -50,4 +39,91 @@ pgr_assistant_wake(void)
 
 	if (index != 0 && ProcGlobal != NULL)
 		SetLatch(&ProcGlobal->allProcs[index - 1].procLatch);
+}
+
+void
+pgr_assistant_checkpoint(void)
+{
+	SpinLockAcquire(&pgr_assistant->mutex);
+	pgr_assistant->checkpoint.asked++;
+	SpinLockRelease(&pgr_assistant->mutex);
+	pgr_assistant_wake();
+}
+
+void
+pgr_assistant_flush(void)
+{
+	pg_atomic_write_u32(&pgr_assistant->flush_asked, 1);
+	pgr_assistant_wake();
+}
+
+void
+pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majority)
+{
+	SpinLockAcquire(&pgr_assistant->mutex);
+	pgr_assistant->n_wishes = Min(n, PGR_SLOT_WISHES);
+	memcpy(pgr_assistant->wishes, wishes, pgr_assistant->n_wishes * sizeof(PgrSlotWish));
+	pgr_assistant->majority = majority;
+	pgr_assistant->slots.asked++;
+	SpinLockRelease(&pgr_assistant->mutex);
+	pgr_assistant_wake();
+}
+
+void
+pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n)
+{
+	SpinLockAcquire(&pgr_assistant->mutex);
+	pgr_assistant->n_copies = Min(n, PGR_COPIED_SLOTS);
+	memcpy(pgr_assistant->copies, wishes, pgr_assistant->n_copies * sizeof(PgrSlotWish));
+	pgr_assistant->copies_asked = true;
+	SpinLockRelease(&pgr_assistant->mutex);
+	pgr_assistant_wake();
+}
+
+/* Nobody waits for this file of the state directory.  The core never sends one that is too large. */
+void
+pgr_assistant_store(const char *name, const void *content, uint32 length)
+{
+	Assert(length > 0 && length <= PGR_LATER_FILE_SIZE);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	strlcpy(pgr_assistant->file_name, name, sizeof(pgr_assistant->file_name));
+	memcpy(pgr_assistant->file_content, content, Min(length, PGR_LATER_FILE_SIZE));
+	pgr_assistant->file_length = Min(length, PGR_LATER_FILE_SIZE);
+	SpinLockRelease(&pgr_assistant->mutex);
+	pgr_assistant_wake();
+}
+
+static bool
+collect(PgrTaskCell *cell, PgrTask task, PgrTaskResult *out)
+{
+	if (cell->answered == cell->collected)
+		return false;
+	cell->collected = cell->answered;
+	out->task = task;
+	out->ok = cell->ok;
+	memcpy(out->detail, cell->detail, sizeof(out->detail));
+	return true;
+}
+
+bool
+pgr_assistant_result(PgrTaskResult *out)
+{
+	bool found;
+
+	SpinLockAcquire(&pgr_assistant->mutex);
+	found = collect(&pgr_assistant->checkpoint, PGR_TASK_CHECKPOINT, out) ||
+			collect(&pgr_assistant->slots, PGR_TASK_SLOTS, out) || collect(&pgr_assistant->sync, PGR_TASK_SYNC, out);
+	SpinLockRelease(&pgr_assistant->mutex);
+	return found;
+}
+
+void
+pgr_assistant_answer(PgrTaskCell *cell, uint64 request, bool ok, const char *detail)
+{
+	SpinLockAcquire(&pgr_assistant->mutex);
+	cell->answered = request;
+	cell->ok = ok;
+	strlcpy(cell->detail, detail, sizeof(cell->detail));
+	SpinLockRelease(&pgr_assistant->mutex);
+	pgr_worker_wake();
 }

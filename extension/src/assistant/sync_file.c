@@ -98,5 +98,5 @@ pgr_sync_write(void)
 	if (done)
 		(void) kill(PostmasterPid, SIGHUP);
 	else
-		pgr_assistant_sync_failed(error);
+		pgr_assistant_answer(&pgr_assistant->sync, ++pgr_assistant->sync.asked, false, error);
 }

@@ -30,7 +30,6 @@
 #define MEGABYTE (UINT64CONST(1024) * 1024)
 
 #define OFTEN_MS 200
-#define SELDOM_MS 5000
 
 static struct
 {
@@ -206,14 +205,14 @@ pgr_wal_room_removed(void)
 }
 
 /* Gigabytes may be written between two turns. */
-long
+void
 pgr_wal_room_tend(void)
 {
 	PgrDiskSpace disk;
 	char problem[PGR_TASK_DETAIL_SIZE];
 
 	if (!pgr_disk_space(XLOGDIR, &disk))
-		return SELDOM_MS;
+		return;
 	pg_atomic_write_u32(&room->promotion_fits, disk.available >= 2 * (uint64) wal_segment_size);
 	if (disk.available < least_room(&disk))
 	{
@@ -221,7 +220,8 @@ pgr_wal_room_tend(void)
 		if (RecoveryInProgress() && !pgr_guarded(remove_old_wal, NULL, problem, sizeof(problem)))
 			ereport(LOG, (errmsg("pg_replica could not remove old WAL: %s", problem)));
 	}
-	return disk.available < 3 * least_room(&disk) ? OFTEN_MS : SELDOM_MS;
+	if (disk.available < 3 * least_room(&disk))
+		pgr_assistant_turn_within(OFTEN_MS);
 }
 
 bool

@@ -10,8 +10,8 @@
 /* In _PG_init. */
 extern void pgr_wal_room_init(void);
 
-/* In the assistant, at each turn; says after how many milliseconds at the latest it has to look again. */
-extern long pgr_wal_room_tend(void);
+/* In the assistant, at each turn. */
+extern void pgr_wal_room_tend(void);
 
 /* For check(): false if WAL may fill the disk, and why. */
 extern bool pgr_wal_room_is_enough(char *value, size_t value_size, char *why, size_t why_size);
