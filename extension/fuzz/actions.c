@@ -15,20 +15,39 @@ ends(const char *text, size_t size)
 	return memchr(text, '\0', size) != NULL;
 }
 
+/* The kinds of fields in PGR_ACTIONS get a third meaning here: what holds for a field that was read. */
+#undef STR
+#undef SETTING
+#undef TEXT
+#undef BYTES
+#undef TABLES
+#undef SLOTS
+#undef NAMES
+#define FIELD(declaration, reading)
+#define STR(name) PROMISE(ends(to->name, sizeof(to->name)));
+#define SETTING STR
+#define TEXT STR
+#define BYTES(name) PROMISE(to->length == 0 || (to->length > 0 && to->name >= in && to->name + to->length <= end));
+#define TABLES BYTES
+#define SLOTS(name) PROMISE(to->count >= 0 && to->count <= PGR_SLOT_WISHES);
+#define NAMES(name)                                        \
+	PROMISE(to->count >= 0 && to->count <= PGR_NAMES_MAX); \
+	for (int i = 0; i < to->count; i++)                    \
+	STR(name[i])
+#define LOOK(number, name, fields)                                         \
+	case PGR_ACTION_##name:                                                \
+	{                                                                      \
+		const Pgr##name##Action *to pg_attribute_unused() = &action->name; \
+		fields break;                                                      \
+	}
+
 static void
-look_at(const PgrAction *action, const uint8 *in, int32 length)
+look_at(const PgrAction *action, const uint8 *in, const uint8 *end)
 {
-	PROMISE(ends(action->name, sizeof(action->name)));
-	PROMISE(ends(action->text, sizeof(action->text)));
-	PROMISE(ends(action->application_name, sizeof(action->application_name)));
-	PROMISE(ends(action->slot, sizeof(action->slot)));
-	PROMISE(action->n_names >= 0 && action->n_names <= PGR_ACTION_NAMES_MAX);
-	PROMISE(action->n_wishes >= 0 && action->n_wishes <= PGR_SLOT_WISHES);
-	for (int i = 0; i < action->n_names; i++)
-		PROMISE(ends(action->names[i], PGR_NAME_SIZE));
-	if (action->length > 0)
-		PROMISE(action->content >= in && action->content + action->length <= in + length);
-	PROMISE(action->length >= 0);
+	switch (action->tag)
+	{
+		PGR_ACTIONS(LOOK)
+	}
 }
 
 int
@@ -48,7 +67,7 @@ LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 		if (!pgr_action_read(&reader, &action))
 			break;
 		PROMISE(reader.at > before && reader.at <= reader.length);
-		look_at(&action, in, (int32) size);
+		look_at(&action, in, in + size);
 	}
 	free(in);
 	return 0;

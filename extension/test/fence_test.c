@@ -31,7 +31,7 @@ static bool
 is_told_after(bool quorum)
 {
 	static PgrLoop loop;
-	PgrAction action = {.text = "test", .ok = quorum};
+	PgrSetLeaseAction action = {.why = "test", .quorum = quorum};
 
 	loop.tell_anyway = false;
 	set_lease(&loop, &action);

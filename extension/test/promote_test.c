@@ -173,7 +173,7 @@ static void
 ask_for_promotion(TimeLineID timeline, int new_placeholders)
 {
 	static PgrLoop loop;
-	PgrAction action = {.tag = PGR_ACTION_PROMOTE, .timeline = timeline};
+	PgrPromoteAction action = {.timeline = timeline};
 
 	orders = syncs = unannounced = too_early = 0;
 	promote(&loop, &action);
@@ -190,7 +190,7 @@ static void
 follow_another(void)
 {
 	static PgrLoop loop;
-	PgrAction action = {.tag = PGR_ACTION_FOLLOW, .name = "n2", .timeline = 6};
+	PgrFollowAction action = {.upstream = "n2", .timeline = 6};
 
 	follow(&loop, &action);
 	CHECK(pgr_gate_is_open());
@@ -210,7 +210,7 @@ static void
 follow_other_cluster(void)
 {
 	static PgrLoop loop = {.seen.timeline = 2};
-	PgrAction action = {.tag = PGR_ACTION_FOLLOW, .name = PGR_OTHER_CLUSTER, .timeline = 14};
+	PgrFollowAction action = {.upstream = PGR_OTHER_CLUSTER, .timeline = 14};
 
 	write_history(XLOGDIR "/00000009.history");
 	write_history(XLOGDIR "/0000000E.history");
@@ -233,7 +233,7 @@ static void
 ask_while_waiting_for_lost_timeline(void)
 {
 	static PgrLoop loop = {.seen.timeline = 2};
-	PgrAction action = {.tag = PGR_ACTION_PROMOTE, .timeline = 7};
+	PgrPromoteAction action = {.timeline = 7};
 
 	write_history(XLOGDIR "/00000003.history");
 	orders = 0;

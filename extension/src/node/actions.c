@@ -61,18 +61,20 @@ answer(PgrLoop *loop, int task, bool ok, const char *detail)
 static void
 store(PgrLoop *loop, const PgrAction *action)
 {
+	const PgrStoreReplaceAction *replace = &action->StoreReplace;
+	const PgrStoreAppendAction *append = &action->StoreAppend;
 	char problem[PGR_FINDING_SIZE];
 	bool done;
 
-	/* What was sent before does not wait for the disk. */
+	/* Messages that are already queued do not wait for the disk. */
 	pgr_connections_flush_all();
 
 	/* The watchdog has more patience with a slow disk than with a loop. */
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
-	if (action->tag == PGR_ACTION_STORE_REPLACE)
-		done = pgr_state_directory_replace(action->name, action->content, action->length, problem, sizeof(problem));
+	if (action->tag == PGR_ACTION_StoreReplace)
+		done = pgr_state_directory_replace(replace->file, replace->content, replace->length, problem, sizeof(problem));
 	else
-		done = pgr_state_directory_append(action->name, action->number, action->content, action->length, problem,
+		done = pgr_state_directory_append(append->file, append->offset, append->content, append->length, problem,
 										  sizeof(problem));
 	pg_atomic_write_u32(&pgr_worker->storing, 0);
 	if (done)
@@ -82,8 +84,8 @@ store(PgrLoop *loop, const PgrAction *action)
 }
 
 /*
- * Here may be the history of a timeline that began while the other cluster took
- * over.  The startup process wants to get there, and has to begin anew.
+ * pg_wal may hold the history of a timeline that began here while the other cluster
+ * took over.  The startup process would wait for that timeline, so it must start anew.
  */
 static bool
 waits_for_strange_timeline(PgrLoop *loop)
@@ -106,25 +108,23 @@ waits_for_strange_timeline(PgrLoop *loop)
 }
 
 static void
-follow(PgrLoop *loop, const PgrAction *action)
+follow(PgrLoop *loop, const PgrFollowAction *action)
 {
-	PgrUpstream upstream;
+	PgrUpstream upstream = {.timeline = action->timeline, .term = action->term};
 
-	if (pgr_is_other_cluster(action->name) && waits_for_strange_timeline(loop))
+	if (pgr_is_other_cluster(action->upstream) && waits_for_strange_timeline(loop))
 		return;
-	if (pgr_node_number(action->name) < 0 && !pgr_is_other_cluster(action->name))
+	if (pgr_node_number(action->upstream) < 0 && !pgr_is_other_cluster(action->upstream))
 	{
-		ereport(WARNING, (errmsg("pg_replica cannot follow node \"%s\": it is not in pg_replica.nodes", action->name)));
+		ereport(WARNING,
+				(errmsg("pg_replica cannot follow node \"%s\": it is not in pg_replica.nodes", action->upstream)));
 		return;
 	}
-	memset(&upstream, 0, sizeof(upstream));
-	strlcpy(upstream.node, action->name, sizeof(upstream.node));
+	strlcpy(upstream.node, action->upstream, sizeof(upstream.node));
 	strlcpy(upstream.slot, action->slot, sizeof(upstream.slot));
 	strlcpy(upstream.application_name, action->application_name, sizeof(upstream.application_name));
-	upstream.timeline = action->timeline;
-	upstream.term = action->term;
 	pgr_promotion_withdraw();
-	pgr_other_follow(pgr_is_other_cluster(action->name));
+	pgr_other_follow(pgr_is_other_cluster(action->upstream));
 	pgr_gate_open(&upstream);
 }
 
@@ -139,23 +139,23 @@ stop_mode(bool immediate, int work)
 }
 
 static void
-restart(PgrLoop *loop, const PgrAction *action)
+restart(PgrLoop *loop, const PgrRestartAction *action)
 {
 	char error[PGR_TASK_DETAIL_SIZE] = "";
-	PgrRestartMode mode = stop_mode(action->mode == 2, action->work);
+	PgrRestartMode mode = stop_mode(action->mode == PGR_RESTART_IMMEDIATE, action->work);
 
 	ereport(LOG, (errmsg("pg_replica restarts this server (%s%s): %s", mode == PGR_RESTART_FAST ? "fast" : "immediate",
 						 action->work == PGR_WORK_REWIND  ? ", then rewinds it"
 						 : action->work == PGR_WORK_CLONE ? ", then clones it"
 														  : "",
-						 action->text)));
+						 action->why)));
 	if (action->work != PGR_WORK_NONE)
 	{
 		bool ordered;
 
 		pg_atomic_write_u32(&pgr_worker->storing, 1);
-		ordered = pgr_order_give((PgrWork) action->work, action->name, action->standby, action->content, action->length,
-								 action->text, error, sizeof(error));
+		ordered = pgr_order_give((PgrWork) action->work, action->source, action->standby, action->identity,
+								 action->length, action->why, error, sizeof(error));
 		pg_atomic_write_u32(&pgr_worker->storing, 0);
 		if (!ordered)
 		{
@@ -192,29 +192,28 @@ pgr_actions_restart(PgrLoop *loop)
 }
 
 /*
- * Commits that do not see the new rule yet, or that the fence is closed, are
- * written by now: what is observed next covers them, and the core hears of it
- * in any case.  It waits for that whenever it changes the rule, also to the one
- * that a closed fence has kept.
+ * Commits that have not seen the new quorum rule or the closed fence are written by now, so the next observation
+ * covers them.  The core gets that observation even if nothing has changed: it waits for one after each change of the
+ * rule, also after a change to the rule that a closed fence has kept.
  */
 static void
-set_lease(PgrLoop *loop, const PgrAction *action)
+set_lease(PgrLoop *loop, const PgrSetLeaseAction *action)
 {
-	bool another_rule = loop->quorum != action->ok;
+	bool another_rule = loop->quorum != action->quorum;
 	bool open = pg_atomic_read_u64(&pgr_fence->deadline) != 0;
 
-	pgr_fence_set_lease(action->number, action->term, action->text, action->ok);
-	loop->quorum = action->ok;
-	if (open != (action->number > 0))
+	pgr_fence_set_lease(action->deadline_ms, action->term, action->why, action->quorum);
+	loop->quorum = action->quorum;
+	if (open != (action->deadline_ms > 0))
 		pgr_assistant_wake();
-	if (another_rule || (open && action->number <= 0))
+	if (another_rule || (open && action->deadline_ms <= 0))
 		loop->tell_anyway = true;
 	if (another_rule)
 		loop->observed_ms = 0;
 }
 
 static void
-promote(PgrLoop *loop, const PgrAction *action)
+promote(PgrLoop *loop, const PgrPromoteAction *action)
 {
 	char error[PGR_TASK_DETAIL_SIZE] = "";
 	bool ordered;
@@ -234,7 +233,7 @@ promote(PgrLoop *loop, const PgrAction *action)
 }
 
 static void
-write_identity(PgrLoop *loop, const PgrAction *action)
+write_identity(PgrLoop *loop, const PgrWriteIdentityAction *action)
 {
 	char error[PGR_TASK_DETAIL_SIZE] = "";
 	bool done;
@@ -248,12 +247,13 @@ write_identity(PgrLoop *loop, const PgrAction *action)
 }
 
 static void
-log_line(const PgrAction *action)
+log_line(const PgrLogAction *action)
 {
+	static const int levels[] = {[1] = LOG, [2] = WARNING, [3] = DEBUG1};
 	static int64 window_ms = 0;
 	static int lines = 0;
 	int64 now = pgr_now_ms();
-	int level = action->mode == 2 ? WARNING : action->mode == 3 ? DEBUG1 : LOG;
+	int level = levels[action->level];
 
 	if (now - window_ms > WINDOW_MS)
 	{
@@ -267,62 +267,62 @@ log_line(const PgrAction *action)
 }
 
 static void
-allow_replication(const PgrAction *action)
+allow_replication(const PgrAllowReplicationAction *action)
 {
-	const char *names[PGR_ACTION_NAMES_MAX];
+	const char *names[PGR_NAMES_MAX];
 
-	for (int i = 0; i < action->n_names; i++)
+	for (int i = 0; i < action->count; i++)
 		names[i] = action->names[i];
-	pgr_admit(names, action->n_names);
+	pgr_admit(names, action->count);
 }
 
-/* What only makes sense while there is a Postgres around us. */
+/* These actions need a running PostgreSQL. */
 static void
 run_on_postgres(PgrLoop *loop, const PgrAction *action)
 {
 	switch (action->tag)
 	{
-		case PGR_ACTION_FOLLOW:
-			follow(loop, action);
+		case PGR_ACTION_Follow:
+			follow(loop, &action->Follow);
 			break;
-		case PGR_ACTION_PROMOTE:
-			promote(loop, action);
+		case PGR_ACTION_Promote:
+			promote(loop, &action->Promote);
 			break;
-		case PGR_ACTION_CHECKPOINT:
+		case PGR_ACTION_Checkpoint:
 			pgr_assistant_checkpoint();
 			break;
-		case PGR_ACTION_ENSURE_SLOTS:
-			pgr_assistant_slots(action->wishes, action->n_wishes, action->majority);
+		case PGR_ACTION_EnsureSlots:
+			pgr_assistant_slots(action->EnsureSlots.slots, action->EnsureSlots.count, action->EnsureSlots.majority);
 			break;
-		case PGR_ACTION_COPY_SLOTS:
-			pgr_assistant_copy_slots(action->wishes, action->n_wishes);
+		case PGR_ACTION_CopySlots:
+			pgr_assistant_copy_slots(action->CopySlots.slots, action->CopySlots.count);
 			break;
-		case PGR_ACTION_STORE_LATER:
-			pgr_assistant_store(action->name, action->content, action->length);
+		case PGR_ACTION_StoreLater:
+			pgr_assistant_store(action->StoreLater.file, action->StoreLater.content, action->StoreLater.length);
 			break;
-		case PGR_ACTION_SET_SYNC:
-			pgr_sync_want(action->text, action->ok);
+		case PGR_ACTION_SetSync:
+			pgr_sync_want(action->SetSync.setting, action->SetSync.again);
 			break;
-		case PGR_ACTION_READ_FILES:
+		case PGR_ACTION_ReadFiles:
 			pgr_sync_read_again();
 			break;
-		case PGR_ACTION_WARN_OF_SYNC:
-			pgr_sync_warn(action->text);
+		case PGR_ACTION_WarnOfSync:
+			pgr_sync_warn(action->WarnOfSync.laggard);
 			break;
-		case PGR_ACTION_ALLOW_READS:
-			pgr_reads_allow(action->ok);
+		case PGR_ACTION_AllowReads:
+			pgr_reads_allow(action->AllowReads.allowed);
 			break;
-		case PGR_ACTION_FLUSH_WAL:
+		case PGR_ACTION_FlushWal:
 			pgr_assistant_flush();
 			break;
-		case PGR_ACTION_COMPARE_WAL:
-			pgr_assistant_compare_wal(action->number, action->text);
+		case PGR_ACTION_CompareWal:
+			pgr_assistant_compare_wal(action->CompareWal.question_id, action->CompareWal.summary);
 			break;
-		case PGR_ACTION_WRITE_IDENTITY:
-			write_identity(loop, action);
+		case PGR_ACTION_WriteIdentity:
+			write_identity(loop, &action->WriteIdentity);
 			break;
-		case PGR_ACTION_ALLOW_REPLICATION:
-			allow_replication(action);
+		case PGR_ACTION_AllowReplication:
+			allow_replication(&action->AllowReplication);
 			break;
 		default:
 			break;
@@ -332,12 +332,12 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 static void
 refuse_without_postgres(PgrLoop *loop, const PgrAction *action)
 {
-	int task = action->tag == PGR_ACTION_PROMOTE		  ? PGR_TASK_PROMOTE
-			   : action->tag == PGR_ACTION_CHECKPOINT	  ? PGR_TASK_CHECKPOINT
-			   : action->tag == PGR_ACTION_ENSURE_SLOTS	  ? PGR_TASK_SLOTS
-			   : action->tag == PGR_ACTION_WRITE_IDENTITY ? PGR_TASK_IDENTITY
-			   : action->tag == PGR_ACTION_SET_SYNC		  ? PGR_TASK_SYNC
-														  : PGR_TASK_NONE;
+	int task = action->tag == PGR_ACTION_Promote		 ? PGR_TASK_PROMOTE
+			   : action->tag == PGR_ACTION_Checkpoint	 ? PGR_TASK_CHECKPOINT
+			   : action->tag == PGR_ACTION_EnsureSlots	 ? PGR_TASK_SLOTS
+			   : action->tag == PGR_ACTION_WriteIdentity ? PGR_TASK_IDENTITY
+			   : action->tag == PGR_ACTION_SetSync		 ? PGR_TASK_SYNC
+														 : PGR_TASK_NONE;
 
 	if (task != PGR_TASK_NONE)
 		answer(loop, task, false, "Postgres is down for work on its data directory");
@@ -348,61 +348,64 @@ run(PgrLoop *loop, const PgrAction *action)
 {
 	switch (action->tag)
 	{
-		case PGR_ACTION_STORE_REPLACE:
-		case PGR_ACTION_STORE_APPEND:
+		case PGR_ACTION_StoreReplace:
+		case PGR_ACTION_StoreAppend:
 			store(loop, action);
 			break;
-		case PGR_ACTION_SEND:
+		case PGR_ACTION_Send:
 		{
-			int node = pgr_node_number(action->name);
+			int node = pgr_node_number(action->Send.node);
 
 			if (node >= 0)
-				(void) pgr_connections_send(node, action->content, action->length);
+				(void) pgr_connections_send(node, action->Send.payload, action->Send.length);
 			break;
 		}
-		case PGR_ACTION_SET_LEASE:
-			set_lease(loop, action);
+		case PGR_ACTION_SetLease:
+			set_lease(loop, &action->SetLease);
 			break;
-		case PGR_ACTION_SEAL:
+		case PGR_ACTION_Seal:
 			pgr_gate_close();
 			loop->sealing = true;
-			loop->seal_term = action->term;
+			loop->seal_term = action->Seal.term;
 			loop->seal_until_ms = pgr_now_ms() + SEAL_WITHIN_MS;
 			break;
-		case PGR_ACTION_PUBLISH:
-			pgr_published_write(&pgr_published[action->mode - 1], action->content, action->length);
+		case PGR_ACTION_Publish:
+			pgr_published_write(&pgr_published[action->Publish.page - 1], action->Publish.tables,
+								action->Publish.length);
 			break;
-		case PGR_ACTION_REPLY:
-			pgr_mailbox_answer(action->number, action->ok, action->text, (int32) strlen(action->text));
+		case PGR_ACTION_Reply:
+			pgr_mailbox_answer(action->Reply.request_id, action->Reply.ok, action->Reply.text,
+							   (int32) strlen(action->Reply.text));
 			break;
-		case PGR_ACTION_READ_SETTINGS:
+		case PGR_ACTION_ReadSettings:
 			pg_atomic_write_u32(&pgr_restart->reads_files, 1);
 			break;
-		case PGR_ACTION_RESTART:
+		case PGR_ACTION_Restart:
 			/* In the pre-start child: other work than the one under way. */
-			restart(loop, action);
+			restart(loop, &action->Restart);
 			break;
-		case PGR_ACTION_START_AFTER:
-			pgr_order_answer((PgrWork) action->work, action->name, (XLogRecPtr) action->number, action->content,
-							 action->length, action->text);
+		case PGR_ACTION_StartAfter:
+			pgr_order_answer((PgrWork) action->StartAfter.work, action->StartAfter.source,
+							 (XLogRecPtr) action->StartAfter.fork_lsn, action->StartAfter.identity,
+							 action->StartAfter.length, action->StartAfter.why);
 			break;
-		case PGR_ACTION_LIST_NODES:
-			pgr_nodes_set(action->nodes, action->n_nodes);
+		case PGR_ACTION_ListNodes:
+			pgr_nodes_set(action->ListNodes.nodes, action->ListNodes.count);
 			pgr_newcomers_meet();
 			loop->addresses_ms = 0;
 			break;
-		case PGR_ACTION_LOG:
-			log_line(action);
+		case PGR_ACTION_Log:
+			log_line(&action->Log);
 			break;
-		case PGR_ACTION_WAKE_AT:
-			loop->wake_at_ms = action->number;
-			loop->rests_until_ms = action->rests_until_ms;
-			loop->leader = pgr_node_number(action->name);
-			if (!action->ok)
+		case PGR_ACTION_WakeAt:
+			loop->wake_at_ms = action->WakeAt.at_ms;
+			loop->rests_until_ms = action->WakeAt.rests_until_ms;
+			loop->leader = pgr_node_number(action->WakeAt.leader);
+			if (!action->WakeAt.routine)
 				loop->eventful_ms = pgr_now_ms();
 			break;
-		case PGR_ACTION_LOOK_OFTEN:
-			loop->often_until_ms = action->number;
+		case PGR_ACTION_LookOften:
+			loop->often_until_ms = action->LookOften.until_ms;
 			break;
 		default:
 			if (loop->child)

@@ -20,7 +20,7 @@
 
 /* What SetLease, Restart, Reply and Log say in words is cut to this. */
 #define PGR_ACTION_TEXT_SIZE 2048
-#define PGR_ACTION_NAMES_MAX 32
+#define PGR_NAMES_MAX 32
 
 /* TaskDone numbers the assistant does not know. */
 #define PGR_TASK_PROMOTE 3
@@ -266,76 +266,78 @@ pgr_event_other_seen(PgrWriter *to, const PgrOtherCluster *seen)
 extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
 
 /*
- * The actions: number, name, and the members of PgrAction that take their
- * fields, in the order of the bytes.  border_actions.c says how each kind of
- * field is read.
+ * The kinds of fields of an action.  Each says how the field is declared, and how border_actions.c reads it into "to".
+ * A text for people is cut to the space for it; a setting that was cut would be another one.  The data of BYTES and
+ * TABLES stays in the list of actions.
  */
-#define PGR_ACTIONS(ACTION)                                                                                     \
-	ACTION(1, STORE_REPLACE, STR(name) CONTENT)                                                                 \
-	ACTION(2, STORE_APPEND, STR(name) I64(number) CONTENT)                                                      \
-	ACTION(3, SEND, STR(name) CONTENT)                                                                          \
-	ACTION(4, SET_LEASE, I64(number) I64(term) TEXT(text) BOOL(ok))                                             \
-	ACTION(5, SEAL, I64(term))                                                                                  \
-	ACTION(6, FOLLOW, STR(name) U32(timeline) I64(term) STR(application_name) STR(slot))                        \
-	ACTION(7, STORE_LATER, STR(name) CONTENT)                                                                   \
-	ACTION(8, PROMOTE, U32(timeline))                                                                           \
-	ACTION(9, RESTART, U8(mode, 1, 2) U8(work, 0, PGR_WORK_CLONE) STR(name) STR(standby) CONTENT TEXT(text))    \
-	ACTION(10, CHECKPOINT, )                                                                                    \
-	ACTION(11, ENSURE_SLOTS, WISHES U32(majority))                                                              \
-	ACTION(12, PUBLISH, U8(mode, 1, PGR_PUBLISHED_PAGES) TABLES)                                                \
-	ACTION(13, REPLY, I64(number) BOOL(ok) TEXT(text))                                                          \
-	ACTION(14, LOG, U8(mode, 1, 3) TEXT(text))                                                                  \
-	ACTION(15, WAKE_AT, I64(number) I64(rests_until_ms) STR(name) BOOL(ok))                                     \
-	ACTION(16, ALLOW_REPLICATION, NAMES)                                                                        \
-	ACTION(17, WRITE_IDENTITY, CONTENT)                                                                         \
-	ACTION(18, SET_SYNC, SYNC_SETTING(text) BOOL(ok))                                                           \
-	ACTION(19, ALLOW_READS, BOOL(ok))                                                                           \
-	ACTION(20, FLUSH_WAL, )                                                                                     \
-	ACTION(21, COMPARE_WAL, I64(number) TEXT(text))                                                             \
-	ACTION(22, START_AFTER, U8(work, 0, PGR_WORK_CLONE) STR(name) U32(timeline) I64(number) CONTENT TEXT(text)) \
-	ACTION(23, LIST_NODES, NODES)                                                                               \
-	ACTION(24, READ_SETTINGS, )                                                                                 \
-	ACTION(25, COPY_SLOTS, WISHES)                                                                              \
-	ACTION(26, READ_FILES, )                                                                                    \
-	ACTION(27, WARN_OF_SYNC, TEXT(text))                                                                        \
-	ACTION(28, LOOK_OFTEN, I64(number))
+#define U8(name, least, most) FIELD(uint8 name, to->name = take_within(from, least, most))
+#define U32(name) FIELD(uint32 name, to->name = pgr_take_u32(from))
+#define I64(name) FIELD(int64 name, to->name = pgr_take_i64(from))
+#define BOOL(name) FIELD(bool name, to->name = pgr_take_bool(from))
+#define STR(name) FIELD(char name[PGR_NAME_SIZE], pgr_take_str(from, to->name, sizeof(to->name)))
+#define SETTING(name) FIELD(char name[PGR_SYNC_TEXT_SIZE], pgr_take_str(from, to->name, sizeof(to->name)))
+#define TEXT(name) FIELD(char name[PGR_ACTION_TEXT_SIZE], pgr_take_text(from, to->name, sizeof(to->name)))
+#define BYTES(name) FIELD(const uint8 *name; int32 length, to->name = pgr_take_bytes(from, &to->length))
+#define TABLES(name) FIELD(const uint8 *name; int32 length, to->name = take_tables(from, &to->length))
+#define SLOTS(name) FIELD(PgrSlotWish name[PGR_SLOT_WISHES]; int count, to->count = take_slots(from, to->name))
+#define NODES(name) FIELD(PgrNode name[PGR_MAX_NODES]; int count, to->count = take_nodes(from, to->name))
+#define NAMES(name) FIELD(char name[PGR_NAMES_MAX][PGR_NAME_SIZE]; int count, to->count = take_names(from, to->name))
+#define WORK U8(work, 0, PGR_WORK_CLONE)
 
-typedef enum PgrActionTag
-{
+/* The actions: number, name, and fields in the order of their bytes. */
+#define PGR_ACTIONS(ACTION)                                                                        \
+	ACTION(1, StoreReplace, STR(file) BYTES(content))                                              \
+	ACTION(2, StoreAppend, STR(file) I64(offset) BYTES(content))                                   \
+	ACTION(3, Send, STR(node) BYTES(payload))                                                      \
+	ACTION(4, SetLease, I64(deadline_ms) I64(term) TEXT(why) BOOL(quorum))                         \
+	ACTION(5, Seal, I64(term))                                                                     \
+	ACTION(6, Follow, STR(upstream) U32(timeline) I64(term) STR(application_name) STR(slot))       \
+	ACTION(7, StoreLater, STR(file) BYTES(content))                                                \
+	ACTION(8, Promote, U32(timeline))                                                              \
+	ACTION(9, Restart, U8(mode, 1, 2) WORK STR(source) STR(standby) BYTES(identity) TEXT(why))     \
+	ACTION(10, Checkpoint, )                                                                       \
+	ACTION(11, EnsureSlots, SLOTS(slots) U32(majority))                                            \
+	ACTION(12, Publish, U8(page, 1, PGR_PUBLISHED_PAGES) TABLES(tables))                           \
+	ACTION(13, Reply, I64(request_id) BOOL(ok) TEXT(text))                                         \
+	ACTION(14, Log, U8(level, 1, 3) TEXT(text))                                                    \
+	ACTION(15, WakeAt, I64(at_ms) I64(rests_until_ms) STR(leader) BOOL(routine))                   \
+	ACTION(16, AllowReplication, NAMES(names))                                                     \
+	ACTION(17, WriteIdentity, BYTES(content))                                                      \
+	ACTION(18, SetSync, SETTING(setting) BOOL(again))                                              \
+	ACTION(19, AllowReads, BOOL(allowed))                                                          \
+	ACTION(20, FlushWal, )                                                                         \
+	ACTION(21, CompareWal, I64(question_id) TEXT(summary))                                         \
+	ACTION(22, StartAfter, WORK STR(source) U32(timeline) I64(fork_lsn) BYTES(identity) TEXT(why)) \
+	ACTION(23, ListNodes, NODES(nodes))                                                            \
+	ACTION(24, ReadSettings, )                                                                     \
+	ACTION(25, CopySlots, SLOTS(slots))                                                            \
+	ACTION(26, ReadFiles, )                                                                        \
+	ACTION(27, WarnOfSync, TEXT(laggard))                                                          \
+	ACTION(28, LookOften, I64(until_ms))
+
+/* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,
-	PGR_ACTIONS(TAG)
-#undef TAG
-} PgrActionTag;
+#define FIELD(declaration, reading) declaration;
+#define TYPE(number, name, fields) \
+	typedef struct                 \
+	{                              \
+		fields                     \
+	} Pgr##name##Action;
+#define MEMBER(number, name, fields) Pgr##name##Action name;
+PGR_ACTIONS(TYPE)
 
-/*
- * One action.  Which fields mean something depends on the tag; "content"
- * points into the bytes of the list.
- */
 typedef struct PgrAction
 {
-	PgrActionTag tag;
-	char name[PGR_NAME_SIZE]; /* of a file, or of a node */
-	const uint8 *content;	  /* file, payload, identity, or encoded tables */
-	int32 length;
-	int64 number; /* offset, deadline, request, moment, or LSN */
-	int64 rests_until_ms;
-	int64 term;
-	uint32 timeline;
-	bool ok;
-	uint8 mode; /* of a restart; level of a log line; page of tables */
-	uint8 work;
-	char standby[PGR_NAME_SIZE]; /* that gives a clone its copy, or empty */
-	char application_name[PGR_NAME_SIZE];
-	char slot[PGR_NAME_SIZE];
-	char text[PGR_ACTION_TEXT_SIZE];
-	int n_names;
-	char names[PGR_ACTION_NAMES_MAX][PGR_NAME_SIZE];
-	int n_nodes;
-	PgrNode nodes[PGR_MAX_NODES];
-	int n_wishes;
-	PgrSlotWish wishes[PGR_SLOT_WISHES];
-	uint32 majority;
+	enum
+	{
+		PGR_ACTIONS(TAG)
+	} tag;
+	union
+	{
+		PGR_ACTIONS(MEMBER)
+	};
 } PgrAction;
+#undef FIELD
 
 /* The reader's next action; false: it is malformed ("bad" is set). */
 extern bool pgr_action_read(PgrReader *from, PgrAction *action);

@@ -6,8 +6,8 @@
 
 #include "node/border.h"
 
-static void
-take_wishes(PgrReader *from, PgrAction *action)
+static int
+take_slots(PgrReader *from, PgrSlotWish *slots)
 {
 	int32 count = pgr_take_count(from, 13);
 
@@ -15,45 +15,45 @@ take_wishes(PgrReader *from, PgrAction *action)
 		from->bad = true;
 	for (int i = 0; i < count && !from->bad; i++)
 	{
-		pgr_take_str(from, action->wishes[i].name, PGR_NAME_SIZE);
-		action->wishes[i].restart_lsn = (XLogRecPtr) pgr_take_i64(from);
-		action->wishes[i].keeps_old = false;
-		action->wishes[i].votes = pgr_take_bool(from);
+		pgr_take_str(from, slots[i].name, PGR_NAME_SIZE);
+		slots[i].restart_lsn = (XLogRecPtr) pgr_take_i64(from);
+		slots[i].keeps_old = false;
+		slots[i].votes = pgr_take_bool(from);
 	}
-	action->n_wishes = count;
+	return count;
 }
 
-/* An address comes from another node; the file of them takes no other bytes than addresses are made of. */
-static void
-take_nodes(PgrReader *from, PgrAction *action)
+/* Addresses come from other nodes and are written to a file, so one with odd characters is left out. */
+static int
+take_nodes(PgrReader *from, PgrNode *nodes)
 {
 	int32 count = pgr_take_count(from, 16);
+	int n = 0;
 
-	action->n_nodes = 0;
 	for (int i = 0; i < count && !from->bad; i++)
 	{
-		PgrNode node;
+		PgrNode node = {0};
 
-		memset(&node, 0, sizeof(node));
 		pgr_take_str(from, node.name, sizeof(node.name));
 		pgr_take_text(from, node.host, sizeof(node.host));
 		node.port = pgr_take_u32(from);
 		node.raft_port = pgr_take_u32(from);
-		if (pgr_is_node_name(node.name) && pgr_nodes_is_host(node.host) && action->n_nodes < PGR_MAX_NODES)
-			action->nodes[action->n_nodes++] = node;
+		if (pgr_is_node_name(node.name) && pgr_nodes_is_host(node.host) && n < PGR_MAX_NODES)
+			nodes[n++] = node;
 	}
+	return n;
 }
 
-static void
-take_names(PgrReader *from, PgrAction *action)
+static int
+take_names(PgrReader *from, char names[][PGR_NAME_SIZE])
 {
 	int32 count = pgr_take_count(from, 4);
 
-	if (count > PGR_ACTION_NAMES_MAX)
+	if (count > PGR_NAMES_MAX)
 		from->bad = true;
 	for (int i = 0; i < count && !from->bad; i++)
-		pgr_take_str(from, action->names[i], PGR_NAME_SIZE);
-	action->n_names = count;
+		pgr_take_str(from, names[i], PGR_NAME_SIZE);
+	return count;
 }
 
 static void
@@ -67,8 +67,8 @@ skip_strings(PgrReader *from)
 }
 
 /* The tables stay as they are: the sessions that show them take them apart. */
-static void
-take_tables(PgrReader *from, PgrAction *action)
+static const uint8 *
+take_tables(PgrReader *from, int32 *total)
 {
 	int32 start = from->at;
 	int32 tables = pgr_take_count(from, 12);
@@ -84,8 +84,8 @@ take_tables(PgrReader *from, PgrAction *action)
 		for (int k = 0; k < rows && !from->bad; k++)
 			skip_strings(from);
 	}
-	action->content = from->data + start;
-	action->length = from->at - start;
+	*total = from->at - start;
+	return from->data + start;
 }
 
 static uint8
@@ -98,32 +98,20 @@ take_within(PgrReader *from, uint8 least, uint8 most)
 	return value;
 }
 
-/*
- * The kinds of fields in PGR_ACTIONS.  A text for people is cut to the space for it; a setting that was cut would be
- * another one.
- */
-#define U8(member, least, most) action->member = take_within(from, least, most);
-#define U32(member) action->member = pgr_take_u32(from);
-#define I64(member) action->member = pgr_take_i64(from);
-#define BOOL(member) action->member = pgr_take_bool(from);
-#define STR(member) pgr_take_str(from, action->member, sizeof(action->member));
-#define SYNC_SETTING(member) pgr_take_str(from, action->member, PGR_SYNC_TEXT_SIZE);
-#define TEXT(member) pgr_take_text(from, action->member, sizeof(action->member));
-#define CONTENT action->content = pgr_take_bytes(from, &action->length);
-#define WISHES take_wishes(from, action);
-#define NODES take_nodes(from, action);
-#define NAMES take_names(from, action);
-#define TABLES take_tables(from, action);
+#define FIELD(declaration, reading) reading;
+#define READ(number, name, fields)                                   \
+	case PGR_ACTION_##name:                                          \
+	{                                                                \
+		Pgr##name##Action *to pg_attribute_unused() = &action->name; \
+		fields break;                                                \
+	}
 
 bool
 pgr_action_read(PgrReader *from, PgrAction *action)
 {
-	action->tag = (PgrActionTag) pgr_take_u8(from);
+	action->tag = pgr_take_u8(from);
 	switch (action->tag)
 	{
-#define READ(number, name, fields) \
-	case PGR_ACTION_##name:        \
-		fields break;
 		PGR_ACTIONS(READ)
 		default:
 			from->bad = true;

@@ -11,7 +11,6 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -84,9 +83,7 @@ class BorderTest {
             names.put(Integer.valueOf(row.group(1)), row.group(2));
             host.put(Integer.valueOf(row.group(1)), bytesOf(row.group(3), definitions));
         }
-        var wanted = names(page);
-        wanted.replaceAll((_, name) -> name.replaceAll("(?<=.)(?=[A-Z])", "_").toUpperCase(Locale.ROOT));
-        same("PGR_ACTIONS in border.h, action", wanted, names);
+        same("PGR_ACTIONS in border.h, action", names(page), names);
         same("what the host reads for action", bytesOf(page, ""), host);
         var carriedOut = source("actions.c");
         for (var name : names.values()) {
