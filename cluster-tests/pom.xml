@@ -41,10 +41,10 @@
         <configuration>
           <skipTests>${cluster.skip}</skipTests>
           <!-- A test waits most of the time: for elections, disks, clients. -->
-          <forkCount>2</forkCount>
+          <forkCount>4</forkCount>
           <!-- Most code runs too seldom for the better compiler to pay off. -->
           <argLine>-XX:+UseSerialGC -XX:TieredStopAtLevel=1</argLine>
-          <!-- The classes of the end are short, so that both have something to do until then. -->
+          <!-- The classes of the end are short, so that all have something to do until then. -->
           <runOrder>alphabetical</runOrder>
         </configuration>
       </plugin>

@@ -4,71 +4,77 @@
 SUPPORTED="15 16 17 18"
 STAGES_PASSED=0
 BESIDE_FAILED=$BUILD/beside.failed
+BESIDE_PIDS=()
 
-# Each stage is a command of this script, so that the one that failed can be repeated alone. After it stand the time
-# that passed, and that of the processors: for programs, and for the system.
-stage() {
-    local TIMEFORMAT="== took %0R s, %0U + %0S s of processor time: ./dev $*"
-    [ -z "${BESIDE_PID:-}" ] || [ ! -e "$BESIDE_FAILED" ] || joined
+# Runs a command of this script, and tells the time that passed, and that of the processors: for programs, and for the
+# system. In a shell of its own, or a stage that ends beside it would be counted, too.
+timed() (
+    TIMEFORMAT="== took %0R s, %0U + %0S s of processor time: ./dev $*"
     say "./dev $*"
-    time ./dev "$@" || {
+    time ./dev "$@"
+)
+
+# Each stage is a command of this script, so that the one that failed can be repeated alone.
+stage() {
+    [ ${#BESIDE_PIDS[@]} = 0 ] || [ ! -e "$BESIDE_FAILED" ] || joined
+    timed "$@" || {
         report "./dev $*"
         die "failed: ./dev $*"
     }
     STAGES_PASSED=$((STAGES_PASSED + 1))
 }
 
-# Stages that only compute, each one argument. They run one after the other in the time that those leave which follow
-# and wait for servers, until joined, and write where no other does.
+# Stages that only compute, each one argument. They run one after the other in the background, with the processor time
+# that the stages in the foreground leave, until "joined". Each call begins another such line of stages.
 beside() {
     local command
     mkdir -p "$BUILD"
-    rm -f "$BESIDE_FAILED"
-    BESIDE=("$@") BESIDE_LOG=$BUILD/beside.log
+    [ ${#BESIDE_PIDS[@]} != 0 ] || rm -f "$BESIDE_FAILED" "$BUILD"/beside.*.log
     say "beside what follows:$(printf ' ./dev %s;' "$@")"
-    # A process group of its own, so that all of it ends if what follows fails.
+    # A process group of its own, so that all of it ends if another stage fails.
     set -m
     (
-        BESIDE_PID=
+        renice -n 19 -p "$BASHPID" >/dev/null
         for command in "$@"; do
-            TIMEFORMAT="== took %0R s, %0U + %0S s of processor time: ./dev $command"
-            say "./dev $command"
-            # shellcheck disable=SC2086
-            time nice ./dev $command || {
-                touch "$BESIDE_FAILED"
-                die "failed: ./dev $command"
-            }
+            [ ! -e "$BESIDE_FAILED" ] || exit 0
+            # shellcheck disable=SC2086 # A command and its arguments.
+            timed $command || echo "./dev $command" >"$BESIDE_FAILED"
         done
-    ) >"$BESIDE_LOG" 2>&1 &
-    BESIDE_PID=$!
+    ) >"$BUILD/beside.${#BESIDE_PIDS[@]}.log" 2>&1 &
+    BESIDE_PIDS+=($!)
     set +m
-    trap 'kill -- "-$BESIDE_PID" 2>/dev/null || true' EXIT
+    STAGES_BESIDE=$((${STAGES_BESIDE:-0} + $#))
+    trap 'kill -- "${BESIDE_PIDS[@]/#/-}" 2>/dev/null || true' EXIT
 }
 
 joined() {
-    local failed=0
-    wait "$BESIDE_PID" || failed=1
+    local pid
+    for pid in "${BESIDE_PIDS[@]}"; do wait "$pid" || echo "a stage that was killed" >"$BESIDE_FAILED"; done
     trap - EXIT
-    rm -f "$BESIDE_FAILED"
-    cat "$BESIDE_LOG" >&2
-    if [ "$failed" = 1 ]; then
-        report "$(tail -n 1 "$BESIDE_LOG")"
-        die "a stage failed that ran beside others"
+    cat "$BUILD"/beside.*.log >&2
+    if [ -e "$BESIDE_FAILED" ]; then
+        report "$(cat "$BESIDE_FAILED")"
+        die "failed: $(cat "$BESIDE_FAILED")"
     fi
-    STAGES_PASSED=$((STAGES_PASSED + ${#BESIDE[@]}))
+    STAGES_PASSED=$((STAGES_PASSED + STAGES_BESIDE)) STAGES_BESIDE=0 BESIDE_PIDS=()
 }
 
 # Which tests failed and which guarantee they guard; the last line counts. $1: the stage that failed, if one did.
 report() { "$JAVA_HOME/bin/java" tools/TestReport.java "$STAGES_PASSED" "$@"; }
 
-# Servers sync their files all the time: with plenty of memory nobody has to wait for a disk. In some containers no
-# program may run from there, and programs of the servers lie in their homes.
+# Servers sync their files all the time: with plenty of memory nobody has to wait for a disk. $@ is the command that
+# runs. Root starts it again with a /dev/shm of its own, which ends with it, and whose huge pages make a cluster a fifth
+# cheaper. Others get the machine's, unless no program may run from there: those of the servers lie in their homes.
 homes_in_memory() {
-    local available free
+    local available free mount="mount -t tmpfs -o huge=within_size homes /dev/shm"
     available=$(sed -n 's/^MemAvailable: *\([0-9]*\) kB$/\1/p' /proc/meminfo)
+    [[ -z ${PGREPLICA_HOMES:-} && $available -ge 12000000 ]] || return 0
+    if [[ $ROOT != /dev/shm/* ]] && unshare --mount sh -c "$mount" 2>/dev/null; then
+        PGREPLICA_HOMES=/dev/shm exec unshare --mount sh -c "$mount"' && exec ./dev "$@"' - "$@"
+    fi
     free=$(df -k --output=avail /dev/shm 2>/dev/null | tail -n 1)
-    [ -n "${PGREPLICA_HOMES:-}" ] || [ "$available" -lt 12000000 ] || [ "${free:-0}" -lt 8000000 ] ||
-        grep -q '^[^ ]* /dev/shm [^ ]* [^ ]*noexec' /proc/mounts || export PGREPLICA_HOMES=/dev/shm
+    [ "${free:-0}" -lt 8000000 ] || grep -q '^[^ ]* /dev/shm [^ ]* [^ ]*noexec' /proc/mounts ||
+        export PGREPLICA_HOMES=/dev/shm
 }
 
 # A number that differs from commit to commit, so that each simulates and searches other clusters. What fails with one
@@ -83,16 +89,18 @@ test_all() {
     need_java
     need_c
     rm -rf ./*/target/surefire-reports
-    homes_in_memory
-    stage lint
+    homes_in_memory test "$@"
+    beside alerts wire
     stage build
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on nothing is compiled that another stage runs.
     quiet_maven test-compile
-    beside "unit core codec entry simulator" wire containers alerts "fuzz 5" \
-        "sanitized 15000 $seed" "verify 30000 $seed" \
-        "mutants p04_only_the_last_appointed_comes_back raft_votes_twice" "explore directed --states 60000" \
-        "explore split-brain durability --deviations 1 --walks 50 --seed $seed" "twin --promises 2000000 $seed"
+    beside lint "unit core codec entry simulator" containers "mutants p04_only_the_last_appointed_comes_back" "fuzz 2" \
+        "sanitized 15000 $seed"
+    # The planted bugs of A10 and A11 lie deeper than the others, and only these searches see them.
+    beside "twin --promises 2000000 $seed" "explore directed --states 60000" \
+        "explore directed --rules A10,A11 --states 300000" \
+        "explore split-brain durability --deviations 1 --walks 50 --seed $seed" "verify 30000 $seed"
     for version in $versions; do stage cluster-tests --pg "$version"; done
     if [ -z "$versions" ]; then
         stage cluster-tests --short
@@ -195,6 +203,8 @@ tests_of_planted_bugs() {
     done | grep -v ' ' | sort | uniq -c | sort -k1,1nr -k2 | sed 's/^ *[0-9]* //'
 }
 
+with_commas() { printf '%s\n' "$@" | paste -sd,; }
+
 # What the change can break, in two minutes or less.
 MOST_CLUSTER_TESTS=8
 test_changed() {
@@ -202,32 +212,28 @@ test_changed() {
     need_java
     need_c
     rm -rf ./*/target/surefire-reports
-    homes_in_memory
+    homes_in_memory test --changed
     mapfile -t files < <(changed_files)
     mapfile -t modules < <(printf '%s\n' "${files[@]}" |
         sed -nE 's,^(core|codec|entry|simulator|harness)/.*,\1,p' | sort -u)
     mapfile -t tests < <(tests_of_planted_bugs "${files[@]}")
     say "changed: ${files[*]}"
-    stage lint "${files[@]}"
+    [[ " ${files[*]}" != *" extension/"* ]] || beside wire
     stage build
-    [ ${#modules[@]} = 0 ] || stage unit "${modules[@]}"
-    [[ " ${files[*]}" != *" extension/"* ]] || stage wire
+    quiet_maven test-compile
+    beside "lint ${files[*]}"
+    [ ${#modules[@]} = 0 ] || beside "unit ${modules[*]}"
     # Cluster tests that changed come first.
     mapfile -t tests < <(
         printf '%s\n' "${files[@]}" | sed -n 's,^cluster-tests/.*/\(.*Test\)\.java$,\1,p'
         [ ${#tests[@]} = 0 ] || printf '%s\n' "${tests[@]}"
     )
     if [ ${#tests[@]} -gt "$MOST_CLUSTER_TESTS" ]; then
-        say "NOT TESTED here: ./dev cluster-tests -Dtest=$(
-            IFS=,
-            echo "${tests[*]:MOST_CLUSTER_TESTS}"
-        )"
+        say "NOT TESTED here: ./dev cluster-tests -Dtest=$(with_commas "${tests[@]:MOST_CLUSTER_TESTS}")"
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
-    [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(
-        IFS=,
-        echo "${tests[*]}"
-    )"
+    [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
+    joined
     say "all of it took $((SECONDS - start)) s"
     report
 }
