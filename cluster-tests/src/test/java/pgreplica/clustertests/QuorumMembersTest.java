@@ -76,7 +76,7 @@ class QuorumMembersTest {
     @Test
     @Guards({P3, P11})
     @Tag("long")
-    void whoIsAdmittedAnewIsNoReasonToWaitForNobody() {
+    void commitsStillWaitWhileANodeIsReadmitted() {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
             var forgetful = cluster.others(n1).getFirst();

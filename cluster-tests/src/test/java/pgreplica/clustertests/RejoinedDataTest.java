@@ -47,7 +47,6 @@ class RejoinedDataTest {
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
             var former = cluster.awaitPrimary();
-            var cloned = cluster.others(former).getFirst();
             setWhatIsMeantForOthers(former);
             cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
             write(former, EXTENSION + "/1", "old");
@@ -70,9 +69,7 @@ class RejoinedDataTest {
             assertThat(former.files().state().resolve("rewound")).as("commits that it alone had").isNotEmptyDirectory();
             assertHoldsWhatTheSourceHolds(former);
 
-            var standby = cloned == source
-                    ? cluster.others(source).stream().filter(node -> node != former).findFirst().orElseThrow()
-                    : cloned;
+            var standby = cluster.others(source).stream().filter(node -> node != former).findFirst().orElseThrow();
             files = Checks.dataFileIdentity(standby);
             long mark = standby.logMark();
             var database = "base/" + source.sql("select oid from pg_database where datname = 'template0'").single();

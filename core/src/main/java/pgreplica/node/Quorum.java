@@ -101,8 +101,7 @@ final class Quorum {
         // Every member that answers is one that stays: while too few do, data that is gone keeps its place.
         for (var member : sync.members()) {
             boolean spare = answering >= sync.standbys() && sync.members().size() - 1 > sync.standbys();
-            boolean gone = isReplaced(turn, member) || turn.cluster.removed().contains(member.node())
-                    || turn.peer(member.node()).isWitness();
+            boolean gone = isReplaced(turn, member) || isLeftOut(turn, member.node());
             if (spare && gone) return Optional.of(sync.without(member));
         }
         for (var member : ready) {
@@ -154,7 +153,7 @@ final class Quorum {
         for (var voter : turn.raft.configuration().voters()) {
             var node = voter.node();
             var status = turn.peer(node).status();
-            if (node.equals(turn.self()) || status.isEmpty() || turn.cluster.removed().contains(node)) continue;
+            if (node.equals(turn.self()) || status.isEmpty() || isLeftOut(turn, node)) continue;
             var member = new Member(node, status.get().incarnation());
             var flushed = confirmed(turn, member);
             boolean close = answers(turn, member)
@@ -162,6 +161,11 @@ final class Quorum {
             if (close) ready.add(member);
         }
         return ready;
+    }
+
+    /** Such a node leaves the set, so it must not join it either, even while it streams. */
+    private static boolean isLeftOut(Turn turn, NodeId node) {
+        return turn.cluster.removed().contains(node) || turn.peer(node).isWitness();
     }
 
     /** The node says that its data is another one now: what this member had is gone. */

@@ -43,9 +43,12 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
         return Division.quotient(electionTimeoutMillis * 4L, 5);
     }
 
-    /** How long a new leader waits for the report of a node that is connected but has not reported yet. */
+    /**
+     * How long a leader waits for the report of a node that is connected but has not reported yet. It is longer than a
+     * heartbeat: a node that has missed a message learns only from the next one in which term it has to report.
+     */
     public long reportPatienceMillis() {
-        return Division.quotient(electionTimeoutMillis * 3L, 10);
+        return heartbeatMillis() + Division.quotient(electionTimeoutMillis, 8);
     }
 
     /** How long commits wait for standbys that are gone before a leader lets them wait for fewer. */

@@ -124,6 +124,10 @@ class CrashGraceTest {
     private static SmallCluster away(long millis) {
         var cluster = founded();
         cluster.run(60_000); // Its promotion is long over.
+        return away(cluster, millis);
+    }
+
+    private static SmallCluster away(SmallCluster cluster, long millis) {
         var primary = cluster.members.get(N1);
         cluster.members.values().forEach(member -> member.stalled = true);
         primary.end = new Lsn(primary.end.value() + 0x100);
@@ -160,16 +164,27 @@ class CrashGraceTest {
         isPrimaryAgain(cluster);
     }
 
-    /** It has heard of no term since its crash, and its report counts in the others' term only. */
+    /**
+     * It has heard of no term since its crash, and its report counts in the others' term only. It learns that term from
+     * the next heartbeat that arrives, whenever that is due, and the leader looks at the cluster all the time.
+     */
     @Test
-    void whoIsBackIsWaitedForUntilItHasReported() {
-        var cluster = away(3000);
-        cluster.loses = (from, sent) -> sent.to().equals(N1);
-        cluster.start("n1");
-        cluster.run(100);
-        assertThat(cluster.open()).as("it has just spoken").isEmpty();
-        cluster.loses = (from, sent) -> false;
-        isPrimaryAgain(cluster);
+    void aPrimaryThatIsBackIsWaitedForUntilItHasReported() {
+        for (int phase = 0; phase < 340; phase += 20) {
+            var cluster = away(founded(), 3000 + phase);
+            cluster.loses = (from, sent) -> sent.to().equals(N1);
+            cluster.start("n1");
+            cluster.run(100);
+            assertThat(cluster.open()).as("it has just spoken").isEmpty();
+            cluster.loses = (from, sent) -> false;
+            for (int step = 0; step < 100; step++) {
+                for (var other : List.of("n2", "n3")) cluster.give(other, new Event.TimePassed());
+                cluster.run(5);
+            }
+            isPrimaryAgain(cluster);
+            assertThat(cluster.member("n1").state.cluster().appointments()).as("%d ms later", phase)
+                    .allMatch(appointment -> appointment.node().equals(N1));
+        }
     }
 
     /** It says where it is before it has closed the way in for WAL, and only then does it report. */

@@ -133,11 +133,16 @@ class QuorumChangesTest {
 
     /** P11: nor has one whose node holds no data any more; an election would count on its report for ever. */
     @Test
-    void whoBecomesAWitnessLosesItsPlace() {
+    void aNodeThatBecomesAWitnessLeavesTheSetForGood() {
         cluster.inside("n5", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
         cluster.run(3000);
-        assertThat(committed().members()).as(() -> String.join("\n", cluster.log)).hasSize(4)
-                .doesNotContain(memberOf("n5"));
+        var log = cluster.member("n1").state.raft().lastPosition();
+        for (int step = 0; step < 200; step++) {
+            assertThat(committed().members()).as(() -> String.join("\n", cluster.log)).hasSize(4)
+                    .doesNotContain(memberOf("n5"));
+            cluster.run(5);
+        }
+        assertThat(cluster.member("n1").state.raft().lastPosition()).as("nothing more is proposed").isEqualTo(log);
     }
 
     /** A8: an election counts with every place in the set, so none is given up while too few can stand in for it. */
