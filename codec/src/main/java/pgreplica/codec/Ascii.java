@@ -1,6 +1,6 @@
 package pgreplica.codec;
 
-/** The only characters that travel: the C build and the JVM agree on them, and no log line can be forged with them. */
+/** Only printable ASCII is encoded: the C build and the JVM agree on it, and no log line can be forged with it. */
 final class Ascii {
     private Ascii() {}
 

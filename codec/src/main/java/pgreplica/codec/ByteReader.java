@@ -111,7 +111,9 @@ public final class ByteReader {
         return Crc32.of(source, position, length);
     }
 
-    /** What {@link ByteWriter#seal} ended: everything before the last four bytes, which must be its checksum. */
+    /**
+     * A reader of the bytes that {@link ByteWriter#seal} covered: all but the last four, which must be their checksum.
+     */
     public static ByteReader sealed(byte[] content) {
         var whole = new ByteReader(content);
         var body = whole.part(content.length - 4);

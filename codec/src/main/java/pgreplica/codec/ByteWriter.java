@@ -37,7 +37,7 @@ public final class ByteWriter {
         return Crc32.of(buffer, start, length - start);
     }
 
-    /** The checksum of everything so far; what is behind it is not covered. */
+    /** Appends the checksum of everything written so far. Bytes written later are not covered. */
     public ByteWriter seal() {
         u32(checksumFrom(0));
         return this;
@@ -59,7 +59,7 @@ public final class ByteWriter {
         length += 4;
     }
 
-    /** Overwrites a number written before, once what it counts is known. */
+    /** Overwrites a u32 that was written before, such as a length that was not known then. */
     public void u32At(int position, int value) {
         if (position < 0 || position > length - 4) throw new IllegalArgumentException("nothing was written there");
         put32(position, value);
@@ -77,7 +77,7 @@ public final class ByteWriter {
         length += value.length;
     }
 
-    /** Text as printable ASCII; what is not becomes a question mark, so that every text can be read back. */
+    /** Writes printable ASCII. Any other character becomes a question mark, so that every text can be read back. */
     public void str(String value) {
         int characters = value.length();
         u32(characters);

@@ -82,7 +82,7 @@ final class ClusterCodec {
         out.bool(state.foundingComplete());
         out.list(state.appointments(), ClusterCodec::writeAppointment);
         writeSync(out, state.sync());
-        // A release that knows of no other cluster refuses all but 0 and 1, and so never leads one that follows.
+        // A release without follow_cluster() refuses any value but 0 and 1, so it never leads a cluster that follows.
         out.u8((state.paused() ? 1 : 0) + switch (state.following()) {
             case NO -> 0;
             case YES -> 2;

@@ -1,6 +1,6 @@
 package pgreplica.codec;
 
-/** A file of the state directory cannot be what this node wrote. It must not vote from it; a person decides. */
+/** A file of the state directory cannot be read as this node wrote it. The node must not vote; an operator decides. */
 public final class DamagedState extends RuntimeException {
     private static final long serialVersionUID = 1L;
 

@@ -7,7 +7,7 @@ import pgreplica.node.PeerMessage;
 import pgreplica.node.PeerMessage.Directive;
 import pgreplica.node.PeerMessage.NodeStatus;
 
-/** What travels between two nodes, inside the frames that the host authenticates. */
+/** Encodes the messages between two nodes, which travel inside the frames that the host authenticates. */
 public final class EnvelopeCodec {
     private static final int VERSION = 1;
     private static final int MOST_ARGUMENTS = 100;
@@ -36,7 +36,7 @@ public final class EnvelopeCodec {
             in.finish();
             return envelope;
         } catch (InvariantViolation impossible) {
-            // The records refuse what cannot be, whoever makes them; here that says that the bytes are wrong.
+            // The constructors of the records refuse impossible values. Here that means that the bytes are wrong.
             throw new Malformed(impossible.getMessage());
         }
     }

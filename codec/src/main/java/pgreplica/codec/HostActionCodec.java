@@ -196,7 +196,7 @@ public final class HostActionCodec {
         };
     }
 
-    /** What the host reads: for the simulator and the tests. */
+    /** Decodes actions as the host does, for the simulator and the tests. */
     public static List<HostAction> decode(byte[] bytes) {
         try {
             var in = new ByteReader(bytes);

@@ -12,7 +12,7 @@ import pgreplica.instance.SyncReading;
 import pgreplica.instance.SyncReading.Sender;
 import pgreplica.instance.WalReport;
 
-/** What is known of a node's own Postgres. */
+/** Encodes what a node knows of its own Postgres. */
 final class InstanceCodec {
     private static final int IDENTITY_VERSION = 1;
     private static final int MOST_TIMELINES = 1000;
@@ -120,7 +120,7 @@ final class InstanceCodec {
                 (bits & 32) != 0);
     }
 
-    /** The content of the data directory's identity file; nothing for a directory that says nothing. */
+    /** The content of the data directory's identity file; no bytes for a directory without an identity. */
     static byte[] identityBytes(DataIdentity identity) {
         if (identity.equals(DataIdentity.NONE)) return new byte[0];
         var out = new ByteWriter(64);
@@ -129,7 +129,7 @@ final class InstanceCodec {
         return out.seal().toBytes();
     }
 
-    /** A file that cannot be read says nothing either: the data is then not known to be ours. */
+    /** An empty or unreadable identity file gives no identity: the data is then not known to be ours. */
     static DataIdentity identityOf(byte[] content) {
         if (content.length == 0) return DataIdentity.NONE;
         try {

@@ -25,7 +25,7 @@ final class LogFile {
     private LogFile() {}
 
     /**
-     * What the disk holds.
+     * The content of the log file.
      *
      * @param length  where the next batch goes
      * @param batches how many batches there are
@@ -107,7 +107,7 @@ final class LogFile {
         int version = in.u8();
         var image = in.part(in.number());
         in.checkSeal();
-        // Every format has this head, so that damage is told from a later release.
+        // Every format version has this head, so a damaged file can be told from one that a later release wrote.
         NewerRelease.check(NAME, version, VERSION);
         var base = RaftCodec.readImage(image);
         image.finish();

@@ -14,7 +14,7 @@ import pgreplica.raft.Release;
 import pgreplica.raft.Snapshot;
 import pgreplica.raft.SnapshotImage;
 
-/** What Raft says and keeps, with the commands, reports and images of this cluster in the places Raft leaves open. */
+/** Encodes Raft's messages and log, including the commands, WAL reports and cluster state that they carry. */
 final class RaftCodec {
     static final int MOST_ENTRIES = 20_000;
     private static final int MOST_MEMBERS = 64;

@@ -32,7 +32,7 @@ public final class Session {
         return HostActionCodec.encode(step(HostEventCodec.decode(event)));
     }
 
-    /** The same without bytes, for the simulator. */
+    /** One event that is decoded already, for the simulator. */
     public List<HostAction> step(HostEvent.Timed timed) {
         long now = timed.nowMillis();
         return switch (timed.event()) {
@@ -42,12 +42,12 @@ public final class Session {
         };
     }
 
-    /** What the node knows, once it was started. */
+    /** The node's state; empty before the Start event. */
     public Optional<NodeState> node() {
         return node;
     }
 
-    /** Equal bytes exactly if everything that matters is equal. */
+    /** The canonical encoding of the state: two sessions give equal bytes exactly if their states are equal. */
     public byte[] state() {
         var out = new ByteWriter(4096);
         out.optional(node, StateCodec::writeNode);

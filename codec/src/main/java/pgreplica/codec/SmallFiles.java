@@ -16,7 +16,7 @@ final class SmallFiles {
 
     private SmallFiles() {}
 
-    /** @param self which life of the node this is; drawn once, and lost with the directory */
+    /** @param self this node as a voter; its number is drawn once, and is lost with the state directory */
     record BallotFile(VoterId self, Ballot ballot) {}
 
     static byte[] ballotBytes(VoterId self, Ballot ballot) {

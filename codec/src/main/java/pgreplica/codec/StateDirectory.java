@@ -23,12 +23,12 @@ final class StateDirectory {
         this.log = log;
     }
 
-    /** What the files say, and the directory that goes on from there. */
+    /** The content of the files at a start, and the directory that later writes go through. */
     record Opened(StateDirectory directory, StoredFiles files, boolean isFirstStart, boolean isLogTorn) {}
 
     /**
-     * The ballot is written last at the first start, so without one nothing was ever promised; with one, a missing log
-     * or record was taken away behind our back.
+     * The first start writes the ballot last. So a node without a ballot has never promised anything, and a log or
+     * record that is missing beside a ballot was removed by somebody else.
      */
     static Opened open(NodeId self, List<HostEvent.File> files) {
         var ballot = contentOf(SmallFiles.BALLOT, files);
@@ -55,7 +55,9 @@ final class StateDirectory {
                 false, entries.torn());
     }
 
-    /** The floor that was noted last counts if it speaks of the data that the record speaks of. */
+    /**
+     * Raises the record's floor to the one in the floor file, if that is higher and belongs to the same incarnation.
+     */
     private static InstanceRecord raised(InstanceRecord record, Optional<byte[]> noted) {
         if (noted.isEmpty()) return record;
         var floor = SmallFiles.floorOf(noted.get());

@@ -7,7 +7,7 @@ import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.base.VoterId;
 
-/** The words of pgreplica.base. */
+/** Encodes the small value types of pgreplica.base: names, terms, timelines and positions. */
 final class Words {
     /** Beyond any real log, and far enough from the end of the number range that counting on is safe. */
     private static final long HIGHEST_INDEX = 1L << 60;

@@ -29,7 +29,7 @@ public final class FrozenMap<K, V> extends AbstractMap<K, V> implements SortedMa
         return new FrozenMap<>(entries);
     }
 
-    /** The same, but for one entry. */
+    /** A copy of the map in which the key has this value. */
     public static <K, V> SortedMap<K, V> with(SortedMap<K, V> map, K key, V value) {
         var before = ((FrozenMap<K, V>) of(map)).entries;
         int at = search(before, key);
@@ -47,7 +47,7 @@ public final class FrozenMap<K, V> extends AbstractMap<K, V> implements SortedMa
         return (Map.Entry<K, V>[]) new Map.Entry<?, ?>[size];
     }
 
-    /** Where it is, or -(where it would be) - 1. */
+    /** The index of the key; for a missing key, -(the index where it would be inserted) - 1. */
     private static <K, V> int search(Map.Entry<K, V>[] entries, Object key) {
         for (int i = 0; i < entries.length; i++) {
             int order = compare(entries[i].getKey(), key);

@@ -32,7 +32,7 @@ public final class FrozenSet<E> extends AbstractSet<E> implements SortedSet<E> {
         return new FrozenSet<>(elements);
     }
 
-    /** The same, and one element more. */
+    /** A copy of the set with one more element. */
     public static <E> SortedSet<E> with(SortedSet<E> set, E element) {
         var more = new TreeSet<>(set);
         more.add(element);

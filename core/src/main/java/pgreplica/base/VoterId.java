@@ -1,8 +1,8 @@
 package pgreplica.base;
 
 /**
- * One life of a node as a voter. The number is drawn when the state directory is made, so a node that lost its Raft
- * state comes back as somebody else and cannot break a promise of its former self.
+ * A node's membership in the Raft group. The number is drawn when the state directory is made, so a node that lost its
+ * Raft state comes back as a new voter and cannot break a promise that it gave before.
  */
 public record VoterId(NodeId node, long number) implements Comparable<VoterId> {
     @Override

@@ -5,7 +5,9 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.raft.Command;
 
-/** What a leader may write into the replicated state. One record per decision that must survive it. */
+/**
+ * The commands that a leader may write into the Raft log: one record for each decision that must outlast the leader.
+ */
 public sealed interface ClusterCommand extends Command {
 
     /** Every node of the founding list has become a voter; from now on a majority means a majority of them. */
@@ -18,10 +20,10 @@ public sealed interface ClusterCommand extends Command {
     /** The promotion to {@code timeline} happened, and this is where it left {@code parent}. */
     record RecordFork(Timeline timeline, Timeline parent, Lsn fork) implements ClusterCommand {}
 
-    /** From now on this is where acknowledged commits may be, and how many reports an election needs (A8). */
+    /** From now on acknowledged commits may be on these members, and an election needs their reports (A8). */
     record SetSync(SyncSet sync) implements ClusterCommand {}
 
-    /** Whether an operator wants that nobody takes over from the primary by itself (B16). */
+    /** An operator has paused or resumed automatic failover (B16). */
     record SetPaused(boolean paused) implements ClusterCommand {}
 
     /** Whether an operator has taken the node out of the cluster, although servers may list it still (B14). */
@@ -31,7 +33,7 @@ public sealed interface ClusterCommand extends Command {
     record FollowAnother(long systemIdentifier, Timeline timeline) implements ClusterCommand {}
 
     /**
-     * It follows no more, and shall have a primary of its own. Timelines up to {@code highest} may be the other one's.
+     * The cluster stops following and is to get a primary. The other one may have used timelines up to {@code highest}.
      */
     record StandAlone(Timeline highest) implements ClusterCommand {}
 }

@@ -19,7 +19,7 @@ import pgreplica.raft.Snapshot;
  *
  * @param founding     part of the very first snapshot; empty on a node that nobody has admitted yet
  * @param appointments oldest first; bounded, see {@link #MAX_APPOINTMENTS}
- * @param paused       an operator wants that nobody takes over from the primary by itself
+ * @param paused       an operator has paused automatic failover
  * @param removed      nodes that an operator has taken out of the cluster
  * @param following    whether there is to be no primary here, because another cluster has it
  */
@@ -62,7 +62,9 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
         };
     }
 
-    /** What commits waited for, and a pause, end with the primary; another system has a history of its own. */
+    /**
+     * The sync set and a pause end with the primary. The appointments go, too, if the other cluster is another system.
+     */
     private ClusterState followAnother(long systemIdentifier, Timeline timeline) {
         var founded = founding.get();
         boolean same = founded.systemIdentifier() == systemIdentifier;
@@ -93,7 +95,7 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
     }
 
     /**
-     * How the cluster's text is sorted: as the last primary did that can have written, which none has before its fork
+     * How the cluster's text is sorted: as on the last primary that can have written, which is the last one whose fork
      * is recorded. Empty before the first appointment.
      */
     public String collation() {

@@ -5,7 +5,7 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 
 /**
- * What is fixed once for the life of a cluster.
+ * The facts that are fixed when a cluster is founded.
  *
  * @param primary         the node whose data becomes the cluster's
  * @param timeline        the timeline that node was on

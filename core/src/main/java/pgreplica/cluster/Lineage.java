@@ -1,15 +1,15 @@
 package pgreplica.cluster;
 
 /**
- * The names of clusters that follow each other: a survivor that goes on alone names its cluster after the lost one, so
- * whoever comes back from that one sees at once that it was given up (B15).
+ * The id of a cluster that {@code force_new_cluster()} founds begins with the id of the lost one. So a node that comes
+ * back from the lost cluster sees at once that its cluster was given up (B15).
  */
 public final class Lineage {
     private static final String MARK = "+";
 
     private Lineage() {}
 
-    /** @param chance tells two survivors apart that both went on alone */
+    /** @param chance a random text that tells two survivors apart if both force a new cluster */
     public static String successor(String clusterId, String chance) {
         return clusterId + MARK + chance;
     }

@@ -17,7 +17,7 @@ import pgreplica.base.NodeId;
 public record SyncSet(SortedSet<Member> members, int standbys) {
     public static final SyncSet NONE = new SyncSet(new TreeSet<>(), 0);
 
-    /** One life of a node's data: what replaces it has promised nothing (A9). */
+    /** One incarnation of a node's data. A copy that replaces it has confirmed nothing, and is another member (A9). */
     public record Member(NodeId node, long incarnation) implements Comparable<Member> {
         @Override
         public int compareTo(Member other) {
@@ -78,8 +78,8 @@ public record SyncSet(SortedSet<Member> members, int standbys) {
     }
 
     /**
-     * Whether Postgres may still use this setting, or have used it for WAL not confirmed since, while a new leader may
-     * find {@code entry}: then every commit that this setting lets pass is in what that leader must hear of.
+     * Whether this set may be, or may lately have been, in force in Postgres while a new leader may find {@code entry}
+     * in its log. It may if the reports that {@code entry} demands meet every commit that this set lets pass.
      */
     public boolean mayRunUnder(SyncSet entry) {
         int outside = 0;

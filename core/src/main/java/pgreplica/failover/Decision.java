@@ -12,7 +12,7 @@ public enum Decision {
     RESTART,
     /** Let the better node lead. */
     HAND_OVER_TO_BETTER,
-    /** This primary starves: let a node try that standbys may be able to stream from. */
+    /** Commits on this primary lack standbys: hand over to a node that standbys may be able to stream from. */
     HAND_OVER_TO_RELIEF,
     /** Failover is paused: let the node that was primary lead, and nobody else. */
     HAND_OVER_TO_RETURNED,

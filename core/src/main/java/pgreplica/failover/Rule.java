@@ -13,7 +13,7 @@ import pgreplica.base.NodeId;
  */
 public record Rule(int id, Predicate<View> when, Decision decision, String condition, String why,
         Function<View, String> detail) {
-    /** Those that other classes mean. */
+    /** The numbers of the rules that other classes refer to. */
     public static final int PROMOTION_RUNS = 60;
     public static final int PRIMARY_RECOVERS = 80;
     public static final int REPORTS_MISSING = 90;
@@ -114,7 +114,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
         this(id, when, decision, condition, why, _ -> "");
     }
 
-    /** What the log says of a decision. */
+    /** The text that the server log gets for this rule's decision. */
     public String text(View view) {
         String moment = detail.apply(view);
         return moment.isEmpty() ? why : why + " (" + moment + ")";

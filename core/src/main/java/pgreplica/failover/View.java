@@ -3,7 +3,7 @@ package pgreplica.failover;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 
-/** What a leader sees when it asks whether and whom to promote. Facts only, each worth one question. */
+/** The facts from which a leader decides whether to promote a node, and which one. */
 public interface View {
     /** Nodes of the founding list that are not voters yet, in words; empty if none. */
     String missingFounders();
@@ -15,12 +15,11 @@ public interface View {
     boolean followsAnotherCluster();
 
     /**
-     * Why there is to be no primary here although nobody is followed: the other cluster has taken over; empty if it has
-     * not.
+     * Why this cluster must have no primary although it follows none: the other one has taken over. Otherwise empty.
      */
     String replacedBy();
 
-    /** A node that receives WAL from there although that has ended; empty if none does. */
+    /** A node that still receives WAL from the cluster that is no longer followed; empty if none does. */
     String stillReceiving();
 
     /** The node that leadership is on its way to. */
@@ -29,7 +28,7 @@ public interface View {
     /** A primary appointed for its timeline runs here, and no later timeline was reserved. */
     boolean servesHere();
 
-    /** Who should be primary instead of one whose synchronous standbys have been unable to stream for long (B9). */
+    /** The node to take over from a primary whose synchronous standbys have been unable to stream for long (B9). */
     Optional<NodeId> relief();
 
     /** Why this server has not been able to serve clients for a while although it runs; empty if it can. */
@@ -44,22 +43,24 @@ public interface View {
     /** A promotion that this node was appointed for is under way. */
     boolean promoting();
 
-    /** It has taken longer than anyone should wait. */
+    /** The promotion that this node was appointed for has failed, or takes too long. */
     boolean promotionOverdue();
 
-    /** Connected nodes that have not reported in this term, while patience lasts; in words. */
+    /**
+     * Names a connected node that has not reported in this term, as long as the leader waits for it; otherwise empty.
+     */
     String awaitedReports();
 
     /** The last primary is coming back by itself and its grace is not used up. */
     Optional<NodeId> recoveringPrimary();
 
-    /** An operator wants that nobody takes over from the primary by itself. */
+    /** An operator has paused automatic failover. */
     boolean paused();
 
-    /** Failover is paused, and this node would take over from a primary that may come back: nobody asked it to. */
+    /** Failover is paused, and this node would replace a primary that may come back, without having been asked to. */
     boolean standsIn();
 
-    /** That primary, when it is back and may go on. */
+    /** The last primary, if it is back and may be primary again. */
     Optional<NodeId> returned();
 
     /** How many more valid reports of sync set members that hold no more WAL than this node are needed. */
@@ -77,12 +78,12 @@ public interface View {
     /** Whether a node that may be primary has reported more WAL than this one holds. */
     boolean ahead();
 
-    /** Nodes that hold good data and are not promoted because they sort text otherwise, with the way out. */
+    /** Names the nodes that have good data but are not promoted because of their collations, and the remedy. */
     String heldBack();
 
     /** How much of the last primary's known WAL would be given up. */
     long lossBytes();
 
-    /** Whether {@code pg_replica.max_failover_lag} allows it. */
+    /** Whether {@code pg_replica.max_failover_lag} allows the loss of {@link #lossBytes}. */
     boolean lossAllowed();
 }

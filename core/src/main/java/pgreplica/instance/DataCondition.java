@@ -19,8 +19,8 @@ public enum DataCondition {
     UNCLAIMED,
     /** A rewind or clone is under way. */
     WORKING,
-    /** This node only votes: whatever is in its data directory is nobody's. */
+    /** This node only votes: its data directory does not belong to the cluster. */
     WITNESS,
-    /** An operator took this node out of the cluster: what it holds is its operator's affair. */
+    /** An operator took this node out of the cluster, which leaves its data alone. */
     REMOVED
 }

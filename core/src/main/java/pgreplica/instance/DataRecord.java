@@ -7,7 +7,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 
 /**
- * What this node knows of one life of its data.
+ * The facts that this node keeps about one incarnation of its data.
  *
  * @param explained     timelines it may lawfully be on: those it was told to follow, cloned, or was appointed to
  * @param floorTimeline with {@code floor}: the last position reported; data that ends earlier was exchanged behind our

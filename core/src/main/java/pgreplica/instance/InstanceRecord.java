@@ -6,10 +6,10 @@ import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 
 /**
- * What this node must remember of its own data, kept in the state directory because a rewind or clone replaces
- * everything in the data directory.
+ * The facts that this node must remember about its own data. They are kept in the state directory because a rewind or
+ * clone replaces everything in the data directory.
  *
- * @param former the data that an ordered rewind or clone replaces, until it is seen which of the two is there
+ * @param former the data that a job (a rewind or clone) replaces, until it is seen which of the two is there
  */
 public record InstanceRecord(DataRecord data, Optional<DataRecord> former) {
     public static final InstanceRecord EMPTY = new InstanceRecord(DataRecord.NONE, Optional.empty());
@@ -30,7 +30,7 @@ public record InstanceRecord(DataRecord data, Optional<DataRecord> former) {
         return data.floor();
     }
 
-    /** A rewind or clone was ordered and is not known to have ended. */
+    /** A job was asked for and is not known to have ended. */
     public boolean working() {
         return former.isPresent();
     }
@@ -47,14 +47,14 @@ public record InstanceRecord(DataRecord data, Optional<DataRecord> former) {
         return new InstanceRecord(data.withFloor(timeline, position), former);
     }
 
-    /** The old data is about to be destroyed: nothing that was known of it holds for what replaces it. */
+    /** The old data is about to be destroyed: its record holds nothing that is true of the new incarnation. */
     public InstanceRecord replacedBy(DataIdentity renewed, SortedSet<Timeline> timelines) {
         return new InstanceRecord(new DataRecord(renewed, timelines, Timeline.NONE, Lsn.ZERO), Optional.of(data));
     }
 
     /**
-     * The work has ended, and the data directory says which life of the data it holds. Still the former one: a crash
-     * came before the work was even written down.
+     * The record after a job, given the identity that the data directory has now. If that is still the former one, a
+     * crash came before the job's file was written, and the former record holds.
      */
     public InstanceRecord settled(DataIdentity found) {
         boolean untouched = former.isPresent() && former.get().identity().equals(found)

@@ -57,7 +57,7 @@ public record Observation(
             false, false, "", Timeline.NONE, Lsn.ZERO, false, false, Flags.NONE, DataIdentity.NONE,
             List.of(), List.of(), Lsn.ZERO, "");
 
-    /** The same, after the data directory was given this identity. */
+    /** This observation after the data directory was given a new identity. */
     public Observation with(DataIdentity written) {
         return new Observation(phase, systemIdentifier, timeline, replayed, flushed, endOfWalProven, streaming,
                 upstream,

@@ -5,7 +5,7 @@ import pgreplica.base.Timeline;
 import pgreplica.raft.Attachment;
 
 /**
- * How far a sealed node's WAL reaches: what a vote carries, and what decides who becomes primary.
+ * How far a sealed node's WAL reaches. A vote carries this report, and the reports decide which node becomes primary.
  *
  * @param voidReason why the position must not be trusted (safety rule A9); empty if it may be
  * @param timeline   the timeline on which the WAL really ends

@@ -13,18 +13,18 @@ import pgreplica.raft.Entry;
 
 /** Everything the core may ask for. The host carries out a list strictly in its order. */
 public sealed interface Action {
-    /** Crosses the border as it is; the others become files and messages first. */
+    /** An action that crosses the border as it is; the others become files and messages first. */
     sealed interface Plain extends Action {}
 
     /**
-     * Only clients and operators notice it: neither a later event nor another node depends on it. So the models of a
-     * server, in the simulator and in tests, need not know of it.
+     * An action that only clients and operators notice: neither a later event nor another node depends on it. So the
+     * models of a server, in the simulator and in tests, need not know of it.
      */
     sealed interface ForUsers extends Plain {}
 
     record PersistBallot(Ballot ballot) implements Action {}
 
-    /** The log is cut before the first of them, then they are written behind it. */
+    /** Cuts the log before the first of these entries, then appends them. */
     record PersistEntries(List<Entry> entries) implements Action {}
 
     record PersistLog(pgreplica.raft.Log log) implements Action {}
@@ -55,7 +55,7 @@ public sealed interface Action {
 
     /**
      * @param immediate stop without writing anything out; the host does so before every clone, whatever this says
-     * @param source    the primary, whose data the work brings
+     * @param source    the primary, whose data the job brings
      * @param standby   the node that a clone tries first to take its copy from; empty: none
      */
     record Restart(boolean immediate, Event.Work work, String source, String standby, DataIdentity identity, String why)
@@ -66,14 +66,14 @@ public sealed interface Action {
         }
     }
 
-    /** The {@link Restart} that follows brings into force what the files say now, as an operator's would. */
+    /** The {@link Restart} that follows brings the configuration files into force, as an operator's restart would. */
     record ReadSettings() implements Plain {}
 
     /**
-     * The answer to {@link Event.WaitsToStart}: the server may start, after this work on its data. Without work, and
-     * with a fork, it starts from there.
+     * The answer to {@link Event.WaitsToStart}: the server may start, after this job. With a fork and no job, its WAL
+     * is cut off at the fork.
      *
-     * @param timeline the one that it ended on
+     * @param timeline the timeline that the server ended on
      * @param fork     where the cluster's history left that timeline; {@link Lsn#ZERO} if it did not, or that is not
      *                 known
      */
@@ -85,17 +85,17 @@ public sealed interface Action {
     /**
      * The physical slots that must exist.
      *
-     * @param majority of how many voters an election needs one: logical decoding hands out nothing that fewer have
+     * @param majority how many voters are a majority: logical decoding hands out nothing that fewer have
      */
     record EnsureSlots(List<Slot> slots, int majority) implements Plain {}
 
     /**
-     * The physical slots that others than nodes have on the primary. On a standby a copy of each exists from now on,
-     * and no copy of another one; what somebody else made there is left alone.
+     * The physical slots on the primary that do not belong to nodes. A standby keeps a copy of each and drops its other
+     * copies; it leaves alone the slots that somebody else made there.
      */
     record CopySlots(List<Slot> slots) implements ForUsers {}
 
-    /** All tables of one page, in place of what it held. */
+    /** Replaces all tables of one page. */
     record Publish(Page page, List<Table> tables) implements ForUsers {}
 
     record Reply(long requestId, boolean ok, String text) implements Plain {}
@@ -103,17 +103,17 @@ public sealed interface Action {
     record Log(Level level, String text) implements Plain {}
 
     /**
-     * What the host waits for.
+     * When the host has to wake up next.
      *
      * @param atMillis         the next {@link Event.TimePassed} is no later
      * @param restsUntilMillis until then messages of all nodes but {@code leader} may wait until the host wakes up
      *                         anyway
-     * @param routine          nothing went on in this step; after one in which something did, no message waits for a
+     * @param routine          this step was routine; after one that was not, the host reads all messages at once for a
      *                         while
      */
     record WakeAt(long atMillis, long restsUntilMillis, Optional<NodeId> leader, boolean routine) implements Plain {}
 
-    /** The host looks at its server every 5 ms until then, because something should show soon; 0: nothing should. */
+    /** The host looks at its server every 5 ms until then, because a change is expected; 0: none is. */
     record LookOften(long untilMillis) implements Plain {}
 
     record WriteIdentity(DataIdentity identity) implements Plain {}
@@ -121,8 +121,7 @@ public sealed interface Action {
     record AllowReplication(List<String> applicationNames) implements Plain {}
 
     /**
-     * Postgres's {@code synchronous_standby_names}. What its processes have read of it is told by
-     * {@link Event.Observed}.
+     * Sets {@code synchronous_standby_names}. {@link Event.Observed} tells which processes have read it.
      *
      * @param again it was asked for before, and may have been lost: the file is written even if it should have it
      */
@@ -131,10 +130,10 @@ public sealed interface Action {
     /** The server reads its configuration files once more. */
     record ReadFiles() implements Plain {}
 
-    /** The operator is told who does not use what was written for {@link SetSync}, and why that may be. */
+    /** Tells the operator which process does not use the setting that {@link SetSync} wrote, and why that may be. */
     record WarnOfSync(String laggard) implements ForUsers {}
 
-    /** Has all WAL flushed that is written by now, and looks often until every standby has confirmed it. */
+    /** The host has all written WAL flushed, and looks often until every standby has confirmed it. */
     record FlushWal() implements Plain {}
 
     /**
@@ -143,16 +142,18 @@ public sealed interface Action {
      */
     record CompareWal(long questionId, String summary) implements Plain {}
 
-    /** Whether ordinary users may read here: not before what is here is known to be on a quorum (B19). */
+    /** Whether ordinary users may read here. They may not before the data here is known to be on a quorum (B19). */
     record AllowReads(boolean allowed) implements ForUsers {}
 
-    /** Where the nodes are. A host that was told so takes calls of others that know the secret, too. */
+    /** The addresses of the nodes. After this action the host also accepts unlisted nodes that know the secret. */
     record ListNodes(List<Settings.ListedNode> nodes) implements Plain {}
 
     record Table(String name, List<String> columns, List<List<String>> rows) {}
 
-    /** What SQL functions show: of every moment, or only of decisions. */
-    enum Page { MOVING, SETTLED }
+    /** The two groups of tables behind the SQL functions: one changes all the time, the other with decisions. */
+    enum Page {
+        MOVING, SETTLED
+    }
 
     enum Level { LOG, WARNING, DEBUG }
 }

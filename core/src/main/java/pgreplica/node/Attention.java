@@ -7,12 +7,12 @@ import pgreplica.raft.Message;
 import pgreplica.raft.Role;
 
 /**
- * How soon the host has to read what other nodes say. To wake up costs a calm node more than all that it then does, so
- * it reads at once only what calls for an answer (decision 14).
+ * How soon the host has to read messages from other nodes. Waking up costs an idle node more than all that it does
+ * then, so it reads at once only the messages that call for an answer (decision 14).
  */
 @OnlyReads
 final class Attention {
-    /** So late a heartbeat may be before its leader is missed. */
+    /** A heartbeat may be this late before a follower begins to listen to all nodes. */
     private static final long SLACK_MILLIS = 20;
 
     private Attention() {}
@@ -22,9 +22,9 @@ final class Attention {
     }
 
     /**
-     * A primary whose lease has long to run was answered by a majority. A follower that was just asked waits for its
-     * leader's next word. Who misses it listens to everybody, long before it may vote for another, and so does a
-     * candidate.
+     * A primary whose lease has long to run was answered by a majority, and may rest. So may a follower until its
+     * leader's next heartbeat is due. A follower that misses the heartbeat listens to all nodes, long before it may
+     * vote for another one, and so does a candidate.
      */
     private static long restsUntilMillis(Turn turn) {
         var settings = turn.settings;
@@ -39,7 +39,7 @@ final class Attention {
         return turn.raft.isLeader() ? Optional.empty() : turn.leaderNode();
     }
 
-    /** Whether the event is one of those that a calm node hears all day. */
+    /** Whether the event is one of those that an idle node gets all the time. */
     static boolean isRoutine(Turn turn, Event event) {
         return switch (event) {
             case Event.MessageReceived(var from, var envelope) -> isRoutine(turn, from, envelope.message());
@@ -60,7 +60,7 @@ final class Attention {
         };
     }
 
-    /** Whether it did nothing else than what it does all day. */
+    /** Whether all actions of this step are of the kinds that an idle node takes all the time. */
     private static boolean isRoutine(Turn turn) {
         for (var action : turn.actions) {
             boolean daily = action instanceof Action.Send || action instanceof Action.SetLease

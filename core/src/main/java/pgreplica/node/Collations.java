@@ -3,8 +3,8 @@ package pgreplica.node;
 import pgreplica.base.NodeId;
 
 /**
- * A server whose libraries sort otherwise than those that an index was made with does not find in it what is there, and
- * lets in twice what should be unique. So it is not promoted, unless an operator takes the rebuilding on himself.
+ * A server whose collation libraries differ from those that an index was made with misses rows in it, and lets
+ * duplicates into a unique one. So it is not promoted, unless an operator allows that and rebuilds the indexes.
  */
 @OnlyReads
 final class Collations {
@@ -13,18 +13,18 @@ final class Collations {
     static final String REMEDY = "to have it promoted all the same set pg_replica.allow_collation_mismatch = on there"
             + " and reload; then REINDEX what is sorted by text";
 
-    /** Why a node with these collations is not promoted, with the way out; empty if it may be. */
+    /** Why a node with these collations is not promoted, and the remedy; empty if it may be. */
     static String obstacle(Turn turn, Collation collation) {
         String difference = difference(turn, collation);
         return difference.isEmpty() || collation.mismatchAllowed() ? "" : difference + "; " + REMEDY;
     }
 
-    /** The same for this node. */
+    /** Why this node is not promoted because of its collations; empty if it may be. */
     static String obstacle(Turn turn) {
         return turn.settings.witness() ? "" : obstacle(turn, turn.settings.collation());
     }
 
-    /** In words; empty if it sorts as the cluster's data is sorted. */
+    /** How these collations differ from the cluster's, in words; empty if they do not. */
     static String difference(Turn turn, Collation collation) {
         var cluster = turn.cluster.collation();
         if (cluster.isEmpty() || cluster.equals(collation.versions())) return "";
@@ -36,7 +36,7 @@ final class Collations {
         return status.isPresent() && !obstacle(turn, status.get().collation()).isEmpty();
     }
 
-    /** The nodes that could be primary but for this, each with the way out. */
+    /** Names the nodes that only their collations keep from being primary, each with the remedy. */
     static String heldBack(Turn turn) {
         var text = new StringBuilder();
         for (var report : Reports.of(turn).entrySet()) {

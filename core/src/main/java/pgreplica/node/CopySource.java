@@ -12,18 +12,18 @@ final class CopySource {
     /** The name of the connections that take copies. */
     static final String CONNECTION = "pg_replica_clone";
 
-    /** WAL segments that it may lag behind. A replay that has stopped does not reach what is written meanwhile. */
+    /** A source may lag behind by this many WAL segments. If its replay has stopped, it never reaches newer WAL. */
     private static final int MOST_SEGMENTS = 10;
 
     private CopySource() {}
 
-    /** Whether the standby here gives copies: all that it has is the cluster's as long as it streams. */
+    /** Whether the standby here may give copies: as long as it streams, all its data is the cluster's. */
     static boolean isHere(Turn turn) {
         return turn.observed.isStandby() && turn.observed.streaming() && turn.gate.following().isAfter(Timeline.NONE)
                 && OwnData.condition(turn) == DataCondition.OURS;
     }
 
-    /** Of several the one that is promoted last; empty: only the primary can give one. */
+    /** The standby to copy from: the one with the lowest priority. Empty if only the primary can give a copy. */
     static Optional<NodeId> standby(Turn turn, NodeId primary, Timeline timeline) {
         Optional<NodeId> best = Optional.empty();
         for (var node : turn.peers.keySet()) {

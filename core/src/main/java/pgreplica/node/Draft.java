@@ -123,7 +123,7 @@ final class Draft {
             ailingSinceMillis = before.ailingSinceMillis();
         }
 
-        /** A new term begins: what was proposed or asked in the old one is void, the vacancy's memory stays. */
+        /** A new term begins. Proposals and requests of the old one are void; what is known of the vacancy stays. */
         void begin(Term begun) {
             term = begun;
             sinceMillis = 0;

@@ -4,8 +4,8 @@ import pgreplica.base.Timeline;
 import pgreplica.instance.Observation.Phase;
 
 /**
- * What was asked of the server here and has not been seen yet. Clients and other nodes wait for it, too, so the host
- * looks at the server often until it is there, but not for ever.
+ * Has the host look at the server often while a change that was asked for has not been seen yet, because clients and
+ * other nodes wait for it, too. Each kind of change has a time limit.
  */
 final class Expectation {
     private static final long PROMOTED_WITHIN_MILLIS = 30_000;
@@ -24,7 +24,7 @@ final class Expectation {
         turn.act(new Action.LookOften(until));
     }
 
-    /** How soon after it was asked for it should show; 0 if nothing is awaited. */
+    /** How soon the awaited change should show after it was asked for; 0 if none is awaited. */
     private static long withinMillis(Turn turn) {
         var seen = turn.observed;
         if (turn.operation.isPromotion()) return PROMOTED_WITHIN_MILLIS;
@@ -35,7 +35,9 @@ final class Expectation {
         return seen.isPrimary() && flushes ? CONFIRMED_WITHIN_MILLIS : 0;
     }
 
-    /** In this step. What has to be asked for again did not come in time, and may never come. */
+    /**
+     * Whether this step asks for a change. A repeated action does not count: its change is late, and may never come.
+     */
     private static boolean asks(Turn turn) {
         for (var action : turn.actions) {
             boolean asks = switch (action) {

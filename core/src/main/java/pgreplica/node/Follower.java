@@ -6,7 +6,7 @@ import pgreplica.base.Lsn;
 import pgreplica.cluster.Ancestry;
 
 /**
- * A node of a cluster that follows another one. There is no primary here. The Raft log says that it is so, and when it
+ * A node of a cluster that follows another one. There is no primary here. The Raft log says when following begins and
  * ends; each node streams from the other cluster's primary by itself, and judges its own data by that primary's history
  * (decision 38).
  */
@@ -15,7 +15,7 @@ final class Follower {
 
     static void seen(Turn turn, OtherCluster cluster) {
         boolean level = cluster.reached() && !cluster.end().isAfter(turn.observed.flushed());
-        // What was known of another one that has taken over holds until that one, or its successor, says otherwise.
+        // If the other cluster does not answer, keep what was known of it: that it has taken over stays true.
         boolean saysNothing = cluster.systemIdentifier() == 0;
         var known = saysNothing ? turn.other.cluster().silent(cluster.words()) : cluster;
         boolean firstLook = cluster.isSought() && turn.other.seenAtMillis() == 0;
@@ -28,7 +28,7 @@ final class Follower {
                 && turn.seen;
         boolean free = turn.operation.equals(PendingOperation.NONE) && !turn.observed.isPrimary()
                 && turn.gate.sealed().isPresent();
-        // The leader's first entry of its term comes behind all that was decided before, such as that this ends.
+        // With an entry of the current term applied, all earlier decisions are known, such as that following ends.
         boolean knows = turn.raft.leader().isPresent() && turn.applied.term().equals(turn.term());
         if (concerned && free && knows && FollowedCluster.isReached(turn) && FollowedCluster.obstacle(turn).isEmpty())
             judge(turn);
@@ -48,7 +48,7 @@ final class Follower {
         var other = turn.other.cluster();
         boolean lostItsWal = !turn.observed.streaming() && other.oldest().isAfter(turn.observed.flushed());
         if (isPast(turn, OwnData.end(turn))) {
-            // Without proof of where complete records end, only what was replayed says that it is too far (B17).
+            // Without proof of where complete records end, only replayed WAL shows that it is past the fork (B17).
             boolean proven = turn.observed.endOfWalProven() || isPast(turn, turn.observed.replayed());
             if (proven && other.checkpointed()) {
                 replace(turn, Event.Work.REWIND,
@@ -77,7 +77,7 @@ final class Follower {
         turn.remember(turn.instance.explaining(other.ancestry().timelines()));
         turn.gate = turn.gate.openTo(FollowedCluster.PRIMARY, other.timeline(), turn.term());
         turn.log("following the other cluster on timeline " + other.timeline() + ", " + other.words());
-        // Nobody reads WAL from here any more.
+        // No client reads WAL from this cluster any more, so the copies of their slots go.
         turn.act(new Action.CopySlots(List.of()));
         var name = Names.follower(turn.self());
         turn.act(new Action.Follow(FollowedCluster.PRIMARY, other.timeline(), turn.term(), name, name));

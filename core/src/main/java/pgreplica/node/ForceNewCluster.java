@@ -18,7 +18,7 @@ import pgreplica.raft.Raft;
  * only voter ({@code force_new_cluster()}, B15). The others are admitted as any new node is.
  */
 final class ForceNewCluster {
-    /** Without it the operator only hears what would happen. */
+    /** Without this argument the operator is only told what would happen. */
     static final String CARRY_OUT = "carry_out";
 
     private ForceNewCluster() {}
@@ -30,7 +30,10 @@ final class ForceNewCluster {
         if (!begun) turn.cluster = decided;
     }
 
-    /** After a start nobody tells it what of its log was decided, and nobody else ever will: all of it counts. */
+    /**
+     * The state after all entries of the log. A node that has just started does not know which of them are committed,
+     * and no leader will ever tell it, so all of them count.
+     */
     private static ClusterState everythingKnown(Turn turn) {
         var log = turn.raft.log();
         var known = (ClusterState) log.base().snapshot();
@@ -43,7 +46,7 @@ final class ForceNewCluster {
         return known;
     }
 
-    /** Whether it has begun. */
+    /** Answers the request; true if the new cluster was founded. */
     private static boolean answer(Turn turn, long requestId, boolean carriesOut) {
         String obstacle = obstacle(turn);
         if (!obstacle.isEmpty()) {
@@ -76,7 +79,7 @@ final class ForceNewCluster {
         return data.isEmpty() ? Collations.obstacle(turn) : data;
     }
 
-    /** What is given up, as far as this node can know. */
+    /** Says which nodes and how much WAL are given up, as far as this node can know. */
     private static String price(Turn turn) {
         var others = new StringBuilder();
         for (var member : turn.raft.configuration().members()) {
@@ -101,7 +104,9 @@ final class ForceNewCluster {
                 + ", and what it wrote later is lost";
     }
 
-    /** Its first lease begins when whatever this node has promised to others is over, as after every start (A4). */
+    /**
+     * Founds the new cluster. As after every start, its first lease begins when this node's promises have run out (A4).
+     */
     private static void begin(Turn turn) {
         var alone = new TreeSet<NodeId>();
         alone.add(turn.self());
@@ -112,14 +117,14 @@ final class ForceNewCluster {
     }
 
     /**
-     * Another node went on without this one. It takes no writes, streams nothing and votes no more, until the new
-     * cluster admits it; its data stays as it is, for an operator who misses something.
+     * Another node has forced a new cluster without this one. This node takes no writes, streams nothing and votes no
+     * more until the new cluster admits it. Its data stays as it is, for an operator who misses something.
      */
     static void giveWay(Turn turn, NodeId survivor) {
         String why = OwnStatus.leftBehindBy(survivor);
         turn.log(Action.Level.WARNING, why);
         Lease.close(turn, why);
-        // Another voter from now on, as after the loss of its state directory: its old vote must elect nobody any more
+        // The node gets a new voter number, as after the loss of its state directory: its old vote must not count
         // (A11).
         var renewed = new VoterId(turn.self(), turn.drawn());
         var log = Log.blank(ClusterState.EMPTY);

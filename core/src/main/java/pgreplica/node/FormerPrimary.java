@@ -9,16 +9,16 @@ import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation.Phase;
 
 /**
- * A server that ended as a primary, and is to start. Its replay would bring into the data files what the cluster may
- * have gone on without, and only a rewind takes that out again. So it first learns whether its timeline was left, and
- * where.
+ * Decides how a server that ended as a primary starts. Its replay could bring changes into the data files that the
+ * cluster has gone on without, and only a rewind takes them out again. So the node first learns whether its timeline
+ * was left, and where.
  */
 final class FormerPrimary {
     private enum Outlook { STARTS, WAITS_BRIEFLY, WAITS, RETURNS }
 
     private FormerPrimary() {}
 
-    /** Asked again and again until it is answered. */
+    /** The host repeats this event until it gets a {@link Action.StartAfter}. */
     static void waitsToStart(Turn turn, Timeline timeline, long waitedMillis, boolean cannotCut) {
         if (!turn.seen || turn.operation.restarting()) return;
         long patience = switch (judge(turn, timeline)) {
@@ -37,19 +37,19 @@ final class FormerPrimary {
             return Outlook.STARTS;
         }
         if (turn.leaderNode().isEmpty()) return judgeWithoutLeader(turn, timeline);
-        // The leader's first entry of its term comes behind all that was decided before.
+        // Until an entry of the current term is applied, earlier decisions may be unknown here.
         if (!turn.applied.term().equals(turn.term())) return Outlook.WAITS_BRIEFLY;
         var latest = turn.cluster.latest();
         if (latest.isEmpty() || !latest.get().timeline().isAfter(timeline)) return Outlook.STARTS;
-        // Who was appointed leads no more, and this data may be the best that is left.
+        // The appointed node leads no more, and the data here may be the best that is left.
         if (!latest.get().node().equals(turn.leaderNode().get())) return Outlook.STARTS;
         return latest.get().fork().isPresent() ? judgePrimary(turn, latest.get()) : judgePromotion(turn, latest.get());
     }
 
-    /** It may have lost its server since, and need to know what is here. */
+    /** The appointed node may have lost its server since, and may then need this node's report. */
     private static Outlook judgePrimary(Turn turn, Appointment latest) {
         var primary = turn.peer(latest.node());
-        // Who was frozen meanwhile has to hear from it again.
+        // If this node was frozen meanwhile, its last status of the primary is too old to go by.
         boolean isKnown = primary.isFresh(turn.now, turn.settings.electionTimeoutMillis())
                 && primary.status().get().term().equals(turn.term());
         if (!isKnown) return Outlook.WAITS_BRIEFLY;
@@ -58,7 +58,7 @@ final class FormerPrimary {
         return serves ? Outlook.RETURNS : Outlook.STARTS;
     }
 
-    /** The fork is recorded when as many follow as commits wait for (A2), and this one may be needed for it. */
+    /** The new fork is recorded only when as many standbys follow as commits wait for (A2): this node may be needed. */
     private static Outlook judgePromotion(Turn turn, Appointment latest) {
         if (!latest.term().equals(turn.term())) return Outlook.STARTS;
         int others = 0;
@@ -76,14 +76,14 @@ final class FormerPrimary {
             var peer = turn.peer(listed.node());
             if (!peer.isFresh(turn.now, turn.settings.livelyMillis())) continue;
             var status = peer.status().get();
-            // One that streams from the new primary may have received nothing of its timeline yet.
+            // A standby that streams from the new primary may have received nothing of the new timeline yet.
             if (status.timeline().isAfter(timeline) || status.following().isAfter(timeline)) return Outlook.WAITS;
             heard++;
         }
         return 2 * heard > turn.settings.listed().size() ? Outlook.STARTS : Outlook.WAITS_BRIEFLY;
     }
 
-    /** Which of the two lives of the data is there is open after a crash between the decision and the order. */
+    /** A crash may have come between the decision for a job and its file: the identity says which record holds. */
     private static InstanceRecord record(Turn turn) {
         return turn.instance.working() ? turn.instance.settled(turn.observed.identity()) : turn.instance;
     }
@@ -101,7 +101,7 @@ final class FormerPrimary {
     private static void goBack(Turn turn, Timeline timeline, boolean cannotCut) {
         var latest = turn.cluster.latest().get();
         var ancestry = Ancestry.of(turn.cluster, latest.timeline(), latest.parent(), latest.fork().get());
-        var fork = Lsn.ZERO; // Of a timeline that is not in this line only pg_rewind can tell.
+        var fork = Lsn.ZERO; // Stays zero if the timeline is no ancestor: then only pg_rewind can find it.
         for (var step : ancestry.steps()) {
             if (step.timeline().equals(timeline)) fork = step.end().get();
         }
@@ -109,7 +109,7 @@ final class FormerPrimary {
                 + ", and this server ended as the primary on timeline " + timeline;
         if (!cannotCut && fork.isAfter(Lsn.ZERO)) {
             turn.log("starting from " + fork + ", where the cluster left timeline " + timeline + ": " + why);
-            // The same life of the data may end there from now on, whatever was reported on its timeline (A9).
+            // This incarnation may end at the fork from now on, even if it has reported a later position (A9).
             var record = record(turn);
             turn.remember(record.withFloor(latest.timeline(), record.floor().isAfter(fork) ? fork : record.floor()));
             startFrom(turn, timeline, fork);

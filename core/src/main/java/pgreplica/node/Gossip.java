@@ -4,18 +4,18 @@ import pgreplica.base.Division;
 import pgreplica.base.NodeId;
 import pgreplica.node.PeerMessage.NodeStatus;
 
-/** Every node tells every other how it is, so that each can answer for the whole cluster. */
+/** Every node sends its status to every other one, so that each can answer for the whole cluster. */
 final class Gossip {
     private Gossip() {}
 
     static void tend(Turn turn) {
-        // Early with a heartbeat or the answer to one: together they wake the others once.
+        // Send the status early if a message goes out anyway: the two then wake the other nodes only once.
         long interval = turn.settings.statusMillis();
         boolean due = turn.now
                 - turn.lastSent.statusAtMillis >= (turn.speaks() ? Division.quotient(interval, 2) : interval);
         if (!due && !turn.factsChanged()) return;
         var status = OwnStatus.status(turn);
-        // Nothing new: it still is the last one.
+        // If no fact has changed, the key is still the last one.
         String key = turn.factsChanged() || turn.peersChanged() ? key(status) : turn.lastSent.statusKey;
         if (!due && turn.lastSent.statusKey.equals(key)) return;
         turn.lastSent.statusAtMillis = turn.now;
@@ -28,7 +28,7 @@ final class Gossip {
         }
     }
 
-    /** When the next one is due at the latest. */
+    /** When the next status is due at the latest. */
     static long dueMillis(Turn turn) {
         return turn.lastSent.statusAtMillis + turn.settings.statusMillis();
     }
@@ -37,7 +37,7 @@ final class Gossip {
         turn.send(node, new PeerMessage.Status(OwnStatus.status(turn)));
     }
 
-    /** What makes a status worth sending before its time: everything but the moving positions. */
+    /** The parts of a status whose change is sent at once: all but the positions, which move all the time. */
     private static String key(NodeStatus status) {
         var report = status.report();
         String reported = report.isEmpty() ? "none"

@@ -3,13 +3,15 @@ package pgreplica.node;
 import java.util.List;
 import pgreplica.node.NodeState.Health;
 
-/** The operator's own check of the primary. One that keeps failing asks for a failover, as the operator would. */
+/** The operator's own check of the primary. A check that keeps failing requests a failover, as an operator would. */
 final class HealthCheck {
     private static final int MOST_DOUBLINGS = 6;
 
     private HealthCheck() {}
 
-    /** What was asked for before it last passed, or on an earlier primary, does not count. */
+    /**
+     * Forgets the failovers that were requested before the check last passed, or while this node was primary before.
+     */
     static void told(Turn turn, long passedAtMillis, long failingSinceMillis, int graceMillis) {
         boolean recovered = passedAtMillis == 0 || passedAtMillis > turn.health.requestedAtMillis();
         turn.health = new Health(passedAtMillis, failingSinceMillis, graceMillis,
@@ -27,8 +29,9 @@ final class HealthCheck {
     }
 
     /**
-     * It must have passed here before its failure counts: a command that passes nowhere costs one failover, not many. A
-     * failover that does not succeed holds up writes for a moment, so it is asked for less and less often (P10).
+     * When the next failover is requested. The check must have passed here before its failure counts, so a command that
+     * passes nowhere costs one failover, not many. A failover that does not succeed holds up writes for a moment, so it
+     * is requested less and less often (P10).
      */
     static long dueMillis(Turn turn) {
         var health = turn.health;

@@ -8,12 +8,12 @@ import pgreplica.node.PeerMessage.NodeStatus;
 import pgreplica.raft.Input;
 import pgreplica.raft.Message;
 
-/** What arrives from other nodes: who may say what to whom. */
+/** Passes messages from other nodes to the parts that they are for, and drops those that the sender may not send. */
 final class Inbox {
     private Inbox() {}
 
     static void receive(Turn turn, NodeId from, Envelope envelope) {
-        // The host vouches for the name; what it cannot know is which life of that node speaks.
+        // The host has authenticated the name in "from"; the envelope, which adds the voter number, must agree.
         if (!envelope.from().node().equals(from) || from.equals(turn.self())) return;
         if (envelope.message() instanceof PeerMessage.Status(var status)) NodeList.learn(turn, envelope, status);
         if (turn.settings.listedNode(from).isEmpty()) return;
@@ -28,7 +28,7 @@ final class Inbox {
                 if (Membership.isOfMyCluster(turn, envelope)) OwnServer.obey(turn, from, term, directive);
             }
             case PeerMessage.ForwardedRequest(var requestId, var verb, var arguments) -> {
-                // Said also before there is a cluster; it changes nothing here.
+                // WAL questions and pending restarts are also sent before there is a cluster; they decide nothing here.
                 if (WalComparison.isAsked(verb)) WalComparison.asked(turn, from, requestId, arguments);
                 else if (PendingRestarts.isAbout(verb)) PendingRestarts.heard(turn, from, arguments);
                 else if (!Membership.isOfMyCluster(turn, envelope)) return;
@@ -44,7 +44,7 @@ final class Inbox {
     }
 
     private static boolean isForMe(Turn turn, Envelope envelope) {
-        // A message to an earlier life of this node must not be answered by the present one (A11).
+        // This node must not answer a message to a voter number that it had before (A11).
         return envelope.to().number() == turn.raft.self().number();
     }
 
@@ -67,7 +67,7 @@ final class Inbox {
         PendingRestarts.askIfUnknown(turn, node, status);
     }
 
-    /** A node that was told to follow and neither streams nor moves: since when (B9, lesson 33). */
+    /** Since when a node that was told to follow has neither streamed nor moved; 0 if it does (B9, lesson 33). */
     private static long idleSince(Peer before, NodeStatus status, long now) {
         boolean idle = status.following().number() > 0 && !status.streaming();
         boolean moved = before.status().isEmpty()

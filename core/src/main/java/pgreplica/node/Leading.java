@@ -15,7 +15,7 @@ import pgreplica.failover.View;
 import pgreplica.node.NodeState.Leaving;
 import pgreplica.raft.Input;
 
-/** What the leader does: looks, lets the policy decide, and carries the decision out. */
+/** The leader's step: gathers the view, lets the policy decide, and carries the decision out. */
 final class Leading {
     private Leading() {}
 
@@ -42,7 +42,7 @@ final class Leading {
     /** The leader of the term before asks this node to take over. */
     static void toldToLead(Turn turn, NodeId by, Term next) {
         turn.leadership.tellToLead(next);
-        // Whatever WAL it has, it is not asked again at once.
+        // A leader whose promotion did not end is not handed leadership again at once, whatever WAL it has.
         boolean inVain = Primary.isPromotedInVain(turn, by);
         forgetFormerVacancy(turn);
         if (inVain) noteTried(turn, by);
@@ -80,7 +80,7 @@ final class Leading {
                 if (rule.id() == Rule.PROMOTION_RUNS) promoteIfAppointed(turn);
             }
             case SERVE -> {
-                turn.leadership.toldToLead = false; // It has taken over. What happens from now on is its own.
+                turn.leadership.toldToLead = false; // The takeover is complete.
                 if (Quorum.reached(turn)) recordFork(turn, turn.cluster.latest().get());
             }
             case LEAVE -> leave(turn, view.heir().get());
@@ -95,7 +95,7 @@ final class Leading {
         }
     }
 
-    /** A timeline's beginning is known to the node that made it; others judge by it what is a prefix (P7). */
+    /** Records the fork, which only the node that made the timeline knows. Others judge by it what is a prefix (P7). */
     private static void recordFork(Turn turn, Appointment appointment) {
         boolean known = turn.observed.timeline().equals(appointment.timeline())
                 && turn.observed.parentTimeline().isAfter(Timeline.NONE);
@@ -110,11 +110,14 @@ final class Leading {
         if (voter.isEmpty() || turn.raft.handover().isPresent()) return;
         noteTried(turn, target);
         turn.log("handing leadership to " + target);
-        // Whoever has opened nothing in this term gives its lease up too: the next leader need not sit it out.
+        // A leader whose fence is closed gives its lease up, too, so that the next leader need not wait for its end.
         Consensus.feed(turn, new Input.Transfer(voter.get(), turn.lastSent.leaseUntilMillis == 0));
     }
 
-    /** As an operator's failover(): writes are refused from now on, and the target gets what it misses. */
+    /**
+     * Begins a handover as {@code failover()} does: writes are refused from now on, and the target gets the WAL it
+     * lacks.
+     */
     static void leave(Turn turn, NodeId target) {
         noteTried(turn, target);
         turn.leadership.leaving = Optional.of(new Leaving(target, turn.now, Lsn.ZERO));

@@ -18,7 +18,7 @@ final class Lease {
         var told = turn.lastSent;
         boolean quorum = Quorum.decides(turn);
         if (told.leaseUntilMillis == untilMillis && told.leaseWhy.equals(why) && told.leaseQuorum == quorum) return;
-        // An expired lease needs no word to close it; but the reason is what refused clients are shown.
+        // A lease expires by itself, but the host also needs the reason, which it shows to refused clients.
         turn.act(new Action.SetLease(untilMillis, turn.term(), why, quorum));
         told.leaseQuorum = quorum;
         told.closedSeen = told.closedSeen && untilMillis == 0;

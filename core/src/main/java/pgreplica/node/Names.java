@@ -14,7 +14,7 @@ final class Names {
         return node + "_i" + incarnation + "_t" + timeline;
     }
 
-    /** On the primary of another cluster: its slot there, and its WAL receiver. */
+    /** The name of a node's slot and WAL receiver on the primary of the cluster that it follows. */
     static String follower(NodeId node) {
         return FOLLOWER + node;
     }

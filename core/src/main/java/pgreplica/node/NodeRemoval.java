@@ -9,7 +9,7 @@ import pgreplica.node.NodeState.Request;
 final class NodeRemoval {
     private NodeRemoval() {}
 
-    /** Why it cannot begin now; empty if it has begun. */
+    /** Begins the request. Returns why it cannot begin now; empty if it has begun. */
     static String begin(Turn turn, Request request) {
         var node = request.target().get();
         boolean removes = request.verb() == Verb.REMOVE_NODE;
@@ -23,14 +23,16 @@ final class NodeRemoval {
         return obstacle;
     }
 
-    /** Whoever is taken out votes no more; whoever is taken back is admitted when its server is there. */
+    /**
+     * A removal is done when the node is no member any more. A node that is taken back is admitted later, when it runs.
+     */
     static boolean isDone(Turn turn, Request request) {
         var node = request.target().get();
         boolean removed = turn.cluster.removed().contains(node);
         return request.verb() == Verb.REMOVE_NODE ? removed && !Membership.isMember(turn, node) : !removed;
     }
 
-    /** Also one that no list names any more counts until it is taken out. */
+    /** A member that no list names any more is known, too: it counts for majorities until it is taken out. */
     private static boolean isKnown(Turn turn, NodeId node) {
         return turn.settings.listedNode(node).isPresent() || Membership.isMember(turn, node)
                 || turn.cluster.removed().contains(node);

@@ -3,8 +3,8 @@ package pgreplica.node;
 import java.util.List;
 
 /**
- * What one node lets another one know. It travels as operators' requests do, whose format every release reads: an older
- * one refuses what it does not know, and nobody waits for an answer.
+ * A message from one node to another that needs no answer. It travels in the format of operators' requests, which every
+ * release reads: an older release refuses a verb that it does not know, and nobody waits for that refusal.
  */
 final class Notice {
     private static final long NO_REQUEST_ID = Long.MIN_VALUE;

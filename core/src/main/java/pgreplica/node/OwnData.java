@@ -5,7 +5,7 @@ import pgreplica.instance.DataCondition;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.WalReport;
 
-/** What this node's data is worth: how it relates to the cluster, and how far its WAL reaches. */
+/** Judges this node's data: how it relates to the cluster, and how far its WAL reaches. */
 @OnlyReads
 final class OwnData {
     /**
@@ -38,8 +38,8 @@ final class OwnData {
         if (otherSystem || otherCluster) {
             return observed.pristine() ? DataCondition.PRISTINE : DataCondition.STRANGER;
         }
-        // It was no node's yet. Older releases call such data UNEXPLAINED, and clone it over; they leave alone what is
-        // UNCLAIMED.
+        // The data has never belonged to a node. Older releases call such data UNEXPLAINED and replace it by a clone,
+        // but they leave UNCLAIMED data alone.
         boolean neverOurs = identity.equals(DataIdentity.NONE) && turn.instance.identity().equals(DataIdentity.NONE);
         if (neverOurs) return observed.pristine() ? DataCondition.PRISTINE : DataCondition.UNCLAIMED;
         boolean known = identity.incarnation() != 0 && identity.equals(turn.instance.identity());
@@ -48,8 +48,9 @@ final class OwnData {
     }
 
     /**
-     * While local WAL is still being replayed neither its timeline nor its end is known. A server that waits for more
-     * WAL to become consistent, as after a rewind, is known: nobody can give it that WAL otherwise.
+     * Whether the server's timeline and end of WAL are known. They are not while local WAL is still being replayed. A
+     * server that waits for more WAL to become consistent, as after a rewind, counts as known: otherwise no node could
+     * give it that WAL.
      */
     static boolean isReadable(Turn turn) {
         return switch (turn.observed.phase()) {
@@ -60,8 +61,8 @@ final class OwnData {
     }
 
     /**
-     * As other nodes are told: a server that cannot go on is not promoted meanwhile. What it holds counts all the same,
-     * and nodes of every release know what no priority means.
+     * The priority that other nodes are told: 0 while the server has a failure, so that it is not promoted. Its report
+     * counts all the same, and nodes of every release know what priority 0 means.
      */
     static int priority(Turn turn) {
         return turn.observed.failure().isEmpty() ? turn.settings.priority() : 0;
@@ -118,9 +119,9 @@ final class OwnData {
     }
 
     /**
-     * Data that ends before what was reported once was exchanged for older data behind our back (A9). On no timeline
-     * does a position go back but by a rewind, and a rewind begins with a new record. A backup ends with a whole
-     * record.
+     * Data that ends before a position that was once reported was exchanged for older data (A9). A position goes back
+     * only by a rewind, on any timeline, and a rewind begins with a new {@code DataRecord}. A backup ends with a whole
+     * WAL record, so it gets no slack.
      */
     private static boolean belowFloor(Turn turn) {
         long slack = turn.observed.flags().backupLabel() ? 0 : FLOOR_SLACK_BYTES;

@@ -36,8 +36,8 @@ final class OwnServer {
                     + (turn.now - turn.operation.sinceMillis()) + " ms");
             turn.operation = PendingOperation.NONE;
         }
-        // A worker that died over a running primary comes back and stands at once, so that it does not cost the
-        // primary its place (B3).
+        // A worker that died over a running primary comes back and campaigns at once, so that its death does not cost
+        // the primary its place (B3).
         boolean firstLook = before.equals(Observation.NOTHING) && turn.raft.leader().isEmpty();
         if (firstLook && observation.isPrimaryOrRecoveringPrimary()) {
             Consensus.feed(turn, new pgreplica.raft.Input.Campaign());
@@ -52,7 +52,10 @@ final class OwnServer {
         Consensus.grant(turn);
     }
 
-    /** What was reported may never be undercut later; written at every seal, and before it is said. */
+    /**
+     * Makes the reported position the floor, which the data may never fall below. It is stored before the report is
+     * sent.
+     */
     private static void raiseFloor(Turn turn) {
         var report = OwnData.report(turn);
         if (!report.isValid()) return;
@@ -119,8 +122,8 @@ final class OwnServer {
     }
 
     /**
-     * It is asked again. But where another leads by now, a server that is stuck in its promotion could not follow
-     * anybody.
+     * Forgets an overdue restart, so that it is asked for again. A server that is stuck in its promotion while another
+     * node leads is restarted, because it could not follow that node.
      */
     private static void giveUpOverdueOperation(Turn turn) {
         if (!OwnStatus.isOperationOverdue(turn)) return;
@@ -132,7 +135,9 @@ final class OwnServer {
         }
     }
 
-    /** The new leader cannot be appointed without it, and a server that hangs takes seconds to end. */
+    /**
+     * Whether the restart waits: a new leader may need this node's vote, and a server that hangs takes seconds to end.
+     */
     private static boolean isVoteAwaited(Turn turn) {
         return OwnStatus.isPromotionWanted(turn)
                 && turn.now - turn.operation.sinceMillis() <= turn.settings.electionTimeoutMillis() * 10L;
@@ -146,7 +151,7 @@ final class OwnServer {
                 && founding.systemIdentifier() == turn.observed.systemIdentifier()
                 && founding.timeline().equals(turn.observed.timeline());
         if (!mine) return;
-        // Also the data of a cluster that this one replaces has an identity, of that one.
+        // After force_new_cluster() the data has an identity already, but that of the former cluster.
         if (!turn.instance.identity().clusterId().equals(founding.clusterId())) {
             turn.remember(turn.instance.withIdentity(new DataIdentity(founding.clusterId(), turn.drawn()))
                     .explaining(only(founding.timeline())));
@@ -161,13 +166,14 @@ final class OwnServer {
 
     private static void finishWork(Turn turn) {
         if (!turn.instance.working() || turn.operation.restarting() || !OwnData.isReadable(turn)) return;
-        // Without an unfinished job the work is done, or was never begun.
+        // If the host sees no unfinished job, the job is done or was never begun.
         if (turn.observed.flags().workUnfinished()) return;
         var timeline = turn.observed.timeline();
         var settled = turn.instance.settled(turn.observed.identity());
         boolean replaced = turn.observed.identity().equals(turn.instance.identity());
         if (replaced && !settled.explained().contains(timeline)) {
-            // The source was lost on the way, and this is of the primary after it: nobody else admits a copy (B18).
+            // The source was lost during the job, and the data is from the next primary: only a primary admits a copy
+            // (B18).
             if (!turn.knowsWhatWasDecided()) return;
             boolean later = turn.cluster.appointmentOf(timeline).isPresent() || FollowedCluster.explains(turn);
             if (later) settled = settled.explaining(only(timeline));
@@ -216,7 +222,10 @@ final class OwnServer {
         turn.act(new Action.Promote(timeline));
     }
 
-    /** The leader's word on this node's data. Obeyed only in its own term, and only after sealing in it (A1, A7). */
+    /**
+     * Obeys the leader's instruction for this node's data, only in the leader's own term and after sealing in it (A1,
+     * A7).
+     */
     static void obey(Turn turn, NodeId leader, Term term, Directive directive) {
         boolean current = term.equals(turn.term()) && turn.leaderNode().isPresent()
                 && turn.leaderNode().get().equals(leader);
@@ -231,7 +240,8 @@ final class OwnServer {
                 if (OwnData.condition(turn) != DataCondition.OURS) return;
                 String why = "its WAL went past the point where timeline " + ancestry.steps().getLast().timeline()
                         + " began";
-                // Before its next start it learns where to cut its WAL, and mostly needs no rewind.
+                // A primary only restarts: before it starts, it learns where to cut its WAL, and mostly needs no
+                // rewind.
                 if (turn.observed.isPrimary()) restart(turn, true, why);
                 else replaceData(turn, Event.Work.REWIND, source, Optional.empty(), ancestry, why);
             }
@@ -258,7 +268,7 @@ final class OwnServer {
         if (relation != Ancestry.Relation.PREFIX) return;
         var condition = OwnData.condition(turn);
         if (condition == DataCondition.UNCLAIMED || condition == DataCondition.PRISTINE) {
-            adopt(turn, upstream, ancestry); // It is told again, when its new name is admitted there.
+            adopt(turn, upstream, ancestry); // The leader repeats the instruction for the new incarnation.
             return;
         }
         if (condition != DataCondition.OURS) return;
@@ -271,14 +281,14 @@ final class OwnServer {
                 Names.slot(turn.self())));
     }
 
-    /** The leader was shown that its node has all that is here: this data goes on, as a new life of it. */
+    /** The leader has found all WAL of this node on its own server, so the data is kept, as a new incarnation. */
     private static void adopt(Turn turn, NodeId upstream, Ancestry ancestry) {
         turn.log("the data here is kept: " + upstream + " has all of it, up to " + OwnData.end(turn) + " on timeline "
                 + turn.observed.timeline());
         var identity = new DataIdentity(turn.clusterId(), turn.drawn());
         turn.act(new Action.WriteIdentity(identity));
         turn.remember(turn.instance.withIdentity(identity).explaining(ancestry.timelines()));
-        // Written by the time anybody hears of this step.
+        // The host has written the identity before any other node hears of this step.
         turn.observed = turn.observed.with(identity);
     }
 
@@ -296,9 +306,9 @@ final class OwnServer {
                 standby.map(NodeId::name).orElse(""), renewed, why));
     }
 
-    /** Once, when it becomes true or another difference. */
+    /** Warns that collations keep this node from being promoted: once, and again when the difference changes. */
     static void warnOfCollation(Turn turn) {
-        // A node that starts goes through what was decided long ago before it hears of a leader.
+        // A node that starts applies old appointments before it hears of a leader, and they may name old collations.
         if (turn.raft.leader().isEmpty()) return;
         String obstacle = Collations.obstacle(turn);
         if (turn.lastSent.collation.equals(obstacle)) return;

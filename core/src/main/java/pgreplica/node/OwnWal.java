@@ -12,7 +12,7 @@ final class OwnWal {
         turn.act(new Action.Seal(turn.term()));
     }
 
-    /** Not on a disk that takes no writes: a failed flush of WAL would end the server. */
+    /** Flushes WAL, unless the disk takes no writes: a failed flush of WAL would end the server. */
     static void flushWal(Turn turn) {
         if (!turn.observed.flags().probeFailed()) turn.act(new Action.FlushWal());
     }

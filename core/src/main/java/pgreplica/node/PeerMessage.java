@@ -12,14 +12,16 @@ import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
 import pgreplica.raft.Message;
 
-/** What nodes say to each other: Raft's messages, and what a failover needs beside them. */
+/** The messages between nodes: Raft's, and those that a failover needs beside them. */
 public sealed interface PeerMessage {
     record Raft(Message message) implements PeerMessage {}
 
-    /** How the sender is, for everybody. */
+    /** The sender's status, which it sends to every node. */
     record Status(NodeStatus status) implements PeerMessage {}
 
-    /** What the leader of {@code term} wants a node's data to be. Repeated until the status shows that it is so. */
+    /**
+     * The leader of {@code term} instructs a node what to do with its data. Repeated until the status shows it done.
+     */
     record StandbyInstruction(Term term, Directive directive) implements PeerMessage {}
 
     /** An operator's request, on its way to the leader; {@code requestId} is the sender's. */

@@ -3,12 +3,12 @@ package pgreplica.node;
 import pgreplica.base.Timeline;
 
 /**
- * What was asked of this node's Postgres and has not been seen to happen yet. One thing at a time.
+ * The operation that this node's Postgres was asked for and has not been seen to complete. There is one at a time.
  *
  * @param promotingTo the timeline of a promotion under way; {@link Timeline#NONE} without one
- * @param movedMillis when a promotion was last seen to get on, by what is replayed before it ends; 0 if it was not
+ * @param movedMillis when a promotion was last seen to advance in the replay before its end; 0 if it was not
  * @param restarting  a restart was asked for; nothing else is asked until the next start
- * @param work        what runs while Postgres is down, with its progress in words
+ * @param work        the job that runs while Postgres is down, with its progress in words
  */
 public record PendingOperation(Timeline promotingTo, long sinceMillis, long movedMillis, boolean restarting,
         Event.Work work,

@@ -20,7 +20,7 @@ final class PendingRestarts {
         for (var peer : turn.peers.keySet()) tell(turn, peer);
     }
 
-    /** Of the server here. */
+    /** Tells a node when the server here started, and which of its settings wait for a restart. */
     static void tell(Turn turn, NodeId node) {
         var server = turn.restarts.server(turn.self());
         if (server.equals(Server.UNKNOWN) || !turn.peer(node).connected()) return;
@@ -31,7 +31,10 @@ final class PendingRestarts {
         turn.send(node, Notice.of(VERB, words));
     }
 
-    /** A node may have been connected before it was known here. An older release would not understand the question. */
+    /**
+     * Asks a node for its pending restarts if they are unknown: it may have sent them before it was listed here. An
+     * older release would not understand the question.
+     */
     static void askIfUnknown(Turn turn, NodeId node, NodeStatus status) {
         boolean asks = turn.restarts.servers().containsKey(turn.self())
                 && status.version().equals(turn.settings.version());
@@ -55,7 +58,7 @@ final class PendingRestarts {
         return verb.equals(VERB);
     }
 
-    /** Without words it is a question. */
+    /** Takes in another node's notice. A notice without words asks for this server's. */
     static void heard(Turn turn, NodeId from, List<String> words) {
         if (words.isEmpty()) tell(turn, from);
         if (words.size() < 2 || !Texts.isNumber(words.getFirst())) return;

@@ -30,8 +30,7 @@ final class Quorum {
     /** Why this primary may not accept writes yet; empty if it may. */
     static String obstacle(Turn turn) {
         var sync = turn.cluster.sync();
-        if (turn.lastSent.leaseUntilMillis > 0) return ""; // What is open stays so while one valid setting replaces
-                                                           // another.
+        if (turn.lastSent.leaseUntilMillis > 0) return ""; // An open fence stays open while settings change.
         if (!sync.waits()) {
             boolean strict = turn.settings.sync().mode() == SyncWish.Mode.QUORUM && wanted(turn) > 0;
             return strict ? "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet" : "";
@@ -49,7 +48,7 @@ final class Quorum {
         return target.isPresent() && isInForce(turn, target.get());
     }
 
-    /** In a word for {@code status()}. */
+    /** The sync mode as {@code status()} shows it. */
     static String mode(Turn turn) {
         return switch (turn.settings.sync().mode()) {
             case OFF -> "off";
@@ -58,7 +57,7 @@ final class Quorum {
         };
     }
 
-    /** What commits wait for, and what is missing. */
+    /** Says for {@code status()} which standbys commits wait for, and whether too few answer. */
     static String state(Turn turn) {
         var sync = turn.cluster.sync();
         if (!sync.waits()) return turn.settings.sync().mode() == SyncWish.Mode.OFF ? "" : "commits wait for no standby";
@@ -73,7 +72,9 @@ final class Quorum {
         return hasLasted(turn, turn.leadership.syncing.starvedSinceMillis(), millis);
     }
 
-    /** Who has just come back gets as long as any other to stream from here, before it is asked to take over. */
+    /**
+     * Counts from when another node could take over: one that has just come back first gets time to stream from here.
+     */
     static boolean awaitsReliefFor(Turn turn, long millis) {
         return hasLasted(turn, turn.leadership.syncing.reliefSinceMillis(), millis);
     }
@@ -82,7 +83,9 @@ final class Quorum {
         return sinceMillis > 0 && turn.now - sinceMillis >= millis;
     }
 
-    /** The next step from what is committed towards what the operator wants; empty when it is reached, or must wait. */
+    /**
+     * The next sync set on the way from the committed one to the wanted one; empty if that is reached, or has to wait.
+     */
     static Optional<SyncSet> next(Turn turn, SyncSet sync) {
         int wanted = wanted(turn);
         if (wanted == 0) return sync.equals(SyncSet.NONE) ? Optional.empty() : Optional.of(SyncSet.NONE);
@@ -98,7 +101,7 @@ final class Quorum {
         int answering = answering(turn, sync);
         boolean shrink = available && isStarvedFor(turn, turn.settings.syncPatienceMillis());
         if (sync.standbys() > wanted || shrink) return Optional.of(lowered(sync, own));
-        // Every member that answers is one that stays: while too few do, data that is gone keeps its place.
+        // A member whose data is gone is dropped only while enough of the others answer.
         for (var member : sync.members()) {
             boolean spare = answering >= sync.standbys() && sync.members().size() - 1 > sync.standbys();
             boolean gone = isReplaced(turn, member) || isLeftOut(turn, member.node());
@@ -121,8 +124,8 @@ final class Quorum {
 
     /**
      * How many standbys a commit should wait for: as many nodes as may fail, so that any majority of voters holds a
-     * member that has it (B7). Who lost its Raft state is listed and no voter until it is admitted anew; what was
-     * confirmed becomes no less safe for that (A11).
+     * member that has it (B7). A node that lost its Raft state is listed but no voter until it is admitted anew. It
+     * counts all the same, so that commits become no less safe meanwhile (A11).
      */
     private static int wanted(Turn turn) {
         return wanted(turn, turn.cluster.removed());
@@ -168,7 +171,7 @@ final class Quorum {
         return turn.cluster.removed().contains(node) || turn.peer(node).isWitness();
     }
 
-    /** The node says that its data is another one now: what this member had is gone. */
+    /** Whether the member's node reports another incarnation, so that the member's data is gone. */
     private static boolean isReplaced(Turn turn, Member member) {
         if (member.node().equals(turn.self())) return member.incarnation() != turn.instance.identity().incarnation();
         var peer = turn.peer(member.node());
@@ -197,8 +200,7 @@ final class Quorum {
     }
 
     /**
-     * Postgres keeps a stream that brings nothing for {@code wal_sender_timeout}, a minute: silence is judged here
-     * (B9).
+     * Whether the member goes on confirming. Postgres keeps a silent stream for a minute, so it is judged here (B9).
      */
     private static boolean answers(Turn turn, Member member) {
         var flushed = confirmed(turn, member);
@@ -218,7 +220,10 @@ final class Quorum {
         return count;
     }
 
-    /** Under its full name, so that a standby of another timeline or life of its data is not counted (A1). */
+    /**
+     * The position that the member has flushed. It is looked up by its full name, so that a standby of another timeline
+     * or incarnation is not counted (A1).
+     */
     static Lsn confirmed(Turn turn, Member member) {
         return confirmed(turn.observed,
                 Names.replication(member.node(), member.incarnation(), turn.observed.timeline()));

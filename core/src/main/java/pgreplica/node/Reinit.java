@@ -17,7 +17,7 @@ final class Reinit {
         return request.replacing(turn.peer(node).status().get().incarnation());
     }
 
-    /** Whether this life of the node's data is to end. */
+    /** Whether a request wants this incarnation of the node's data replaced. */
     static boolean isAskedFor(Turn turn, NodeId node, long incarnation) {
         for (var request : turn.requests.values()) {
             boolean asked = request.incarnation() != 0 && request.incarnation() == incarnation
@@ -27,7 +27,7 @@ final class Reinit {
         return false;
     }
 
-    /** The node says that its data is another one now, or is about to be. */
+    /** Whether the node reports a new incarnation: its data was replaced, or is about to be. */
     static boolean hasBegun(Turn turn, Request request) {
         var status = turn.peer(request.target().get()).status();
         return request.incarnation() != 0 && status.isPresent()

@@ -8,8 +8,8 @@ import pgreplica.base.FrozenMap;
 import pgreplica.base.NodeId;
 
 /**
- * Which servers wait for a restart, and the round of restarts that an operator has asked this primary for. A round is
- * nobody's but this process's: with the primary it is forgotten, which leaves every server running.
+ * Which servers wait for a restart, and the round of restarts that an operator has asked this primary for. Only this
+ * process knows of the round: it is forgotten with the primary, which leaves every server running.
  *
  * @param servers what each node has said, this one's host included
  */
@@ -27,10 +27,10 @@ public record Restarts(SortedMap<NodeId, Server> servers, Optional<Round> round)
     }
 
     /**
-     * @param left          the servers that have not been restarted; the first one's turn it is
-     * @param sinceMillis   since when
-     * @param toldMillis    when it was told last, 0 if it was not
-     * @param startedMillis when it had started as it was told first
+     * @param left          the servers that have not been restarted; it is the turn of the first
+     * @param sinceMillis   since when it is that server's turn
+     * @param toldMillis    when that server was last told to restart, 0 if it was not
+     * @param startedMillis that server's start time when it was first told
      */
     public record Round(List<NodeId> left, long sinceMillis, long toldMillis, long startedMillis, List<NodeId> done) {
         NodeId current() {

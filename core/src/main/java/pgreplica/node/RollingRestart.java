@@ -10,13 +10,13 @@ import pgreplica.node.Restarts.Round;
 import pgreplica.node.Restarts.Server;
 
 /**
- * An operator wants in force what waits for a restart: {@code restart()}. The primary has one standby after the other
- * restart, and then hands over: that it becomes a standby is its own restart.
+ * The rolling restart that {@code restart()} requests. The primary has one standby after the other restart, and then
+ * hands over; its own restart is the one that makes it a standby.
  */
 final class RollingRestart {
     /** The argument by which an operator wants every server restarted. */
     private static final String ALL = "all";
-    /** The argument by which an operator only wants to know. */
+    /** The argument by which an operator only asks what would be restarted. */
     private static final String DRY_RUN = "dry_run";
     private static final String INSTRUCTION = "restart_server";
 
@@ -26,7 +26,9 @@ final class RollingRestart {
         return verb.equals(INSTRUCTION);
     }
 
-    /** An instruction that comes late is about a start that is over. */
+    /**
+     * Restarts on the leader's instruction. The instruction names the server's start time, so a late one is ignored.
+     */
     static void obey(Turn turn, NodeId from, List<String> words) {
         boolean free = turn.observed.isStandby() && !turn.operation.restarting() && !turn.operation.isPromotion();
         boolean meant = turn.leaderNode().equals(Optional.of(from))
@@ -36,7 +38,7 @@ final class RollingRestart {
         OwnServer.restart(turn, false, "an operator wants its settings in force");
     }
 
-    /** Why it cannot begin now; empty if it has begun, or nothing is to be done. */
+    /** Begins the restarts. Returns why they cannot begin now; empty if they have begun, or nothing is to be done. */
     static String begin(Turn turn, Request request) {
         String obstacle = obstacle(turn, request);
         var plan = plan(turn, request);
@@ -57,7 +59,7 @@ final class RollingRestart {
         return "";
     }
 
-    /** The answer where nothing is to be done, or only to be told; empty while servers restart. */
+    /** The answer to a dry run, or if nothing is to be done; empty while servers restart. */
     static String outcome(Turn turn, Request request) {
         if (turn.restarts.round().isPresent()) return "";
         var plan = plan(turn, request);
@@ -66,7 +68,10 @@ final class RollingRestart {
                 : words(turn, plan);
     }
 
-    /** The primary last: nobody who takes over has less room than it had, and nobody takes over twice. */
+    /**
+     * The servers to restart. The primary comes last, so its successor has the new limits already, and one handover
+     * does.
+     */
     private static List<NodeId> plan(Turn turn, Request request) {
         var plan = new ArrayList<NodeId>();
         for (var listed : turn.settings.listed()) {
@@ -90,7 +95,7 @@ final class RollingRestart {
         return !primary ? first : (first.isEmpty() ? "" : first + ", then ") + turn.self() + " hands over and restarts";
     }
 
-    /** Why it cannot be restarted now; empty if it can. */
+    /** Why the node cannot be restarted now; empty if it can. */
     private static String obstacle(Turn turn, NodeId node) {
         var server = turn.restarts.server(node);
         if (!server.obstacle().isEmpty()) return "would not come back as wanted: " + server.obstacle();
@@ -123,7 +128,7 @@ final class RollingRestart {
         var round = turn.restarts.round().get();
         boolean own = round.current().equals(turn.self());
         if (!Primary.servesHere(turn)) {
-            // Handed over, it restarts to become a standby.
+            // A primary that has handed over in its own turn keeps the round: it restarts to become a standby.
             if (!own || round.toldMillis() == 0) end(turn, false, turn.self() + " is not the primary any more");
         } else if (own) {
             tendOwnTurn(turn, round);
@@ -142,7 +147,7 @@ final class RollingRestart {
         return another && isWell(turn, round.current());
     }
 
-    /** One that has started and is heard may have much to replay, or is cloned. */
+    /** A server that has started and is heard gets more time: it may have much to replay, or is being cloned. */
     private static boolean isOverdue(Turn turn, Round round) {
         long timeout = turn.settings.electionTimeoutMillis();
         boolean started = turn.restarts.server(round.current()).startedMillis() != round.startedMillis();
@@ -170,7 +175,7 @@ final class RollingRestart {
                 .with(Optional.of(new Round(List.copyOf(left), turn.now, 0, 0, List.copyOf(done))));
     }
 
-    /** From here on it is a failover on request, which answers whoever asked, and may be given up as any other. */
+    /** The primary's own turn is a failover on request, which answers the operator and may be given up as any other. */
     private static void tendOwnTurn(Turn turn, Round round) {
         if (turn.leadership.leaving.isPresent()) return;
         var target = SwitchoverTarget.best(turn);

@@ -7,7 +7,7 @@ import pgreplica.base.NodeId;
 import pgreplica.raft.RaftSettings;
 
 /**
- * What the operator configured on this node. All times follow from the election timeout.
+ * This node's settings. All times follow from the election timeout.
  *
  * @param listed              {@code pg_replica.nodes}, in its order: the first one founds the cluster. In a cluster
  *                            {@link NodeList} keeps it
@@ -33,7 +33,7 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
         return Division.quotient(electionTimeoutMillis, 3);
     }
 
-    /** How often a node tells the others how it is while nothing changes. */
+    /** How often a node sends its status while nothing changes. */
     public long statusMillis() {
         return Division.quotient(electionTimeoutMillis, 2);
     }
@@ -56,12 +56,15 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
         return electionTimeoutMillis * 5L;
     }
 
-    /** A standby that lags further would hold up whoever waits for it: one WAL segment. */
+    /**
+     * A standby is near if it lags by one WAL segment at most. One that lags further would hold up commits or a
+     * handover.
+     */
     public long nearBytes() {
         return 16L * 1024 * 1024;
     }
 
-    /** What a reload can change. */
+    /** These settings after a reload. */
     Settings with(SyncWish wish, boolean collationMismatchAllowed) {
         return new Settings(self, listed, electionTimeoutMillis, priority, crashRestartGraceMillis, maxFailoverLagBytes,
                 wish, witness, version, new Collation(collation.versions(), collationMismatchAllowed), beforeStart,

@@ -7,18 +7,18 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 
 /**
- * Physical slots that others than nodes have on the primary, a backup tool or a standby outside of the cluster: every
- * standby keeps a copy of each, so that they go on with whoever takes over.
+ * Physical slots on the primary that do not belong to nodes, but to a backup tool or a standby outside of the cluster.
+ * Every standby keeps a copy of each, so that they survive a failover.
  */
 final class SlotsOfOthers {
     private static final String VERB = "slots_of_others";
 
     private SlotsOfOthers() {}
 
-    /** What the server here has, if it is the one whose slots count. */
+    /** Sends the slots of the server here to the standbys, if it is the serving primary. */
     static void tell(Turn turn, List<Slot> slots) {
         if (!Primary.servesHere(turn)) return;
-        // As a standby it will know which of them are copies.
+        // The host here notes them, too, so that it knows which slots are copies when it becomes a standby.
         turn.act(new Action.CopySlots(slots));
         var words = new ArrayList<String>();
         for (var slot : slots) {
@@ -36,7 +36,7 @@ final class SlotsOfOthers {
         return verb.equals(VERB);
     }
 
-    /** Only of the primary that this standby follows: another one's slots may be of another time. */
+    /** Takes slots only from the primary that this standby follows: those of another node may be out of date. */
     static void heard(Turn turn, NodeId from, List<String> words) {
         if (!turn.observed.isStandby() || !turn.gate.upstream().equals(Optional.of(from))) return;
         var slots = new ArrayList<Slot>();

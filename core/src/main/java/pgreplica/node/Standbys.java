@@ -12,7 +12,7 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.PeerMessage.Directive;
 import pgreplica.node.PeerMessage.NodeStatus;
 
-/** What a leader whose node is primary does for the other nodes' data: judge it, and say what it should become. */
+/** A leader whose node is primary judges the data of each other node, and instructs it to follow, rewind or clone. */
 final class Standbys {
     private Standbys() {}
 
@@ -45,12 +45,12 @@ final class Standbys {
             instructions.add(new PeerMessage.StandbyInstruction(turn.term(), directive));
             targets.add(node);
         }
-        // Admission comes before the instruction that makes a standby knock.
+        // Admit a standby before the instruction that makes it connect.
         admit(turn, admitted);
         tell(turn, targets, instructions);
     }
 
-    /** This node has no standbys. */
+    /** Admits no standbys, only the connections of clones if this node may give copies. */
     static void dismiss(Turn turn) {
         admit(turn, CopySource.isHere(turn) ? List.of(CopySource.CONNECTION) : List.of());
     }
@@ -116,21 +116,18 @@ final class Standbys {
     }
 
     /**
-     * Nodes of older releases call such data unexplained; neither their state directory nor their data names a life of
-     * it.
+     * Whether the data has never belonged to a node. Older releases call such data unexplained, and give no
+     * incarnation.
      */
     private static boolean wasNeverOurs(NodeStatus status) {
         boolean unnamed = status.incarnation() == 0 && status.report().map(WalReport::incarnation).orElse(0L) == 0;
         return status.data() == DataCondition.UNCLAIMED || status.data() == DataCondition.UNEXPLAINED && unnamed;
     }
 
-    /**
-     * A standby from before the cluster goes on as it is if all that it has is here; otherwise it is an operator's
-     * affair (P8).
-     */
+    /** A standby from before the cluster keeps its data if all its WAL is here; otherwise an operator decides (P8). */
     private static Directive judgeUsed(Turn turn, NodeId node, NodeStatus status, Ancestry ancestry) {
         if (!status.endProven() || status.report().isEmpty()) return new Directive.Hold("");
-        // Where this node's data became the cluster's; later nobody can have ended at the same point.
+        // Only the first fork is where this data became the cluster's; no other server can have ended at a later one.
         boolean first = turn.cluster.isFoundingTimeline(turn.observed.parentTimeline());
         var result = WalComparison.of(turn, turn.self(), node, first ? turn.observed.parentTimeline() : Timeline.NONE,
                 turn.observed.fork());
@@ -165,7 +162,7 @@ final class Standbys {
         var timeline = turn.observed.timeline();
         var follow = new Directive.Follow(turn.self(), timeline, ancestry);
         boolean attached = status.following().equals(timeline);
-        // Also of who follows: what its WAL receiver held while it reported is flushed, and replayed, after that.
+        // A standby that follows can be past the fork, too: its WAL receiver may flush more after the report.
         boolean past = ancestry.relationOf(status.timeline(), status.replayed()) != Ancestry.Relation.PREFIX;
         if (attached && past) return rewind(turn, ancestry);
         if (attached) return lostItsWal(turn, peer, status)
@@ -176,7 +173,7 @@ final class Standbys {
         var report = status.report().get();
         return switch (ancestry.relationOf(report.timeline(), report.end())) {
             case PREFIX -> follow;
-            // Without proof of where complete records end, only what was replayed says that it is too far (B17).
+            // Without proof of where complete records end, only replayed WAL shows that it is past the fork (B17).
             case BEYOND_A_FORK -> report.endProven() || past ? rewind(turn, ancestry) : new Directive.Hold("");
             case ELSEWHERE -> rewind(turn, ancestry);
         };

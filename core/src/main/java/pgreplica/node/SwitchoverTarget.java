@@ -8,14 +8,13 @@ import pgreplica.cluster.Appointment;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.PeerMessage.NodeStatus;
 
-/** Who can take over from the primary. */
+/** Answers which standbys can take over from the primary. */
 @OnlyReads
 final class SwitchoverTarget {
     private SwitchoverTarget() {}
 
     /**
-     * The best one, of the primary that runs here. Only a node that could be promoted: its disk takes writes, its data
-     * is whole.
+     * The best standby to take over from the primary here, among those that could be promoted and were not tried yet.
      */
     static Optional<NodeId> best(Turn turn) {
         Optional<NodeId> heir = Optional.empty();
@@ -68,7 +67,7 @@ final class SwitchoverTarget {
         return List.copyOf(judged);
     }
 
-    /** It gets everything before it takes over, so of those that lag by little one is as good as the other. */
+    /** The target gets all WAL before it takes over, so among standbys that lag by little the priority decides. */
     private static boolean isPreferred(Turn turn, NodeStatus status, NodeStatus other) {
         boolean near = isNear(turn, status);
         if (near && isNear(turn, other) && status.priority() != other.priority()) {

@@ -11,8 +11,8 @@ import pgreplica.cluster.SyncSet.Member;
 import pgreplica.instance.Observation;
 
 /**
- * Keeps what Postgres waits for before it acknowledges a commit, and what the Raft log says of it, so close to each
- * other that every election meets every acknowledged commit (A8, A13).
+ * Keeps {@code synchronous_standby_names} and the sync set in the Raft log so close to each other that every election
+ * meets every acknowledged commit (A8, A13).
  */
 final class SyncSetChange {
     private SyncSetChange() {}
@@ -21,7 +21,7 @@ final class SyncSetChange {
         if (turn.settings.beforeStart() || !turn.isMember()) return;
         if (Primary.servesHere(turn)) {
             noteStarved(turn);
-            // What is proposed during a handover does not get into the log.
+            // Raft drops a proposal during a handover.
             if (turn.raft.mayPropose()) change(turn);
         }
         ask(turn);
@@ -29,7 +29,10 @@ final class SyncSetChange {
         allowReads(turn);
     }
 
-    /** Before the rules, so that the step that sees it also writes the fork down. */
+    /**
+     * Notes whether a quorum has reached where this primary took over. Runs before the rules, which then record the
+     * fork.
+     */
     static void noteReached(Turn turn) {
         var syncing = turn.leadership.syncing;
         if (syncing.reached()) return;
@@ -37,13 +40,13 @@ final class SyncSetChange {
         var sync = turn.cluster.sync();
         boolean reached = Quorum.confirming(turn, sync, mark) >= sync.standbys();
         turn.leadership.syncing = syncing.withReached(mark, reached);
-        // Nobody can write before, so it is looked for at once and not at the next tick.
+        // No client can write until then, so flush and look at once, not at the next tick.
         if (!reached && turn.observedAnew()) OwnWal.flushWal(turn);
     }
 
     /**
-     * Since when fewer members answer than a commit needs, and another node could do better (B9). So it could where a
-     * mistake in this server's files keeps it from reading what commits have to wait for.
+     * Notes since when fewer members answer than a commit needs, and since when another node could do better (B9).
+     * Another node could also do better if a mistake in this server's files keeps the setting from coming into force.
      */
     private static void noteStarved(Turn turn) {
         var syncing = turn.leadership.syncing;
@@ -83,7 +86,7 @@ final class SyncSetChange {
         }
     }
 
-    /** Postgres waits by the new setting before the log says so; all that was confirmed by the old one comes along. */
+    /** Changes Postgres's setting first, and the log when the new set has all WAL that the old one has confirmed. */
     private static void applyFirst(Turn turn, SyncSet target) {
         var next = Quorum.next(turn, turn.cluster.sync());
         boolean wanted = next.isPresent() && next.get().waits() && Quorum.answering(turn, target) >= target.standbys();
@@ -94,7 +97,8 @@ final class SyncSetChange {
         if (!Quorum.isInForce(turn, target)) return;
         var syncing = turn.leadership.syncing.withDemanded();
         turn.leadership.syncing = syncing;
-        // A commit that did not wait is acknowledged until the backends know; only what is seen after that bounds it.
+        // Until the backends know of the quorum they acknowledge without it; only a later observation bounds those
+        // commits.
         boolean known = turn.lastSent.leaseQuorum && (turn.observedAnew() || syncing.appliedAt().isAfter(Lsn.ZERO));
         if (!known) return;
         var mark = syncing.appliedAt().equals(Lsn.ZERO) ? turn.observed.flushed() : syncing.appliedAt();
@@ -107,7 +111,7 @@ final class SyncSetChange {
         Consensus.propose(turn, new ClusterCommand.SetSync(next));
     }
 
-    /** Notes who has confirmed something since the last look, or had nothing left to confirm then. */
+    /** Notes which standbys have confirmed more WAL since the last observation, or had nothing left to confirm then. */
     static void noteConfirmed(Turn turn, Observation before) {
         if (!turn.observed.isPrimary()) return;
         for (var node : turn.settings.listed()) {
@@ -125,7 +129,7 @@ final class SyncSetChange {
     private static void ask(Turn turn) {
         if (!turn.knowsWhatWasDecided()) return;
         var syncing = turn.leadership.syncing;
-        // What was proposed is committed by now.
+        // A target that was proposed is committed by now, and is the cluster's sync set.
         boolean applies = syncing.target().isPresent() && !syncing.proposed();
         SyncSetting.want(turn, Quorum.setting(turn, applies ? syncing.target().get() : turn.cluster.sync()));
     }

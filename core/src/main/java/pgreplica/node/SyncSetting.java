@@ -13,7 +13,10 @@ final class SyncSetting {
 
     private SyncSetting() {}
 
-    /** After each look at the server; {@code news} if its processes have read something since the last one. */
+    /**
+     * Runs after each observation; {@code news} is present if the server's processes have read something since the
+     * last.
+     */
     static void learn(Turn turn, Optional<SyncReading> news, boolean wasPrimary) {
         boolean primary = turn.observed.isPrimary();
         if (news.isEmpty() && wasPrimary == primary) return;
@@ -31,7 +34,7 @@ final class SyncSetting {
         if (another) turn.sync = turn.sync.wanting(text);
     }
 
-    /** What was written is read by everybody who has to read it. */
+    /** Has the server read its files until every process uses the written setting, and warns if that takes long. */
     static void moveOn(Turn turn) {
         if (turn.sync.isKnown() || !turn.sync.reading().written()) return;
         if (turn.sync.needsSecondReading() || turn.sync.isOverdue(turn.now)) {

@@ -3,10 +3,10 @@ package pgreplica.node;
 import pgreplica.instance.SyncReading;
 
 /**
- * What is known of the use of {@code synchronous_standby_names} here.
+ * Which {@code synchronous_standby_names} the processes here are known to use.
  *
  * @param inForce         the text that every process which acts on it uses; {@link #UNKNOWN} while they differ
- * @param writtenAtMillis since when the file is known to have what {@code reading} tells of
+ * @param writtenAtMillis since when the file is known to have the text of {@code reading}
  * @param secondOf        the generation whose second reading was asked for
  * @param askedAtMillis   when the server was last asked to read its files
  * @param patienceMillis  how long it has for that
@@ -34,18 +34,21 @@ public record SyncUse(SyncReading reading, String inForce, Checkpointer checkpoi
         return !inForce.equals(UNKNOWN);
     }
 
-    /** It has to have read the text, too, because it may do the opposite of what that asks for. */
+    /**
+     * Whether the checkpointer has to read the text, too, because it may be doing the opposite of what the text asks
+     * for.
+     */
     boolean checkpointerCounts() {
         return checkpointer != Checkpointer.with(reading.text());
     }
 
-    /** Who may act on another text than the one that is told of; empty if nobody does. */
+    /** Names the file or process that may still have another text than that of {@code reading}; empty if none does. */
     String laggard(boolean primary) {
         if (!reading.written()) return "the file";
         return reading.generation() == 0 ? "" : reading.laggard(primary, checkpointerCounts());
     }
 
-    /** Another text is asked for: what was told before says nothing of it. */
+    /** The state after a text is asked for. Readings of another text say nothing about it. */
     public SyncUse wanting(String text) {
         boolean same = reading.text().equals(text);
         return new SyncUse(same ? reading : SyncReading.NONE, same ? inForce : UNKNOWN,
@@ -55,14 +58,14 @@ public record SyncUse(SyncReading reading, String inForce, Checkpointer checkpoi
 
     public SyncUse told(SyncReading news, boolean primary, long nowMillis) {
         boolean anew = news.written() && (!reading.written() || news.generation() != reading.generation());
-        // Where another hand's text was read, the checkpointer may have acted on it.
+        // If the postmaster has read a text that somebody else wrote, the checkpointer may have acted on it.
         var next = new SyncUse(news, UNKNOWN, news.overwritten() ? Checkpointer.UNKNOWN : checkpointer,
                 anew ? nowMillis : writtenAtMillis, secondOf, askedAtMillis, patienceMillis, warnedAtMillis);
         return next.laggard(primary).isEmpty() ? next.used() : next;
     }
 
     private SyncUse used() {
-        // Beside an operator's own setting nothing is known of what the checkpointer does.
+        // Generation 0 leaves an operator's own setting in force, which says nothing about the checkpointer.
         var now = reading.generation() == 0 ? checkpointer : Checkpointer.with(reading.text());
         return new SyncUse(reading, reading.text(), now, writtenAtMillis, secondOf, askedAtMillis, PATIENCE_MILLIS,
                 warnedAtMillis);
@@ -82,8 +85,8 @@ public record SyncUse(SyncReading reading, String inForce, Checkpointer checkpoi
     }
 
     /**
-     * The server is asked to read its files. While a mistake in them keeps it from that, each attempt adds lines to its
-     * log, so they become rare (P10).
+     * The server is asked to read its files. While a mistake in them keeps it from applying them, each attempt adds
+     * lines to its log, so the attempts become rare (P10).
      */
     public SyncUse asked(long nowMillis) {
         long patience = isOverdue(nowMillis) ? Math.min(2 * patienceMillis, MOST_PATIENCE_MILLIS) : patienceMillis;

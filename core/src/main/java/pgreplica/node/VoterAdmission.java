@@ -8,8 +8,8 @@ import pgreplica.raft.Configuration;
 import pgreplica.raft.Input;
 
 /**
- * Who gets a vote, and who loses it. New nodes join by the same membership changes as one that lost its Raft state
- * (A11): out with the old voter number, in with the new one as a learner, then a voter.
+ * Adds and removes voters. New nodes join by the same membership changes as one that lost its Raft state (A11): out
+ * with the old voter number, in with the new one as a learner, then a voter.
  */
 final class VoterAdmission {
     private VoterAdmission() {}
@@ -33,7 +33,7 @@ final class VoterAdmission {
             change(turn, configuration.without(leaver.get()), leaver.get().node() + " does not vote any more");
         }
         for (var listed : turn.settings.listed()) {
-            // Another change would be worked out from members that are no longer those.
+            // The members have just changed; a second change would start from the old ones.
             if (!turn.raft.configuration().equals(configuration)) return;
             var node = listed.node();
             var peer = turn.peer(node);
@@ -49,8 +49,8 @@ final class VoterAdmission {
         boolean blank = clusterId.isEmpty();
         var former = Membership.voterOf(turn, node);
         var learner = Membership.learnerOf(turn, node);
-        // One that came back with an older Raft state has lost the newer one. A late word of a former life costs a node
-        // its place as well, until it speaks again.
+        // A node that speaks with another voter number has lost its Raft state, or came back with an older one. A late
+        // message from its former number costs a node its place as well, until it speaks again.
         if (!blank && !clusterId.equals(turn.clusterId())) return;
         if (former.isPresent()) {
             change(turn, configuration.without(former.get()),
@@ -73,8 +73,8 @@ final class VoterAdmission {
     }
 
     /**
-     * A member that an operator has taken out. It leaves the sync set first (A8), and hears of it before it is told
-     * nothing any more (B14).
+     * A member that an operator has taken out and that may go now. It leaves the sync set first (A8), and learns of its
+     * removal before it stops getting the log (B14).
      */
     private static Optional<VoterId> leaver(Turn turn) {
         for (var member : turn.raft.configuration().members()) {

@@ -19,10 +19,12 @@ import pgreplica.node.PeerMessage.NodeStatus;
 final class WalComparison {
     /** Questions travel as operators' requests do, whose format every release reads. */
     private static final String VERB = "compare_wal";
-    /** To sum up its own WAL; every other question is what a server has answered to this one. */
+    /**
+     * The question that asks a server to sum up its own WAL. Every other question is such a summary, to be compared.
+     */
     private static final String SUM_UP = "";
     private static final int TIME_LENGTH = "2026-01-31T12:00:00Z".length();
-    /** Follows the time. */
+    /** Stands behind the time in the summary of a server that was a primary. */
     private static final String PRIMARY = " primary ";
     private static final int MOST = 64;
 
@@ -37,8 +39,8 @@ final class WalComparison {
 
     /**
      * Whether {@code node} may go on with the data of {@code holder}, whose WAL has all of its own; asks them until it
-     * is known. A server that was a primary itself may only if the other had no more than it: what came after that may
-     * be a trial on a copy, and this server the one that people work with.
+     * is known. A server that was a primary itself may only if the holder has no more WAL than it: the holder's further
+     * WAL may be a trial on a copy, and the former primary the server that people work with.
      *
      * @param end where the holder's WAL ended on {@code timeline} when it last ran without a cluster
      */
@@ -56,19 +58,19 @@ final class WalComparison {
                         + " on timeline " + facts.timeline() + ", where " + node + " ends, which was a primary itself");
     }
 
-    /** Before it became a node, as far as that is known. */
+    /** Whether the server was a primary before it became a node, as far as that is known. */
     static boolean wasPrimary(Turn turn, NodeId node) {
         var summary = summary(turn, node);
         if (summary.isEmpty() || !isYes(summary.get())) return false;
         return reason(summary.get()).startsWith(PRIMARY, end(OwnStatus.of(turn, node)).length() + TIME_LENGTH);
     }
 
-    /** Whether it may still say what WAL it has. */
+    /** Whether the node's summary of its WAL is missing, and still waited for. */
     static boolean isAwaited(Turn turn, NodeId node) {
         return summary(turn, node).isEmpty() && unanswered(turn, node, SUM_UP).isOpen();
     }
 
-    /** When its last checkpoint was, for people; empty if that is not known. */
+    /** The time of the node's last checkpoint, for people; empty if that is not known. */
     static String lastCheckpoint(Turn turn, NodeId node) {
         var summary = summary(turn, node);
         if (summary.isEmpty() || !isYes(summary.get())) return "";
@@ -77,7 +79,7 @@ final class WalComparison {
         return text.length() >= begin + TIME_LENGTH ? text.substring(begin, begin + TIME_LENGTH) : "";
     }
 
-    /** What the server said last, unless its WAL ends elsewhere by now. */
+    /** The node's last summary of its WAL. It is asked again if its WAL ends elsewhere by now. */
     private static Optional<String> summary(Turn turn, NodeId node) {
         var said = ask(turn, node, SUM_UP);
         boolean holds = said.isEmpty() || !isYes(said.get())
@@ -122,7 +124,7 @@ final class WalComparison {
         return verb.equals(VERB);
     }
 
-    /** Another node wants to know; it asks again until this one's host has answered. */
+    /** Answers another node's question. That node asks again until the host here has answered. */
     static void asked(Turn turn, NodeId from, long questionId, List<String> arguments) {
         if (arguments.size() != 1 || !turn.seen || turn.settings.beforeStart()) return;
         String text = arguments.getFirst();
@@ -130,13 +132,13 @@ final class WalComparison {
         if (answer.isPresent()) turn.send(from, new PeerMessage.RequestReply(questionId, true, answer.get()));
     }
 
-    /** By another node, or by the host here. */
+    /** Takes in an answer from another node, or from the host here. */
     static void answered(Turn turn, NodeId node, long questionId, String answer) {
         var question = turn.questions.get(questionId);
         if (question != null && question.node().equals(node)) put(turn, question.answered(answer));
     }
 
-    /** Its server may come back with other data. */
+    /** Forgets a node's answers: its server may come back with other data. */
     static void forget(Turn turn, NodeId node) {
         retain(turn, question -> !question.node().equals(node));
     }
@@ -156,7 +158,7 @@ final class WalComparison {
     private static void put(Turn turn, WalQuestion question) {
         SortedMap<Long, WalQuestion> changed = new TreeMap<>(turn.questions);
         changed.put(question.questionId(), question);
-        // The latest has the lowest number.
+        // Drop the oldest questions, which have the highest keys.
         while (changed.size() > MOST) changed.remove(changed.lastKey());
         turn.questions = changed;
     }

@@ -3,7 +3,7 @@ package pgreplica.node;
 import pgreplica.base.NodeId;
 
 /**
- * What {@link WalComparison} asked a server about its WAL.
+ * A question that {@link WalComparison} asked a server about its WAL.
  *
  * @param text       the summary of another server's WAL, to be compared; empty: sum up your own
  * @param questionId what the answer names; below zero, where no client's request is

@@ -1,4 +1,4 @@
 package pgreplica.raft;
 
-/** What a voter says beside its vote. Raft carries it to the candidate and never looks inside. */
+/** The data that a voter sends with its vote. Raft carries it to the candidate and never looks inside. */
 public interface Attachment {}

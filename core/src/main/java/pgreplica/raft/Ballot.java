@@ -5,13 +5,13 @@ import pgreplica.base.Term;
 import pgreplica.base.VoterId;
 
 /**
- * What a voter must remember for ever: the newest term it knows, and whom it voted for in it.
+ * The state that a voter must remember for ever: the newest term it knows, and whom it voted for in it.
  *
- * @param promisedMillis how long the longest promise to a leader lasts that may still run: whoever starts does not know
- *                       when it gave one, and may have other settings by now (A4)
+ * @param promisedMillis how long the longest promise to a leader lasts that may still run: a node that starts does not
+ *                       know when it gave one, and may have other settings by now (A4)
  */
 public record Ballot(Term term, Optional<VoterId> votedFor, long promisedMillis) {
-    /** Of a node that nobody has admitted yet. */
+    /** The ballot of a node that nobody has admitted yet. */
     public static final Ballot START = new Ballot(Term.ZERO, Optional.empty(), 0);
 
     Ballot inTerm(Term next) {

@@ -1,4 +1,4 @@
 package pgreplica.raft;
 
-/** What an application entry asks for. Raft orders commands and never looks inside. */
+/** The content of an application entry. Raft orders commands and never looks inside. */
 public interface Command {}

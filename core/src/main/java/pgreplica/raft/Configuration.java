@@ -9,9 +9,9 @@ import pgreplica.base.FrozenSet;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 
-/** Who votes, and who only receives the log. */
+/** The voters, and the learners, which only receive the log. */
 public record Configuration(SortedSet<VoterId> voters, SortedSet<VoterId> learners) {
-    /** What a node knows that nobody has admitted yet. */
+    /** The configuration of a node that nobody has admitted yet. */
     public static final Configuration EMPTY = new Configuration(new TreeSet<>(), new TreeSet<>());
 
     public Configuration {
@@ -28,9 +28,9 @@ public record Configuration(SortedSet<VoterId> voters, SortedSet<VoterId> learne
     }
 
     /**
-     * What at least a majority of the voters has reached.
+     * The highest value that a majority of the voters has reached.
      *
-     * @param reached what each voter has, in any order, which this puts in order
+     * @param reached each voter's value, in any order; the array is sorted in place
      */
     long reachedByMajority(long[] reached) {
         for (int i = 1; i < reached.length; i++) {

@@ -9,9 +9,9 @@ import pgreplica.base.Division;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 
-/** Who becomes leader: timeouts, pre-vote, votes in two phases, and what a voter says about its promises. */
+/** Elects a leader: timeouts, pre-vote, votes in two phases, and what a voter says about its promises. */
 final class Election {
-    /** After a process was seen to end. The spread lets one of those who saw it come first. */
+    /** A follower campaigns this soon after its leader's process has ended. The spread lets one follower come first. */
     private static final long GONE_DELAY_MILLIS = 5;
     private static final long GONE_SPREAD_MILLIS = 56;
 
@@ -37,7 +37,7 @@ final class Election {
         switch (turn.state.role()) {
             case Role.PreCandidate asking -> {
                 if (turn.nowMillis < asking.askAgainAtMillis()) return;
-                // It may have let another go first, and have had a majority since.
+                // This node may have a majority already, and only have waited for another one to go first.
                 countPreVote(turn, turn.state.self());
                 if (turn.state.role() instanceof Role.PreCandidate still) askPreVotersAgain(turn, still);
             }
@@ -118,8 +118,9 @@ final class Election {
     }
 
     /**
-     * Two that ask at once would split the votes, and the further apart they are, the more often again. One goes first:
-     * the other waits for its request for votes, but no longer than such a request may take, for it may be deaf.
+     * Two nodes that ask at once would split the votes, and the further apart they are, the more often again. So one
+     * goes first. The other waits for its request for votes, but no longer than such a request may take, because the
+     * first node may not be getting any answers.
      */
     private static void letGoFirst(Turn turn, VoterId candidate, Message.PreVoteRequest request) {
         if (!(turn.state.role() instanceof Role.PreCandidate asking) || asking.yieldsUntilMillis() != 0) return;
@@ -130,9 +131,9 @@ final class Election {
     }
 
     /**
-     * Whoever heard its leader lately wants no other, so that a node that was cut off disturbs nobody (dissertation
-     * 4.2.3). Not so if that leader's process is gone, or if it is the leader itself that campaigns: its worker was
-     * restarted above a primary that runs on (B3).
+     * A node that has heard its leader lately wants no other, so that a node that was cut off disturbs nobody
+     * (dissertation 4.2.3). Not so if that leader's process is gone, or if it is the leader itself that campaigns: its
+     * worker was restarted above a primary that runs on (B3).
      */
     private static boolean isLoyalToAnother(Turn turn, VoterId candidate) {
         var state = turn.state;
@@ -180,8 +181,9 @@ final class Election {
     }
 
     /**
-     * Whoever takes over from a primary that runs seals itself last, or when the others do not answer for a moment:
-     * that primary sends WAL until all are sealed, and another standby that had more of it would have to lead instead.
+     * A candidate that takes over from a running primary seals itself last, or when the others do not answer for a
+     * moment. That primary sends WAL until all are sealed, and a standby that got more of it would have to lead
+     * instead.
      */
     private static void sealAfterOthers(Turn turn) {
         if (!turn.state.sealsLast() || !(turn.state.role() instanceof Role.Candidate asking)) return;
@@ -219,7 +221,7 @@ final class Election {
         prepareGrant(turn, request.release());
     }
 
-    /** Asked once at a time: a candidate that repeats its request finds the answer on its way. */
+    /** One grant is prepared at a time: a candidate that repeats its request gets the answer that is on its way. */
     private static void prepareGrant(Turn turn, Optional<Release> release) {
         if (turn.state.preparing().isPresent()) return;
         var term = turn.state.term();
@@ -294,7 +296,7 @@ final class Election {
         }
     }
 
-    /** The own vote may come last: nobody leads who could not seal itself. */
+    /** A candidate needs its own vote, which may come last: a node that could not seal itself must not lead. */
     private static boolean isElected(RaftState state, SortedMap<VoterId, Grant> votes) {
         int counted = 0;
         for (var voter : votes.keySet()) {

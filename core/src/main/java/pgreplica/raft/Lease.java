@@ -10,7 +10,7 @@ import pgreplica.base.VoterId;
 final class Lease {
     private Lease() {}
 
-    /** When the newest round that a majority of the newest configuration has answered was sent. */
+    /** The time at which the newest round was sent that a majority of the newest configuration has answered. */
     static long majoritySentAt(Turn turn, Role.Leader leader) {
         var configuration = turn.state.configuration();
         var sent = new long[configuration.voters().size()];
@@ -29,7 +29,7 @@ final class Lease {
         return turn.nowMillis < heardAt + turn.state.settings().electionTimeoutMillis();
     }
 
-    /** Only grows within a term, and never comes back once it was released (A6). */
+    /** A lease only grows within a term, and never comes back once it was released (A6). */
     static void renew(Turn turn) {
         if (!(turn.state.role() instanceof Role.Leader leader) || leader.released()) return;
         long until = majoritySentAt(turn, leader) + turn.state.settings().leaseMillis();
@@ -47,7 +47,9 @@ final class Lease {
         turn.state = turn.state.withDeadline(Math.max(turn.state.nextDeadlineMillis(), until));
     }
 
-    /** For the time after a restart; on disk only when it changes, because leaders have other settings. */
+    /**
+     * Stores the length of the longest running promise, for a restart. It changes only if leaders have other settings.
+     */
     private static void remember(Turn turn, VoterId leader, long millis) {
         var ballot = turn.state.ballot();
         boolean othersRun = turn.state.promises().toOthersUntilMillis(leader.node(), Optional.empty()) > turn.nowMillis;
@@ -57,7 +59,10 @@ final class Lease {
         }
     }
 
-    /** A leader hears from nobody that promises are shorter by now, and its next start would hold elections up. */
+    /**
+     * A leader shortens its stored promise itself, as no other node will; a long one would delay elections after a
+     * start.
+     */
     static void forgetLongPromise(Turn turn) {
         var state = turn.state;
         boolean over = state.promises().toOthersUntilMillis(state.self().node(), Optional.empty()) <= turn.nowMillis;

@@ -43,7 +43,7 @@ final class Membership {
                 : Optional.of("the learner does not have the log yet");
     }
 
-    /** Were those who stay too few to commit anything, neither this change nor any that mends it could be made. */
+    /** The voters that stay must be able to commit, or neither this change nor one that mends it could be made. */
     private static Optional<String> refusalToLeave(RaftState state, Role.Leader leader, Configuration staying) {
         int upToDate = 0;
         for (var voter : staying.voters()) {

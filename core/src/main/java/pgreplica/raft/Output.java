@@ -9,7 +9,7 @@ public sealed interface Output {
     /** Durable before the next output of the list starts. */
     record PersistBallot(Ballot ballot) implements Output {}
 
-    /** The log is cut before the first of them; durable before the next output of the list starts. */
+    /** Cuts the log before the first of these entries and appends them; durable before the next output starts. */
     record PersistEntries(List<Entry> entries) implements Output {
         public PersistEntries {
             entries = List.copyOf(entries);
@@ -24,10 +24,12 @@ public sealed interface Output {
     /** Seal this node and say what goes with its vote; answered by GrantReady. May be asked again in a term. */
     record PrepareGrant(Term term) implements Output {}
 
-    /** When the next output of the list starts, no write is possible here. Comes for a closed fence, too. */
+    /**
+     * When the next output of the list starts, no write is possible here. Also given if the fence is closed already.
+     */
     record CloseFence() implements Output {}
 
-    /** In the order of the log, each once per start; those up to the log's base never. */
+    /** Entries come in the order of the log, each once per start; those up to the log's base never come. */
     record Committed(Entry entry) implements Output {}
 
     /** The application's state is replaced by the image's. */

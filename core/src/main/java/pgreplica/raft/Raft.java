@@ -8,7 +8,7 @@ import pgreplica.base.Xorshift;
 
 /**
  * One voter of the Raft group: a pure function of its state, the time and one input. It has no clock, no socket and no
- * disk of its own. Here is what comes in; Election, Replication, Membership and Lease decide.
+ * disk of its own. This class routes the inputs; Election, Replication, Membership and Lease decide.
  */
 public final class Raft {
     private Raft() {}

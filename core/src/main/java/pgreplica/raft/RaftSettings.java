@@ -16,7 +16,7 @@ public record RaftSettings(long electionTimeoutMillis, long heartbeatMillis, lon
         check(electionTimeoutMillis > leaseMillis, "a lease ends before others campaign for want of heartbeats");
     }
 
-    /** When whoever got no answer asks again. */
+    /** The time after which a request for a vote or pre-vote is repeated. */
     long askAgainMillis() {
         return Math.max(1, Division.quotient(electionTimeoutMillis, 20));
     }

@@ -72,7 +72,7 @@ public record RaftState(
         };
     }
 
-    /** The newest in the log, from the moment it is appended. */
+    /** The newest configuration in the log, committed or not. */
     public Configuration configuration() {
         return log.configuration();
     }

@@ -18,7 +18,7 @@ public sealed interface Role {
     /**
      * Asks whether an election could be won, without a new term (dissertation 9.6).
      *
-     * @param yieldsUntilMillis campaigns only then, because another that asks the same goes first; 0 if nobody did
+     * @param yieldsUntilMillis it campaigns only then, because another pre-candidate goes first; 0 if none does
      */
     record PreCandidate(SortedSet<VoterId> granted, long askAgainAtMillis, long yieldsUntilMillis) implements Role {
         public PreCandidate {
@@ -91,7 +91,7 @@ public sealed interface Role {
                     othersLeaseOverAtMillis, released, handover);
         }
 
-        /** Without a lease for the rest of the term. */
+        /** This leader without a lease for the rest of the term. */
         Leader releasing() {
             return new Leader(
                     progress, grants, sinceMillis, firstIndex, 0,

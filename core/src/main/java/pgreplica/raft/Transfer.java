@@ -18,7 +18,7 @@ final class Transfer {
         tryNow(turn);
     }
 
-    /** The target may campaign once it has everything. A release is given with the word to campaign, not before. */
+    /** The target may campaign once it has the whole log. The lease is released with the TimeoutNow, not before. */
     private static void tryNow(Turn turn) {
         if (!(turn.state.role() instanceof Role.Leader leader) || leader.handover().isEmpty()) return;
         var handover = leader.handover().get();
@@ -45,7 +45,7 @@ final class Transfer {
         }
     }
 
-    /** Without a lease this leader is of no use to anybody: the next term must find another, or it again. */
+    /** Whether a handover failed after the lease was released. Such a leader is of no use: it takes a new election. */
     static boolean failedAfterRelease(Turn turn) {
         return turn.state.role() instanceof Role.Leader leader
                 && leader.released()

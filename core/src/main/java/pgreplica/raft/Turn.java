@@ -40,9 +40,9 @@ final class Turn {
     }
 
     /**
-     * The step, with what makes it safe in front. This is the one place where durability is decided: a fence is closed
-     * before a term, a vote or a campaign is taken (A5), and ballot and log are on disk before anything is said or done
-     * that follows from them (P9).
+     * Returns the step, with the outputs that make it safe in front. This is the one place where durability is decided:
+     * a fence is closed before a term, a vote or a campaign is taken (A5), and ballot and log are on disk before
+     * anything is said or done that follows from them (P9).
      */
     RaftStep finish() {
         var all = new ArrayList<Output>();
@@ -54,14 +54,14 @@ final class Turn {
     }
 
     private boolean mustCloseFence() {
-        // How long a promise lasts opens the way to nobody.
+        // A change of the stored promise's length alone lets no other node lead, so it closes no fence.
         boolean newVote = !state.ballot().equals(before.ballot().promising(state.ballot().promisedMillis()));
         boolean noLongerLeads = before.isLeader() && !state.isLeader();
         boolean releases = !before.released() && state.released();
         return newVote || noLongerLeads || releases || votes();
     }
 
-    /** A vote given again after a restart: the fence may still be open from the time before. */
+    /** Whether this step gives a vote. One that is repeated after a restart may find the fence open from before. */
     private boolean votes() {
         for (var output : outputs) {
             if (output instanceof Output.PrepareGrant) return true;

@@ -1,6 +1,6 @@
 package pgreplica.entry;
 
-/** What went wrong, in ASCII, short enough for one log line: the exception, its causes, where each was thrown. */
+/** Describes a failure in ASCII, short enough for one log line: the exception, its causes, where each was thrown. */
 final class FailureText {
     private static final int FRAMES = 8;
     private static final int CAUSES = 3;
