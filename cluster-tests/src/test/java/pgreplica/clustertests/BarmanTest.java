@@ -33,7 +33,7 @@ class BarmanTest {
     @Test
     @Guards({P4, P11})
     @Tag("long")
-    void itGoesOnWithTheNewPrimary() throws IOException {
+    void barmanGoesOnWithTheNewPrimary() throws IOException {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v barman")).ok(), "no Barman");
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole().prepareLedger();

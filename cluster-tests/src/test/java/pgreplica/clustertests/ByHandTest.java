@@ -26,7 +26,7 @@ class ByHandTest {
      */
     @Test
     @Guards({P2, P5, P7})
-    void whoIsPromotedByHandTakesNoWritesAndIsCloned() throws Exception {
+    void aStandbyPromotedByHandTakesNoWritesAndIsCloned() throws Exception {
         SharedCluster.use(cluster -> {
             cluster.prepareLedger();
             var primary = cluster.awaitWhole().awaitPrimary();

@@ -29,7 +29,7 @@ class CollationTest {
      */
     @Test
     @Guards({P11, P15})
-    void whoSortsOtherwiseIsPromotedOnlyWhenThatIsAllowed() {
+    void aNodeWithOtherCollationsIsPromotedOnlyIfAllowed() {
         try (var cluster = Cluster.of(3).create()) {
             var later = PgInstall.systemWithLaterLibc(cluster.blueprint().version());
             assumeTrue(later.isPresent(), "there is no server of this version with another libc");

@@ -24,7 +24,7 @@ class CrashAfterPromotionTest {
     @Test
     @Guards(P7)
     @Timeout(300)
-    void nobodyReadsFromItBeforeItsDataIsConsistent() throws IOException {
+    void nobodyReadsFromACrashedNewPrimaryBeforeItIsConsistent() throws IOException {
         try (var cluster = Cluster.of(3).create()) {
             cluster.startAll();
             var first = cluster.awaitWhole().awaitPrimary();

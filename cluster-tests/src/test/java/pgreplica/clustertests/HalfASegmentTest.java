@@ -34,7 +34,7 @@ class HalfASegmentTest {
 
     @Test
     @Guards(P11)
-    void whoHasNoMoreStarts() {
+    void aStandbyWithHalfASegmentStarts() {
         var primary = primaryOfHalfASegment();
         var standby = cluster.others(primary).getLast();
         standby.kill();
@@ -45,7 +45,7 @@ class HalfASegmentTest {
     @Test
     @Guards({P2, P11})
     @Tag("essential")
-    void whoHasNoMoreIsPromoted() {
+    void aStandbyWithHalfASegmentIsPromoted() {
         var primary = primaryOfHalfASegment();
         primary.kill();
         cluster.awaitPrimaryOtherThan(primary);

@@ -145,7 +145,7 @@ class HttpTest {
 
     @Test
     @Guards(P11)
-    void whatCheckFindsIsInTheMetrics() throws IOException, SqlFailure {
+    void theMetricsShowTheProblemsThatCheckFinds() throws IOException, SqlFailure {
         var node = cluster.awaitPrimary();
         awaitMetric(node, "pg_replica_problems 0");
         node.sql("app", "create table report with (parallel_workers = 7) as select generate_series(1, 10000) as i;"

@@ -35,7 +35,7 @@ class LateFlushTest {
      */
     @Test
     @Guards({P3, P7, P11})
-    void whatIsFlushedAfterTheReportConfirmsNothing() throws Exception {
+    void walFlushedAfterTheReportConfirmsNothing() throws Exception {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Quorums.of(5).create()) {
             var n1 = cluster.node("n1");

@@ -38,7 +38,7 @@ class LostTimelineTest {
     @Test
     @Guards(P11)
     @Tag("essential")
-    void whoWaitsForItFollowsTheFormerPrimary() {
+    void aStandbyWaitingForALostTimelineFollowsTheFormerPrimary() {
         cluster = Cluster.of(3).syncMode("quorum").create();
         links = new Links(cluster);
         links.between();
@@ -75,7 +75,7 @@ class LostTimelineTest {
     @Test
     @Guards({P5, P7})
     @Tag("essential")
-    void whoWaitsForItIsPromotedWhereItsOwnWalEnds() {
+    void aStandbyWaitingForALostTimelineIsPromotedWhereItsWalEnds() {
         cluster = Cluster.of(3).syncMode("off").create();
         links = new Links(cluster);
         links.between();

@@ -152,7 +152,7 @@ class RejoinTest {
     /** A rewind begins with the recovery from the crash, and here a file stands in its way. */
     @Test
     @Guards({P4, P7, P11})
-    void whatDoesNotRecoverForARewindIsClonedAndItsCommitsAreKept() throws IOException {
+    void dataThatDoesNotRecoverForARewindIsClonedAndItsCommitsAreKept() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
             var files = Checks.dataFileIdentity(former);
@@ -320,7 +320,7 @@ class RejoinTest {
     /** The server that its data was to come from was taken out of the cluster while this one was down. */
     @Test
     @Guards({P8, P11})
-    void aCloneWhoseSourceIsNoNodeAnyMoreHasAnother() throws IOException {
+    void aCloneWhoseSourceIsNoNodeAnyMoreFindsAnother() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var source = cluster.awaitPrimary();
             var cloning = cluster.others(source).getFirst();

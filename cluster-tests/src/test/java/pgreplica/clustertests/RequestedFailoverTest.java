@@ -69,7 +69,7 @@ class RequestedFailoverTest {
      */
     @Test
     @Guards(P4)
-    void whatNobodyWaitsForIsHandedOverAsWell() {
+    void asynchronousCommitsAreHandedOverAsWell() {
         try (var cluster = Cluster.of(3).set("wal_writer_delay", "10s").start()) {
             var former = cluster.awaitPrimary();
             former.sql("create table unwaited (i int)");

@@ -31,7 +31,7 @@ class RetractRecordsTest {
     @Test
     @Guards({P7, P11})
     @Timeout(300)
-    void whatChangesFilesIsLeftToARewind() throws Exception {
+    void lostWalThatChangesFilesIsLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, """
                 create table shrinking as select i from generate_series(1, 5000) i;
                 create table own as select i from generate_series(1, 10) i;

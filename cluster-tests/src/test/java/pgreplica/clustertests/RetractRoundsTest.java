@@ -49,7 +49,7 @@ class RetractRoundsTest {
     @Guards({P7, P11})
     @Timeout(36000)
     @Tag("long")
-    void whoeverCutsItsWalIsTheSameAsTheNewPrimary() throws Exception {
+    void aServerThatCutsItsWalEqualsTheNewPrimary() throws Exception {
         int rounds = Integer.getInteger("pgreplica.rounds", 1000);
         long seed = Long.getLong("pgreplica.seed", System.currentTimeMillis() % 1_000_000 * 1000);
         for (int done = 0; done < rounds;) {

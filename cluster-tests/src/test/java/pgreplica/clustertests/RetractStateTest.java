@@ -44,7 +44,7 @@ class RetractStateTest {
     @Test
     @Guards({P7, P11})
     @Timeout(300)
-    void whatReplayCannotRestoreIsLeftToARewind() throws Exception {
+    void changesThatReplayCannotRestoreAreLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(false, SCHEMA)) {
             var former = pair.former;
             former.stop();
@@ -128,7 +128,7 @@ class RetractStateTest {
     @Test
     @Guards({P7, P11})
     @Timeout(300)
-    void whatLostWalLeftBesideTheTablesIsGone() throws Exception {
+    void filesThatLostWalLeftBesideTheTablesAreRemoved() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
             var former = pair.former;
             former.stop();

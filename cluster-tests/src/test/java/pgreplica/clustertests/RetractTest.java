@@ -45,7 +45,7 @@ class RetractTest {
     @Test
     @Guards({P7, P11})
     @Timeout(300)
-    void whatReplayCannotRestoreIsLeftToARewind() throws Exception {
+    void changesThatReplayCannotRestoreAreLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
             pair.former.stop();
             pair.configureLittleMemory(pair.former, Map.of());
@@ -71,7 +71,7 @@ class RetractTest {
     @Test
     @Guards({P7, P11})
     @Timeout(300)
-    void whatWalDoesNotTellIsLeftToARewind() throws Exception {
+    void changesThatAreNotInTheWalAreLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
             pair.former.stop();
             pair.configureLittleMemory(pair.former, Map.of("full_page_writes", "off"));

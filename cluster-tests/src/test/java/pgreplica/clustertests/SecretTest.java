@@ -80,7 +80,7 @@ class SecretTest {
     /** A worker that took the defaults of the database would change no password, and nobody would know. */
     @Test
     @Guards(P12)
-    void whatIsSetForClientsKeepsNoPassword() throws Exception {
+    void thePasswordChangesDespiteTheDefaultsOfTheDatabase() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
             var passfile = primary.files().passfile();

@@ -97,7 +97,7 @@ class SubscriptionTest {
     /** Each attempt fills the logs of both, and the publisher reads its WAL anew for it. */
     @Test
     @Guards(P10)
-    void whatFailsIsTriedAsOftenAsPostgresDoes() {
+    void aFailingSubscriptionIsRetriedNoMoreOftenThanPostgresDoes() {
         try (var cluster = Cluster.of(1).start();
                 var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
             var primary = cluster.awaitPrimary();

@@ -35,7 +35,7 @@ class WalSourcesTest {
     /** Safety rule A7: nothing ends the former primary's side of the streams, its worker and its watchdog hang. */
     @Test
     @Guards(P6)
-    void whoVotedReceivesNothingMoreFromTheFormerPrimary() {
+    void aStandbyThatVotedReceivesNothingMoreFromTheFormerPrimary() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
             assertThat(former.sql(SENDERS).column(0)).as("who streams from " + former).hasSize(2);

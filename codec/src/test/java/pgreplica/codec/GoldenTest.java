@@ -45,7 +45,7 @@ class GoldenTest {
 
     @ParameterizedTest
     @FieldSource("OF_1_1_0")
-    void whatALaterReleaseAddedIsReadAndWrittenAsItWas(Golden golden) throws IOException {
+    void goldensOfALaterReleaseAreReadAndWrittenUnchanged(Golden golden) throws IOException {
         assertThat(golden.decoded(golden.kept("1.1.0"))).isEqualTo(golden.meaning());
         assertThat(golden.written()).isEqualTo(golden.kept("1.1.0"));
     }

@@ -64,7 +64,7 @@ final class FrozenTest {
     }
 
     @Test
-    void whatIsFrozenIsNotCopiedAndNotChanged() {
+    void aFrozenCollectionIsNeitherCopiedNorChanged() {
         var tree = new TreeMap<>(java.util.Map.of(1, "one"));
         SortedMap<Integer, String> map = FrozenMap.of(tree);
         SortedSet<Integer> set = FrozenSet.of(new TreeSet<>(tree.keySet()));

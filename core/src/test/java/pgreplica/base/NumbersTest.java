@@ -53,7 +53,7 @@ class NumbersTest {
     }
 
     @Test
-    void aLifeOfANodeIsAnotherThanTheNext() {
+    void votersAreOrderedByNameAndNumber() {
         var n1 = new NodeId("n1");
         assertThat(new VoterId(n1, 1).compareTo(new VoterId(n1, 2))).isNegative();
         assertThat(new VoterId(n1, 9).compareTo(new VoterId(new NodeId("n2"), 1))).isNegative();

@@ -82,7 +82,7 @@ class ClusterStateTest {
     }
 
     @Test
-    void whatOperatorsSayStaysUntilTheySayOtherwise() {
+    void aPauseAndARemovalLastUntilTheyAreTakenBack() {
         apply(new ClusterCommand.SetPaused(true));
         apply(new ClusterCommand.SetRemoved(N1, true));
         apply(new ClusterCommand.SetRemoved(N2, true));

@@ -18,7 +18,7 @@ class LineageTest {
     }
 
     @Test
-    void andForNobodyElse() {
+    void aClusterIsNotGivenUpForAnyOther() {
         var next = Lineage.successor(LOST, "1f");
         assertThat(Lineage.isGivenUpFor(next, LOST)).isFalse();
         assertThat(Lineage.isGivenUpFor(LOST, LOST)).isFalse();
@@ -27,7 +27,7 @@ class LineageTest {
     }
 
     @Test
-    void whoBelongsToNoClusterIsOfNone() {
+    void anEmptyClusterIdIsNeverGivenUp() {
         assertThat(Lineage.isGivenUpFor("", Lineage.successor("", "1f"))).isFalse();
     }
 }

@@ -17,7 +17,7 @@ class SyncSetTest {
 
     /** A9: what replaced a member's data has promised nothing. */
     @Test
-    void aMemberIsOneLifeOfItsData() {
+    void aMemberIsOneIncarnationOfItsData() {
         var members = new TreeSet<SyncSet.Member>();
         members.add(new SyncSet.Member(new NodeId("n1"), 1));
         members.add(new SyncSet.Member(new NodeId("n2"), 1));
@@ -58,7 +58,7 @@ class SyncSetTest {
     }
 
     @Test
-    void itChangesInOneThingAtATime() {
+    void aSyncSetChangesInOneThingAtATime() {
         var two = set(0b011, 1);
         var third = new Member(new NodeId("n2"), 2);
         assertThat(two.with(third)).isEqualTo(set(0b111, 1));
@@ -69,7 +69,7 @@ class SyncSetTest {
     }
 
     @Test
-    void itIsLoggedWithEveryMember() {
+    void aSyncSetIsLoggedWithEveryMember() {
         var members = new TreeSet<>(List.of(new Member(new NodeId("n1"), 7), new Member(new NodeId("n2"), 8)));
         assertThat(new SyncSet(members, 1)).hasToString("1 standbys of the set {n1/7, n2/8}");
     }

@@ -19,7 +19,7 @@ class GateTest {
 
     /** A7: from the question on it is open for nobody, and final in the term in which it was found closed. */
     @Test
-    void itIsSealedOnceItWasFoundClosed() {
+    void theGateIsSealedOnceItWasFoundClosed() {
         var asked = Gate.CLOSED.openTo(N1, TWO, new Term(4)).closing(FIVE);
         assertThat(asked.requested()).contains(FIVE);
         assertThat(asked.isSealedIn(FIVE)).isFalse();
@@ -33,14 +33,14 @@ class GateTest {
 
     /** B6. */
     @Test
-    void itIsStuckIfItWasNotClosedInTime() {
+    void theGateIsStuckIfItWasNotClosedInTime() {
         var stuck = Gate.CLOSED.closing(FIVE).closed(FIVE, false);
         assertThat(stuck.stuck()).isTrue();
         assertThat(stuck.closing(FIVE.next()).stuck()).isFalse();
     }
 
     @Test
-    void itIsOpenToOneNodeOnOneTimelineInOneTerm() {
+    void theGateIsOpenToOneNodeOnOneTimelineInOneTerm() {
         var open = Gate.CLOSED.closing(FIVE).closed(FIVE, true).openTo(N1, TWO, FIVE);
         assertThat(open.isOpenTo(N1, TWO, FIVE)).isTrue();
         assertThat(open.isOpenTo(new NodeId("n2"), TWO, FIVE)).isFalse();

@@ -32,7 +32,7 @@ class InstanceRecordTest {
     }
 
     @Test
-    void ofTooManyTimelinesTheOldestAreForgotten() {
+    void theOldestOfTooManyTimelinesAreForgotten() {
         var many = old().explaining(timelines(1, 250)).explained();
         assertThat(many).hasSize(250).contains(new Timeline(1));
         var more = old().explaining(timelines(1, 260)).explained();
@@ -40,7 +40,7 @@ class InstanceRecordTest {
     }
 
     @Test
-    void whatReplacesTheDataInheritsNothing() {
+    void aNewIncarnationInheritsNothing() {
         var working = old().replacedBy(RENEWED, timelines(3, 3));
         assertThat(working.working()).isTrue();
         var done = working.settled(RENEWED);
@@ -51,7 +51,7 @@ class InstanceRecordTest {
     }
 
     @Test
-    void whatWasNotReplacedAfterAllIsWhatItWas() {
+    void dataThatWasNotReplacedAfterAllKeepsItsRecord() {
         assertThat(old().replacedBy(RENEWED, timelines(3, 3)).settled(OLD)).isEqualTo(old());
     }
 

@@ -72,7 +72,7 @@ class AttentionTest {
     }
 
     @Test
-    void whatIsNotOfEveryDayIsHeardByEverybody() {
+    void aLostConnectionAndARequestAreNotRoutine() {
         cluster.give("n2", new Event.PeerLost(new NodeId("n3"), 0));
         assertThat(last("n2").routine()).as("a lost connection").isFalse();
         cluster.give("n1", new Event.Requested(7, "pause", List.of()));
@@ -80,7 +80,7 @@ class AttentionTest {
     }
 
     @Test
-    void thatAnotherNodeIsNotWellIsNotRoutine() {
+    void aFailureOfAnotherNodeIsNotRoutine() {
         cluster.member("n2").failure = "it cannot replay";
         cluster.run(1000);
         assertThat(all(wake -> !wake.routine())).as("two nodes hear that a third is not well").hasSize(2);
@@ -88,7 +88,7 @@ class AttentionTest {
 
     /** Before the leader's word shows anywhere else. */
     @Test
-    void anOrderOfTheLeaderIsNotRoutine() {
+    void anInstructionOfTheLeaderIsNotRoutine() {
         var order = new PeerMessage.StandbyInstruction(cluster.member("n2").state.raft().term(),
                 new PeerMessage.Directive.Hold(""));
         var from = cluster.member("n1").state.raft().self();

@@ -61,7 +61,7 @@ class CollationTest {
     }
 
     @Test
-    void whoIsAllowedIsAsGoodAsTheOthers() {
+    void aNodeWhoseMismatchIsAllowedIsPromotedLikeAnyOther() {
         var cluster = founded(SyncWish.OFF);
         cluster.upgrade("n3", "libc 2.41");
         allow(cluster, "n3");
@@ -153,7 +153,7 @@ class CollationTest {
 
     /** Not of one that was appointed and never served: what it never wrote is not sorted its way. */
     @Test
-    void onlyWhoServedDecidesHowTheDataIsSorted() {
+    void onlyAPrimaryThatServedDecidesHowTheDataIsSorted() {
         var cluster = founded(SyncWish.OFF);
         var present = cluster.member("n1").timeline;
         cluster.inside("n1", turn -> Consensus.propose(turn,

@@ -46,7 +46,7 @@ class CopySourceTest {
     }
 
     @Test
-    void whoDoesNotStreamGivesNone() {
+    void aStandbyThatDoesNotStreamGivesNoCopy() {
         cluster.run(1000);
         loseStream("n2");
         assertThat(sourceOfNewCopy()).isEqualTo("n3");
@@ -55,7 +55,7 @@ class CopySourceTest {
 
     /** Its replay has stopped: it streams, and does not get on. */
     @Test
-    void whoLagsGivesNone() {
+    void aStandbyThatLagsGivesNoCopy() {
         cluster.kill("n3");
         cluster.run(1000);
         cluster.member("n2").stalled = true;

@@ -60,7 +60,7 @@ class CrashGraceTest {
 
     /** It takes sessions before it has replayed all that it wrote. */
     @Test
-    void whoHasNotComeToTheEndOfItsWalIsStillComingBack() {
+    void aPrimaryThatStillReplaysItsWalIsWaitedFor() {
         var cluster = founded();
         var primary = cluster.members.get(N1);
         cluster.members.values().forEach(member -> member.stalled = true);
@@ -78,7 +78,7 @@ class CrashGraceTest {
 
     /** A leader that has heard nothing of it since it started itself has nothing to wait for. */
     @Test
-    void whoWasNeverHeardIsNotWaitedFor() {
+    void aPrimaryThatWasNeverHeardIsNotWaitedFor() {
         var cluster = founded();
         cluster.kill("n1");
         cluster.restartWorker("n2");
@@ -141,7 +141,7 @@ class CrashGraceTest {
     }
 
     @Test
-    void whoSaidThatItsServerCrashedIsWaitedForInSilence() {
+    void aPrimaryThatReportedItsCrashIsWaitedForWhileSilent() {
         var cluster = away(3000);
         assertThat(cluster.open()).as("it has five seconds").isEmpty();
         cluster.crash("n1");
@@ -153,7 +153,7 @@ class CrashGraceTest {
 
     /** It reaches the others before they reach it, and by then it has replayed all that it has. */
     @Test
-    void whoIsBackIsWaitedForUntilItIsConnected() {
+    void aReturningPrimaryIsWaitedForUntilItIsConnected() {
         var cluster = away(3000);
         cluster.crash("n1");
         cluster.run(200);
@@ -189,7 +189,7 @@ class CrashGraceTest {
 
     /** It says where it is before it has closed the way in for WAL, and only then does it report. */
     @Test
-    void whoIsBackIsWaitedForWhileItSeals() {
+    void aReturningPrimaryIsWaitedForWhileItSeals() {
         var cluster = away(3000);
         cluster.member("n1").gateSticks = true;
         cluster.start("n1");
@@ -201,7 +201,7 @@ class CrashGraceTest {
 
     /** Nor is it waited for without end. */
     @Test
-    void whoIsBackAndNeverReportsIsNotWaitedFor() {
+    void aReturningPrimaryThatNeverReportsIsNotWaitedFor() {
         var cluster = away(3000);
         cluster.loses = (from, sent) -> sent.to().equals(N1);
         cluster.start("n1");
@@ -211,7 +211,7 @@ class CrashGraceTest {
 
     /** What it said does not hold the others up for ever. */
     @Test
-    void whoIsBackAndCannotBeReachedIsNotWaitedFor() {
+    void aReturningPrimaryThatCannotBeReachedIsNotWaitedFor() {
         var cluster = away(3000);
         cluster.crash("n1");
         cluster.run(200);
@@ -229,7 +229,7 @@ class CrashGraceTest {
 
     /** It was told to take over long ago. */
     @Test
-    void whoWasToldToTakeOverIsWaitedForAsWell() {
+    void aPrimaryThatTookOverOnRequestIsWaitedForAsWell() {
         var cluster = founded();
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.run(60_000);
@@ -244,7 +244,7 @@ class CrashGraceTest {
 
     /** Nobody could be elected meanwhile, and the time has passed. */
     @Test
-    void aWordThatIsOlderThanTheGraceIsNotWaitedFor() {
+    void aPrimaryThatIsSilentBeyondTheGraceIsNotWaitedFor() {
         var cluster = away(0);
         cluster.loses = (from, sent) -> true;
         cluster.run(6000);

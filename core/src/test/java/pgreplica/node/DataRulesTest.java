@@ -114,7 +114,7 @@ class DataRulesTest {
 
     /** A9. */
     @Test
-    void whatMakesAPositionUntrustworthyMakesTheReportVoid() {
+    void eachFlagOfAnUntrustworthyPositionVoidsTheReport() {
         var flags = List.of(
                 new Observation.Flags(false, true, false, false, false, false),
                 new Observation.Flags(false, false, true, false, false, false),
@@ -152,7 +152,7 @@ class DataRulesTest {
 
     /** A11. */
     @Test
-    void whatIsSaidToAFormerLifeOfThisNodeIsNotAnswered() {
+    void aMessageToAFormerVoterNumberIsNotAnswered() {
         var meant = from("n1", "n2", new PeerMessage.Raft(new Message.PreVoteRequest(new Term(99),
                 cluster.member("n2").state.raft().lastPosition())));
         var former = new VoterId(meant.to().node(), meant.to().number() + 1);
@@ -202,7 +202,7 @@ class DataRulesTest {
 
     /** B18. */
     @Test
-    void onlyWhoMayFollowIsAdmitted() {
+    void onlyAStandbyThatMayFollowIsAdmitted() {
         cluster.member("n3").identity = new DataIdentity("another", 5);
         cluster.run(600);
         assertThat(cluster.last("n1", Action.AllowReplication.class).orElseThrow().applicationNames())
@@ -211,7 +211,7 @@ class DataRulesTest {
 
     /** B18. */
     @Test
-    void whoDoesNotLeadAdmitsNobody() {
+    void aNodeThatDoesNotLeadAdmitsNoStandby() {
         cluster.loses = (sender, sent) -> true;
         cluster.run(3000);
         assertThat(cluster.member("n1").state.raft().isLeader()).isFalse();
@@ -220,7 +220,7 @@ class DataRulesTest {
 
     /** B18: it leads, and its primary is on its way out. */
     @Test
-    void whosePrimaryIsBeingRestartedAdmitsNobody() {
+    void aLeaderWhosePrimaryRestartsAdmitsNoStandby() {
         cluster.inside("n1", turn -> {
             turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
             Standbys.tend(turn);
@@ -287,7 +287,7 @@ class DataRulesTest {
 
     /** B17: half a record lies behind the fork; whether it is one will be known in a moment. */
     @Test
-    void whoseLastRecordIsHalfIsNotRewound() {
+    void aStandbyWithHalfARecordPastTheForkIsNotRewound() {
         var n2 = onlyBroughtToTheFork();
         n2.halfRecordBytes = 0x40;
         n2.endProven = false;
@@ -305,7 +305,7 @@ class DataRulesTest {
      * A1: what its WAL receiver held when it reported was flushed, and replayed, when it had long been told to follow.
      */
     @Test
-    void whoGetsPastTheForkAfterAllIsRewound() {
+    void aStandbyThatGetsPastTheForkAfterAllIsRewound() {
         var n2 = onlyBroughtToTheFork();
         n2.stalled = true;
         cluster.start("n2");
@@ -320,7 +320,7 @@ class DataRulesTest {
 
     /** P6: sealed is sealed, so the vote need not wait for another seal. */
     @Test
-    void whoIsSealedInTheTermVotesAtOnce() {
+    void aNodeThatIsSealedInTheTermVotesAtOnce() {
         cluster.kill("n1");
         cluster.loses = (from, sent) -> true;
         cluster.run(2000);

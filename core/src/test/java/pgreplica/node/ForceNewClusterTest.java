@@ -46,7 +46,7 @@ class ForceNewClusterTest {
     }
 
     @Test
-    void whoMayStillBeThereIsNotGivenUp() {
+    void aConnectedNodeIsNotGivenUp() {
         cluster.loses = (from, sent) -> from.equals(new NodeId("n2"));
         cluster.kill("n1");
         cluster.run(6000);
@@ -59,7 +59,7 @@ class ForceNewClusterTest {
     }
 
     @Test
-    void whoWasHeardAMomentAgoIsNotGivenUp() {
+    void aNodeThatWasHeardAMomentAgoIsNotGivenUp() {
         cluster.kill("n1");
         cluster.kill("n2");
         cluster.run(2000);
@@ -69,7 +69,7 @@ class ForceNewClusterTest {
     }
 
     @Test
-    void whoBelongsToNoClusterCannotGoOn() {
+    void aNodeWithoutAClusterCannotForceANewOne() {
         cluster = new SmallCluster(3);
         assertThat(ask("n3", "carry_out").text()).isEqualTo("n3 does not go on alone: it belongs to no cluster");
     }
@@ -84,7 +84,7 @@ class ForceNewClusterTest {
 
     /** P15. */
     @Test
-    void whoSortsTextOtherwiseDoesNotGoOn() {
+    void aNodeWithOtherCollationsCannotForceANewCluster() {
         loseTheOthers();
         cluster.upgrade("n3", "libc 2.41");
         cluster.run(6000);
@@ -147,7 +147,7 @@ class ForceNewClusterTest {
 
     /** A11: whoever gave way has no vote in the lost cluster left, by which another could still lead it. */
     @Test
-    void whoeverGaveWayElectsNobodyInTheLostCluster() {
+    void aNodeThatGaveWayElectsNobodyInTheLostCluster() {
         loseTheOthers();
         ask("n3", "carry_out");
         cluster.run(5000);
@@ -184,7 +184,7 @@ class ForceNewClusterTest {
 
     /** Together they are a majority of the cluster that was. */
     @Test
-    void whoeverComesBackFromTheLostClusterServesNobody() {
+    void nodesThatComeBackFromTheLostClusterTakeNoWrites() {
         loseTheOthers();
         ask("n3", "carry_out");
         cluster.run(5000);

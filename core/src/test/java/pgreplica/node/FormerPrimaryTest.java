@@ -19,7 +19,7 @@ class FormerPrimaryTest {
     private final Timeline ended = cluster.member("n1").timeline;
 
     @Test
-    void itStartsFromWhereTheClusterLeftItsTimeline() {
+    void startsFromWhereTheClusterLeftItsTimeline() {
         var primary = cluster.members.get(takeOver());
         waitToStart();
         cluster.run(100);
@@ -34,7 +34,7 @@ class FormerPrimaryTest {
     }
 
     @Test
-    void itIsRewoundWhereItsWalCannotBeCut() {
+    void isRewoundIfItsWalCannotBeCut() {
         var source = takeOver();
         waitToStart();
         cluster.run(100);
@@ -52,7 +52,7 @@ class FormerPrimaryTest {
 
     /** The power failed when the decision was on disk, and the order for it was not. */
     @Test
-    void itDecidesAnewWhenTheOrderWasLost() {
+    void decidesAnewWhenItsJobWasLost() {
         takeOver();
         waitToStart();
         cluster.run(100);
@@ -71,7 +71,7 @@ class FormerPrimaryTest {
     }
 
     @Test
-    void itStartsAtOnceWhereNobodyTookOver() {
+    void startsAtOnceIfNobodyTookOver() {
         cluster.member("n1").up = false; // Nobody has noticed it yet.
         waitToStart();
         cluster.run(20);
@@ -80,7 +80,7 @@ class FormerPrimaryTest {
 
     /** All had lost their power: the others may wait for what only this one has. */
     @Test
-    void itStartsAtOnceWhereAMajorityKnowsNoLaterTimeline() {
+    void startsAtOnceIfAMajorityKnowsNoLaterTimeline() {
         for (var name : new String[] {"n2", "n3"}) cluster.start(name);
         waitToStart();
         cluster.run(20);
@@ -90,7 +90,7 @@ class FormerPrimaryTest {
 
     /** The new primary is heard a moment later than the standby, which has nothing of the new timeline yet. */
     @Test
-    void itWaitsWhereAStandbyFollowsALaterTimeline() {
+    void waitsIfAStandbyFollowsALaterTimeline() {
         cluster.member("n2").stalled = true;
         cluster.member("n3").stalled = true;
         var primary = takeOver();
@@ -103,7 +103,7 @@ class FormerPrimaryTest {
     }
 
     @Test
-    void itWaitsForAWhileWhereNobodyAnswers() {
+    void waitsForAWhileIfNobodyAnswers() {
         for (var name : new String[] {"n2", "n3"}) cluster.kill(name);
         waitToStart();
         cluster.run(100);
@@ -114,7 +114,7 @@ class FormerPrimaryTest {
 
     /** An appointment alone does not say where the new timeline begins: the promotion may fail. */
     @Test
-    void itWaitsForTheForkToBeCommitted() {
+    void waitsForTheForkToBeCommitted() {
         for (var name : new String[] {"n2", "n3"})
             cluster.member(name).ignores = action -> action instanceof Action.Promote;
         cluster.kill("n1");
@@ -129,7 +129,7 @@ class FormerPrimaryTest {
 
     /** Whoever took over is lost as well: this data may be the best that is left, so nothing is taken from it. */
     @Test
-    void itKeepsItsDataWhereTheNewPrimaryIsLost() {
+    void keepsItsDataIfTheNewPrimaryIsLost() {
         var lost = takeOver();
         cluster.kill(lost.name());
         waitToStart();
@@ -140,7 +140,7 @@ class FormerPrimaryTest {
     }
 
     @Test
-    void itStartsAtOnceWithDataThatIsNotTheClusters() {
+    void startsAtOnceWithDataThatIsNotTheClusters() {
         takeOver();
         cluster.member("n1").identity = new DataIdentity("another", 7);
         waitToStart();

@@ -37,7 +37,7 @@ class InboxTest {
     }
 
     @Test
-    void nobodyElseIs() {
+    void noOtherSenderIsAnswered() {
         var stranger = new VoterId(new NodeId("n4"), 5);
         assertThat(answered(stranger.node(), id, stranger, n2, preVote())).as("not listed").isFalse();
         assertThat(answered(new NodeId("n3"), id, n1, n2, preVote())).as("under another's name").isFalse();
@@ -60,14 +60,14 @@ class InboxTest {
 
     /** A learner knows no name yet; a number that nobody admitted says nothing. */
     @Test
-    void whoWasAdmittedNeedsNoName() {
+    void anAdmittedNodeIsHeardWithoutAClusterId() {
         assertThat(answered(N1, "", n1, n2, preVote())).isTrue();
         assertThat(answered(N1, "", new VoterId(N1, n1.number() + 1), n2, preVote())).isFalse();
     }
 
     /** It is judged by whoever leads, and so it must be known. */
     @Test
-    void whatANodeSaysOfItselfIsNotedWithItsCluster() {
+    void aStatusIsNotedWithTheSendersCluster() {
         var status = new PeerMessage.Status(OwnStatus.status(new Turn(cluster.member("n1").state, cluster.now)));
         answered(N1, "another", n1, n2, status);
         assertThat(cluster.member("n2").state.peers().get(N1).clusterId()).isEqualTo("another");

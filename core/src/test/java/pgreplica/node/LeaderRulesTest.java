@@ -176,7 +176,7 @@ class LeaderRulesTest {
 
     /** A6, B8: the leader in between has opened nothing, so nobody sits its lease out. */
     @Test
-    void whoIsHandedLeadershipDoesNotWaitForALeaseThatNobodyUsed() {
+    void theTargetOfAHandoverDoesNotWaitForAnUnusedLease() {
         var cluster = founded(3);
         cluster.member("n2").stalled = true;
         cluster.member("n1").end = new Lsn(0x2100000);

@@ -42,7 +42,7 @@ class LeaderViewTest {
     }
 
     @Test
-    void andNoMore() {
+    void noMoreThanMaxFailoverLagMayBeLost() {
         for (var node : List.of("n2", "n3")) configure(node, 100, LAG - 1);
         leaveBehind("n2", "n3");
         assertThat(primaryWithoutN1()).isEqualTo("none");
@@ -50,7 +50,7 @@ class LeaderViewTest {
     }
 
     @Test
-    void whoHasEverythingGivesNothingUp() {
+    void aStandbyWithAllWalIsPromotedWithoutLoss() {
         for (var node : List.of("n2", "n3")) configure(node, 100, 0);
         assertThat(primaryWithoutN1()).as(() -> String.join("\n", cluster.log)).isNotEqualTo("none");
         assertThat(cluster.log).anyMatch(line -> line.contains("no WAL known of n1 is given up"));
@@ -94,7 +94,7 @@ class LeaderViewTest {
 
     /** Who was appointed in between was never primary, and has nothing to lose. */
     @Test
-    void whatTheLastPrimaryHadIsNotForgottenWithAPromotionInVain() {
+    void theLastPrimarysWalStillCountsAfterAFailedPromotion() {
         for (var node : List.of("n2", "n3")) configure(node, 100, LAG - 1);
         leaveBehind("n3");
         cluster.member("n2").ignores = Action.Promote.class::isInstance;
@@ -106,7 +106,7 @@ class LeaderViewTest {
     }
 
     @Test
-    void andIsToldWhenItIsGivenUp() {
+    void theLastPrimarysLossIsLoggedAfterAFailedPromotion() {
         leaveBehind("n3");
         cluster.member("n2").ignores = Action.Promote.class::isInstance;
         cluster.kill("n1");
@@ -118,7 +118,7 @@ class LeaderViewTest {
 
     /** What the former primary writes after its fence was closed was acknowledged to nobody. */
     @Test
-    void whoWasAskedToTakeOverGivesNothingUp() {
+    void theTargetOfAHandoverIsNotHeldBackByMaxFailoverLag() {
         for (var node : List.of("n1", "n2", "n3")) configure(node, 100, 0);
         cluster.run(1000);
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
@@ -154,7 +154,7 @@ class LeaderViewTest {
     }
 
     @Test
-    void whatKeepsANodeFromBeingPrimaryIsSaid() {
+    void aNodeSaysWhyItCannotBePrimary() {
         cluster.run(1000);
         assertThat(outlook("n2", turn -> {}).selfObstacle()).isEmpty();
         assertThat(outlook("n2", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now))

@@ -25,7 +25,7 @@ class LostWalTest {
     }
 
     @Test
-    void whoStandsStillBelowTheOldestWalIsCloned() {
+    void aStandbyStuckBelowTheOldestWalIsCloned() {
         var end = n2.end;
         breakTheStream(new Lsn(end.value() + 1));
         cluster.run(2900);
@@ -37,7 +37,7 @@ class LostWalTest {
     }
 
     @Test
-    void whatItNeedsNextIsStillThere() {
+    void aStandbyWhoseNextWalIsStillThereIsNotCloned() {
         breakTheStream(n2.end);
         cluster.run(10_000);
         assertThat(isCloned()).isFalse();
@@ -45,7 +45,7 @@ class LostWalTest {
 
     /** From an archive, or from a stream that breaks again and again. */
     @Test
-    void whoMovesIsNotCloned() {
+    void aStandbyThatAdvancesIsNotCloned() {
         breakTheStream(new Lsn(0x2000000));
         for (int i = 0; i < 10; i++) {
             n2.end = new Lsn(n2.end.value() + 0x100);
@@ -55,7 +55,7 @@ class LostWalTest {
     }
 
     @Test
-    void whoStreamsIsNotCloned() {
+    void aStandbyThatStreamsIsNotCloned() {
         cluster.run(1000);
         n2.stalled = true;
         n1.end = new Lsn(0x2000000);

@@ -62,7 +62,7 @@ class PendingOperationTest {
 
     /** The new leader may never be primary, and gives its leadership to nobody. */
     @Test
-    void itDoesNotWaitForThatForEver() {
+    void aServerThatHangsRestartsInTheEndIfNobodyIsAppointed() {
         preferN2WhichHangs();
         allowNoOtherThanN2();
         cluster.kill("n1");
@@ -188,7 +188,7 @@ class PendingOperationTest {
     }
 
     @Test
-    void whatFailedIsSaidInWords() {
+    void eachFailedTaskIsLoggedInWords() {
         var words = new EnumMap<Event.Task, String>(Map.of(
                 Event.Task.PROMOTE, "promotion failed", Event.Task.RESTART, "restart in place failed",
                 Event.Task.CHECKPOINT, "checkpoint failed",

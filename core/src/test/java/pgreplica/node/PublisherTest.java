@@ -47,7 +47,7 @@ class PublisherTest {
 
     /** Nothing is said again while nothing changes, but that the node lives. */
     @Test
-    void whatIsSettledIsPublishedOnce() {
+    void theSettledPageIsPublishedOnce() {
         var cluster = new SmallCluster(3);
         cluster.run(8000);
         cluster.done.clear();
@@ -87,7 +87,7 @@ class PublisherTest {
     }
 
     @Test
-    void whatChangesIsPublishedAtOnce() {
+    void aChangeIsPublishedAtOnce() {
         var cluster = SmallCluster.founded(3);
         cluster.run(2000);
         cluster.done.clear();

@@ -80,7 +80,7 @@ class QuorumBeginsTest {
 
     /** The log comes first when fewer are waited for: for a moment Postgres waits for more than it says. */
     @Test
-    void whatIsOpenStaysOpenWhileOneSettingReplacesAnother() {
+    void theFenceStaysOpenWhileOneSettingReplacesAnother() {
         var cluster = serving(SyncWish.Mode.QUORUM);
         wish(cluster, SyncWish.Mode.QUORUM, 2);
         cluster.run(3000);
@@ -133,7 +133,7 @@ class QuorumBeginsTest {
      * position that a quorum must have is one that is seen after they were told.
      */
     @Test
-    void whatWasAcknowledgedUntilTheBackendsKnewIsConfirmedFirst() {
+    void commitsFromBeforeTheBackendsKnewAreConfirmedFirst() {
         var cluster = serving(SyncWish.Mode.OFF);
         cluster.member("n1").looksAnew = false;
         wish(cluster, SyncWish.Mode.QUORUM, 1);
@@ -176,7 +176,7 @@ class QuorumBeginsTest {
      * Five nodes of which one standby confirms: a strict quorum of two does not begin, an available one begins with it.
      */
     @Test
-    void anAvailableQuorumBeginsWithWhoIsThereAndGrowsWithThem() {
+    void anAvailableQuorumBeginsWithTheStandbysThatAreThereAndGrows() {
         var cluster = founding(5, SyncWish.Mode.OFF);
         cluster.run(10_000);
         assertThat(cluster.open()).contains(N1);
@@ -198,7 +198,7 @@ class QuorumBeginsTest {
     }
 
     @Test
-    void whatCommitsWaitForIsSaid() {
+    void theSyncStateSaysWhatCommitsWaitFor() {
         var cluster = serving(SyncWish.Mode.QUORUM);
         var turn = new Turn(cluster.member("n1").state, cluster.now);
         assertThat(Quorum.state(turn)).startsWith("ANY 1 (").doesNotContain("only");

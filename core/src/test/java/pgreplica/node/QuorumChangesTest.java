@@ -61,7 +61,7 @@ class QuorumChangesTest {
 
     /** B9: one less at a time, and nobody leaves the set for being silent while others are waited for. */
     @Test
-    void itShrinksByOneAndThenToNobody() {
+    void theQuorumShrinksByOneAndThenToNoStandby() {
         standbys(List.of("n2", "n3", "n4"), member -> member.confirms = flushed -> new Lsn(1));
         write();
         cluster.run(4000);
@@ -91,7 +91,7 @@ class QuorumChangesTest {
     }
 
     @Test
-    void whoAsksForFewerGetsFewerAndForNoneNone() {
+    void theSyncSetShrinksAndEndsWithTheSettings() {
         wish(new SyncWish(SyncWish.Mode.QUORUM, 4));
         cluster.run(3000);
         assertThat(committed().standbys()).isEqualTo(4);
@@ -204,7 +204,7 @@ class QuorumChangesTest {
     }
 
     @Test
-    void itIsToldInWords() {
+    void theSyncModeAndStateAreToldInWords() {
         var primary = new Turn(cluster.member("n1").state, cluster.now);
         assertThat(Quorum.mode(primary)).isEqualTo("quorum_available");
         assertThat(Quorum.state(primary)).isEqualTo(cluster.member("n1").syncSetting);

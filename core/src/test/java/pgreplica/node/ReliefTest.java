@@ -51,7 +51,7 @@ class ReliefTest {
     }
 
     @Test
-    void whoServedForLongIsNoReasonToWaitForLonger() {
+    void aLongTenureDoesNotLengthenTheWaitForRelief() {
         foundAndServeFor(0);
         cluster.now += 700_000;
         cluster.run(5000);
@@ -65,7 +65,7 @@ class ReliefTest {
 
     /** However long the primary was without it. */
     @Test
-    void whoHasJustComeBackGetsAsLongToStreamAsAnyOther() {
+    void aReturningStandbyGetsAsLongToStreamAsAnyOther() {
         foundAndServeFor(0);
         cluster.member("n3").flags = new Observation.Flags(false, false, true, false, false, false);
         cluster.kill("n2");
@@ -81,7 +81,7 @@ class ReliefTest {
 
     /** A mistake in its files keeps it from reading for whom commits wait by now. */
     @Test
-    void whoNeverLearnsWhatCommitsWaitForIsReplaced() {
+    void aPrimaryThatNeverReadsTheSyncSettingIsReplaced() {
         foundAndServeFor(0);
         cluster.now += 700_000;
         cluster.run(5000);

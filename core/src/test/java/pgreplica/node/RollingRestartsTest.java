@@ -56,7 +56,7 @@ class RollingRestartsTest {
 
     /** Without n3 the restart of n2 would leave the primary alone. */
     @Test
-    void nobodyRestartsWhoIsNeeded() {
+    void aServerThatTheMajorityNeedsIsNotRestarted() {
         cluster.change("n2", "shared_buffers");
         cluster.kill("n3");
         cluster.run(3000);
@@ -77,7 +77,7 @@ class RollingRestartsTest {
 
     /** The round ends with the server that does not come back, and the others go on as they are. */
     @Test
-    void whoDoesNotComeBackIsTheLast() {
+    void aServerThatDoesNotComeBackEndsTheRound() {
         for (var name : List.of("n1", "n2", "n3")) cluster.change(name, "shared_buffers");
         cluster.run(1000);
         cluster.member("n2").ignores = action -> action instanceof Action.Restart;
@@ -113,7 +113,7 @@ class RollingRestartsTest {
 
     /** Its session does not last: it is told at once that a restart has begun, or why not. */
     @Test
-    void whoAsksAStandbyIsNotHeldForLong() {
+    void aRequestOnAStandbyIsAnsweredBeforeTheRoundEnds() {
         cluster.change("n3", "shared_buffers");
         cluster.run(1000);
         cluster.member("n3").ignores = action -> action instanceof Action.Restart;

@@ -37,7 +37,7 @@ class SlotsTest {
      * P3: a subscriber gets nothing that a majority of the voters could elect without, whatever pg_replica.nodes says.
      */
     @Test
-    void aMajorityIsOneOfThoseWhoVote() {
+    void onlyVotersCountForTheMajority() {
         cluster.inside("n1", turn -> {
             var more = new ArrayList<>(turn.settings.listed());
             for (int i = 4; i < 8; i++) more.add(new Settings.ListedNode(new NodeId("n" + i), "n" + i, 5432, 5433));
@@ -79,7 +79,7 @@ class SlotsTest {
 
     /** A standby's own slots are nobody else's affair, and a former primary's are out of date. */
     @Test
-    void nobodyCopiesWhatAStandbyHas() {
+    void theSlotsOfAStandbyAreNotCopied() {
         cluster.done.clear();
         cluster.give("n2", new Event.SlotsSeen(List.of(new Slot("reports", new Lsn(0x1500000), false))));
         cluster.inside("n2", turn -> turn.send(new NodeId("n3"),
@@ -93,7 +93,7 @@ class SlotsTest {
     }
 
     @Test
-    void whoIsPromotedLeavesThemToPostgres() {
+    void aPromotedNodeLeavesTheSlotsPositionsToPostgres() {
         cluster.run(1000);
         cluster.done.clear();
         cluster.kill("n1");

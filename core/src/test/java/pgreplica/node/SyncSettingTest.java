@@ -109,7 +109,7 @@ class SyncSettingTest {
 
     /** Each attempt adds lines to the log of a server that cannot read its files (P10). */
     @Test
-    void whoReadsNothingIsAskedLessAndLessAndTheOperatorIsTold() {
+    void aServerThatReadsNothingIsAskedLessOftenAndTheOperatorIsTold() {
         cluster.member("n1").ignores = action -> action instanceof Action.SetSync;
         for (int second = 0; second < 120; second++) {
             see(reading("", 9, 0, 0));

@@ -21,7 +21,7 @@ class TakeoverTest {
     }
 
     @Test
-    void andWhyNot() {
+    void everyNodeKnowsWhyAnotherCannotTakeOver() {
         cluster.inside("n2", turn -> turn.settings = SmallCluster.like(turn.settings, 0, -1, false, 0));
         cluster.kill("n3");
         cluster.run(3000);

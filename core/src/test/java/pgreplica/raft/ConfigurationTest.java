@@ -46,7 +46,7 @@ class ConfigurationTest {
     }
 
     @Test
-    void onlyWhoHasNoMembersAtAllIsBlank() {
+    void onlyAConfigurationWithoutAnyMemberIsEmpty() {
         assertThat(Configuration.EMPTY.isEmpty()).isTrue();
         assertThat(Sample.voters(1).isEmpty()).isFalse();
         assertThat(Configuration.EMPTY.withLearner(Sample.voter(1)).isEmpty()).isFalse();

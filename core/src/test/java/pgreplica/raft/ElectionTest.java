@@ -56,7 +56,7 @@ class ElectionTest {
     }
 
     @Test
-    void whoDoesSomethingAboutTheLeaderlessnessWaitsAnewForTheNextStep() {
+    void eachStepOfAnElectionStartsANewTimeout() {
         var candidate = Voter.started(3);
         candidate.now = candidate.state.deadlineMillis();
         waitsAnew(candidate.feed(new Input.TimePassed()));
@@ -235,7 +235,7 @@ class ElectionTest {
     }
 
     @Test
-    void whoAsksItselfIsLoyalToNobody() {
+    void aCandidateGrantsPreVotesToOthers() {
         var voter = Voter.following(3);
         voter.pass(1300);
         assertThat(voter.state.role()).isInstanceOf(Role.PreCandidate.class);
@@ -311,7 +311,7 @@ class ElectionTest {
 
     /** Else they split the votes, the more often the further apart they are. */
     @Test
-    void ofTwoThatAskAtOnceOneGoesFirst() {
+    void oneOfTwoPreCandidatesGoesFirst() {
         assertThat(thirdBeside(1, Sample.FOUNDING).state.role()).isInstanceOf(Role.PreCandidate.class);
         assertThat(thirdBeside(4, Sample.at(1, 2)).state.role()).as("a longer log")
                 .isInstanceOf(Role.PreCandidate.class);
@@ -321,7 +321,7 @@ class ElectionTest {
 
     /** The one that goes first may hear no answer, and ask for ever. */
     @Test
-    void whoLetsAnotherGoFirstWaitsOnlyOnce() {
+    void aPreCandidateLetsAnotherGoFirstOnlyOnce() {
         assertThat(thirdBeside(1, Sample.FOUNDING).pass(332).state.role()).isInstanceOf(Role.PreCandidate.class);
         assertThat(thirdBeside(1, Sample.FOUNDING).pass(333).state.role()).isInstanceOf(Role.Candidate.class);
         var voter = thirdBeside(1, Sample.FOUNDING);
@@ -348,7 +348,7 @@ class ElectionTest {
     }
 
     @Test
-    void aCandidateAsksAgainWhoDidNotAnswer() {
+    void aCandidateAsksSilentVotersAgain() {
         var voter = Voter.started(3).pass(1300).hear(2, new Message.PreVoteReply(TWO, true));
         voter.feed(new Input.GrantReady(TWO, REPORT));
         assertThat(voter.pass(49).outputs).isEmpty();

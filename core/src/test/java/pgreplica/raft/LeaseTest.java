@@ -90,7 +90,7 @@ class LeaseTest {
      * (P14).
      */
     @Test
-    void whoHasPromisedToALeaderStaysLoyalAsLong() {
+    void aVoterStaysLoyalAsLongAsItsPromiseLasts() {
         var voter = followingALongLease();
         voter.now += LONG_PROMISE - 1;
         var request = new Message.PreVoteRequest(THREE, Sample.at(2, 2));
@@ -157,7 +157,7 @@ class LeaseTest {
     }
 
     @Test
-    void whatIsPromisedIsTakenWhenTheVoteIsSaid() {
+    void theRestOfAPromiseIsMeasuredWhenTheVoteIsSent() {
         var voter = Voter.following(3).hear(3, wants(3, null));
         voter.now += 90;
         voter.feed(new Input.GrantReady(THREE, Optional.empty()));

@@ -54,7 +54,7 @@ class MembershipTest {
     }
 
     @Test
-    void whatCannotBeProposedIsRefusedInWords() {
+    void aRefusedConfigurationNamesTheReason() {
         assertThat(Voter.following(3).state.configurationRefusal(Sample.voters(2))).contains("this node does not lead");
         assertThat(Voter.leading(3).state.configurationRefusal(three())).contains("nothing would change");
         assertThat(Voter.leading(1).state.configurationRefusal(Configuration.EMPTY)).contains("somebody must vote");
@@ -157,7 +157,7 @@ class MembershipTest {
     }
 
     @Test
-    void whoIsBeingRemovedIsHeardUntilThatIsCommitted() {
+    void aVoterIsHeardUntilItsRemovalIsCommitted() {
         var voter = propose(Voter.leading(3), Sample.voters(2));
         voter.hear(3, new Message.AppendReply(TWO, false, 2, voter.now));
         assertThat(voter.sentTo(3)).as("the entry that removes it").hasSize(1);
@@ -168,7 +168,7 @@ class MembershipTest {
     }
 
     @Test
-    void whoIsRemovedIsToldOnce() {
+    void aRemovedVoterIsToldOnce() {
         var voter = propose(Voter.leading(3), Sample.voters(2));
         assertThat(voter.sentTo(3)).hasSize(1);
         voter.answer(2);

@@ -45,7 +45,7 @@ class RaftStateTest {
     }
 
     @Test
-    void whatIsCommittedIsInTheLogOrItsImage() {
+    void committedEntriesAreInTheLogOrItsImage() {
         var state = Voter.following(3).state;
         impossible(() -> state.withCommitIndex(0), "what an image stands for is committed");
         impossible(() -> state.withCommitIndex(3), "what is committed is in the log");

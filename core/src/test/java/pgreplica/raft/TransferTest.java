@@ -56,7 +56,7 @@ class TransferTest {
     }
 
     @Test
-    void theWordToCampaignIsSaidAgainIfItGotLost() {
+    void aLostTimeoutNowIsSentAgain() {
         var voter = transfer(Voter.leading(3), 2, true);
         assertThat(voter.pass(100).sentTo(2)).contains(new Message.TimeoutNow(TWO, RELEASE));
         assertThat(voter.sentTo(3)).noneMatch(Message.TimeoutNow.class::isInstance);
@@ -117,7 +117,7 @@ class TransferTest {
     }
 
     @Test
-    void aDelayedWordToCampaignIsIgnored() {
+    void aDelayedTimeoutNowIsIgnored() {
         var voter = Voter.following(3);
         voter.hear(2, Sample.append(THREE, Sample.at(2, 2), List.of(), 2, 5));
         assertThat(voter.hear(2, new Message.TimeoutNow(TWO, Optional.empty())).outputs).isEmpty();

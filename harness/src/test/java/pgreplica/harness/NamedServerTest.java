@@ -42,7 +42,7 @@ class NamedServerTest {
     }
 
     @Test
-    void whatIsMissingIsNamed() throws Exception {
+    void aMissingFileIsNamed() throws Exception {
         Files.delete(server.resolve("postgres.h"));
         assertThat(pgConfigOf16(Optional.of(server))).contains("no headers in " + server);
         Files.delete(server.resolve("postgres"));
@@ -50,7 +50,7 @@ class NamedServerTest {
     }
 
     @Test
-    void whoNamesNoneIsToldHow() throws Exception {
+    void withoutAServerTheMessageNamesTheVariable() throws Exception {
         assertThat(pgConfigOf16(Optional.empty())).contains("PGREPLICA_PG_BIN_16");
     }
 

@@ -21,7 +21,7 @@ class ShrinkingTest {
     }
 
     @Test
-    void whatNeedsNoFaultIsLeftWithNone() {
+    void aFailureThatNeedsNoFaultShrinksToNone() {
         assertThat(Shrinking.of(MANY, faults -> true)).isEmpty();
     }
 
