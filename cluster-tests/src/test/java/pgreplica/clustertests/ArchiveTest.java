@@ -33,7 +33,10 @@ class ArchiveTest {
     private static final int SEGMENTS = 5;
     private static final int SEGMENT_BYTES = 16 * 1024 * 1024;
 
-    /** As a standby it removes WAL that is older than needed, archived or not, unless it is kept. */
+    /**
+     * As a standby the former primary removes WAL that is older than needed, archived or not, unless pg_replica keeps
+     * it.
+     */
     @Test
     @Guards({P4, P11})
     void aFormerPrimaryThatFollowsArchivesWhatItHadNot() throws IOException {
@@ -68,7 +71,7 @@ class ArchiveTest {
                 .single();
     }
 
-    /** It had one more commit than the others, so the segments are taken away from it. */
+    /** The former primary has one more commit than the others, so a rewind takes its segments away. */
     @Test
     @Guards({P4, P11})
     void aFormerPrimaryThatIsRewoundArchivesWhatItHadNot() throws IOException {
@@ -160,7 +163,7 @@ class ArchiveTest {
         return segments;
     }
 
-    /** From now on all nodes can archive. As usual, a command that replaces nothing. */
+    /** From now on all nodes can archive. As usual, the command replaces no file. */
     private static Path openArchive(Cluster cluster, Node node) throws IOException {
         var archive = Files.createDirectory(node.files().home().resolve("archive"));
         Account.forServers().own(archive);

@@ -70,7 +70,7 @@ class BarmanTest {
         }
     }
 
-    /** Its servers are found over sockets, which ask for no password; what it keeps is in the cluster's home. */
+    /** Barman reaches the servers over sockets, which ask for no password. Its files are in the cluster's home. */
     private static Path configure(Cluster cluster) throws IOException {
         var home = Files.createDirectories(cluster.blueprint().home().resolve("barman"));
         var hosts = cluster.nodes().stream().map(node -> node.files().socket().toString())
@@ -106,7 +106,7 @@ class BarmanTest {
         return (int) barman(home, "barman list-backup main").lines().filter(line -> !line.contains("FAILED")).count();
     }
 
-    /** By their numbers, whatever timeline they are of. */
+    /** The numbers of the segments that Barman lacks, whatever their timelines. */
     private static List<Long> segmentsMissing(Path home) throws IOException {
         var found = new ArrayList<Long>();
         for (var line : Files.readAllLines(home.resolve("main/wals/xlog.db"))) {

@@ -21,11 +21,11 @@ import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
-/** What many tests ask in the same way. */
+/** Checks and steps that many tests share. */
 final class Checks {
     /** The lease with default settings. */
     static final Duration LEASE = Duration.ofMillis(800);
-    /** From the heartbeat that was sent last to the fault at most 100 ms, and a machine that does other things too. */
+    /** Allows for at most 100 ms between the last heartbeat and the fault, and for a busy machine. */
     static final Duration TOLERANCE = Duration.ofMillis(400);
 
     private Checks() {}
@@ -55,7 +55,7 @@ final class Checks {
         });
     }
 
-    /** Between two acknowledgements, whoever gave them. */
+    /** The longest time between two acknowledgements, whichever nodes gave them. */
     static double longestSilenceMillis(List<Acknowledgement> acknowledged) {
         var times = acknowledged.stream().map(Acknowledgement::nanos).sorted(Comparator.naturalOrder()).toList();
         double longest = 0;
@@ -79,7 +79,7 @@ final class Checks {
         }
     }
 
-    /** What a node logs while it takes a new copy of the data. */
+    /** Calls reinit() for a node, and returns what the node logs while it takes the new copy. */
     static String logOfRenewal(Cluster cluster, Node primary, Node cloned) {
         var files = dataFileIdentity(cloned);
         long mark = cloned.logMark();
@@ -107,7 +107,7 @@ final class Checks {
         cluster.others(primary).forEach(standby -> awaitReceived(standby, primary));
     }
 
-    /** What a node says of itself; on a busy machine not always at the first question. */
+    /** The node's status. On a busy machine the first question may get no answer. */
     static NodeStatus awaitStatus(Node node) {
         return Await.value(node + " tells its status", Cluster.PRIMARY_LIMIT,
                 () -> Optional.of(node.status()).filter(status -> status.extension().isPresent()), node::describe);
@@ -131,7 +131,7 @@ final class Checks {
         }, asked::describe);
     }
 
-    /** One backend is killed, so the whole server starts anew in its place. */
+    /** Kills one backend, so that the whole server restarts in place. */
     static void crash(Node node) throws IOException {
         long mark = node.logMark();
         try (var session = Session.open(node.superuser("postgres"), Duration.ofSeconds(30))) {

@@ -24,7 +24,7 @@ import pgreplica.harness.run.Exec;
 
 /**
  * A command of the operator's brings a backup from before the WAL that the primary has, and an archive has the WAL
- * between. What cannot follow the cluster is refused while the old data is there.
+ * between. A backup that cannot follow the cluster is refused while the old data is there.
  */
 @Tag("cluster")
 @Timeout(300)
@@ -81,7 +81,7 @@ class CloneCommandTest {
         return backup;
     }
 
-    /** As an operator who does not know that this takes an archive. */
+    /** Restores the backup as an operator would who does not know that this takes an archive. */
     private static void restoreByHand(Path backup, Node node) {
         node.stop();
         Exec.run(List.of("rm", "-r", node.files().data().toString()));

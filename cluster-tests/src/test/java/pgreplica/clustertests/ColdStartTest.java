@@ -57,7 +57,7 @@ class ColdStartTest {
         }
     }
 
-    /** In turns as a power cut and as three shutdowns that are asked for together. */
+    /** Takes the cluster down: in even rounds by a power cut, in odd ones by three shutdowns at the same time. */
     private static void takeDown(Cluster cluster, int round) {
         if (round % 2 == 0) {
             cluster.nodes().parallelStream().forEach(Node::kill);

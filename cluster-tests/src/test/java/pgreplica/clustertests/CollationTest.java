@@ -24,8 +24,8 @@ class CollationTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     /**
-     * It would be preferred for its priority, and is passed over; members() and check() say why. Allowed by a reload,
-     * it is promoted, and says what is to be done; then it is the other two that sort otherwise.
+     * n3 would be preferred for its priority, and is passed over; members() and check() say why. After a reload that
+     * allows the mismatch n3 is promoted, and says what is to be done. Then it is the other two that sort differently.
      */
     @Test
     @Guards({P11, P15})

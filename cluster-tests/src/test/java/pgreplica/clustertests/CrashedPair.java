@@ -37,7 +37,7 @@ final class CrashedPair implements AutoCloseable {
     private static final Map<String, String> LITTLE_MEMORY = Map.of("shared_buffers", "1MB", "autovacuum", "off",
             "bgwriter_lru_maxpages", "0");
 
-    /** What happens before the fork, behind it, or after the crash. */
+    /** Steps of a test that run before the fork, behind it, or after the crash. */
     interface Story {
         void tell() throws Exception;
     }
@@ -57,7 +57,7 @@ final class CrashedPair implements AutoCloseable {
         this.successor = cluster.node("n2");
     }
 
-    /** With this schema in the database "app". */
+    /** Starts both servers, with this schema in the database "app". */
     static CrashedPair start(boolean checksums, String schema) {
         var builder = Cluster.of(2).plain().checksums(checksums).fsync(false);
         SETTINGS.forEach(builder::set);
@@ -91,7 +91,7 @@ final class CrashedPair implements AutoCloseable {
                 + " select count(t) from wide where i > 0;".repeat(8));
     }
 
-    /** From its next start on. */
+    /** Changes the node's settings from its next start on. */
     void configure(Node node, Map<String, String> changes) {
         var all = new HashMap<>(changes);
         all.put("pg_replica.state_dir", node.files().state().toString());
@@ -105,7 +105,7 @@ final class CrashedPair implements AutoCloseable {
         configure(node, all);
     }
 
-    /** What the primary writes from now on the standby does not get. Returns where that begins. */
+    /** Keeps all WAL that the primary writes from now on from the standby. Returns where that WAL begins. */
     Fork holdUp() {
         // A commit, so that the WAL on disk does not end in the middle of a record, which nobody can replay.
         former.sql("select pg_logical_emit_message(true, 'flush', '')");
@@ -139,7 +139,7 @@ final class CrashedPair implements AutoCloseable {
         }
     }
 
-    /** Starts the crashed one as a standby. What hindered it from cutting its WAL; nothing if it did, and runs. */
+    /** Starts the crashed server as a standby. Returns why it could not cut its WAL; empty if it did, and runs. */
     Optional<String> retract(Fork fork) throws IOException {
         PlainReplication.follow(successor, former);
         long mark = start(fork, 0);
@@ -150,7 +150,7 @@ final class CrashedPair implements AutoCloseable {
         return Optional.of(refused.group(1));
     }
 
-    /** One that takes its time: it writes this file before pages, and never ends. */
+    /** Begins a slow checkpoint, which writes this file before any pages, and never ends. */
     void beginCheckpoint(String file) throws IOException {
         var written = former.files().data().resolve(file);
         var before = Files.getLastModifiedTime(written);
@@ -158,7 +158,7 @@ final class CrashedPair implements AutoCloseable {
             try (var session = Session.open(former.superuser("postgres"), LIMIT)) {
                 session.query("select pg_backup_start('slow', false)", LIMIT);
             } catch (Exception killed) {
-                // With the server.
+                // The session ends with the server.
             }
         });
         Await.condition("a checkpoint has written " + written, LIMIT, () -> changed(written, before),
@@ -230,7 +230,7 @@ final class CrashedPair implements AutoCloseable {
         return mark;
     }
 
-    /** As after a crash that nobody took over from. */
+    /** Starts the former primary as a primary again, as after a crash without a failover. */
     void goOn() throws IOException {
         Files.deleteIfExists(former.files().data().resolve("retract"));
         Files.deleteIfExists(former.files().data().resolve("standby.signal"));
@@ -244,7 +244,7 @@ final class CrashedPair implements AutoCloseable {
                 () -> standby.describe() + former.describe());
     }
 
-    /** What differs between the new primary, which nobody uses at the moment, and the one that came back. */
+    /** The differences between the new primary, which nobody uses at the moment, and the server that came back. */
     List<String> differences(List<String> databases) {
         former.awaitStreaming(LIMIT);
         return FileComparison.differences(successor, former, databases, this::awaitReplayed);

@@ -17,7 +17,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 
-/** What would be otherwise with another primary is known on every node before the failover. */
+/** Every node knows before a failover which settings would differ with another primary. */
 @Tag("cluster")
 @Timeout(180)
 class DifferencesTest {

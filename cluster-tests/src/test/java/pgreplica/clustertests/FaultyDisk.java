@@ -11,7 +11,7 @@ import pgreplica.harness.run.Exec;
 
 /** A file system of its own for one directory of a node that is down; it hangs or turns read-only when told to. */
 final class FaultyDisk implements AutoCloseable {
-    /** Goes on when this JVM ends, however it ends: a mount that stays frozen would hang whoever comes after. */
+    /** This script runs when the JVM ends, however it ends: a mount that stays frozen would hang later tests. */
     private static final String GUARD = "trap '' INT TERM HUP; cat >/dev/null; fsfreeze -u $1; umount -l $1 $2";
 
     private final Node node;
@@ -51,7 +51,9 @@ final class FaultyDisk implements AutoCloseable {
         Exec.run(List.of("mount", "-o", "loop,errors=remount-ro", image.toString(), mount.toString()));
     }
 
-    /** Whoever writes waits, and cannot even be killed. Returns System.nanoTime just before, as all faults do. */
+    /**
+     * Makes every writer wait, so that it cannot even be killed. Returns System.nanoTime just before, as all faults do.
+     */
     long hang() {
         long instant = System.nanoTime();
         Exec.run(List.of("fsfreeze", "-f", mount.toString()));
@@ -62,7 +64,9 @@ final class FaultyDisk implements AutoCloseable {
         Exec.run(List.of("fsfreeze", "-u", mount.toString()));
     }
 
-    /** As the kernel does it by itself when it meets an error; it does not make it writable again. */
+    /**
+     * Turns the file system read-only as the kernel does after an error. The kernel does not make it writable again.
+     */
     long turnReadOnly() throws IOException {
         var device = Path.of(Exec.run(List.of("findmnt", "-no", "SOURCE", mount.toString())).trim()).getFileName();
         long instant = System.nanoTime();
@@ -70,10 +74,10 @@ final class FaultyDisk implements AutoCloseable {
         return instant;
     }
 
-    /** What an operator does about that; the server is down. */
+    /** Repairs the file system as an operator would. The server must be down. */
     void repair() {
         Exec.run(List.of("umount", mount.toString()));
-        // Its status says that it corrected something.
+        // fsck fails by its status when it has corrected something.
         Exec.attempt(List.of("fsck.ext4", "-p", image.toString()));
         mount();
     }

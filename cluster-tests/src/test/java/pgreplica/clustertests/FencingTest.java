@@ -39,8 +39,8 @@ class FencingTest {
     private static final Duration CONTINUED_WITHIN = Duration.ofSeconds(20);
 
     /**
-     * Its clients still reach it, and one of them writes the whole time (lesson 10). Another one only listens: it would
-     * never be told, so its session is ended.
+     * The primary's clients still reach it, and one of them writes the whole time (lesson 10). Another one only
+     * listens: it would never be told, so its session is ended.
      */
     @Test
     @Guards({P2, P11})
@@ -71,7 +71,9 @@ class FencingTest {
         }
     }
 
-    /** What it hears from the others is lost, what it says arrives: their timers alone would keep it for ever. */
+    /**
+     * The primary hears nothing, but its messages arrive: the others' election timeouts alone would never replace it.
+     */
     @Test
     @Guards({P2, P11})
     @Tag("long")

@@ -72,10 +72,10 @@ final class FileComparison {
         }
     }
 
-    /** In these databases, and in what all share. Stops the standby. */
+    /** Compares these databases and the shared files of the two servers. Stops the standby. */
     static List<String> differences(Node primary, Node standby, List<String> databases,
             BiConsumer<Node, String> awaitReplayed) {
-        // With it the standby is told which transactions run, and writes out what it has when it stops.
+        // The checkpoint tells the standby which transactions run, and lets it write out its pages when it stops.
         primary.sql("postgres", "checkpoint", LIMIT);
         awaitReplayed.accept(standby, primary.sql("select pg_current_wal_flush_lsn()").single());
         var found = new ArrayList<>(Fidelity.differences(primary, standby));
@@ -85,7 +85,7 @@ final class FileComparison {
         if (!primary.sql(ORIGINS).equals(standby.sql(ORIGINS))) found.add("other progress of subscriptions");
         if (!primary.sql(PATHS).equals(standby.sql(PATHS))) found.add("other files of relations");
 
-        // Whoever read rows above has set hints.
+        // The reads above have set hint bits.
         primary.sql("postgres", "checkpoint", LIMIT);
         awaitReplayed.accept(standby, primary.sql("select pg_current_wal_flush_lsn()").single());
         standby.stop();
@@ -100,7 +100,7 @@ final class FileComparison {
         return found;
     }
 
-    /** What a standby needs to know of its primary, in pg_control. */
+    /** The primary's settings that pg_control holds for a standby. */
     private static List<String> settings(Node node) {
         return Exec.run(node.command("pg_controldata", "-D", node.files().data().toString())).lines()
                 .filter(line -> line.contains(" setting:")).toList();
@@ -122,7 +122,7 @@ final class FileComparison {
         if (!primary.sql(query).equals(standby.sql(query))) found.add("other times of commits");
     }
 
-    /** What amcheck finds. */
+    /** The damage that amcheck finds. */
     private static List<String> damages(Node node, List<String> databases, String indexCheck) {
         var found = new ArrayList<String>();
         for (var database : databases) {

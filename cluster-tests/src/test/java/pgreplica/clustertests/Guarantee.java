@@ -30,6 +30,6 @@ public enum Guarantee {
     P13,
     /** The worker's failure never harms a healthy Postgres beyond losing the lease. */
     P14,
-    /** Who sorts text otherwise than the last primary is not promoted. */
+    /** A node whose collations differ from the last primary's is not promoted. */
     P15
 }

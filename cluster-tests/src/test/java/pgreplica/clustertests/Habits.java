@@ -30,12 +30,12 @@ final class Habits {
 
     private Habits() {}
 
-    /** By hand, from the directory above. */
+    /** Starts the server by hand with a relative path, from the directory above its data. */
     static Launch relative(Node node) {
         return Launch.inside(server -> in(node.files().home(), replaced(server, "-D", "data")));
     }
 
-    /** As root of a process namespace, without any environment. */
+    /** Starts the server as the first process of a process namespace, without any environment. */
     static Launch container() {
         return Launch.outside(server -> prefixed(
                 List.of("unshare", "--propagation", "slave", "--pid", "--fork", "--kill-child", "--mount-proc", "env",
@@ -43,12 +43,14 @@ final class Habits {
                 server));
     }
 
-    /** As after a login: libpq looks for certificates there. */
+    /** Sets HOME as a login does: libpq looks for certificates there. */
     static Launch atHome(Node node) {
         return Launch.inside(server -> prefixed(List.of("env", "HOME=" + node.files().home()), server));
     }
 
-    /** As in a container whose health check is a psql: none of it is meant for the server. */
+    /**
+     * Sets libpq's variables as a container does whose health check is a psql: none of them is meant for the server.
+     */
     static Launch besideClients() {
         return Launch.inside(
                 server -> prefixed(List.of("env", "PGPASSWORD=of-clients", "PGSSLMODE=require", "PGSERVICE=clients",
@@ -81,7 +83,7 @@ final class Habits {
                 List.of(arguments));
     }
 
-    /** For pg_replica.nodes: the nodes of the cluster at other hosts. */
+    /** A value for pg_replica.nodes that lists the cluster's nodes at other hosts. */
     static String listed(Cluster cluster, Function<NodeSpec, String> host) {
         return cluster.nodes().stream().map(Node::spec).map(spec -> new NodeSpec(spec.name(), spec.number(),
                 host.apply(spec), spec.port(), spec.raftPort()).listed()).collect(Collectors.joining(","));
@@ -127,7 +129,7 @@ final class Habits {
         Checks.allNodesIdentical(cluster);
     }
 
-    /** Who may not use the sessions that are reserved for superusers. */
+    /** A user that may not take the sessions that are reserved for superusers. */
     static Target ordinaryUser(Node node) {
         return new Target(node.files().socket().toString(), node.spec().port(), "app", "app", "");
     }

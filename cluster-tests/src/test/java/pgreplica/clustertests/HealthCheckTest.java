@@ -90,7 +90,7 @@ class HealthCheckTest {
                 .filter(line -> line.contains("writes are refused here: the primary is handing over to ")).count();
     }
 
-    /** Nor is a command waited for that does not end. */
+    /** A health check that never ends is not waited for either. */
     @Test
     @Guards({P11, P13})
     void aPrimaryThatNobodyCanReplaceGoesOn() {

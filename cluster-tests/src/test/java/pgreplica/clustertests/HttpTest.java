@@ -107,7 +107,9 @@ class HttpTest {
         assertThat(cluster.nodes().stream().filter(node -> status(node, "/primary") == 200)).containsExactly(promoted);
     }
 
-    /** What a standby is to be read for, and whom commits wait for, is told a moment after it streams. */
+    /**
+     * Waits for the status: whether a standby may be read, and is synchronous, is known only a moment after it streams.
+     */
     private void expect(Node node, int status, String... paths) {
         for (var path : paths) {
             Await.condition(node + " answers " + path + " with " + status, LIMIT, () -> status(node, path) == status,
@@ -150,7 +152,7 @@ class HttpTest {
         awaitMetric(node, "pg_replica_problems 0");
         node.sql("app", "create table report with (parallel_workers = 7) as select generate_series(1, 10000) as i;"
                 + " grant select on report to app");
-        // With the launcher of logical replication it takes all workers that Postgres has by default.
+        // This query and the launcher of logical replication take all workers that Postgres has by default.
         var report = SentStatement.send(node, "set max_parallel_workers_per_gather = 7; set parallel_setup_cost = 0;"
                 + " select from report where pg_sleep(60) is null");
         Await.condition("the report has its workers", LIMIT, () -> node
@@ -186,7 +188,7 @@ class HttpTest {
                 () -> body(node, "/metrics") + node.sql("select * from pg_replica.check() where not ok").values());
     }
 
-    /** What the worker published last says otherwise for ever: it is the lease that counts (lesson 31). */
+    /** The state that the worker published last says "primary" for ever, so the lease has to decide (lesson 31). */
     @Test
     @Guards({P13, P14})
     void aHungWorkersPrimaryIsNoneWhenItsLeaseIsOver() {
@@ -240,7 +242,7 @@ class HttpTest {
         try {
             socket.getOutputStream().write(bytes);
         } catch (IOException refusedHalfway) {
-            // It has heard enough.
+            // The server has closed the connection.
         }
         return socket;
     }
@@ -256,7 +258,7 @@ class HttpTest {
         }
     }
 
-    /** As people have it for Patroni, but for the pace. */
+    /** HAProxy is configured as people have it for Patroni, except that it checks more often. */
     @Test
     @Guards(P11)
     void haproxyFollowsThePrimary(@TempDir Path directory) throws Exception {

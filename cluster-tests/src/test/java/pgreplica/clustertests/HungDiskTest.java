@@ -88,8 +88,8 @@ class HungDiskTest {
     }
 
     /**
-     * Its worker waits for the disk with the first vote that it must remember. As a follower it holds up nobody, not
-     * even an election.
+     * The primary's worker waits for the disk with the first vote that it must remember. As a follower it holds up
+     * nobody, not even an election.
      */
     @Test
     @Guards({P2, P3, P11, P13})
@@ -130,8 +130,8 @@ class HungDiskTest {
     }
 
     /**
-     * What is found first, the trial write or a commit that ends the server, depends on the moment. In both cases the
-     * server ends, and it is the operator's to repair the disk and to start it.
+     * Either the trial write or a commit meets the fault first. In both cases the server ends, and the operator has to
+     * repair the disk and to start the server.
      */
     @Test
     @Guards({P3, P11, P13})

@@ -52,7 +52,7 @@ class KilledPrimaryTest {
         }
     }
 
-    /** What the standbys have received and not replayed is half a gigabyte: whoever takes over replays it first. */
+    /** The standbys have received half a gigabyte that they have not replayed: the next primary replays it first. */
     @Test
     @Guards({P3, P4, P11})
     @Tag("long")
@@ -78,7 +78,7 @@ class KilledPrimaryTest {
                     .isEqualTo("500000");
             primary.start();
             cluster.awaitWhole();
-            // Its content would take longer to compare than to write.
+            // The table would take longer to compare than it took to write.
             promoted.sql("app", "drop table bulk");
             Checks.allNodesIdentical(cluster);
         }
@@ -144,7 +144,7 @@ class KilledPrimaryTest {
     @Guards({P4, P11})
     void theSurvivorWithTheMostWalIsPromoted(int which) {
         try (var cluster = Cluster.of(3).create()) {
-            // What is behind has the higher priority, which must not count against data.
+            // The standby that is behind has the higher priority, which must count less than WAL.
             cluster.nodes().get(1 + which).reconfigure(java.util.Map.of("pg_replica.priority", "900"));
             cluster.startAll();
             cluster.awaitWhole();

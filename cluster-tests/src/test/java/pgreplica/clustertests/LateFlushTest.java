@@ -22,8 +22,8 @@ import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 
 /**
- * A WAL receiver that is in the middle of a write when its node reports how far it is. What it holds is confirmed to
- * nobody, and flushed all the same, when the leader has long compared the position and told the node to follow.
+ * A WAL receiver is in the middle of a write when its node reports. That WAL is confirmed to nobody, but it is flushed
+ * later, when the leader has long compared the position and told the node to follow.
  */
 @Tag("cluster")
 @Tag("quorum")

@@ -242,8 +242,7 @@ class LayoutsTest {
     }
 
     /**
-     * What a server leaves behind for a moment holds the lock on the data directory a little longer than
-     * postmaster.pid.
+     * A process that outlives a server for a moment holds the lock on the data directory longer than postmaster.pid.
      */
     @Test
     @Guards({P8, P11})

@@ -18,7 +18,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 
-/** What a server had before it joined, what another hand changes, and what a switchover leaves behind. */
+/** Settings and slots that are left over: from before a server joined, from changes by hand, and from a switchover. */
 @Tag("cluster")
 @Timeout(200)
 class LeftoversTest {
@@ -36,7 +36,7 @@ class LeftoversTest {
             var next = cluster.awaitPrimaryOtherThan(former);
             cluster.awaitWhole();
             awaitHeldRows(next, 2);
-            // What they held here would hold VACUUM back on the new primary, for good.
+            // Rows that the standbys' slots held here would hold VACUUM back on the new primary, for good.
             awaitHeldRows(former, 0);
 
             next.sql("app", "create table unseen (i int); grant insert on unseen to public");
@@ -67,7 +67,10 @@ class LeftoversTest {
                 node::describe);
     }
 
-    /** Nobody reads from it any more, and through feedback it keeps rows on the new primary, which has no such slot. */
+    /**
+     * Nobody reads from the slot any more, but through feedback it keeps rows on the new primary, which has no such
+     * slot.
+     */
     @Test
     @Guards(P11)
     @Tag("long")
@@ -112,7 +115,7 @@ class LeftoversTest {
                     "select pg_create_physical_replication_slot('others_' || i, true) from generate_series(1, 10) i");
             try {
                 standby.stop();
-                // As pg_basebackup -R leaves it.
+                // pg_basebackup -R leaves such settings.
                 Files.writeString(standby.files().data().resolve("postgresql.auto.conf"),
                         """
                                 primary_conninfo = 'user=former password=Geheim4711 host=127.0.0.1 port=1'
@@ -184,7 +187,7 @@ class LeftoversTest {
             assertThat(problemAfter(primary, "update pg_database set datctype = 'xx_YY.UTF-8' where datname = 'app'",
                     "locales")).contains("database \"app\"", "xx_YY.UTF-8");
 
-            // It is read by check(), and not by the server, which is not reloaded.
+            // Only check() reads the changed file: the server is not reloaded.
             var hba = primary.files().hba();
             var rules = Files.readString(hba);
             var nodes = "host all " + Blueprint.REPLICATION + " 10.0.0.0/8 scram-sha-256\n";
@@ -203,7 +206,7 @@ class LeftoversTest {
                 + "where not ok and setting = '" + setting + "'; rollback").single();
     }
 
-    /** What check() has to say against this; empty: nothing. */
+    /** The problem that check() reports for this setting; empty if there is none. */
     private static String problem(Node node, String setting) {
         return String.join("; ", node
                 .sql("select problem from pg_replica.check() where not ok and setting = '" + setting + "'").column(0));

@@ -8,7 +8,7 @@ import java.util.StringJoiner;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 
-/** To each node's two ports. */
+/** A {@link SlowLink} to each of the two ports of each node. */
 final class Links implements AutoCloseable {
     private final Cluster cluster;
     private final List<SlowLink> toServers;

@@ -21,7 +21,10 @@ import pgreplica.harness.wire.Session;
 class LoginTriggerTest {
     private static final Duration LIMIT = Duration.ofSeconds(20);
 
-    /** It is no standby, so the trigger would write. Clients have to get in to learn that they are to go on. */
+    /**
+     * A fenced primary is no standby, so the trigger would write. Clients have to get in to learn that they must move
+     * on.
+     */
     @Test
     @Guards({P2, P11})
     @Timeout(180)

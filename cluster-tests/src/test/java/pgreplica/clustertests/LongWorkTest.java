@@ -98,7 +98,7 @@ class LongWorkTest {
                     .containsEntry("role", "down")
                     .containsEntry("voter", "t");
 
-            // What is half rewound holds data of a primary that was lost, and no pg_rewind knows which.
+            // A half-rewound directory holds data of a primary that was lost, and pg_rewind cannot know which data.
             var log = loseSourceOf(rewinding, "pg_rewind", source, other, cluster);
             assertThat(log).contains("rewinding it failed half-way").doesNotContain("pg_rewind from node \"" + other)
                     .doesNotContain("cloning from");
@@ -137,8 +137,8 @@ class LongWorkTest {
     }
 
     /**
-     * The primary dies that the data comes from. The vote that is needed then is that of the node that works. What it
-     * logs from then on.
+     * Kills the primary that a job takes its data from, so that the election needs the vote of the node that runs the
+     * job. Returns what that node logs from then on.
      */
     private static String loseSourceOf(Node working, String program, Node source, Node other, Cluster cluster) {
         var writer = cluster.startWriter().awaitRows(20);

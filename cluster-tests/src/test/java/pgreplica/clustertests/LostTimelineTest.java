@@ -51,7 +51,7 @@ class LostTimelineTest {
         var standbys = cluster.others(former);
         standbys.forEach(node -> links.toServer(node).silentAfter(FILLED / 2));
         int timeline = Checks.awaitStatus(former).server().orElseThrow().timeline();
-        // Who has more is preferred later.
+        // The node with more WAL is preferred later.
         links.toServer(former).silentAfter(0);
         former.sql("select pg_switch_wal()");
         former.kill();
@@ -69,8 +69,8 @@ class LostTimelineTest {
     }
 
     /**
-     * It is promoted before it ever came to where the lost timeline began. That one has no part in its history, and the
-     * primary from before is rewound to where this node's WAL ended.
+     * The standby is promoted before it has reached the fork of the lost timeline. That timeline has no part in its
+     * history, and the primary from before is rewound to where this node's WAL ended.
      */
     @Test
     @Guards({P5, P7})
@@ -103,7 +103,7 @@ class LostTimelineTest {
         lost.kill();
         links.toServer(lost).silentAfter(Long.MAX_VALUE);
 
-        // It still votes, and has no data that could be preferred.
+        // The node still votes, but has no data that could be preferred.
         lost.wipeData();
         lost.start();
         // While it restarts to be cloned, there may be no majority.
@@ -114,7 +114,7 @@ class LostTimelineTest {
         Checks.allNodesIdentical(cluster);
     }
 
-    /** Its WAL went on behind the fork before it heard of the new timeline, and then it crashed once more. */
+    /** The standby's WAL went past the fork before it heard of the new timeline, and then it crashed once more. */
     @Test
     @Guards(P11)
     @Tag("essential")

@@ -39,7 +39,7 @@ final class LostWrites {
         this.journal = node.files().home().resolve("lost-writes");
     }
 
-    /** From the next start of the server on, which is down: what it has written until now is on disk. */
+    /** Notes the server's writes from its next start on. The server is down, so its earlier writes are on disk. */
     void note() throws IOException {
         notes = true;
         Files.write(journal, new byte[0]);
@@ -80,7 +80,7 @@ final class LostWrites {
         return lost;
     }
 
-    /** Only its first sectors were lost, or only its last ones. */
+    /** Loses only the first sectors of a write, or only its last ones. */
     private static void tear(Write write, SplittableRandom random) {
         var before = write.before();
         long middle = (write.at() + random.nextInt(before.limit())) / SECTOR * SECTOR - write.at();
@@ -104,7 +104,7 @@ final class LostWrites {
                 int pathLength = notes.getInt();
                 int length = notes.getInt();
                 long end = notes.position() + (long) pathLength + length;
-                // Who was killed while it noted something had not written it yet.
+                // A process that was killed in the middle of a note had not begun the write itself.
                 boolean isWhole = pathLength >= 0 && length >= 0 && end <= notes.limit() - Long.BYTES
                         && notes.getLong((int) end) == inode;
                 if (!isWhole) break;

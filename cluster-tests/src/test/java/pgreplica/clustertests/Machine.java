@@ -32,7 +32,7 @@ record Machine(String name, Process holder, long first) {
         return start("machine", "sleep", name, network, number, hosts, home, shared);
     }
 
-    /** With systemd as its first process (tools/boot). */
+    /** Boots a machine with systemd as its first process (tools/boot). */
     static Machine boot(String name, Network network, int number, String hosts, Path home, Path shared)
             throws IOException {
         var machine = start("boot", "systemd", name, network, number, hosts, home, shared);
@@ -89,10 +89,10 @@ record Machine(String name, Process holder, long first) {
         return Exec.attempt(full, Map.of(), "", COMMAND_LIMIT);
     }
 
-    /** As when its power is cut. */
+    /** Ends the machine as a power cut would. */
     void kill() {
         Exec.attempt(List.of("kill", "-KILL", String.valueOf(first)));
-        // It ends by itself then, and cleans up.
+        // The holder then ends by itself, and cleans up.
         holder.onExit().orTimeout(LIMIT.toSeconds(), TimeUnit.SECONDS).join();
     }
 }

@@ -67,7 +67,7 @@ class MajorUpgradeTest {
         }
     }
 
-    /** As usual, a command that replaces nothing. */
+    /** An archive_command that, as usual, replaces no file. */
     private static String intoArchive(String name) {
         return "test ! -e ../../" + name + "/%f && cp %p ../../" + name + "/%f";
     }
@@ -76,7 +76,7 @@ class MajorUpgradeTest {
         return node.sql("select system_identifier from pg_control_system()").single();
     }
 
-    /** With the old configuration in the old data's directory, where pg_upgrade looks for it. */
+    /** Runs pg_upgrade, with the old configuration in the old data directory, where pg_upgrade looks for it. */
     private static void upgrade(Cluster cluster, Node node, Path old) throws IOException {
         var data = node.files().data().toString();
         Files.writeString(old.resolve("postgresql.conf"),

@@ -28,7 +28,7 @@ class MigrationTest extends OnMachines {
     private static final String DATA = "/var/lib/postgresql/15/main";
     private static final String REPMGR = "repmgr -f /etc/postgresql/15/main/repmgr.conf ";
 
-    /** Whatever it was told to be committed is in a file. */
+    /** A client that notes each acknowledged commit in a file. */
     private static final String WRITER = """
             while [ ! -e /tmp/stop ]; do
                 i=$((i + 1))
@@ -140,7 +140,7 @@ class MigrationTest extends OnMachines {
         makePackage();
     }
 
-    /** Only their files: nothing is to start by itself. */
+    /** Installs only the files of the other failover managers: none of them is to start by itself. */
     private void installManagers() throws IOException {
         var packages = root.resolve("build/managers");
         assumeTrue(Files.isDirectory(packages), "the packages of Patroni, etcd and repmgr could not be fetched");

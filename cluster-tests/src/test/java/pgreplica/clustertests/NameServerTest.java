@@ -33,7 +33,7 @@ import pgreplica.harness.wire.SqlFailure;
 class NameServerTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
 
-    /** As long as the name server is silent, everything that was known goes on to be, also to whoever starts anew. */
+    /** While the name server is silent, the known addresses stay valid, also for a node that restarts. */
     @Test
     @Guards({P2, P11})
     void aSilentNameServerIsNotMissed() throws IOException, SqlFailure {
@@ -75,7 +75,7 @@ class NameServerTest {
         return String.join("; ", node.sql("select problem from pg_replica.check() where not ok").column(0));
     }
 
-    /** It comes back at another address. The others find it there, as a standby and as the primary. */
+    /** A node comes back at another address. The others find it there, as a standby and as the primary. */
     @Test
     @Guards(P11)
     void aNodeThatMovedIsFound() throws IOException {
@@ -94,10 +94,7 @@ class NameServerTest {
         }
     }
 
-    /**
-     * As a host's IPv6 address behind a firewall that knows IPv4 only: it is listed first, and nothing comes back from
-     * it.
-     */
+    /** The first address of a host never answers, like an IPv6 address behind a firewall that knows only IPv4. */
     @Test
     @Guards(P11)
     void anAddressThatSwallowsEverythingIsNotInsistedOn() throws IOException {

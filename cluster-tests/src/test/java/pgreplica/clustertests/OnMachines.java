@@ -23,9 +23,8 @@ import pgreplica.harness.run.PgInstall;
 import pgreplica.harness.run.Ports;
 
 /**
- * Machines that have nothing but a distribution's PostgreSQL and what is released, for commands of the manual. What is
- * put in the place of something else is the password, the addresses of the network, a server's own name, and the
- * version of PostgreSQL.
+ * Machines that have nothing but a distribution's PostgreSQL and what is released, for commands of the manual. Only the
+ * password, the network's addresses, a server's own name and the version of PostgreSQL are replaced in them.
  */
 abstract class OnMachines {
     static final Duration LIMIT = Duration.ofSeconds(60);
@@ -83,14 +82,15 @@ abstract class OnMachines {
         Exec.run(List.of("rm", "-rf", home.toString()));
     }
 
-    /** One server, as it is a minute after the installation of the package; others that are here are not there. */
+    /**
+     * Leaves the machine with one server, as it is a minute after the package was installed, and removes all others.
+     */
     void asDistributionsLeaveIt(Machine machine) {
         asRoot(machine, "rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/log/postgresql/*");
         asRoot(machine, "pg_createcluster 15 main --start");
-        // What autovacuum has done by then.
+        // Autovacuum has done this by then.
         asPostgres(machine, "vacuumdb --all --analyze --quiet");
-        // It reaches no other machine: what is to be installed must be there, and that there is a newer one is not
-        // known.
+        // The machine reaches no other one: all packages must be there already, and apt must not know of newer ones.
         asRoot(machine, "rm -rf /var/lib/apt/lists/*");
     }
 
@@ -108,7 +108,7 @@ abstract class OnMachines {
         machine.run("root", "/shared", filledIn(command));
     }
 
-    /** What ./dev deb makes, as quickly as it can be made; ./dev deb tries its own. */
+    /** Makes a package like that of ./dev deb, as quickly as possible; ./dev deb tests its own. */
     void makePackage() {
         var files = home.resolve("package");
         var control = "Package: postgresql-" + version
@@ -137,7 +137,7 @@ abstract class OnMachines {
         return machine.run("postgres", "/", filledIn(line));
     }
 
-    /** What it says once it succeeds. */
+    /** Repeats the command until it succeeds, and returns its output. */
     String awaitOutput(Machine machine, String line) {
         return Await.value(line + " succeeds on " + machine.name(), LIMIT,
                 () -> Optional.of(machine.attempt("postgres", "/", filledIn(line))).filter(Exec.Result::ok), this::logs)

@@ -64,7 +64,8 @@ class QuorumCommitTest {
     }
 
     /**
-     * Senders of a NOTIFY commit one after the other. Who waits for its turn has nothing yet that could not be undone.
+     * Senders of a NOTIFY commit one after the other. A sender that waits for its turn has done nothing yet that could
+     * not be undone.
      */
     @Test
     @Guards(P3)
@@ -136,7 +137,7 @@ class QuorumCommitTest {
         }
     }
 
-    /** Whoever gave up and tries again would take one session after the other, until nobody can read. */
+    /** A client that gives up and tries again would take one session after the other, until nobody can read. */
     @Test
     @Guards({P3, P11})
     void commitsThatWaitLeaveSessionsForReaders() throws Exception {

@@ -21,7 +21,7 @@ import pgreplica.harness.NodeStatus;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.ProcessTable;
 
-/** Whoever confirmed a commit has it, and an election finds it there. */
+/** A standby that confirmed a commit has it, and an election finds it there. */
 @Tag("cluster")
 @Tag("quorum")
 @Timeout(300)
@@ -53,7 +53,7 @@ class QuorumElectionTest {
             assumeTrue(!primary.name().equals(confirming.name()), "the standby was made primary");
             var other = cluster.others(primary).stream().filter(node -> node != confirming).findFirst().orElseThrow();
 
-            // Not a frozen receiver: what its socket holds it would still write when it goes on.
+            // Cut the link: a frozen WAL receiver would still write what its socket holds when it goes on.
             cluster.cutData(other);
             if (how.equals("slowest")) confirming.freezeTitled("startup");
             var writer = cluster.startWriter().awaitRows(100);

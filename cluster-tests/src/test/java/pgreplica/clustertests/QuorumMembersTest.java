@@ -20,7 +20,7 @@ import pgreplica.harness.NodeStatus;
 import pgreplica.harness.Writer;
 import pgreplica.harness.run.Account;
 
-/** Whom commits wait for, and whom elections ask, are the same nodes after every step. */
+/** The nodes that commits wait for and the nodes that elections ask are the same after every step. */
 @Tag("cluster")
 @Tag("quorum")
 @Timeout(300)
@@ -71,7 +71,7 @@ class QuorumMembersTest {
     }
 
     /**
-     * One forgot its cluster and is admitted anew, the other confirms nothing: two voters wait for one all the same.
+     * One standby lost its state and is admitted anew, the other confirms nothing: commits wait for one all the same.
      */
     @Test
     @Guards({P3, P11})
@@ -103,7 +103,7 @@ class QuorumMembersTest {
         }
     }
 
-    /** In every order, while clients write; and what was promised in a synchronous mode is kept. */
+    /** The mode changes in every order while clients write; commits acknowledged in a synchronous mode are kept. */
     @Test
     @Guards({P3, P11})
     @Tag("long")
@@ -166,7 +166,7 @@ class QuorumMembersTest {
         }
     }
 
-    /** One streams and cannot vote, the other votes and cannot stream: together they are enough. */
+    /** One standby streams and cannot vote, the other votes and cannot stream: together they are enough. */
     @Test
     @Guards({P3, P11})
     @Tag("long")

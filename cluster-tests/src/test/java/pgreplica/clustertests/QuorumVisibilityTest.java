@@ -61,7 +61,7 @@ class QuorumVisibilityTest {
         }
     }
 
-    /** Its client is gone, the primary lives on: what is not confirmed stays out of sight. */
+    /** The client of a commit is gone and the primary lives on: the unconfirmed commit stays invisible. */
     @Test
     @Guards(P3)
     void aWaitThatWasGivenUpShowsNothingUnconfirmed() throws Exception {

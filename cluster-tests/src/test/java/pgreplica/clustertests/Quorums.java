@@ -12,7 +12,7 @@ import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.ProcessTable;
 
-/** What the tests of synchronous modes have in common. */
+/** Helpers that the tests of synchronous modes share. */
 final class Quorums {
     static final Duration LIMIT = Duration.ofSeconds(60);
     private static final Pattern NAME = Pattern.compile("(n\\d+)_i\\d+_t(\\d+)");
@@ -23,7 +23,7 @@ final class Quorums {
         return Cluster.of(nodes).syncMode("quorum").set("max_prepared_transactions", "16");
     }
 
-    /** It keeps its connection and receives nothing until the node is thawed. */
+    /** Each standby keeps its connection and receives nothing until the node is thawed. */
     static void stopReceiving(Node... standbys) {
         for (var standby : standbys) standby.freezeTitled("walreceiver");
     }
@@ -39,7 +39,7 @@ final class Quorums {
                 () -> receivers.stream().noneMatch(pid -> ProcessTable.find(pid).isPresent()), standby::describe);
     }
 
-    /** What the postmaster of the primary uses. */
+    /** The synchronous_standby_names that the node's postmaster uses. */
     static String setting(Node node) {
         return node.sql("show synchronous_standby_names").single();
     }

@@ -30,7 +30,7 @@ record Recipe(List<Step> steps) {
     }
 
     /**
-     * What stands for itself below this heading: commands, SQL, settings. A command that ends with a backslash goes on.
+     * The indented blocks below this heading: commands, SQL, settings. A line that ends with a backslash is continued.
      */
     static List<List<String>> blocksIn(String page, String heading) throws IOException {
         var blocks = new ArrayList<List<String>>();
@@ -44,19 +44,19 @@ record Recipe(List<Step> steps) {
         return blocks;
     }
 
-    /** As operations.md says it, to a server that has been stopped and will be started. */
+    /** Gives fresh data to a stopped server, as operations.md says. */
     static void freshData(Cluster cluster, Node node) throws IOException {
         in("operations.md", "Start a server with fresh data").getFirst()
                 .with("/var/lib/postgresql/15/main", node.files().data().toString()).followOn(cluster, node);
     }
 
-    /** The same where the data directory or pg_wal is a symbolic link or a mount point. */
+    /** Gives fresh data to a stopped server whose data directory or pg_wal is a symbolic link or a mount point. */
     static void freshDataInPlace(Cluster cluster, Node node) throws IOException {
         in("operations.md", "Start a server with fresh data").get(1)
                 .with("/var/tmp/fresh", node.files().home().resolve("fresh").toString()).followOn(cluster, node);
     }
 
-    /** With what an operator writes in the place of an example, which must be there. */
+    /** This recipe with an operator's own value in place of an example, which must occur in it. */
     Recipe with(String example, String own) {
         assertThat(steps).as("an example of " + own).anyMatch(step -> step.command().contains(example));
         return new Recipe(
@@ -68,7 +68,7 @@ record Recipe(List<Step> steps) {
         return new Step(parts[0].strip(), parts.length == 2 ? Optional.of(parts[1].strip()) : Optional.empty());
     }
 
-    /** As the server's user on this node's machine, whose surroundings name the server and its programs. */
+    /** Runs the steps as the server's user, with an environment that names the node's server and its programs. */
     void followOn(Cluster cluster, Node node) {
         for (var step : steps) {
             if (step.until().isEmpty()) {
@@ -88,7 +88,7 @@ record Recipe(List<Step> steps) {
                 node.files().data().toString(),
                 "PGHOST", node.files().socket().toString(), "PGPORT", String.valueOf(node.spec().port()),
                 "PGUSER", node.superuser("postgres").user(), "PGDATABASE", "postgres");
-        // What the server itself says belongs into its log.
+        // The server's own output belongs into its log.
         var logged = command.startsWith("pg_ctl") ? command + " >>" + node.files().log() + " 2>&1" : command;
         var asServer = Account.forServers().command(List.of("sh", "-c", logged));
         return Exec.attempt(cluster.blueprint().install().inItsSystem(asServer), surroundings, "");

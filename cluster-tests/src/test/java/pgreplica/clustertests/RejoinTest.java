@@ -91,7 +91,7 @@ class RejoinTest {
         }
     }
 
-    /** As if it had been rewound before, the first of them the oldest. */
+    /** Leaves sets of rewound WAL as if the node had been rewound before; the first set is the oldest. */
     private static List<Path> keepOlderSets(Node node) throws IOException {
         var sets = new ArrayList<Path>();
         for (int age = KEPT_SETS; age > 0; age--) {
@@ -107,7 +107,10 @@ class RejoinTest {
         return node.files().state().resolve("rewound");
     }
 
-    /** Its commits are read back from there; the oldest set made room for it; log and check() name the place. */
+    /**
+     * The rewound WAL is kept: its commits can be read, the oldest set made room for it, log and check() name the
+     * place.
+     */
     private static void assertRewoundWalIsKept(Cluster cluster, Node node, String fork, List<Path> older)
             throws IOException {
         List<Path> kept;
@@ -116,7 +119,7 @@ class RejoinTest {
         }
         assertThat(kept).hasSize(KEPT_SETS).containsAll(older.subList(1, KEPT_SETS)).doesNotContain(older.getFirst());
         var set = kept.stream().filter(path -> !older.contains(path)).findFirst().orElseThrow();
-        // It ends with an error where the WAL ends.
+        // pg_waldump ends with an error where the WAL ends.
         var dump = Exec.attempt(
                 cluster.blueprint().install().command("pg_waldump", "--path", set.toString(), "--timeline", "2",
                         "--start", fork, "--rmgr", "Transaction"))
@@ -129,8 +132,8 @@ class RejoinTest {
     }
 
     /**
-     * The WAL before its last checkpoint is gone, and pg_rewind needs it back to the checkpoint before the fork. What
-     * is there of the WAL behind the fork is kept, as before a rewind.
+     * The WAL before the former primary's last checkpoint is gone, and pg_rewind needs it back to the checkpoint before
+     * the fork. The remaining WAL behind the fork is kept, as before a rewind.
      */
     @Test
     @Guards({P4, P7, P11})
@@ -219,7 +222,7 @@ class RejoinTest {
         }
     }
 
-    /** What a rewind takes away is more than the state directory has room for, and the node's vote is there as well. */
+    /** The rewound WAL is more than the state directory has room for, and the node's vote is there as well. */
     @Test
     @Guards({P4, P10, P11})
     void rewoundWalLeavesRoomForTheVote() throws IOException {
@@ -247,7 +250,7 @@ class RejoinTest {
         }
     }
 
-    /** Whose last record ended with a page: the next one will begin behind a header that is written with it. */
+    /** The primary's last record ends with a page: the next one will begin behind a header that is written with it. */
     @Test
     @Guards({P7, P11})
     void anIdlePrimaryHasAllThatARewoundNodeNeeds() {
@@ -262,7 +265,7 @@ class RejoinTest {
         }
     }
 
-    /** With what the background writer logs once after other WAL, and not again while the server is idle. */
+    /** The page ends with the record that the background writer logs once after other WAL, and not again while idle. */
     private static void endWalWithAPage(Node primary) {
         primary.sql("vacuum");
         long offset = PAGE;
@@ -286,8 +289,8 @@ class RejoinTest {
     }
 
     /**
-     * Its server was ended in the middle of its work, so a rewind finishes the recovery first; neither a slot nor many
-     * subscriptions must prevent that.
+     * The former primary was killed in the middle of its work, so a rewind finishes the recovery first; neither a slot
+     * nor many subscriptions must prevent that.
      */
     @Test
     @Guards({P4, P7, P11})
@@ -357,7 +360,8 @@ class RejoinTest {
     }
 
     /**
-     * Its vote is the second of three: without it the last standby could not take over. Mended, it starts by itself.
+     * The damaged node's vote is the second of three: the last standby needs it. Once mended, the node starts by
+     * itself.
      */
     @Test
     @Guards(P11)
@@ -430,7 +434,10 @@ class RejoinTest {
                 primary::describe);
     }
 
-    /** It says so elsewhere, tries again less and less often, and needs nobody when there is space. */
+    /**
+     * The node reports the full disk elsewhere, tries again less and less often, and goes on by itself when there is
+     * space.
+     */
     @Test
     @Guards({P8, P10, P11})
     void aCloneThatFindsTheDiskFullWaitsForSpace() throws IOException {
@@ -465,7 +472,7 @@ class RejoinTest {
         }
     }
 
-    /** In which lines of the log. */
+    /** The numbers of the log's lines that tell of a failed pg_basebackup. */
     private static List<Integer> failures(Node node) {
         var lines = node.log().lines().toList();
         return IntStream.range(0, lines.size())
@@ -473,7 +480,7 @@ class RejoinTest {
                 .toList();
     }
 
-    /** One second, two, four. */
+    /** The pauses between attempts are one second, two, four. */
     private static void assertPausesGrow(Node node) {
         var lines = node.log().lines().toList();
         var times = failures(node).stream().map(line -> lines.get(line).substring(0, 23))

@@ -57,7 +57,7 @@ class RejoinedDataTest {
             var source = cluster.awaitPrimaryOtherThan(former);
             write(source, EXTENSION + "/1", "new");
             linkElsewhere(source);
-            // As at the top of a file system.
+            // The top of a file system has such a directory.
             Exec.run(List.of("mkdir", "-m", "0", source.files().data().resolve("pg_wal/lost+found").toString()));
             former.start();
             SlowWork.awaitReason(source, former, "GRANT CONNECT ON DATABASE postgres", cluster);
@@ -86,7 +86,9 @@ class RejoinedDataTest {
         }
     }
 
-    /** It is the same on both servers, and there may be much of it. Archives may refuse what they have already. */
+    /**
+     * Common WAL is the same on both servers, and there may be much of it. Archives may refuse what they have already.
+     */
     @Test
     @Guards(P11)
     void aRewindFetchesNoWalThatIsHere() throws IOException {
@@ -102,7 +104,7 @@ class RejoinedDataTest {
             former.kill();
             var source = cluster.awaitPrimaryOtherThan(former);
             assertThat(lastChanges(source, full)).as("pg_rewind would copy them").hasSize(full.size());
-            // As its checkpoints do in the end.
+            // The source's checkpoints would remove this segment in the end.
             Files.delete(wal(source).resolve(full.getFirst()));
             Files.delete(wal(source).resolve("archive_status/" + full.getFirst() + ".done"));
             long mark = former.logMark();
@@ -187,7 +189,7 @@ class RejoinedDataTest {
         Account.forServers().own(directory);
     }
 
-    /** What pg_basebackup leaves out. */
+    /** Makes files behind a symbolic link, which pg_basebackup leaves out. */
     private static void linkElsewhere(Node source) throws IOException {
         var directory = Files.createDirectories(source.files().home().resolve("disk/deep"));
         Files.writeString(directory.resolve("it's here"), "x".repeat(3_000_000));

@@ -18,7 +18,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Ports;
 
-/** What docs/settings.md marks with "Reload" is in force after one, and asks for no restart. */
+/** A setting that docs/settings.md marks with "Reload" is in force after a reload, and asks for no restart. */
 @Tag("cluster")
 @Timeout(120)
 class ReloadTest {

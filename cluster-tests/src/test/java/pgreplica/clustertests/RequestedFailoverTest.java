@@ -64,7 +64,7 @@ class RequestedFailoverTest {
     }
 
     /**
-     * What no session waits for is flushed when the WAL writer comes to it, here in ten seconds. The image that a
+     * WAL that no session waits for is flushed when the WAL writer comes to it, here in ten seconds. The image that a
      * reader leaves (a hint bit) would have to be rewound if it were flushed later.
      */
     @Test
@@ -96,7 +96,7 @@ class RequestedFailoverTest {
     void walThatEndsWithAPageIsHandedOver() {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
-            // Else the first to read a catalog writes hints, and with them a record behind that page.
+            // Otherwise the first reader of a catalog writes hints, and with them a record behind that page.
             former.sql("vacuum");
             former.sql(FILL_A_PAGE + "; do $$ begin perform pg_replica.failover(); end $$");
             cluster.awaitPrimaryOtherThan(former);
@@ -104,7 +104,7 @@ class RequestedFailoverTest {
         }
     }
 
-    /** It has less for a moment, and everything when it takes over. */
+    /** The preferred standby has less WAL for a moment, and all of it when it takes over. */
     @ParameterizedTest
     @ValueSource(strings = {"off", "quorum"})
     @Guards(P11)
@@ -162,7 +162,7 @@ class RequestedFailoverTest {
             former.sql("select pg_drop_replication_slot('subscriber')");
             assertThat(slotsOfOthers(former)).containsExactly(List.of("none", "t"));
 
-            // Whoever archives WAL goes on with the next primary, without a gap.
+            // A tool that archives WAL goes on with the next primary, without a gap.
             receive(next, archive);
             next.sql("select pg_drop_replication_slot('backup')");
             Await.condition("nobody has it any more", Cluster.PRIMARY_LIMIT, () -> cluster.nodes().stream()

@@ -52,7 +52,7 @@ class RestoreTest {
             var moment = last.sql("select clock_timestamp()").single();
             last.sql("app", "drop table ledger");
             var newest = archiveAll(cluster, last, archive);
-            // As if this number had been given to a promotion that never was.
+            // The archive then looks as if timeline 3 had been reserved for a promotion that never happened.
             Files.delete(archive.resolve("00000003.history"));
 
             for (var standby : cluster.others(last)) standby.stop();

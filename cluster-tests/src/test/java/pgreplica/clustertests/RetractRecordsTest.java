@@ -93,7 +93,7 @@ class RetractRecordsTest {
     /** A checkpoint that never ends has written how far the subscription came. */
     private static void receiveChanges(CrashedPair pair, String change) throws Exception {
         try (var session = Session.open(pair.former.superuser("app"), LIMIT)) {
-            // What the next one reads has all hints then, and is not written because of them.
+            // The pages that the next change reads then have all their hints, and are not written because of them.
             session.query(change.formatted(1), LIMIT);
             pair.refuses("a subscription received changes behind the fork",
                     () -> pair.former.sql("app", "update wide set t = 'changed'"), () -> {
@@ -122,7 +122,7 @@ class RetractRecordsTest {
         }
     }
 
-    /** Its old files go before the record that tells of it is on disk. */
+    /** A moved database's old files are removed before the WAL record of the move is on disk. */
     private static void moveADatabase(CrashedPair pair) throws Exception {
         pair.former.sql("create database moved");
         try (var session = open(pair)) {
@@ -165,7 +165,7 @@ class RetractRecordsTest {
             try {
                 session.query(statement, LIMIT);
             } catch (Exception killed) {
-                // With the server.
+                // The session ends with the server.
             }
         });
     }
@@ -193,7 +193,7 @@ class RetractRecordsTest {
             try (var other = Session.open(pair.former.superuser("app"), LIMIT)) {
                 other.query("begin; select from locked for share", LIMIT);
                 lockUntil(pair, 1018000);
-                // Or it may end later than its session, and keep VACUUM from removing anything.
+                // Otherwise the transaction may end later than its session, and keep VACUUM from removing anything.
                 other.query("rollback", LIMIT);
             }
             pair.refuses(reason, () -> forget(pair, "datminmxid"), lost, CrashedPair.NOTHING);

@@ -26,10 +26,10 @@ import pgreplica.harness.wire.Session;
 
 /**
  * Primaries crash under load again and again, with replication held up for a moment before, and some of their machines
- * lose power. Whoever cuts its WAL is then the same as the new primary, block for block, and takes over from it in the
- * next round.
+ * lose power. A server that cuts its WAL is then the same as the new primary, block for block, and takes over from it
+ * in the next round.
  *
- * <p>{@code -Dpgreplica.rounds=100 -Dpgreplica.seed=7}: so many, from this seed on. What became of each is in
+ * <p>{@code -Dpgreplica.rounds=100 -Dpgreplica.seed=7}: this many rounds, from this seed on. The outcome of each is in
  * {@code cluster-tests/target/retracted.txt}.
  */
 @Tag("cluster")
@@ -42,7 +42,7 @@ class RetractRoundsTest {
     private final Map<String, Integer> outcomes = new TreeMap<>();
     private final List<String> wrong = new ArrayList<>();
     private final Map<Node, LostWrites> machines = new HashMap<>();
-    /** With which each server runs. */
+    /** The settings with which each server runs. */
     private final Map<Node, Map<String, String>> settings = new HashMap<>();
 
     @Test
@@ -60,7 +60,7 @@ class RetractRoundsTest {
                     machines.put(node, new LostWrites(node, CrashedPair.library().resolveSibling("lost_writes.so")));
                 }
                 for (int i = 1; i <= ROUNDS_OF_A_PAIR && done < rounds && same; i++) {
-                    // Nobody writes to the others, and to look at them takes as long.
+                    // Nobody writes to the other databases, and comparing them takes just as long.
                     var databases = i < ROUNDS_OF_A_PAIR ? List.of("app") : FileComparison.DATABASES;
                     same = play(pair, seed + done++, databases);
                 }
@@ -193,7 +193,7 @@ class RetractRoundsTest {
             try (var session = Session.open(pair.former.superuser("app"), LIMIT)) {
                 session.query(sql, LIMIT);
             } catch (Exception killed) {
-                // With the server.
+                // The session ends with the server.
             }
         });
     }

@@ -24,17 +24,17 @@ import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
 
 /**
- * What a crashed primary's own files say decides whether it cuts its WAL at the fork, and what lost WAL left beside the
- * tables goes with it. As in {@link RetractTest}, without the condition or the step the damage is found.
+ * A crashed primary's own files decide whether it cuts its WAL at the fork, and the cut removes the files that lost WAL
+ * left beside the tables. As in {@link RetractTest}, without the condition or the step the damage is found.
  */
 @Tag("cluster")
 class RetractStateTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final int SEGMENT = 16 << 20;
-    /** What a message of logical decoding takes in the WAL besides its text. */
+    /** The bytes that a message of logical decoding takes in the WAL besides its text. */
     private static final int MESSAGE_OVERHEAD = 54;
 
-    /** Whoever reads all of "wide" drives the others out of memory. */
+    /** Reading all of "wide" drives the other tables out of memory. */
     private static final String SCHEMA = """
             create table kept (i int primary key, t text);
             create table wide (i int primary key, t text);
@@ -49,7 +49,8 @@ class RetractStateTest {
             var former = pair.former;
             former.stop();
             pair.successor.stop();
-            // Or whoever reads rows of the new primary sends whole pages to the other, and mends it.
+            // Otherwise a reader on the new primary makes it send whole pages to the other server, which mends them
+            // there.
             for (var node : List.of(former, pair.successor))
                 pair.configureLittleMemory(node, Map.of("wal_log_hints", "off"));
             pair.successor.start();
@@ -71,7 +72,7 @@ class RetractStateTest {
         CrashedPair.driveOut(former);
     }
 
-    /** It would have told that page images ended there. The standby has it. */
+    /** The missing WAL would have told that page images ended there. The standby has it. */
     private static void withoutPartOfTheWal(CrashedPair pair) throws Exception {
         var former = pair.former;
         var wal = former.files().data().resolve("pg_wal");
@@ -136,7 +137,7 @@ class RetractStateTest {
                     "archive_command", "false"));
             pair.goOn();
             makeFirstTableWhileACheckpointRuns(pair);
-            // It would log what runs, behind the segment's end.
+            // The background writer would log the running transactions, behind the segment's end.
             former.freezeTitled("background writer");
             nextSegment(former);
             pair.awaitReplayed(pair.successor, former.sql("select pg_current_wal_flush_lsn()").single());
@@ -194,7 +195,7 @@ class RetractStateTest {
     }
 
     /**
-     * Of logical decoding, for another one to begin with. Returns where it does: three segments on, in the first page.
+     * Has logical decoding save a snapshot for later use. Returns its position: three segments on, in the first page.
      */
     private static String saveSnapshot(Node primary) {
         createSlot(primary, "lost");
@@ -207,7 +208,7 @@ class RetractStateTest {
                 .single();
     }
 
-    /** At the same position in its new life the server saves a snapshot, begins with it, and knows all tables. */
+    /** At the same position on its new timeline the server saves a snapshot, begins with it, and knows all tables. */
     private static void decodeFrom(Node primary, String position) throws Exception {
         primary.sql("checkpoint");
         primary.freezeTitled("background writer");
@@ -243,7 +244,7 @@ class RetractStateTest {
         primary.sql("app", "select pg_create_logical_replication_slot('" + name + "', 'test_decoding')");
     }
 
-    /** Or the server takes WAL of its new life for summarized, as far as it had come in the old one. */
+    /** Otherwise the server takes its new WAL for summarized, as far as it had summarized the lost WAL. */
     @Test
     @Guards({P7, P11})
     @Timeout(300)
@@ -265,7 +266,7 @@ class RetractStateTest {
                 try {
                     former.sql("select pg_backup_start('slow', false)");
                 } catch (HarnessException killed) {
-                    // With the server.
+                    // The session ends with the server.
                 }
             });
             Await.condition("WAL is summarized beyond " + position, LIMIT, () -> {

@@ -32,7 +32,7 @@ import pgreplica.harness.wire.Session;
 class RetractTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
-    /** "kept" changes before the fork, "lost" behind it; whoever reads all of "wide" drives both out of memory. */
+    /** "kept" changes before the fork, "lost" behind it; reading all of "wide" drives both out of memory. */
     private static final String SCHEMA = """
             create table kept (i int primary key, t text);
             create table lost (i int primary key, t text);
@@ -106,7 +106,7 @@ class RetractTest {
         pair.configure(pair.former, Map.of("autovacuum", "off", "restore_command", "cp " + archive + "/%f %p"));
     }
 
-    /** Of the first page only the second half reached the disk. */
+    /** Tears the first page: only its second half reached the disk. */
     private static void tear(Path data, String file) throws IOException {
         try (var table = FileChannel.open(data.resolve(file), StandardOpenOption.WRITE)) {
             table.write(ByteBuffer.wrap("half of another page".getBytes(StandardCharsets.UTF_8)), 8000);
@@ -114,7 +114,7 @@ class RetractTest {
         Files.writeString(data.resolve("pg_replica.boot"), "another one");
     }
 
-    /** As index builds do, of which no WAL was on disk yet. */
+    /** Leaves files behind as index builds do whose WAL was not on disk yet. */
     private static void leaveFiles(Path content, long next) throws IOException {
         for (long number = next; number < next + 20; number++) {
             var copy = Files.copy(content, content.resolveSibling(String.valueOf(number)));

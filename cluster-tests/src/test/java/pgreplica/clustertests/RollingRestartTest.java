@@ -78,7 +78,7 @@ class RollingRestartTest {
         }
     }
 
-    /** As docs/operations.md says it: only who starts as no standby notes in the WAL that less is needed. */
+    /** Follows docs/operations.md: only a server that starts as a primary notes the lower value in the WAL. */
     @Test
     @Guards(P11)
     @Timeout(200)
@@ -151,7 +151,7 @@ class RollingRestartTest {
         }
     }
 
-    /** The same version under the same names, as other files: what a package manager does to a running server. */
+    /** Replaces the programs by copies under the same names, as a package manager does to a running server. */
     private static void installAnew(Node node) {
         var programs = Path.of(node.program("postgres")).getParent();
         Exec.run(List.of("sh", "-c",

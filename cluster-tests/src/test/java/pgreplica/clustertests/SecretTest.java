@@ -130,7 +130,7 @@ class SecretTest {
                 cluster::describe);
     }
 
-    /** As found() makes it from the secret. */
+    /** The password that found() makes from the secret. */
     private static String passwordOf(Node node) throws IOException {
         try {
             var mac = Mac.getInstance("HmacSHA256");

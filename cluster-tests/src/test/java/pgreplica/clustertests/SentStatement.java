@@ -14,7 +14,7 @@ final class SentStatement {
     private static final Duration PATIENCE = Duration.ofMinutes(3);
     private static final Duration LIMIT = Duration.ofSeconds(20);
 
-    /** What the client knows in the end. */
+    /** The outcome of the statement, as its client sees it. */
     enum Outcome { ACKNOWLEDGED, REFUSED, UNKNOWN }
 
     private final Node node;
@@ -52,7 +52,7 @@ final class SentStatement {
         }
     }
 
-    /** Its commit is durable here and waits for a standby. */
+    /** Waits until the statement's commit is durable here and waits for a standby. */
     SentStatement awaitWaiting() {
         Await.condition("the commit waits for a standby", LIMIT, () -> outcome.isDone() || isWaiting(), node::describe);
         if (outcome.isDone()) throw new AssertionError("answered without waiting: " + outcome.join());

@@ -4,8 +4,8 @@ import pgreplica.harness.Cluster;
 
 /**
  * One cluster for all tests that only look at it, or leave it as they found it: three servers with the harness's
- * settings, one primary, two standbys that stream. It starts with the first of these tests in a JVM. One that fails
- * takes it down, so that the next has another.
+ * settings, one primary, two standbys that stream. It starts with the first of these tests in a JVM. A test that fails
+ * takes it down, so that the next test gets a new one.
  */
 final class SharedCluster {
     private static Cluster cluster;

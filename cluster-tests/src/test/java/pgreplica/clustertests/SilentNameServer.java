@@ -16,10 +16,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Launch;
 import pgreplica.harness.Node;
 
-/**
- * What the servers of a cluster take for the machine's hosts file, and a name server that never answers about anything
- * else.
- */
+/** A hosts file for the servers of a cluster, and a name server that never answers about any other name. */
 final class SilentNameServer implements AutoCloseable {
     private static final int NAME_SERVICE = 53;
 
@@ -69,12 +66,12 @@ final class SilentNameServer implements AutoCloseable {
         return Files.writeString(cluster.nodes().getFirst().files().home().resolve(name), text);
     }
 
-    /** For pg_replica.nodes. */
+    /** The value for pg_replica.nodes. */
     String list() {
         return Habits.listed(cluster, spec -> spec.name() + ".test");
     }
 
-    /** In place, because what is mounted is the file and not its name. */
+    /** Writes the hosts file in place, because the file is mounted and not its name. */
     private void write() throws IOException {
         var text = new StringBuilder("127.0.0.1 localhost\n");
         addresses.forEach((name, address) -> text.append(address).append(' ').append(name).append(".test\n"));

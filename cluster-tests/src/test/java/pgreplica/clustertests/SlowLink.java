@@ -14,8 +14,8 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A port that leads to another one. It can be made long: whatever is sent then takes its time, each way. And it can
- * fall silent in the middle of an answer.
+ * A port that leads to another one. It can delay all bytes, each way. And it can fall silent in the middle of an
+ * answer.
  */
 final class SlowLink implements AutoCloseable {
     private final InetSocketAddress end;
@@ -38,13 +38,13 @@ final class SlowLink implements AutoCloseable {
         return entrance.getLocalPort();
     }
 
-    /** Who is connected has to connect again, over the long way. */
+    /** Sets the delay and closes all connections, so that their clients connect again with it. */
     void lengthen(Duration oneWay) {
         delay = oneWay;
         forget(open.toArray(Socket[]::new));
     }
 
-    /** Who is connected has to connect again, and then receives so many bytes and no more. */
+    /** Closes all connections. Each new one receives this many bytes and no more. */
     void silentAfter(long bytes) {
         answerLimit = bytes;
         forget(open.toArray(Socket[]::new));
@@ -112,7 +112,7 @@ final class SlowLink implements AutoCloseable {
             try {
                 socket.close();
             } catch (IOException closed) {
-                // It is gone either way.
+                // The socket is gone either way.
             }
         }
     }

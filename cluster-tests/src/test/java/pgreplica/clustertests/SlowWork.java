@@ -30,8 +30,8 @@ final class SlowWork {
     private SlowWork() {}
 
     /**
-     * A copy ends, as it begins, with a new WAL file (do_pg_backup_stop), and whoever is frozen while it fills up the
-     * old one keeps every commit waiting. A copy of this source takes so long that none gets there.
+     * A copy ends, as it begins, with a new WAL file (do_pg_backup_stop), and a process that is frozen while it fills
+     * up the old one keeps every commit waiting. A copy of this source takes so long that none gets there.
      */
     static void makeCopiesLong(Node source) {
         source.sql("copy (select 1) to program 'cat >/dev/null; truncate -s 16G nothing'");
@@ -41,7 +41,8 @@ final class SlowWork {
      * Starts a node that is to be cloned, and lets nothing be copied: the copy begins with a checkpoint of its source.
      */
     static void startHeldClone(Node node, Node source) {
-        // What served an earlier copy, whose client is gone, must not be taken for what serves this one.
+        // A process that served an earlier copy, whose client is gone, must not be taken for the one that serves this
+        // copy.
         Await.condition(source + " serves no copy any more", LIMIT, () -> source.processesTitled(BASE_BACKUP).isEmpty(),
                 source::describe);
         source.freezeTitled("checkpointer");
@@ -68,7 +69,7 @@ final class SlowWork {
     }
 
     /**
-     * Whoever rewinds from a node asks it for its tablespaces, and waits while this is held: before the data is
+     * A node that rewinds asks its source for the tablespaces, and waits while this lock is held: before the data is
      * touched, before pg_rewind looks, and before pg_rewind works.
      */
     static final class HeldRewind implements AutoCloseable {
@@ -84,7 +85,7 @@ final class SlowWork {
             query(holding, LOCK);
         }
 
-        /** Known by its lock: whoever asks has one title as a WAL sender, and another as a session. */
+        /** The rewind is known by its lock: its process has one title as a WAL sender, and another as a session. */
         void await() {
             awaitWaiting(1);
         }
@@ -101,14 +102,14 @@ final class SlowWork {
             await();
         }
 
-        /** Its program has ended; what served it at the source waits on, and is ended here. */
+        /** The rewind's program has ended; its session on the source still waits, and is ended here. */
         void forget() {
             source.sql("select pg_terminate_backend(pid) from pg_locks where relation = 'pg_tablespace'::regclass "
                     + "and not granted");
             awaitWaiting(0);
         }
 
-        /** From here on it gets as far as {@link #awaitBytesOfRewind} lets it. */
+        /** From here on the rewind gets only as far as {@link #awaitBytesOfRewind} lets it. */
         void freeze() {
             source.freezeTitled(REWIND);
             query(holding, "commit");
@@ -147,7 +148,7 @@ final class SlowWork {
         }
     }
 
-    /** What a node's members() says of another one. */
+    /** The row for a node in the observer's members(). */
     static Map<String, String> member(Node observer, Node node) {
         return observer.sql("select * from pg_replica.members() where node = '" + node + "'").maps().getFirst();
     }

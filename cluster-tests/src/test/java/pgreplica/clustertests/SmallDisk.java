@@ -62,7 +62,7 @@ record SmallDisk(Node node, Path mount) implements AutoCloseable {
     }
 
     void fill() {
-        // It ends with "no space left", as it should.
+        // dd ends with "no space left", as it should.
         Exec.attempt(List.of("dd", "if=/dev/zero", "of=" + filler(), "bs=64k"));
     }
 

@@ -27,7 +27,9 @@ class SubscriptionTest {
     private static final String WORKER = " from pg_stat_activity where backend_type ~ 'logical replication.*worker'";
     private static final Duration WATCH = Duration.ofSeconds(2);
 
-    /** Of COMMIT PREPARED, which the worker runs without a statement and without a transaction of its own. */
+    /**
+     * This is about COMMIT PREPARED, which the worker runs without a statement and without a transaction of its own.
+     */
     @Test
     @Guards({P2, P3})
     void nothingIsReportedThatAFailoverLoses() {
@@ -69,8 +71,8 @@ class SubscriptionTest {
     }
 
     /**
-     * With disable_on_error Postgres ends a subscription at the first error, until somebody enables it. That the
-     * publisher lost patience with a worker that was held is none.
+     * With disable_on_error Postgres ends a subscription at the first error, until somebody enables it. The publisher's
+     * timeout for a worker that was held must not count as an error.
      */
     @Test
     @Guards(P11)

@@ -21,7 +21,7 @@ import pgreplica.harness.Launch;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.PgInstall;
 
-/** What a service manager that a server reports to (systemd, {@code Type=notify}) is told of a restart in place. */
+/** The notifications that a service manager (systemd, {@code Type=notify}) gets during a restart in place. */
 @Tag("cluster")
 @Timeout(120)
 class SupervisorTest {

@@ -122,7 +122,7 @@ class TablespacesTest {
         assertEverythingInItsPlace();
     }
 
-    /** It takes away what a rewind would have, and that never began. */
+    /** The clone takes away the commits that a rewind would have, and no rewind has begun that would have kept them. */
     @Test
     @Guards({P4, P8, P11})
     void aCloneKeepsTheCommitsOfAFormerPrimaryWithoutAPlaceForARewind() throws IOException {
@@ -143,7 +143,9 @@ class TablespacesTest {
         assertEverythingInItsPlace();
     }
 
-    /** Nobody may read before there is a quorum, except who asks for tablespaces to become part of it. */
+    /**
+     * Nobody may read before there is a quorum, except a clone that asks for tablespaces to become part of the quorum.
+     */
     @Test
     @Guards({P8, P11})
     void clonesMakeTheQuorumThatReadsWaitFor() throws IOException {

@@ -37,7 +37,7 @@ class TimelineTest {
                 former.kill();
                 var promoted = cluster.awaitPrimaryOtherThan(former);
                 timelines.add(timeline(promoted));
-                // In turns at once and when the others have settled.
+                // In turns, the next round begins at once or when the former primary streams.
                 former.start();
                 if (round % 2 == 0) former.awaitStreaming(Cluster.WHOLE_LIMIT);
             }
@@ -48,8 +48,8 @@ class TimelineTest {
     }
 
     /**
-     * Whoever is promoted first disappears with its timeline before anyone learns that it was promoted. Whoever comes
-     * next takes another number, and the first one's WAL, which is on no other node, is rewound.
+     * The node that is promoted first disappears with its timeline before any other learns of that. The next primary
+     * takes another number, and the first one's WAL, which is on no other node, is rewound.
      */
     @Test
     @Guards({P5, P7})
@@ -97,7 +97,7 @@ class TimelineTest {
             try (var files = Files.list(node.files().data().resolve("pg_wal"))) {
                 for (var file : files.filter(path -> path.toString().endsWith(".history")).toList()) {
                     var name = file.getFileName().toString();
-                    // The reason in the last column is worded by whoever was promoted; number and LSN are facts.
+                    // The reason in the last column is worded by the promoted server; number and LSN are facts.
                     var text = Files.readString(file).replaceAll("(?m)^(\\d+\\t\\S+)\\t.*$", "$1").strip();
                     assertThat(known.computeIfAbsent(name, key -> text)).as(name + " on " + node).isEqualTo(text);
                 }

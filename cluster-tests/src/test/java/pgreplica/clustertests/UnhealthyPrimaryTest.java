@@ -28,7 +28,7 @@ import pgreplica.harness.run.Account;
 class UnhealthyPrimaryTest {
     private static final String RULE = "rule 27: ";
 
-    /** Its sessions go on and its standbys stream, but nobody can connect any more. */
+    /** The primary's sessions go on and its standbys stream, but nobody can connect any more. */
     @Test
     @Guards({P11, P13})
     void aPrimaryWhosePostmasterIsStoppedHandsOver() {
@@ -38,7 +38,8 @@ class UnhealthyPrimaryTest {
             var writer = cluster.startWriter().awaitRows(50);
             long mark = former.logMark();
 
-            // It would log what runs, from time to time, also while another one is the primary already.
+            // The background writer would log the running transactions now and then, also after another node is
+            // primary.
             former.freezeTitled("background writer");
             long stopped = System.nanoTime();
             former.signalPostmaster("STOP");
@@ -82,8 +83,9 @@ class UnhealthyPrimaryTest {
     }
 
     /**
-     * What commits wait for names the primary's timeline, so it is written anew for each. A mistake anywhere in its
-     * files keeps a server from reading them. It would never accept writes, and nobody else would be asked.
+     * synchronous_standby_names has the primary's timeline in it, so it is written anew for each primary. A mistake
+     * anywhere in its files keeps a server from reading them. Such a primary would never accept writes, and nobody else
+     * would be asked.
      */
     @Test
     @Guards({P10, P11})
