@@ -154,8 +154,8 @@ attempt(const PgrJob *job)
 	pgr_source_refusal = PGR_REFUSAL_LOST;
 	if (order_comes)
 	{
-		strlcpy(work.order_source, "n3", sizeof(work.order_source));
-		work.order_work = PGR_WORK_REWIND;
+		strlcpy(work.order.source, "n3", sizeof(work.order.source));
+		work.order.work = PGR_WORK_REWIND;
 		work.order_number++;
 	}
 	return false;

@@ -67,7 +67,7 @@ run(const char *script, bool order, bool *good, PgrProgram *tool)
 	memset(tool, 0, sizeof(*tool));
 	tool->name = "pg_basebackup";
 	tool->arguments = none;
-	pgr_order_taken(work.order_number);
+	pgr_order_to_job(&(PgrJob){0});
 	(void) setitimer(ITIMER_REAL, &soon, NULL);
 	began = pgr_now_ms();
 	*good = pgr_tools_run(tool);

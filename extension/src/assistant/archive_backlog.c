@@ -37,8 +37,8 @@
 #define STATUS_DIRECTORY XLOGDIR "/archive_status"
 #define READY ".ready"
 #define LOOK_EVERY_MS 10000
-#define MOST_DOUBLINGS 6	 /* of the pause after a failure */
-#define WAITS_TOO_LONG_S 300 /* a command may hang, or be empty, without an error */
+#define PAUSE_LIMIT_MS 640000 /* after failures */
+#define WAITS_TOO_LONG_S 300  /* a command may hang, or be empty, without an error */
 
 void
 pgr_archive_backlog_directory(char *path, size_t size)
@@ -69,7 +69,7 @@ static struct
 	TimestampTz failing_since;
 } handing;
 
-/* Looked for after each promotion, until there are none. */
+/* Unused timeline numbers are looked for after each promotion, until none is left. */
 static bool may_lack_numbers = true;
 
 static bool
@@ -78,65 +78,20 @@ is_without_archiver(void)
 	return XLogArchiveMode == ARCHIVE_MODE_ON && RecoveryInProgress();
 }
 
-/* Copies, and on a standby without an archiver what it has as a former primary. */
-static void
-look_at_all(PgrEntryVisit copy, PgrEntryVisit status, void *argument)
-{
-	char directory[MAXPGPATH];
-
-	pgr_archive_backlog_directory(directory, sizeof(directory));
-	(void) pgr_file_each_in(directory, copy, argument);
-	if (is_without_archiver())
-		(void) pgr_file_each_in(STATUS_DIRECTORY, status, argument);
-}
-
-static bool
-count_copy(const char *directory, const char *name, void *argument)
-{
-	if (IsXLogFileName(name))
-		++*(int *) argument;
-	return true;
-}
-
-static bool
-count_status(const char *directory, const char *entry, void *argument)
-{
-	char name[MAXFNAMELEN];
-
-	if (pgr_archive_backlog_file(entry, name, sizeof(name)))
-		++*(int *) argument;
-	return true;
-}
-
 int
 pgr_archive_backlog_count(void)
 {
+	char directory[MAXPGPATH];
+	char name[MAXFNAMELEN];
 	int files = 0;
 
-	look_at_all(count_copy, count_status, &files);
+	pgr_archive_backlog_directory(directory, sizeof(directory));
+	pgr_file_foreach (copy, directory, NULL)
+		files += IsXLogFileName(copy.name);
+	if (is_without_archiver())
+		pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
+			files += pgr_archive_backlog_file(entry.name, name, sizeof(name));
 	return files;
-}
-
-typedef struct Waiting
-{
-	int files;
-	time_t since;
-} Waiting;
-
-static bool
-look_at_waiting(const char *directory, const char *entry, void *argument)
-{
-	Waiting *waiting = argument;
-	char path[MAXPGPATH];
-	char name[MAXFNAMELEN];
-	struct stat status;
-
-	snprintf(path, sizeof(path), "%s/%s", directory, entry);
-	if (!pgr_archive_backlog_file(entry, name, sizeof(name)) || stat(path, &status) != 0)
-		return true;
-	if (waiting->files++ == 0 || status.st_mtime < waiting->since)
-		waiting->since = status.st_mtime;
-	return true;
 }
 
 bool
@@ -144,99 +99,79 @@ pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size
 {
 	const PgStat_ArchiverStats *archiver = pgstat_fetch_stat_archiver();
 	bool fails = archiver->last_failed_timestamp > archiver->last_archived_timestamp;
-	Waiting waiting = {0};
+	char name[MAXFNAMELEN];
+	struct stat status;
+	int files = 0;
+	time_t since = 0;
 
 	why[0] = '\0';
 	snprintf(value, value_size, XLogArchiveMode == ARCHIVE_MODE_OFF ? "off" : "by the primary");
 	if (XLogArchiveMode == ARCHIVE_MODE_OFF || is_without_archiver())
 		return true;
-	(void) pgr_file_each_in(STATUS_DIRECTORY, look_at_waiting, &waiting);
-	snprintf(value, value_size, "%d files wait", waiting.files);
-	if (waiting.files == 0 || (!fails && time(NULL) - waiting.since < WAITS_TOO_LONG_S))
+	pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
+		if (pgr_archive_backlog_file(entry.name, name, sizeof(name)) && stat(entry.path, &status) == 0)
+			since = files++ == 0 ? status.st_mtime : Min(since, status.st_mtime);
+	snprintf(value, value_size, "%d files wait", files);
+	if (files == 0 || (!fails && time(NULL) - since < WAITS_TOO_LONG_S))
 		return true;
 	snprintf(why, why_size,
 			 "%s: %d files wait to be archived, the first since %s, and pg_wal grows until its disk is full",
-			 fails ? "archive_command fails" : "the archive does not keep up", waiting.files,
-			 timestamptz_to_str(time_t_to_timestamptz(waiting.since)));
+			 fails ? "archive_command fails" : "the archive does not keep up", files,
+			 timestamptz_to_str(time_t_to_timestamptz(since)));
 	return false;
-}
-
-static bool
-look_for_first(const char *directory, const char *entry, void *argument)
-{
-	XLogRecPtr *first = argument;
-	char name[MAXFNAMELEN];
-	TimeLineID timeline;
-	XLogSegNo segment;
-	XLogRecPtr begin;
-
-	if (!pgr_archive_backlog_file(entry, name, sizeof(name)) || !IsXLogFileName(name))
-		return true;
-	XLogFromFileName(name, &timeline, &segment, wal_segment_size);
-	XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, begin);
-	if (XLogRecPtrIsInvalid(*first) || begin < *first)
-		*first = begin;
-	return true;
 }
 
 XLogRecPtr
 pgr_archive_backlog_begins(void)
 {
 	XLogRecPtr first = InvalidXLogRecPtr;
+	char name[MAXFNAMELEN];
+	TimeLineID timeline;
+	XLogSegNo segment;
 
-	if (is_without_archiver())
-		(void) pgr_file_each_in(STATUS_DIRECTORY, look_for_first, &first);
+	if (!is_without_archiver())
+		return first;
+	pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
+	{
+		if (!pgr_archive_backlog_file(entry.name, name, sizeof(name)) || !IsXLogFileName(name))
+			continue;
+		XLogFromFileName(name, &timeline, &segment, wal_segment_size);
+		if (XLogRecPtrIsInvalid(first) || segment * wal_segment_size < first)
+			first = segment * wal_segment_size;
+	}
 	return first;
 }
 
-/* The earliest first. */
-static bool
-take_earlier(const char *name)
+/* This file is the next to be archived, unless an earlier one was found. */
+static void
+take_if_earlier(const char *directory, const char *name)
 {
 	if (handing.name[0] != '\0' && strcmp(handing.name, name) <= 0)
-		return false;
+		return;
 	strlcpy(handing.name, name, sizeof(handing.name));
-	return true;
-}
-
-static bool
-look_at_copy(const char *directory, const char *name, void *argument)
-{
-	if (IsXLogFileName(name) && take_earlier(name))
-	{
-		handing.is_copy = true;
-		snprintf(handing.path, sizeof(handing.path), "%s/%s", directory, name);
-	}
-	return true;
-}
-
-static bool
-look_at_status(const char *directory, const char *entry, void *argument)
-{
-	char name[MAXFNAMELEN];
-
-	if (pgr_archive_backlog_file(entry, name, sizeof(name)) && take_earlier(name))
-	{
-		handing.is_copy = false;
-		snprintf(handing.path, sizeof(handing.path), XLOGDIR "/%s", name);
-	}
-	return true;
+	snprintf(handing.path, sizeof(handing.path), "%s/%s", directory, name);
+	handing.is_copy = strcmp(directory, XLOGDIR) != 0;
 }
 
 static bool
 find_file(void)
 {
+	char directory[MAXPGPATH];
+	char name[MAXFNAMELEN];
+
 	handing.name[0] = '\0';
-	look_at_all(look_at_copy, look_at_status, NULL);
+	pgr_archive_backlog_directory(directory, sizeof(directory));
+	pgr_file_foreach (copy, directory, NULL)
+		if (IsXLogFileName(copy.name))
+			take_if_earlier(directory, copy.name);
+	if (is_without_archiver())
+		pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
+			if (pgr_archive_backlog_file(entry.name, name, sizeof(name)))
+				take_if_earlier(XLOGDIR, name);
 	handing.is_unused = handing.name[0] == '\0' && may_lack_numbers && !RecoveryInProgress();
-	if (!handing.is_unused)
-		return handing.name[0] != '\0';
-	may_lack_numbers = pgr_archive_status_lacks_number(false, handing.name);
-	if (!may_lack_numbers)
-		return false;
-	handing.is_copy = false;
-	snprintf(handing.path, sizeof(handing.path), XLOGDIR "/%s", handing.name);
-	return true;
+	if (handing.is_unused && (may_lack_numbers = pgr_archive_status_lacks_number(false, name)))
+		take_if_earlier(XLOGDIR, name);
+	return handing.name[0] != '\0';
 }
 
 static bool
@@ -246,27 +181,6 @@ has_command(void)
 
 	return XLogArchiveMode != ARCHIVE_MODE_OFF && XLogArchiveCommand != NULL && XLogArchiveCommand[0] != '\0' &&
 		   (library == NULL || library[0] == '\0');
-}
-
-/* archive_command with %p, %f and %%, as the archiver has it. */
-static bool
-command_for_file(char *out, size_t size)
-{
-	size_t length = 0;
-
-	for (const char *at = XLogArchiveCommand; *at != '\0'; at++)
-	{
-		char letter[2] = {*at, '\0'};
-		const char *part = letter;
-
-		if (at[0] == '%' && (at[1] == 'p' || at[1] == 'f' || at[1] == '%'))
-			part = *++at == 'p' ? handing.path : *at == 'f' ? handing.name : "%";
-		if (length + strlen(part) >= size)
-			return false;
-		strlcpy(out + length, part, size - length);
-		length += strlen(part);
-	}
-	return true;
 }
 
 /*
@@ -311,7 +225,7 @@ settle(int status, int64 now)
 					  errdetail("No other server archives this file."),
 					  errhint("It is tried again with archive_command, less and less often.")));
 	}
-	handing.next_ms = now + ((int64) LOOK_EVERY_MS << Min(handing.failures - 1, MOST_DOUBLINGS));
+	handing.next_ms = now + pgr_clock_backoff(handing.failures - 1, LOOK_EVERY_MS, PAUSE_LIMIT_MS);
 }
 
 void
@@ -332,7 +246,8 @@ pgr_archive_backlog_tend(void)
 		if (XLogArchiveMode == ARCHIVE_MODE_ALWAYS)
 			pgr_archive_status_numbers_are_others();
 	}
-	if (pgr_config.valid && has_command() && find_file() && command_for_file(command, sizeof(command)) &&
+	if (pgr_config.valid && has_command() && find_file() &&
+		pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, "f", handing.name, handing.path) &&
 		pgr_shell_begin(&handing.shell, command, false))
 		handing.next_ms = now;
 }

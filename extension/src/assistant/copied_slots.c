@@ -81,7 +81,7 @@ pgr_slot_is_copied(const char *name)
 }
 
 static void
-know(const Names *names)
+share_copied(const Names *names)
 {
 	PgrAssistantShared *shared = pgr_assistant;
 
@@ -92,7 +92,7 @@ know(const Names *names)
 }
 
 static Names
-known(void)
+shared_copied(void)
 {
 	PgrAssistantShared *shared = pgr_assistant;
 	Names names;
@@ -124,7 +124,7 @@ pgr_slots_recall_copied(void)
 		if (line[0] != '\0')
 			strlcpy(names.names[names.n++], line, PGR_NAME_SIZE);
 	free(text);
-	know(&names);
+	share_copied(&names);
 }
 
 /* Before a slot is made: one that nobody has written down would stay for ever. */
@@ -133,7 +133,7 @@ write_down(const Names *names)
 {
 	char path[MAXPGPATH];
 	char text[PGR_COPIED_SLOTS * PGR_NAME_SIZE + 1] = "";
-	Names before = known();
+	Names before = shared_copied();
 
 	if (before.n == names->n && memcmp(before.names, names->names, names->n * PGR_NAME_SIZE) == 0)
 		return true;
@@ -148,7 +148,7 @@ write_down(const Names *names)
 		ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not write \"%s\": %m", path)));
 		return false;
 	}
-	know(names);
+	share_copied(names);
 	return true;
 }
 
@@ -204,7 +204,7 @@ pgr_slots_tend_copies(void)
 {
 	PgrAssistantShared *shared = pgr_assistant;
 	PgrSlotWish wishes[PGR_COPIED_SLOTS];
-	Names before = known();
+	Names before = shared_copied();
 	Names names = {0};
 	bool standby = RecoveryInProgress();
 	int n;
@@ -233,4 +233,32 @@ pgr_slots_tend_copies(void)
 	for (int i = 0; i < n; i++)
 		if (is_among(&names, wishes[i].name))
 			copy(&wishes[i]);
+}
+
+int
+pgr_slots_of_others(char *names, size_t size)
+{
+	int n = 0;
+
+	names[0] = '\0';
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots; i++)
+	{
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+		bool idle;
+
+		if (!slot->in_use || pgr_slot_is_ours(slot) || slot->data.persistency != RS_PERSISTENT ||
+			PgrSlotIsSynced(slot) || (RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot->data.name))))
+			continue;
+		SpinLockAcquire(&slot->mutex);
+		idle = slot->active_pid == 0;
+		SpinLockRelease(&slot->mutex);
+		if (!idle)
+			continue;
+		if (n++ > 0)
+			strlcat(names, ", ", size);
+		strlcat(names, NameStr(slot->data.name), size);
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return n;
 }

@@ -38,7 +38,7 @@
 
 /* A whole session costs some milliseconds, and one that is refused a line in the log. */
 #define SESSION_EVERY_MS 10000
-#define MOST_DOUBLINGS 10
+#define PAUSE_LIMIT_MS (1024 * SESSION_EVERY_MS)
 
 #define SILENCE "the postmaster answers no new connection"
 
@@ -182,7 +182,7 @@ what_refuses(const char *verdict)
 	}
 	else if (verdict != NULL && strncmp(sqlstate, "57P", 3) != 0 && strcmp(sqlstate, "53300") != 0)
 	{
-		session.due_ms += (int64) SESSION_EVERY_MS << Min(session.refusals, MOST_DOUBLINGS);
+		session.due_ms += pgr_clock_backoff(session.refusals, SESSION_EVERY_MS, PAUSE_LIMIT_MS);
 		session.refusals++;
 	}
 	return NULL;

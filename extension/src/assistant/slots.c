@@ -317,31 +317,3 @@ pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 		good = pgr_slot_ensure(&wishes[i], detail, size) && good;
 	return good;
 }
-
-int
-pgr_slots_of_others(char *names, size_t size)
-{
-	int n = 0;
-
-	names[0] = '\0';
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		bool idle;
-
-		if (!slot->in_use || pgr_slot_is_ours(slot) || slot->data.persistency != RS_PERSISTENT ||
-			PgrSlotIsSynced(slot) || (RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot->data.name))))
-			continue;
-		SpinLockAcquire(&slot->mutex);
-		idle = slot->active_pid == 0;
-		SpinLockRelease(&slot->mutex);
-		if (!idle)
-			continue;
-		if (n++ > 0)
-			strlcat(names, ", ", size);
-		strlcat(names, NameStr(slot->data.name), size);
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return n;
-}

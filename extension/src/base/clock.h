@@ -23,4 +23,11 @@ pgr_now_ms(void)
 	return pgr_now_ns() / 1000000;
 }
 
+/* The pause before the next attempt: "first", doubled so many times, and at most "most". */
+static inline int64
+pgr_clock_backoff(uint32 doublings, int64 first, int64 most)
+{
+	return Min(first << Min(doublings, 20), most);
+}
+
 #endif /* PGR_CLOCK_H */

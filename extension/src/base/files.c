@@ -6,6 +6,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -42,39 +43,41 @@ pgr_file_fsync(const char *path)
 bool
 pgr_file_fsync_parent(const char *path)
 {
-	char parent[MAXPGPATH];
-	char *slash;
+	char copy[MAXPGPATH];
 
-	strlcpy(parent, path, sizeof(parent));
-	slash = strrchr(parent, '/');
-	if (slash == NULL)
-		strlcpy(parent, ".", sizeof(parent));
-	else if (slash == parent)
-		parent[1] = '\0';
-	else
-		*slash = '\0';
-	return pgr_file_fsync(parent);
+	strlcpy(copy, path, sizeof(copy));
+	return pgr_file_fsync(dirname(copy));
 }
 
-static bool
-write_all(int fd, const char *content, size_t length)
+bool
+pgr_file_write_at(int fd, const void *content, size_t length, off_t offset)
 {
-	while (length > 0)
+	for (size_t done = 0; done < length;)
 	{
-		ssize_t written = write(fd, content, length);
+		ssize_t n = pwrite(fd, (const char *) content + done, length - done, offset + done);
 
-		if (written < 0 && errno == EINTR)
-			continue;
-		if (written <= 0)
-		{
-			if (written == 0)
-				errno = ENOSPC;
+		if (n == 0)
+			errno = ENOSPC;
+		if (n <= 0 && errno != EINTR)
 			return false;
-		}
-		content += written;
-		length -= written;
+		done += Max(n, 0);
 	}
 	return true;
+}
+
+ssize_t
+pgr_file_read_from(int fd, void *buffer, size_t size)
+{
+	size_t done = 0;
+	ssize_t n;
+
+	while (done < size && (n = read(fd, (char *) buffer + done, size - done)) != 0)
+	{
+		if (n < 0 && errno != EINTR)
+			return -1;
+		done += Max(n, 0);
+	}
+	return done;
 }
 
 /*
@@ -97,7 +100,7 @@ pgr_file_write(const char *path, const void *content, size_t length)
 	fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(path));
 	if (fd < 0)
 		return false;
-	if (!write_all(fd, content, length) || fsync(fd) != 0)
+	if (!pgr_file_write_at(fd, content, length, 0) || fsync(fd) != 0)
 		return close_after_failure(fd);
 	if (close(fd) != 0 || rename(temporary, path) != 0)
 		return false;
@@ -109,46 +112,28 @@ pgr_file_read(const char *path, size_t limit, size_t *length)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	struct stat status;
-	char *content;
-	size_t got = 0;
+	char *content = NULL;
+	ssize_t got = -1;
 
 	if (fd < 0)
 		return NULL;
-	if (fstat(fd, &status) != 0)
+	if (fstat(fd, &status) == 0)
 	{
+		if (!S_ISREG(status.st_mode) || (uint64) status.st_size > limit)
+			errno = EFBIG;
+		else if ((content = malloc(status.st_size + 1)) != NULL)
+			got = pgr_file_read_from(fd, content, status.st_size);
+	}
+	if (got < 0)
+	{
+		free(content);
 		close_after_failure(fd);
 		return NULL;
 	}
-	if (!S_ISREG(status.st_mode) || (uint64) status.st_size > limit)
-	{
-		close(fd);
-		errno = EFBIG;
-		return NULL;
-	}
-	content = malloc(status.st_size + 1);
-	while (content != NULL && got < (size_t) status.st_size)
-	{
-		ssize_t n = read(fd, content + got, status.st_size - got);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-		{
-			close_after_failure(fd);
-			free(content);
-			return NULL;
-		}
-		if (n == 0)
-			break;
-		got += n;
-	}
 	close(fd);
-	if (content != NULL)
-	{
-		content[got] = '\0';
-		if (length != NULL)
-			*length = got;
-	}
+	content[got] = '\0';
+	if (length != NULL)
+		*length = got;
 	return content;
 }
 
@@ -163,101 +148,82 @@ pgr_file_exists(const char *path)
 bool
 pgr_file_copy(const char *from, const char *to)
 {
+	static char buffer[COPY_BUFFER];
 	int source = open(from, O_RDONLY | O_CLOEXEC);
 	int target;
-	char *buffer;
-	bool done = false;
+	off_t at = 0;
+	ssize_t n;
+	bool done;
 
 	if (source < 0)
 		return false;
 	target = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(to));
 	if (target < 0)
 		return close_after_failure(source);
-	buffer = malloc(COPY_BUFFER);
-	while (buffer != NULL)
-	{
-		ssize_t n = read(source, buffer, COPY_BUFFER);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-		{
-			done = (n == 0);
-			break;
-		}
-		if (!write_all(target, buffer, n))
-			break;
-	}
-	done = done && fsync(target) == 0;
-	free(buffer);
+	while ((n = pgr_file_read_from(source, buffer, sizeof(buffer))) > 0 && pgr_file_write_at(target, buffer, n, at))
+		at += n;
+	done = n == 0 && fsync(target) == 0;
 	close_after_failure(source);
 	if (!done)
 		return close_after_failure(target);
 	return close(target) == 0;
 }
 
-/*
- * The names are read before the first visit, so that visits may remove and
- * rename entries.
- */
+static int
+is_entry(const struct dirent *entry)
+{
+	return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+}
+
+PgrEntry
+pgr_file_list(const char *directory, bool *good)
+{
+	PgrEntry entry = {.directory = directory, .good = good};
+
+	if (good == NULL || *good)
+		/* cppcheck-suppress nullPointer ; without a comparison the entries are not sorted */
+		entry.n = scandir(directory, &entry.all, is_entry, NULL);
+	if (entry.n < 0 && good != NULL)
+		*good = false;
+	return entry;
+}
+
+bool
+pgr_file_list_next(PgrEntry *entry)
+{
+	if (entry->next >= entry->n || (entry->good != NULL && !*entry->good))
+		return false;
+	entry->name = entry->all[entry->next++]->d_name;
+	snprintf(entry->path, sizeof(entry->path), "%s/%s", entry->directory, entry->name);
+	return true;
+}
+
+void
+pgr_file_list_end(PgrEntry *entry)
+{
+	int saved = errno;
+
+	for (int i = 0; i < entry->n; i++)
+		free(entry->all[i]);
+	free(entry->all);
+	errno = saved;
+}
+
 bool
 pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument)
 {
-	DIR *handle = opendir(directory);
-	struct dirent *entry;
-	char **names = NULL;
-	int n = 0, room = 0;
 	bool good = true;
 
-	if (handle == NULL)
-		return false;
-	while ((errno = 0, entry = readdir(handle)) != NULL)
-	{
-		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-			continue;
-		if (n == room)
-		{
-			char **grown;
-
-			room = room ? room * 2 : 64;
-			grown = realloc(names, room * sizeof(char *));
-			if (grown == NULL)
-				break;
-			names = grown;
-		}
-		if ((names[n] = strdup(entry->d_name)) == NULL)
-			break;
-		n++;
-	}
-	good = (errno == 0 && entry == NULL);
-	{
-		int saved = errno;
-
-		closedir(handle);
-		errno = saved;
-	}
-	for (int i = 0; i < n; i++)
-	{
-		good = good && visit(directory, names[i], argument);
-		free(names[i]);
-	}
-	free(names);
+	pgr_file_foreach (entry, directory, &good)
+		good = visit(directory, entry.name, argument);
 	return good;
-}
-
-static bool
-remove_entry(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_file_tree_remove(path);
 }
 
 bool
 pgr_file_tree_remove(const char *path)
 {
 	struct stat status;
+	bool good = true;
 
 	if (lstat(path, &status) != 0)
 		return errno == ENOENT;
@@ -266,19 +232,9 @@ pgr_file_tree_remove(const char *path)
 	/* Somebody may have protected it, and nothing can be removed from it then. */
 	if ((status.st_mode & S_IRWXU) != S_IRWXU)
 		(void) chmod(path, S_IRWXU);
-	if (!pgr_file_each_in(path, remove_entry, NULL))
-		return false;
-	return rmdir(path) == 0 || errno == ENOENT;
-}
-
-static bool
-copy_entry(const char *directory, const char *name, void *argument)
-{
-	char from[MAXPGPATH], to[MAXPGPATH];
-
-	snprintf(from, sizeof(from), "%s/%s", directory, name);
-	snprintf(to, sizeof(to), "%s/%s", (const char *) argument, name);
-	return pgr_file_tree_copy(from, to);
+	pgr_file_foreach (entry, path, &good)
+		good = pgr_file_tree_remove(entry.path);
+	return good && (rmdir(path) == 0 || errno == ENOENT);
 }
 
 static bool
@@ -297,6 +253,8 @@ bool
 pgr_file_tree_copy(const char *from, const char *to)
 {
 	struct stat status;
+	char target[MAXPGPATH];
+	bool good = true;
 
 	if (lstat(from, &status) != 0)
 		return false;
@@ -308,16 +266,12 @@ pgr_file_tree_copy(const char *from, const char *to)
 		return true;
 	if (mkdir(to, S_IRWXU) != 0 && errno != EEXIST)
 		return false;
-	return pgr_file_each_in(from, copy_entry, unconstify(char *, to)) && chmod(to, status.st_mode & 07777) == 0;
-}
-
-static bool
-set_mode_of_entry(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_file_tree_set_modes(path);
+	pgr_file_foreach (entry, from, &good)
+	{
+		snprintf(target, sizeof(target), "%s/%s", to, entry.name);
+		good = pgr_file_tree_copy(entry.path, target);
+	}
+	return good && chmod(to, status.st_mode & 07777) == 0;
 }
 
 bool
@@ -325,6 +279,7 @@ pgr_file_tree_set_modes(const char *path)
 {
 	struct stat status;
 	mode_t mode;
+	bool good = true;
 
 	if (lstat(path, &status) != 0)
 		return false;
@@ -335,54 +290,39 @@ pgr_file_tree_set_modes(const char *path)
 		mode |= (mode & (S_IRUSR | S_IXUSR)) >> 3;
 	if ((status.st_mode & 07777) != mode && chmod(path, mode) != 0)
 		return false;
-	return !S_ISDIR(status.st_mode) || pgr_file_each_in(path, set_mode_of_entry, NULL);
-}
-
-static bool
-fsync_entry(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_file_tree_fsync(path);
+	if (S_ISDIR(status.st_mode))
+		pgr_file_foreach (entry, path, &good)
+			good = pgr_file_tree_set_modes(entry.path);
+	return good;
 }
 
 bool
 pgr_file_tree_fsync(const char *path)
 {
 	struct stat status;
+	bool good = true;
 
 	if (lstat(path, &status) != 0)
 		return false;
-	if (S_ISDIR(status.st_mode) && !pgr_file_each_in(path, fsync_entry, NULL))
-		return false;
-	if (!S_ISDIR(status.st_mode) && !S_ISREG(status.st_mode))
-		return true;
-	return pgr_file_fsync(path);
-}
-
-static bool
-count_entry(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-	struct stat status;
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	if (lstat(path, &status) != 0)
-		return true;
 	if (S_ISDIR(status.st_mode))
-		*(uint64 *) argument += pgr_file_tree_size(path);
-	else if (S_ISREG(status.st_mode))
-		*(uint64 *) argument += status.st_size;
-	return true;
+		pgr_file_foreach (entry, path, &good)
+			good = pgr_file_tree_fsync(entry.path);
+	else if (!S_ISREG(status.st_mode))
+		return true;
+	return good && pgr_file_fsync(path);
 }
 
 uint64
 pgr_file_tree_size(const char *path)
 {
+	struct stat status;
 	uint64 size = 0;
 
-	(void) pgr_file_each_in(path, count_entry, &size);
+	pgr_file_foreach (entry, path, NULL)
+		if (lstat(entry.path, &status) == 0)
+			size += S_ISDIR(status.st_mode)	  ? pgr_file_tree_size(entry.path)
+					: S_ISREG(status.st_mode) ? status.st_size
+											  : 0;
 	return size;
 }
 

@@ -11,7 +11,7 @@
 
 extern bool pgr_file_fsync(const char *path);
 
-/* Of the directory that holds the path. */
+/* fsyncs the directory that holds the path. */
 extern bool pgr_file_fsync_parent(const char *path);
 
 /* Writes a temporary file beside it, fsyncs, renames, fsyncs the directory. */
@@ -40,8 +40,40 @@ extern bool pgr_file_tree_fsync(const char *path);
 /* Bytes in regular files below a directory; what vanishes meanwhile is not counted. */
 extern uint64 pgr_file_tree_size(const char *path);
 
-/* Half of what is free where this directory is; the other half is for those who cannot do without. */
+/* Half of the free space on the disk of this directory.  The other half stays for votes and WAL. */
 extern uint64 pgr_file_space_to_spare(const char *directory);
+
+/* Writes all of it at this offset, whatever interrupts it. */
+extern bool pgr_file_write_at(int fd, const void *content, size_t length, off_t offset);
+
+/* Reads until the buffer is full or the file ends; how many bytes, or -1. */
+extern ssize_t pgr_file_read_from(int fd, void *buffer, size_t size);
+
+/* One entry of a directory, in pgr_file_foreach. */
+typedef struct PgrEntry
+{
+	const char *name;
+	char path[MAXPGPATH]; /* directory/name */
+
+	/* private */
+	const char *directory;
+	bool *good;
+	struct dirent **all;
+	int n;
+	int next;
+} PgrEntry;
+
+/*
+ * A loop over the entries of a directory, without "." and "..".  The names are read first, so the body may remove and
+ * rename entries; it may also break or return.  "good" may be NULL.  Otherwise the loop runs only while *good is true,
+ * and a directory that cannot be read sets it to false.
+ */
+#define pgr_file_foreach(entry, directory, good)                                                      \
+	for (PgrEntry entry __attribute__((cleanup(pgr_file_list_end))) = pgr_file_list(directory, good); \
+		 pgr_file_list_next(&entry);)
+extern PgrEntry pgr_file_list(const char *directory, bool *good);
+extern bool pgr_file_list_next(PgrEntry *entry);
+extern void pgr_file_list_end(PgrEntry *entry);
 
 /* Calls visit for each entry but "." and ".."; stops at the first false. */
 typedef bool (*PgrEntryVisit)(const char *directory, const char *name, void *argument);

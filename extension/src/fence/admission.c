@@ -29,11 +29,10 @@
 static ClientAuthentication_hook_type previous_authentication = NULL;
 
 /*
- * pgr_admit
- *		For the node worker: from now on only these names.
+ * For the node worker: from now on only these names.
  */
 void
-pgr_admit(const char **names, int n)
+pgr_admission_allow(const char **names, int n)
 {
 	PgrFenceShared *fence = pgr_fence;
 	bool same;

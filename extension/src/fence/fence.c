@@ -34,7 +34,7 @@ pgr_fence_reset(void)
 						pgr_sync_mode != PGR_SYNC_OFF);
 	pg_atomic_write_u32(&pgr_fence->reads, 0);
 	pg_atomic_write_u32(&pgr_fence->commits, 0);
-	pgr_admit(NULL, 0);
+	pgr_admission_allow(NULL, 0);
 }
 
 /*

@@ -123,7 +123,7 @@ extern void pgr_login_is_over(void);
 
 /* fence/admission.c */
 extern void pgr_admission_init(void);
-extern void pgr_admit(const char **names, int n);
+extern void pgr_admission_allow(const char **names, int n);
 
 /*
  * Does the name say it comes from a node, of this cluster or another: is it

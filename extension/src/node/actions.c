@@ -273,7 +273,7 @@ allow_replication(const PgrAllowReplicationAction *action)
 
 	for (int i = 0; i < action->count; i++)
 		names[i] = action->names[i];
-	pgr_admit(names, action->count);
+	pgr_admission_allow(names, action->count);
 }
 
 /* These actions need a running PostgreSQL. */

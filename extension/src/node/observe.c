@@ -47,8 +47,9 @@
 #include "state/findings.h"
 
 #define FILE_INTERVAL_MS 1000
+#define CONTROL_INTERVAL_MS 100
 
-/* What is slow to find out, and for what it was found out. */
+/* Facts that are slow to find out are remembered here. */
 static struct
 {
 	TimeLineID timeline; /* parent and fork are of this one */
@@ -121,7 +122,7 @@ is_consistent(XLogRecPtr replayed)
 		return known.consistent = true;
 	if (GetRecoveryState() != RECOVERY_STATE_ARCHIVE || XLogRecPtrIsInvalid(replayed))
 		return false;
-	if (pgr_now_ms() - known.control_read_ms < 100)
+	if (pgr_now_ms() - known.control_read_ms < CONTROL_INTERVAL_MS)
 		return false;
 	known.control_read_ms = pgr_now_ms();
 	control = get_controlfile(".", &crc_ok);
@@ -181,7 +182,7 @@ look_at_standby(PgrObservation *out)
 	out->end_of_wal_proven =
 		waits && !XLogRecPtrIsInvalid(out->replayed_lsn) &&
 		(received <= out->replayed_lsn || !pgr_wal_record_follows(out->replayed_lsn, received, received_on));
-	/* There is none, and a standby would wait for it for ever: a clone replaces this data. */
+	/* A backup without its checkpoint would wait for WAL for ever.  A clone replaces such data. */
 	if (pg_atomic_read_u32(&pgr_work->lacks_checkpoint) != 0)
 		out->end_of_wal_proven = true;
 	if (out->phase == PGR_POSTGRES_STANDBY)
@@ -235,35 +236,24 @@ look_at_checkpoint(PgrObservation *out)
 	out->checkpoint_on_timeline = known.checkpoint_on == out->timeline && out->timeline != 0;
 }
 
-static bool
-oldest_segment(const char *directory, const char *name, void *argument)
-{
-	TimeLineID timeline;
-	XLogSegNo segment;
-	XLogSegNo *oldest = argument;
-
-	if (!IsXLogFileName(name))
-		return true;
-	XLogFromFileName(name, &timeline, &segment, wal_segment_size);
-	if (*oldest == 0 || segment < *oldest)
-		*oldest = segment;
-	return true;
-}
-
 static void
 look_at_oldest_wal(PgrObservation *out)
 {
 	XLogSegNo removed = Max(XLogGetLastRemovedSegno(), pgr_wal_room_removed());
+	XLogSegNo segment;
+	TimeLineID timeline;
 
 	if (removed != 0)
 		XLogSegNoOffsetToRecPtr(removed + 1, 0, wal_segment_size, known.oldest);
 	else if (XLogRecPtrIsInvalid(known.oldest))
-	{
-		XLogSegNo segment = 0;
-
-		if (pgr_file_each_in(XLOGDIR, oldest_segment, &segment) && segment != 0)
-			XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, known.oldest);
-	}
+		pgr_file_foreach (entry, XLOGDIR, NULL)
+		{
+			if (!IsXLogFileName(entry.name))
+				continue;
+			XLogFromFileName(entry.name, &timeline, &segment, wal_segment_size);
+			if (XLogRecPtrIsInvalid(known.oldest) || segment * wal_segment_size < known.oldest)
+				known.oldest = segment * wal_segment_size;
+		}
 	out->oldest_lsn = known.oldest;
 }
 
@@ -306,15 +296,14 @@ compare_receivers(const void *a, const void *b)
 	return left->flushed_lsn < right->flushed_lsn ? -1 : left->flushed_lsn > right->flushed_lsn;
 }
 
-/* Of another cluster, to which this one may hand over. */
+/* Whether this receiver belongs to a cluster that follows this one, and may take over from it. */
 static bool
 is_of_a_follower(const char *name)
 {
 	return strncmp(name, PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0;
 }
 
-/* Of the cluster's own standbys, and of those that follow it; whoever else receives, and how many do, must not hide
- * them. */
+/* Lists only nodes of this cluster and of one that follows it, so that other receivers cannot fill the list. */
 static void
 look_at_receivers(PgrObservation *out)
 {
@@ -436,7 +425,7 @@ pgr_observe(PgrObservation *out)
 	out->flags = flags_now(out);
 }
 
-/* What is unused is zero, except behind the counted ones. */
+/* Unused bytes are zero, except behind the used entries of the two arrays. */
 bool
 pgr_observed_the_same(const PgrObservation *a, const PgrObservation *b)
 {

@@ -1,9 +1,9 @@
 /*
  * node/trace.c
- *		What the core is told and answers, on disk: pg_replica.trace_file.
+ *		Records the events and actions of the core in pg_replica.trace_file.
  *
- * The core is a function of its events, so whoever has them has everything:
- * ./dev trace replay runs them once more, under a debugger.  A file is one life
+ * The core is a function of its events, so ./dev trace replay can run them
+ * once more, under a debugger.  A file is one life
  * of the core, from its start; half a life would tell nothing.  When it has
  * reached its size the rest of that life is not recorded.  Former lives are in
  * FILE.1 (the last one) to FILE.3.
@@ -36,9 +36,8 @@
 #define KIND_STATE 4
 #define RECORD_HEAD 5
 
-static int trace_fd = -1;
-static uint8 buffer[BUFFER_SIZE];
-static int32 buffered = 0;
+static FILE *trace = NULL;
+static char buffer[BUFFER_SIZE];
 static int64 trace_size = 0;
 static int64 flushed_ms = 0;
 static int events = 0;
@@ -47,59 +46,19 @@ static void
 give_up(const char *why)
 {
 	ereport(LOG, (errmsg("pg_replica stops recording \"%s\": %s", pgr_trace_file, why)));
-	close(trace_fd);
-	trace_fd = -1;
+	pgr_trace_end();
 }
 
 static void
-flush(void)
-{
-	int32 done = 0;
-
-	while (trace_fd >= 0 && done < buffered)
-	{
-		ssize_t n = write(trace_fd, buffer + done, buffered - done);
-
-		if (n > 0)
-			done += (int32) n;
-		else if (errno != EINTR)
-			give_up(strerror(errno));
-	}
-	buffered = 0;
-}
-
-static void
-put(const uint8 *bytes, int32 length)
-{
-	while (trace_fd >= 0 && length > 0)
-	{
-		int32 n = Min(length, BUFFER_SIZE - buffered);
-
-		memcpy(buffer + buffered, bytes, n);
-		buffered += n;
-		bytes += n;
-		length -= n;
-		if (buffered == BUFFER_SIZE)
-			flush();
-	}
-}
-
-static void
-record(uint8 kind, const uint8 *bytes, int32 length)
+record(uint8 kind, const void *bytes, int32 length)
 {
 	uint8 head[RECORD_HEAD];
 
 	head[0] = kind;
 	pgr_store_u32(head + 1, (uint32) length);
-	put(head, RECORD_HEAD);
-	put(bytes, length);
+	if (fwrite(head, 1, RECORD_HEAD, trace) != RECORD_HEAD || fwrite(bytes, 1, length, trace) != (size_t) length)
+		give_up(strerror(errno));
 	trace_size += RECORD_HEAD + length;
-}
-
-static void
-remark(const char *text)
-{
-	record(KIND_REMARK, (const uint8 *) text, (int32) strlen(text));
 }
 
 /* Room for the record, and for the remark that nothing follows. */
@@ -108,24 +67,14 @@ fits(int32 length)
 {
 	static const char *const full = "pg_replica.trace_size is reached, what follows is not recorded";
 
-	if (trace_fd < 0)
+	if (trace == NULL)
 		return false;
 	if (trace_size + length < (int64) pgr_trace_size * 1024 * 1024)
 		return true;
-	remark(full);
-	flush();
-	if (trace_fd >= 0)
+	record(KIND_REMARK, full, strlen(full));
+	if (trace != NULL)
 		give_up("pg_replica.trace_size is reached");
 	return false;
-}
-
-static void
-name_of(char *path, int life)
-{
-	if (life == 0)
-		strlcpy(path, pgr_trace_file, MAXPGPATH);
-	else
-		snprintf(path, MAXPGPATH, "%s.%d", pgr_trace_file, life);
 }
 
 static void
@@ -136,8 +85,8 @@ keep_former_lives(void)
 
 	for (int life = FORMER_LIVES; life > 0; life--)
 	{
-		name_of(from, life - 1);
-		name_of(to, life);
+		snprintf(from, sizeof(from), life > 1 ? "%s.%d" : "%s", pgr_trace_file, life - 1);
+		snprintf(to, sizeof(to), "%s.%d", pgr_trace_file, life);
 		if (rename(from, to) != 0 && errno != ENOENT)
 			ereport(LOG, (errmsg("could not rename \"%s\" to \"%s\": %m", from, to)));
 	}
@@ -148,24 +97,25 @@ pgr_trace_begin(bool child)
 {
 	static const uint8 head[] = {'P', 'G', 'R', 'T', 'R', 'A', 'C', 'E', 0, 0, 0, VERSION};
 	char text[256];
+	int fd;
 
 	if (pgr_trace_file[0] == '\0')
 		return;
 	keep_former_lives();
-	trace_fd = open(pgr_trace_file, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (trace_fd < 0)
+	fd = open(pgr_trace_file, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	if (fd < 0 || (trace = fdopen(fd, "w")) == NULL)
 	{
 		ereport(LOG, (errmsg("could not write pg_replica.trace_file \"%s\": %m", pgr_trace_file)));
 		return;
 	}
-	buffered = 0;
+	(void) setvbuf(trace, buffer, _IOFBF, sizeof(buffer));
 	events = 0;
 	trace_size = sizeof(head);
 	flushed_ms = pgr_now_ms();
-	put(head, sizeof(head));
+	(void) fwrite(head, 1, sizeof(head), trace);
 	snprintf(text, sizeof(text), "pg_replica %s, PostgreSQL %s, node %s%s", PGR_VERSION, PG_VERSION,
 			 pgr_config.nodes[pgr_config.self].name, child ? ", before the start" : "");
-	remark(text);
+	record(KIND_REMARK, text, strlen(text));
 }
 
 void
@@ -188,13 +138,13 @@ void
 pgr_trace_refusal(const char *problem)
 {
 	if (fits((int32) strlen(problem)))
-		record(KIND_REFUSAL, (const uint8 *) problem, (int32) strlen(problem));
+		record(KIND_REFUSAL, problem, strlen(problem));
 }
 
 bool
 pgr_trace_wants_state(void)
 {
-	return trace_fd >= 0 && events % EVENTS_BETWEEN_STATES == 0;
+	return trace != NULL && events % EVENTS_BETWEEN_STATES == 0;
 }
 
 void
@@ -207,17 +157,17 @@ pgr_trace_state(const uint8 *state, int32 length)
 void
 pgr_trace_rest(int64 now)
 {
-	if (trace_fd < 0 || now < flushed_ms + FLUSH_EVERY_MS)
+	if (trace == NULL || now < flushed_ms + FLUSH_EVERY_MS)
 		return;
 	flushed_ms = now;
-	flush();
+	if (fflush(trace) != 0)
+		give_up(strerror(errno));
 }
 
 void
 pgr_trace_end(void)
 {
-	flush();
-	if (trace_fd >= 0)
-		close(trace_fd);
-	trace_fd = -1;
+	if (trace != NULL)
+		(void) fclose(trace);
+	trace = NULL;
 }

@@ -13,21 +13,11 @@
 #include "peers/internal.h"
 #include "state/findings.h"
 
-#define EVENTS_MAX 128
 #define COMPLAIN_MIN_MS 10000
 #define COMPLAIN_MAX_MS 600000
 
-PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
-int pgr_connections_used;
-static PgrConnection *frame_in_use = NULL; /* whose was taken last */
-PgrPeer pgr_peers[PGR_MAX_NODES];
-int64 pgr_connections_start_number;
-
-static PgrNetEvent events[EVENTS_MAX];
-static int n_events = 0;
-static int next_event = 0;
-static int next_connection = 0; /* whose frame is taken next */
-static int32 lent_size = 0;
+static PgrConnection *frame_in_use = NULL; /* the connection of the frame that was taken last */
+static int next_connection = 0;			   /* its frame is taken next */
 
 /* Complaints about strangers share one limit. */
 static PgrPeer strangers;
@@ -35,41 +25,13 @@ static PgrPeer strangers;
 /* The node whose version is in the finding; -1: none. */
 static int of_other_version = -1;
 
-void
-pgr_connections_init(int64 start_number)
-{
-	pgr_connections_start_number = start_number;
-	pgr_connections_used = PGR_MAX_NODES;
-	for (int i = 0; i < PGR_NET_CONNECTIONS; i++)
-	{
-		pgr_connections[i].fd = -1;
-		pgr_connections[i].node = -1;
-	}
-	for (int i = 0; i < PGR_MAX_NODES; i++)
-		pgr_peers[i].retry_ms = PGR_NET_RETRY_MIN_MS;
-}
-
-void
-pgr_connections_report(PgrNetEventKind kind, int node, int64 refused_ms)
-{
-	if (next_event == n_events)
-		next_event = n_events = 0;
-	if (n_events == EVENTS_MAX)
-		return; /* the loop takes them all each turn */
-	memset(&events[n_events], 0, sizeof(events[n_events]));
-	events[n_events].kind = kind;
-	events[n_events].refused_ms = refused_ms;
-	strlcpy(events[n_events].name, pgr_config.nodes[node].name, sizeof(events[n_events].name));
-	n_events++;
-}
-
 /*
  * One line per node, and one for all strangers, every ten seconds at most, and
  * less and less often while nothing changes: whoever knocks, or stays away,
  * cannot fill the server log.
  */
-void
-pgr_connections_complain(const PgrConnection *c, int64 now, const char *what)
+static void
+complain(const PgrConnection *c, int64 now, const char *what)
 {
 	PgrPeer *limit = c->outgoing ? &pgr_peers[c->node] : &strangers;
 	char host[64] = "unknown address";
@@ -96,26 +58,6 @@ pgr_connections_complain(const PgrConnection *c, int64 now, const char *what)
 							 pgr_config.nodes[c->node].name, host, port, what, more)));
 	else
 		ereport(LOG, (errmsg("pg_replica closed a connection from %s port %s: %s%s", host, port, what, more)));
-}
-
-/* Closes and forgets; what that means for others is the caller's to say. */
-void
-pgr_connections_drop(PgrConnection *c)
-{
-	if (c->state == PGR_CONNECTION_UNUSED)
-		return;
-	if (c == frame_in_use)
-		frame_in_use = NULL;
-	close(c->fd);
-	free(c->in);
-	free(c->out);
-	explicit_bzero(c->key, sizeof(c->key));
-	memset(c, 0, sizeof(*c));
-	c->fd = -1;
-	c->node = -1;
-	while (pgr_connections_used > PGR_MAX_NODES &&
-		   pgr_connections[pgr_connections_used - 1].state == PGR_CONNECTION_UNUSED)
-		pgr_connections_used--;
 }
 
 /* The connection ended by itself: tell the core, and look what is left. */
@@ -188,7 +130,7 @@ dialled(PgrConnection *c, int64 now)
 		error = errno;
 	if (error != 0)
 	{
-		pgr_connections_complain(c, now, strerror(error));
+		complain(c, now, strerror(error));
 		lose(c, now);
 		return;
 	}
@@ -224,7 +166,7 @@ dial(int node, int64 now)
 		dialled(c, now);
 	else if (errno != EINPROGRESS)
 	{
-		pgr_connections_complain(c, now, strerror(errno));
+		complain(c, now, strerror(errno));
 		lose(c, now);
 	}
 }
@@ -243,7 +185,7 @@ pgr_connections_tick(int64 now)
 		if (!c->ended && now < c->deadline_ms)
 			continue;
 		if (c->outgoing && !c->ended)
-			pgr_connections_complain(c, now, "no answer in time");
+			complain(c, now, "no answer in time");
 		lose(c, now);
 	}
 	for (int node = 0; node < pgr_config.n_nodes; node++)
@@ -343,7 +285,7 @@ on_readable(PgrConnection *c, int64 now)
 	}
 	if (!pgr_handshake_advance(c, &problem))
 	{
-		pgr_connections_complain(c, now, problem);
+		complain(c, now, problem);
 		if (c->outgoing && c->version == PGR_NET_NO_VERSION)
 			note_other_version(c->node, problem);
 		lose(c, now);
@@ -368,8 +310,8 @@ on_readable(PgrConnection *c, int64 now)
 		if (pgr_peers[c->node].former_secret)
 			return;
 		pgr_finding_set(PGR_FINDING_SECRET, "another node does not accept this node's secret");
-		pgr_connections_complain(
-			c, now, "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
+		complain(c, now,
+				 "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
 	}
 }
 
@@ -392,7 +334,7 @@ static void
 give_back(void)
 {
 	if (frame_in_use != NULL)
-		frame_in_use->in_at += lent_size;
+		frame_in_use->in_at += frame_in_use->in_lent;
 	frame_in_use = NULL;
 }
 
@@ -437,10 +379,10 @@ take_frame(PgrConnection *c, PgrNetEvent *event)
 			strlcpy(event->name, pgr_handshake_name(c), sizeof(event->name));
 			c->sequence++;
 			frame_in_use = c;
-			lent_size = size;
+			c->in_lent = size;
 			return true;
 		case PGR_FRAME_BAD:
-			pgr_connections_complain(c, pgr_now_ms(), problem);
+			complain(c, pgr_now_ms(), problem);
 			c->ended = true;
 			c->in_at = c->in_length;
 			return false;
@@ -454,11 +396,8 @@ bool
 pgr_connections_next(PgrNetEvent *event)
 {
 	give_back();
-	if (next_event < n_events)
-	{
-		*event = events[next_event++];
+	if (pgr_connections_take_report(event))
 		return true;
-	}
 	for (int i = 0; i < pgr_connections_used; i++)
 	{
 		PgrConnection *c = &pgr_connections[next_connection % pgr_connections_used];
@@ -470,12 +409,7 @@ pgr_connections_next(PgrNetEvent *event)
 		if (c->state != PGR_CONNECTION_UNUSED && c->ended)
 			lose(c, pgr_now_ms());
 	}
-	if (next_event < n_events)
-	{
-		*event = events[next_event++];
-		return true;
-	}
-	return false;
+	return pgr_connections_take_report(event);
 }
 
 void

@@ -252,19 +252,14 @@ on_challenge(PgrConnection *c, const uint8 *challenge, const char **problem)
 	return false;
 }
 
-/* The newer of two connections from one node is the one it still uses. */
-PgrConnection *
-pgr_handshake_older_of(const PgrConnection *c)
+/* A node that connects anew has given up its former connection. */
+static void
+drop_older(const PgrConnection *c)
 {
 	for (int i = PGR_MAX_NODES; i < pgr_connections_used; i++)
-	{
-		PgrConnection *other = &pgr_connections[i];
-
-		if (other != c && other->state == PGR_CONNECTION_ESTABLISHED &&
-			strcmp(pgr_handshake_name(other), pgr_handshake_name(c)) == 0)
-			return other;
-	}
-	return NULL;
+		if (pgr_connections[i].state == PGR_CONNECTION_ESTABLISHED &&
+			strcmp(pgr_handshake_name(&pgr_connections[i]), pgr_handshake_name(c)) == 0)
+			pgr_connections_drop(&pgr_connections[i]);
 }
 
 /* Secrets are exchanged node by node, so a dialler may know the former one only. */
@@ -284,7 +279,6 @@ static bool
 on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 {
 	uint8 expected[PGR_MAC_SIZE];
-	PgrConnection *older;
 
 	if (!dialler_proves_itself(c, proof))
 	{
@@ -297,8 +291,7 @@ on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 		*problem = "the proof could not be made or sent";
 		return false;
 	}
-	if ((older = pgr_handshake_older_of(c)) != NULL)
-		pgr_connections_drop(older);
+	drop_older(c);
 	c->state = PGR_CONNECTION_ESTABLISHED;
 	c->sequence = 0;
 	/* It is on no list yet. */

@@ -62,6 +62,7 @@ typedef struct PgrConnection
 	int32 in_capacity;
 	int32 in_at;
 	int32 in_length;
+	int32 in_lent; /* size of the frame at in_at that the loop is reading */
 
 	/* to be sent: [out_at, out_length) */
 	uint8 *out;
@@ -95,10 +96,10 @@ extern int pgr_connections_used;
 extern PgrPeer pgr_peers[PGR_MAX_NODES];
 extern int64 pgr_connections_start_number;
 
-/* peers/connections.c */
+/* peers/connection_table.c */
 extern void pgr_connections_report(PgrNetEventKind kind, int node, int64 refused_ms);
+extern bool pgr_connections_take_report(PgrNetEvent *event);
 extern void pgr_connections_drop(PgrConnection *c);
-extern void pgr_connections_complain(const PgrConnection *c, int64 now, const char *what);
 
 /* peers/socket.c */
 extern void pgr_socket_set_options(int fd);
@@ -118,7 +119,6 @@ extern bool pgr_handshake_begin(PgrConnection *c);
 
 /* False: "problem" says why the connection must be closed. */
 extern bool pgr_handshake_advance(PgrConnection *c, const char **problem);
-extern PgrConnection *pgr_handshake_older_of(const PgrConnection *c);
 
 /* As the node that has called us names itself. */
 extern const char *pgr_handshake_name(const PgrConnection *c);

@@ -40,7 +40,7 @@
 
 #define LOOK_EVERY_MS 200
 
-/* What all standbys wait for is mended on all at once.  They are not to restart at once. */
+/* An operator often mends all standbys at the same moment.  They take turns, so as not to restart together. */
 #define TURN_OF_A_NODE_MS 2000
 #define TURNS 5
 
@@ -77,18 +77,13 @@ has_room(const char *directory)
 }
 
 static bool
-tablespace_has_room(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return has_room(path);
-}
-
-static bool
 is_everywhere_room(void)
 {
-	return has_room(".") && has_room(XLOGDIR) && pgr_file_each_in("pg_tblspc", tablespace_has_room, NULL);
+	bool good = has_room(".") && has_room(XLOGDIR);
+
+	pgr_file_foreach (tablespace, "pg_tblspc", &good)
+		good = has_room(tablespace.path);
+	return good;
 }
 
 /* What the startup process waits for. */
@@ -117,7 +112,7 @@ is_mended(const Cause *cause)
 	return cause->space && is_everywhere_room();
 }
 
-/* False: whoever is told to end does not wait. */
+/* False: the server is stopping, so the startup process must not wait. */
 static bool
 wait_a_moment(void)
 {

@@ -36,6 +36,7 @@
 
 #define WAIT_STEP_MS 50
 #define LOG_INTERVAL_MS 10000
+#define PAUSE_MS 20
 #define PAUSE_LIMIT_MS 1000
 #define LOOK_FOR_ROOM_MS 100
 
@@ -132,7 +133,7 @@ pause_before_attempt(void)
 {
 	PgrGateShared *gate = pgr_gate;
 	uint32 attempts = pg_atomic_read_u32(&gate->attempts);
-	int64 pause = attempts == 0 ? 0 : Min(PAUSE_LIMIT_MS, 20 << Min(attempts, 10));
+	int64 pause = attempts == 0 ? 0 : pgr_clock_backoff(attempts, PAUSE_MS, PAUSE_LIMIT_MS);
 	int64 due = (int64) pg_atomic_read_u64(&gate->attempt_ms) + pause;
 
 	while (pgr_now_ms() < due)

@@ -41,10 +41,10 @@ wal_directory_option(char *out, size_t size)
 	if (!pgr_file_exists(XLOGDIR))
 		return true;
 	if (realpath(XLOGDIR, target) == NULL)
-		return pgr_progress_failed("could not follow the symbolic link \"%s\": %s", XLOGDIR, strerror(errno));
+		return pgr_progress_failed_to("follow the symbolic link", XLOGDIR);
 	snprintf(directory, sizeof(directory), "%s/%s", target, PGR_CLONE_DIRECTORY);
 	if (!pgr_file_tree_remove(directory))
-		return pgr_progress_failed("could not remove \"%s\": %s", directory, strerror(errno));
+		return pgr_progress_failed_to("remove", directory);
 	snprintf(out, size, "--waldir=%s", directory);
 	return true;
 }
@@ -90,7 +90,7 @@ copy_from(const char *node, const PgrTablespaces *tablespaces)
 	if (!pgr_other_cluster_conninfo(server + strlen(server), PGR_CONNINFO_SIZE, node, NULL, "pg_replica_clone"))
 		return pgr_progress_failed("node \"%s\" is not in pg_replica.nodes", node);
 	if (!pgr_file_tree_remove(PGR_CLONE_DIRECTORY))
-		return pgr_progress_failed("could not remove \"%s\": %s", PGR_CLONE_DIRECTORY, strerror(errno));
+		return pgr_progress_failed_to("remove", PGR_CLONE_DIRECTORY);
 	if (!wal_directory_option(wal, sizeof(wal)))
 		return false;
 	if (pgr_clone_max_rate > 0)

@@ -20,6 +20,7 @@
 #include "base/control_file.h"
 #include "base/files.h"
 #include "base/program.h"
+#include "base/shell_command.h"
 #include "rejoin/clone_command.h"
 #include "rejoin/work.h"
 #include "settings/settings.h"
@@ -40,7 +41,7 @@ typedef struct Primary
 	char *history;					 /* of its timeline */
 } Primary;
 
-/* From where the copy needs WAL. */
+/* The position from which the copy needs WAL. */
 typedef struct Begin
 {
 	TimeLineID timeline;
@@ -140,7 +141,7 @@ timeline_of(XLogSegNo segment, const Primary *primary, const Begin *begin, int s
 	return on_the_way ? timeline : 0;
 }
 
-/* As the backup tool wrote it: the last one counts, and quotes in it are doubled. */
+/* Reads restore_command as the backup tool wrote it: the last line counts, and quotes are doubled. */
 static bool
 find_restore_command(char *out, size_t size)
 {
@@ -171,32 +172,6 @@ find_restore_command(char *out, size_t size)
 	return out[0] != '\0';
 }
 
-static void
-fill_in(char *out, size_t size, const char *command, const char *name, const char *path)
-{
-	size_t length = 0;
-
-	for (; *command != '\0' && length + 1 < size; command++)
-	{
-		const char *value = command[0] != '%'						 ? NULL
-							: command[1] == 'p'						 ? path
-							: command[1] == 'f' || command[1] == 'r' ? name
-																	 : NULL;
-
-		if (value != NULL)
-		{
-			strlcpy(out + length, value, size - length);
-			length += strlen(out + length);
-			command++;
-			continue;
-		}
-		if (command[0] == '%' && command[1] == '%')
-			command++;
-		out[length++] = *command;
-	}
-	out[length] = '\0';
-}
-
 static bool
 run_shell(char *command, bool silent, char *why, size_t size)
 {
@@ -215,15 +190,15 @@ fetch_segment(const char *command, const char *name, int segment_size)
 	struct stat status;
 
 	snprintf(path, sizeof(path), "%s/" COPY_WAL "/%s", DataDir, name);
-	fill_in(filled, sizeof(filled), command, name, path);
-	if (run_shell(filled, true, why, sizeof(why)) && stat(path, &status) == 0 && status.st_size == segment_size)
+	if (pgr_shell_fill_in(filled, sizeof(filled), command, "fr", name, path) &&
+		run_shell(filled, true, why, sizeof(why)) && stat(path, &status) == 0 && status.st_size == segment_size)
 		return true;
 	(void) unlink(path);
 	return false;
 }
 
 /*
- * Up to a segment that the primary has, too: it has all later ones, and sends this one
+ * Fetches WAL up to a segment that the primary has, too: it has all later ones, and sends this one
  * once more if only its beginning is here.
  */
 static bool

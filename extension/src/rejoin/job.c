@@ -26,11 +26,14 @@
 
 /* Some minutes for an operator; then the primary may be another one. */
 #define DENIED_ATTEMPTS 20
+#define LOOK_FOR_ORDER_MS 100
+#define PAUSE_MS 1000
 #define PAUSE_LIMIT_MS 60000
-/* To ask costs little, and who has mended something looks at what happens. */
+/* Asking the source costs little, and an operator who has mended something wants to see it go on. */
 #define REFUSED_PAUSE_LIMIT_MS 10000
 
-/* In a row, of this process.  They say nothing about whether the data can be rewound. */
+/* Refusals of the source in a row, as this process has seen them.  They say nothing about whether the data can be
+ * rewound. */
 static uint32 refusals = 0;
 
 /* The programs it runs, and what they run, are in its process group. */
@@ -40,7 +43,16 @@ end_group(int signal_number)
 	(void) kill(0, SIGKILL);
 }
 
-/* As long as nothing of a finished rewind or clone is in the data directory. */
+static void
+save(const PgrJob *job)
+{
+	char problem[512];
+
+	if (!pgr_job_file_write(job, problem, sizeof(problem)))
+		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
+}
+
+/* A rewind can become a clone as long as nothing of a finished rewind or clone is in the data directory. */
 static bool
 can_still_be_cloned(const PgrJob *job)
 {
@@ -55,7 +67,7 @@ clone_instead(PgrJob *job, uint32 failures)
 	job->failures = failures;
 }
 
-/* Where another one's history leaves this node's timeline is asked of that one. */
+/* The fork belongs to the former source, so the new one is asked for its own. */
 static void
 take_source(PgrJob *job, const char *source)
 {
@@ -72,45 +84,38 @@ take_source(PgrJob *job, const char *source)
 static void
 take_order(PgrJob *job)
 {
-	PgrWorkShared *work = pgr_work;
-	uint32 number;
-	char problem[512];
+	PgrJob order;
 
 	if (!pgr_order_is_new())
 		return;
-	SpinLockAcquire(&work->mutex);
-	number = work->order_number;
-	take_source(job, work->order_source);
+	pgr_order_to_job(&order);
+	take_source(job, order.source);
 	job->standby[0] = '\0';
-	job->identity_length = work->order_identity_length;
-	memcpy(job->identity, work->order_identity, work->order_identity_length);
-	if (work->order_work == PGR_WORK_CLONE && can_still_be_cloned(job))
+	job->identity_length = order.identity_length;
+	memcpy(job->identity, order.identity, order.identity_length);
+	if (order.work == PGR_WORK_CLONE && can_still_be_cloned(job))
 		clone_instead(job, 0);
-	SpinLockRelease(&work->mutex);
-	pgr_order_taken(number);
-	if (!pgr_job_file_write(job, problem, sizeof(problem)))
-		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
+	save(job);
 }
 
-/* True when the pause is over, false at once when there is a new order. */
+/* A new order ends the pause at once. */
 static void
 pause_before_next(const PgrJob *job)
 {
 	bool refused = pgr_source_refusal != PGR_REFUSAL_NONE;
 	/* Another source has refused nothing yet. */
 	uint32 attempts = refused ? Max(refusals, 1) : job->failures;
-	int64 until = pgr_now_ms() + Min(refused ? REFUSED_PAUSE_LIMIT_MS : PAUSE_LIMIT_MS, 1000 << Min(attempts - 1, 6));
+	int64 until =
+		pgr_now_ms() + pgr_clock_backoff(attempts - 1, PAUSE_MS, refused ? REFUSED_PAUSE_LIMIT_MS : PAUSE_LIMIT_MS);
 
 	pgr_progress_phase(PGR_PHASE_WAITING);
 	while (pgr_now_ms() < until && !pgr_order_is_new())
-		pg_usleep(100000);
+		pg_usleep(LOOK_FOR_ORDER_MS * 1000L);
 }
 
 static void
 count_failure(PgrJob *job)
 {
-	char problem[512];
-
 	if (pgr_source_refusal != PGR_REFUSAL_NONE && job->step != PGR_STEP_REWINDING)
 	{
 		refusals++;
@@ -124,23 +129,19 @@ count_failure(PgrJob *job)
 							 job->step == PGR_STEP_REWINDING ? "half-way" : "repeatedly")));
 		clone_instead(job, 1);
 	}
-	if (!pgr_job_file_write(job, problem, sizeof(problem)))
-		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
+	save(job);
 }
 
 /* A standby that fails, restarts or is promoted while it is copied is not asked again; true if so. */
 static bool
 leave_standby(PgrJob *job)
 {
-	char problem[512];
-
 	if (job->standby[0] == '\0' || job->step >= PGR_STEP_REMOVING)
 		return false;
 	ereport(LOG, (errmsg("pg_replica takes the copy from node \"%s\", because node \"%s\" did not give one",
 						 job->source, job->standby)));
 	job->standby[0] = '\0';
-	if (!pgr_job_file_write(job, problem, sizeof(problem)))
-		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
+	save(job);
 	return true;
 }
 
@@ -176,8 +177,7 @@ leave_source(PgrJob *job)
 		node = (node + 1) % pgr_config.n_nodes;
 	while ((node == pgr_config.self || pgr_config.nodes[node].name[0] == '\0') && pgr_node_count() > 1);
 	take_source(job, pgr_config.nodes[node].name);
-	if (!pgr_job_file_write(job, problem, sizeof(problem)))
-		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
+	save(job);
 	return false;
 }
 
@@ -189,9 +189,9 @@ finish(const PgrJob *job)
 	pgr_progress_phase(PGR_PHASE_FINISHING);
 	if (!pgr_label_accept())
 		ereport(FATAL, (errmsg("pg_replica could not write \"%s\": %m", PGR_LABEL_FILE)));
-	if (job->identity_length > 0 && !pgr_identity_write(job->identity, job->identity_length, problem, sizeof(problem)))
-		ereport(FATAL, (errmsg("pg_replica could not finish its work: %s", problem)));
-	if (!pgr_state_directory_remove(PGR_STORE_WORK, problem, sizeof(problem)))
+	if ((job->identity_length > 0 &&
+		 !pgr_identity_write(job->identity, job->identity_length, problem, sizeof(problem))) ||
+		!pgr_state_directory_remove(PGR_STORE_WORK, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica could not finish its work: %s", problem)));
 }
 

@@ -13,30 +13,18 @@
 #define FORMAT 1
 #define JOB_FILE_SIZE (4096 + 2 * PGR_IDENTITY_MAX)
 
-/* The rest of the line that begins with "name ", or false. */
+/* The rest of the line that begins with "name ", or false.  The first line of the file has no value. */
 static bool
 line_value(const char *text, const char *name, char *out, size_t size)
 {
-	size_t length = strlen(name);
+	char begin[32];
+	int length = snprintf(begin, sizeof(begin), "\n%s ", name);
+	const char *line = strstr(text, begin);
 
-	for (const char *line = text; line != NULL && *line != '\0';)
-	{
-		const char *end = strchr(line, '\n');
-		size_t whole = end ? (size_t) (end - line) : strlen(line);
-
-		if (whole > length && strncmp(line, name, length) == 0 && line[length] == ' ')
-		{
-			size_t value = whole - length - 1;
-
-			if (value >= size)
-				return false;
-			memcpy(out, line + length + 1, value);
-			out[value] = '\0';
-			return true;
-		}
-		line = end ? end + 1 : NULL;
-	}
-	return false;
+	if (line == NULL || strcspn(line + length, "\n") >= size)
+		return false;
+	strlcpy(out, line + length, strcspn(line + length, "\n") + 1);
+	return true;
 }
 
 /* Releases before 1.1 neither write this line nor look at it. */
@@ -96,26 +84,19 @@ pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size)
 	int32 length;
 	bool missing;
 	char *text = (char *) pgr_state_directory_read(PGR_STORE_WORK, &length, &missing, problem, size);
-	char copy[JOB_FILE_SIZE];
 	bool good;
 
-	*found = false;
+	*found = text != NULL;
 	if (text == NULL)
 		return missing;
-	*found = true;
-	snprintf(problem, size, "the file \"%s/%s\" is damaged", pgr_state_dir, PGR_STORE_WORK);
-	good = length > 0 && length < (int32) sizeof(copy);
-	if (good)
-	{
-		memcpy(copy, text, length);
-		copy[length] = '\0';
-		good = parse(copy, job);
-		if (pgr_text_format_of(copy, "work") > FORMAT)
-			snprintf(problem, size,
-					 "the file \"%s/%s\" has format %d, this release of pg_replica reads %d: a newer release wrote it; "
-					 "install that release again",
-					 pgr_state_dir, PGR_STORE_WORK, pgr_text_format_of(copy, "work"), FORMAT);
-	}
+	good = length < JOB_FILE_SIZE && parse(text, job);
+	if (pgr_text_format_of(text, "work") > FORMAT)
+		snprintf(problem, size,
+				 "the file \"%s/%s\" has format %d, this release of pg_replica reads %d: a newer release wrote it; "
+				 "install that release again",
+				 pgr_state_dir, PGR_STORE_WORK, pgr_text_format_of(text, "work"), FORMAT);
+	else if (!good)
+		snprintf(problem, size, "the file \"%s/%s\" is damaged", pgr_state_dir, PGR_STORE_WORK);
 	free(text);
 	return good;
 }

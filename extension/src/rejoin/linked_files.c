@@ -1,6 +1,6 @@
 /*
  * rejoin/linked_files.c
- *		What pg_basebackup leaves out of a copy: files and directories behind
+ *		Fetches what pg_basebackup leaves out of a copy: files and directories behind
  *		symbolic links, such as an extension's on a faster disk.
  *
  * They are fetched as pg_rewind does it, and arrive as plain ones.  So is all
@@ -22,7 +22,7 @@
 
 #define PIECE (1024 * 1024)
 
-/* Of the primary's files that are not replicated, beside a copy of a standby. */
+/* A copy from a standby is completed with at most so many bytes of the primary's files that are not replicated. */
 #define MOST_OTHERS (64 * PIECE)
 
 typedef struct Missing
@@ -44,7 +44,7 @@ copy_path(char *out, size_t size, const char *path)
 	snprintf(out, size, PGR_CLONE_DIRECTORY "/%s", path);
 }
 
-/* Made with each copy, and not what lay in the data directory. */
+/* These files are made for each copy, and are not taken from the source's directory. */
 static bool
 is_of_copy(const char *path)
 {
@@ -56,7 +56,7 @@ is_of_copy(const char *path)
 	return false;
 }
 
-/* An extension's, for example; not a file that each server has of its own. */
+/* Whether a path belongs to the data, as an extension's file does, and not to one server. */
 static bool
 is_of_data(const char *path)
 {
@@ -68,13 +68,18 @@ is_of_data(const char *path)
 }
 
 static bool
-remove_if_not_replicated(const char *directory, const char *name, void *argument)
+remove_what_is_not_replicated(void)
 {
-	char path[MAXPGPATH];
+	bool good = true;
 
-	copy_path(path, sizeof(path), name);
-	return pgr_own_files_is_data_directory(name) || is_of_copy(name) || !is_of_data(name) ||
-		   pgr_file_tree_remove(path) || pgr_progress_failed_to("remove", path);
+	pgr_file_foreach (entry, PGR_CLONE_DIRECTORY, &good)
+	{
+		const char *name = entry.name;
+
+		good = pgr_own_files_is_data_directory(name) || is_of_copy(name) || !is_of_data(name) ||
+			   pgr_file_tree_remove(entry.path) || pgr_progress_failed_to("remove", entry.path);
+	}
+	return good;
 }
 
 /* Directories come before what is in them. */
@@ -198,14 +203,11 @@ sum_sizes(char *const *values, void *argument)
 bool
 pgr_other_files_are_few(const char *primary)
 {
-	PgrQuery query;
 	int64 bytes = 0;
 
 	pgr_own_files_find();
-	if (!pgr_source_connect(&query, primary, PGR_SQL_IN_WAL_SENDER) ||
-		(!pgr_query_ask(&query, list, sum_sizes, &bytes) && !pgr_source_failed(&query, primary)))
+	if (!pgr_source_ask(primary, PGR_SQL_IN_WAL_SENDER, list, sum_sizes, &bytes))
 		return false;
-	pgr_query_close(&query);
 	return bytes <= MOST_OTHERS ||
 		   pgr_progress_failed("node \"%s\" has %lld bytes in its data directory that are not replicated, "
 							   "and gives the whole copy",
@@ -220,7 +222,7 @@ pgr_linked_files_fetch(const char *source, bool all)
 	bool good;
 
 	pgr_own_files_find();
-	if (all && !pgr_file_each_in(PGR_CLONE_DIRECTORY, remove_if_not_replicated, NULL))
+	if (all && !remove_what_is_not_replicated())
 		return false;
 	good = pgr_source_connect(&query, source, PGR_SQL_IN_WAL_SENDER) &&
 		   ((pgr_query_ask(&query, list, take_entry, &missing) && fetch(&query, missing)) ||

@@ -84,42 +84,39 @@ pgr_lost_blocks_look(const ControlFileData *control, const PgrLostWal *lost, boo
 	}
 }
 
-/* Temporary ones begin with a letter, and are removed at each start. */
-static bool
-take_number(const char *directory, const char *name, void *argument)
+/*
+ * The highest number among the names in a directory, down to so many levels below it.  Temporary files begin with a
+ * letter and count as 0: each start removes them.
+ */
+static Oid
+highest_in(const char *directory, int levels, bool *good)
 {
-	Oid *highest = argument;
+	Oid highest = InvalidOid;
 
-	*highest = Max(*highest, (Oid) strtoul(name, NULL, 10));
-	return true;
-}
+	pgr_file_foreach (entry, directory, good)
+	{
+		Oid below = levels > 0 ? highest_in(entry.path, levels - 1, good) : InvalidOid;
 
-static bool
-take_database(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return take_number(directory, name, argument) && pgr_file_each_in(path, take_number, argument);
-}
-
-static bool
-take_tablespace(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s/%s", directory, name, TABLESPACE_VERSION_DIRECTORY);
-	return take_number(directory, name, argument) &&
-		   (!pgr_file_exists(path) || pgr_file_each_in(path, take_database, argument));
+		highest = Max(Max(highest, below), atooid(entry.name));
+	}
+	return highest;
 }
 
 Oid
 pgr_lost_blocks_highest_file(void)
 {
-	Oid highest = InvalidOid;
+	bool good = true;
+	Oid in_base = highest_in("base", 1, &good);
+	Oid in_global = highest_in("global", 0, &good);
+	Oid highest = Max(in_base, in_global);
 
-	if (!pgr_file_each_in("base", take_database, &highest) || !pgr_file_each_in("global", take_number, &highest) ||
-		!pgr_file_each_in("pg_tblspc", take_tablespace, &highest))
-		return PG_UINT32_MAX;
-	return highest;
+	pgr_file_foreach (tablespace, "pg_tblspc", &good)
+	{
+		Oid below;
+
+		strlcat(tablespace.path, "/" TABLESPACE_VERSION_DIRECTORY, sizeof(tablespace.path));
+		below = pgr_file_exists(tablespace.path) ? highest_in(tablespace.path, 1, &good) : InvalidOid;
+		highest = Max(Max(highest, below), atooid(tablespace.name));
+	}
+	return good ? highest : PG_UINT32_MAX;
 }

@@ -32,6 +32,35 @@ typedef enum PgrWorkPhase
 	PGR_PHASE_FINISHING
 } PgrWorkPhase;
 
+typedef enum PgrStep
+{
+	PGR_STEP_ORDERED = 0,	/* nothing was touched */
+	PGR_STEP_STAGING = 1,	/* rewind: the data moves into the other directory */
+	PGR_STEP_STAGED = 2,	/* rewind: it is there, and as it was */
+	PGR_STEP_REMOVING = 3,	/* clone: it is complete, the old data is removed */
+	PGR_STEP_RETURNING = 4, /* the new data moves into the data directory */
+	PGR_STEP_FINISHING = 5, /* it is there */
+	PGR_STEP_REWINDING = 6	/* between 2 and 4: pg_rewind changes it */
+} PgrStep;
+
+/* The file "work" in the state directory. */
+typedef struct PgrJob
+{
+	char node[PGR_NAME_SIZE]; /* whose work this is */
+	PgrWork work;
+	PgrStep step;
+	char source[PGR_NAME_SIZE];	 /* the primary */
+	char standby[PGR_NAME_SIZE]; /* from which a clone takes its copy, or empty */
+	uint32 failures;			 /* of this kind of work */
+	uint32 identity_length;
+	uint8 identity[PGR_IDENTITY_MAX];
+	char why[PGR_WHY_SIZE];
+
+	/* For a rewind, if it is known: where the cluster's history left the timeline that this node is on. */
+	TimeLineID timeline;
+	XLogRecPtr fork; /* 0: not known */
+} PgrJob;
+
 /*
  * Progress, written by the helper and its parent, read by the voter child.
  */
@@ -62,12 +91,7 @@ typedef struct PgrWorkShared
 	slock_t mutex;				/* protects all below */
 	char failure[PGR_WHY_SIZE]; /* why the last attempt failed */
 	uint32 order_number;		/* raised by each order */
-	PgrWork order_work;
-	char order_source[PGR_NAME_SIZE];
-	uint32 order_identity_length;
-	uint8 order_identity[PGR_IDENTITY_MAX];
-	XLogRecPtr order_fork; /* on the timeline that the server ended on; 0: not known */
-	char order_why[PGR_WHY_SIZE];
+	PgrJob order;
 } PgrWorkShared;
 
 extern PgrWorkShared *pgr_work;
@@ -94,9 +118,9 @@ extern void pgr_order_note_pending(PgrWork work);
 extern void pgr_order_answer(PgrWork work, const char *source, XLogRecPtr fork, const uint8 *identity,
 							 size_t identity_length, const char *why);
 
-/* For the helper: an order of the voter child that is newer than what it knows. */
+/* For the helper: whether the voter child has given an order since the last one was taken, and taking it. */
 extern bool pgr_order_is_new(void);
-extern void pgr_order_taken(uint32 number);
+extern void pgr_order_to_job(PgrJob *job);
 
 /* rejoin/progress.c: "copying", for WorkProgress; what is waited for after a failure comes with it. */
 extern const char *pgr_progress_phase_name(PgrWorkPhase phase);

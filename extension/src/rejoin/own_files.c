@@ -1,14 +1,15 @@
 /*
  * rejoin/own_files.c
- *		What lies in the data directory and is this node's, not the data's.
+ *		The files in the data directory that belong to this node and not to the data.
  *
  * Configuration, keys and logs stay where they are when the data is replaced;
- * everything else comes from the source.  What is the node's own is known by
+ * everything else comes from the source.  A node's own file is known by
  * its name, or because a setting or a configuration file of this node names it.
  */
 #include "postgres.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <unistd.h>
 
@@ -84,7 +85,7 @@ take_path(const char *path, const char *data)
 	named[n_named++] = strdup(name);
 }
 
-/* As it is written, and where links lead. */
+/* Notes a path as it is written, and also where its links lead. */
 static void
 take(const char *path)
 {
@@ -114,19 +115,7 @@ take_all_in(const char *value)
 
 static void take_file(const char *path, int depth);
 
-static bool
-take_configuration(const char *directory, const char *name, void *argument)
-{
-	size_t length = strlen(name);
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	if (length > 5 && strcmp(name + length - 5, ".conf") == 0)
-		take_file(path, *(int *) argument);
-	return true;
-}
-
-/* What a file includes is looked for beside it. */
+/* A relative name is relative to the file that includes it. */
 static void
 take_included(const char *file, const char *name, int depth)
 {
@@ -184,7 +173,7 @@ take_line(const char *file, char *line, int depth)
 	take_included(file, name, depth);
 }
 
-/* Or a directory with such files. */
+/* Notes a configuration file and what it includes, or a directory of such files. */
 static void
 take_file(const char *path, int depth)
 {
@@ -195,21 +184,12 @@ take_file(const char *path, int depth)
 		return;
 	text = rest = pgr_file_read(path, FILE_LIMIT, NULL);
 	if (text == NULL)
-		(void) pgr_file_each_in(path, take_configuration, &depth);
+		pgr_file_foreach (entry, path, NULL)
+			if (fnmatch("?*.conf", entry.name, 0) == 0)
+				take_file(entry.path, depth);
 	for (char *line = NULL; rest != NULL && (line = strsep(&rest, "\r\n")) != NULL;)
 		take_line(path, line, depth);
 	free(text);
-}
-
-/* A tablespace in the data directory is moved with the others. */
-static bool
-take_tablespace(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	take(path);
-	return true;
 }
 
 /*
@@ -269,8 +249,10 @@ pgr_own_files_find(void)
 		take_setting(files[i], take_top_file);
 	if (pgr_settings_replaced(replaced, sizeof(replaced), reason, sizeof(reason)))
 		take_file(replaced, 0);
+	/* A tablespace inside the data directory is moved with the other tablespaces. */
 	for (size_t i = 0; i < lengthof(links); i++)
-		(void) pgr_file_each_in(links[i], take_tablespace, NULL);
+		pgr_file_foreach (link, links[i], NULL)
+			take(link.path);
 	for (size_t i = 0; i < lengthof(others); i++)
 		take_setting(others[i], take_all_in);
 }

@@ -1,6 +1,6 @@
 /*
  * rejoin/progress.c
- *		What the cluster and the server log are told of the work before a start.
+ *		Tells the cluster and the server log how the work before a start goes.
  */
 #include "postgres.h"
 
@@ -12,20 +12,14 @@ pgr_progress_failed(const char *format, ...)
 {
 	PgrWorkShared *work = pgr_work;
 	char text[1024];
-	char shown[PGR_WHY_SIZE];
 	va_list arguments;
 
 	va_start(arguments, format);
 	(void) vsnprintf(text, sizeof(text), format, arguments);
 	va_end(arguments);
 	ereport(LOG, (errmsg("pg_replica: %s", text)));
-	strlcpy(shown, text, sizeof(shown));
-	/* The cluster's messages are UTF-8, and what was cut off may not be. */
-	for (char *at = shown; *at != '\0'; at++)
-		if (*at < ' ' || *at > '~')
-			*at = '?';
 	SpinLockAcquire(&work->mutex);
-	strlcpy(work->failure, shown, sizeof(work->failure));
+	strlcpy(work->failure, text, sizeof(work->failure));
 	SpinLockRelease(&work->mutex);
 	return false;
 }
@@ -53,24 +47,12 @@ waiting_text(void)
 const char *
 pgr_progress_phase_name(PgrWorkPhase phase)
 {
-	switch (phase)
-	{
-		case PGR_PHASE_NONE:
-			return "preparing";
-		case PGR_PHASE_WAITING:
-			return waiting_text();
-		case PGR_PHASE_SAVING:
-			return "looking for the fork";
-		case PGR_PHASE_REWINDING:
-			return "rewinding";
-		case PGR_PHASE_COPYING:
-			return "copying";
-		case PGR_PHASE_SWAPPING:
-			return "swapping";
-		case PGR_PHASE_FINISHING:
-			return "finishing";
-	}
-	return "";
+	static const char *const names[] = {
+		[PGR_PHASE_NONE] = "preparing",		 [PGR_PHASE_SAVING] = "looking for the fork",
+		[PGR_PHASE_REWINDING] = "rewinding", [PGR_PHASE_COPYING] = "copying",
+		[PGR_PHASE_SWAPPING] = "swapping",	 [PGR_PHASE_FINISHING] = "finishing"};
+
+	return phase == PGR_PHASE_WAITING ? waiting_text() : names[phase];
 }
 
 void

@@ -62,7 +62,7 @@ open_forked(const Fork *fork)
 	return open(path, O_RDWR | O_CLOEXEC);
 }
 
-/* Room for WAL has the content of an earlier segment, or none. */
+/* False for a file that is only prepared for future WAL: it has the content of an earlier segment, or none. */
 static bool
 holds_what_it_says(const char *path, XLogRecPtr start)
 {
@@ -86,9 +86,8 @@ remove_status(const char *name, const char *kind)
 
 /* Nobody archives what is lost, nor a part of a segment. */
 static bool
-remove_segment(const char *directory, const char *name, void *argument)
+remove_segment(const char *name, const Fork *fork)
 {
-	const Fork *fork = argument;
 	char path[MAXPGPATH];
 	TimeLineID timeline;
 	XLogSegNo segment;
@@ -98,7 +97,7 @@ remove_segment(const char *directory, const char *name, void *argument)
 		return true;
 	XLogFromFileName(name, &timeline, &segment, wal_segment_size);
 	XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, start);
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
+	snprintf(path, sizeof(path), XLOGDIR "/%s", name);
 	if (timeline != fork->timeline || start + wal_segment_size <= fork->at || !holds_what_it_says(path, start))
 		return true;
 	return remove_status(name, ".ready") && remove_status(name, ".done") && (start < fork->at || unlink(path) == 0);
@@ -115,7 +114,7 @@ clear_behind(const Fork *fork)
 	if (at == 0)
 	{
 		XLogFileName(name, fork->timeline, fork->at / wal_segment_size, wal_segment_size);
-		return remove_segment(XLOGDIR, name, (void *) fork) && pgr_file_fsync(XLOGDIR);
+		return remove_segment(name, fork) && pgr_file_fsync(XLOGDIR);
 	}
 	file = open_forked(fork);
 	if (file < 0)
@@ -129,9 +128,11 @@ bool
 pgr_retract_cut(TimeLineID timeline, XLogRecPtr fork_at)
 {
 	Fork fork = {timeline, fork_at};
+	bool good = clear_behind(&fork);
 
-	return clear_behind(&fork) && pgr_file_each_in(XLOGDIR, remove_segment, &fork) &&
-		   pgr_file_fsync(XLOGDIR "/archive_status") && pgr_file_fsync(XLOGDIR);
+	pgr_file_foreach (entry, XLOGDIR, &good)
+		good = remove_segment(entry.name, &fork);
+	return good && pgr_file_fsync(XLOGDIR "/archive_status") && pgr_file_fsync(XLOGDIR);
 }
 
 bool

@@ -1,6 +1,6 @@
 /*
  * rejoin/retract_repair.c
- *		What lost WAL did to files that have no page images.
+ *		Undoes what the lost WAL did to files that have no page images.
  *
  * A checkpoint that began behind the fork, or room for other pages, wrote the end
  * of lost transactions to disk.  Replay sets again whatever is told between the
@@ -89,7 +89,7 @@ clear_from(int file, off_t at)
 	return size >= 0;
 }
 
-/* The transaction is in progress, with those of the higher bits if they are to follow. */
+/* Marks the transaction as in progress; with "and_higher" also the later ones in the same byte. */
 static bool
 reset_status(int file, TransactionId transaction, bool and_higher)
 {
@@ -150,7 +150,7 @@ compare_transactions(const void *one, const void *other)
 	return a < b ? -1 : a > b;
 }
 
-/* Of transactions that had begun before the checkpoint, and ended in the lost WAL. */
+/* Clears the entries of transactions that began before the checkpoint and ended in the lost WAL. */
 static bool
 clear_ended(const Table *table, const PgrLostWal *lost, TransactionId first_later)
 {
@@ -180,48 +180,32 @@ clear_ended(const Table *table, const PgrLostWal *lost, TransactionId first_late
 }
 
 static bool
-remove_entry(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_file_tree_remove(path);
-}
-
-static bool
 empty_directory(const char *directory)
 {
-	return !pgr_file_exists(directory) ||
-		   (pgr_file_each_in(directory, remove_entry, NULL) && pgr_file_fsync(directory));
-}
+	bool good = true;
 
-typedef struct Fork
-{
-	TimeLineID timeline;
-	XLogRecPtr at;
-} Fork;
-
-/* Incremental backups would take blocks for changed, or not, by WAL that is no more. */
-static bool
-remove_summary(const char *directory, const char *name, void *argument)
-{
-	const Fork *fork = argument;
-	uint32 timeline, begin_high, begin_low, end_high, end_low;
-
-	if (sscanf(name, "%8X%8X%8X%8X%8X.summary", &timeline, &begin_high, &begin_low, &end_high, &end_low) != 5 ||
-		timeline != fork->timeline || ((uint64) end_high << 32 | end_low) <= fork->at)
+	if (!pgr_file_exists(directory))
 		return true;
-	return remove_entry(directory, name, NULL);
+	pgr_file_foreach (entry, directory, &good)
+		good = pgr_file_tree_remove(entry.path);
+	return good && pgr_file_fsync(directory);
 }
 
+/* Incremental backups would judge blocks by summaries of WAL that is gone. */
 static bool
 remove_summaries(TimeLineID timeline, XLogRecPtr at)
 {
-	Fork fork = {timeline, at};
 	const char *directory = XLOGDIR "/summaries";
+	uint32 its_timeline, end_high, end_low;
+	bool good = true;
 
-	return !pgr_file_exists(directory) ||
-		   (pgr_file_each_in(directory, remove_summary, &fork) && pgr_file_fsync(directory));
+	if (!pgr_file_exists(directory))
+		return true;
+	pgr_file_foreach (entry, directory, &good)
+		if (sscanf(entry.name, "%8X%*8X%*8X%8X%8X.summary", &its_timeline, &end_high, &end_low) == 3 &&
+			its_timeline == timeline && ((uint64) end_high << 32 | end_low) > at)
+			good = pgr_file_tree_remove(entry.path);
+	return good && pgr_file_fsync(directory);
 }
 
 bool

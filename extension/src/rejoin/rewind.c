@@ -39,7 +39,7 @@ typedef struct Divergence
 	bool copies;   /* it has read all that it needs, and begins to change the data */
 } Divergence;
 
-/* Its own lines begin with its name; others are what the source mentions. */
+/* The lines of pg_rewind begin with its name.  Other lines are notices of the source. */
 static void
 watch_for_divergence(const char *line, void *argument)
 {
@@ -58,7 +58,7 @@ watch_for_divergence(const char *line, void *argument)
 		divergence->needless = true;
 }
 
-/* What is preloaded here but ourselves: WAL may need its resource managers. */
+/* The preloaded libraries except pg_replica.  The WAL may need their resource managers. */
 static void
 other_libraries(char *out, size_t size)
 {
@@ -138,11 +138,11 @@ finish_recovery(const char *directory)
 	PgrProgram tool = {"postgres", arguments, true, NULL, NULL, ""};
 
 	if (!pgr_control_read(STAGED_CONTROL, &control))
-		return pgr_progress_failed("could not read \"%s\": %s", STAGED_CONTROL, strerror(errno));
+		return pgr_progress_failed_to("read", STAGED_CONTROL);
 	if (control.state == DB_SHUTDOWNED || control.state == DB_SHUTDOWNED_IN_RECOVERY)
 		return true;
 	if (!write_settings(&control))
-		return pgr_progress_failed("could not write settings into \"%s\": %s", PGR_REWIND_DIRECTORY, strerror(errno));
+		return pgr_progress_failed_to("write settings into", PGR_REWIND_DIRECTORY);
 	if (!pgr_tools_run(&tool))
 		return pgr_progress_failed("the recovery before a rewind failed: %s", tool.last_line);
 	return true;
@@ -207,23 +207,20 @@ correct_control(const ControlFileData *before)
 	return true;
 }
 
-static bool
-fsync_tablespace(const char *directory, const char *name, void *argument)
-{
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s/" TABLESPACE_VERSION_DIRECTORY, directory, name);
-	return !pgr_file_exists(path) || pgr_file_tree_fsync(path);
-}
-
 /* pg_rewind would sync all of it twice.  Tablespaces are behind links. */
 static bool
 is_on_disk(void)
 {
+	bool good;
+
 	pgr_progress_phase(PGR_PHASE_SWAPPING);
-	return (pgr_file_tree_fsync(PGR_REWIND_DIRECTORY) && pgr_file_tree_fsync(PGR_REWIND_DIRECTORY "/" XLOGDIR "/.") &&
-			pgr_file_each_in(PGR_REWIND_DIRECTORY "/pg_tblspc", fsync_tablespace, NULL)) ||
-		   pgr_progress_failed_to("fsync", PGR_REWIND_DIRECTORY);
+	good = pgr_file_tree_fsync(PGR_REWIND_DIRECTORY) && pgr_file_tree_fsync(PGR_REWIND_DIRECTORY "/" XLOGDIR "/.");
+	pgr_file_foreach (link, PGR_REWIND_DIRECTORY "/pg_tblspc", &good)
+	{
+		strlcat(link.path, "/" TABLESPACE_VERSION_DIRECTORY, sizeof(link.path));
+		good = !pgr_file_exists(link.path) || pgr_file_tree_fsync(link.path);
+	}
+	return good || pgr_progress_failed_to("fsync", PGR_REWIND_DIRECTORY);
 }
 
 /*
@@ -252,7 +249,7 @@ rewind_for_good(PgrJob *job, const char *directory, Divergence *divergence)
 	return divergence->needless ? found_nothing(job->source) : false;
 }
 
-/* On which the WAL of the data ends, before and after it recovers from a crash. */
+/* The timeline on which the WAL of the data ends, before and after crash recovery. */
 static bool
 timeline_of(const char *control_path, TimeLineID *timeline)
 {
@@ -265,8 +262,8 @@ timeline_of(const char *control_path, TimeLineID *timeline)
 }
 
 /*
- * The order tells it, or the history of the source.  Otherwise it is not found, also
- * where the source is of another cluster: this node's timeline may have a later
+ * The fork comes from the order, or from the history of the source.  A source in
+ * another cluster is not asked: this node's timeline may have a later
  * number than any there.
  */
 static bool
@@ -282,7 +279,7 @@ ask_for_fork(const PgrJob *job, const char *control_path, Divergence *divergence
 	return true;
 }
 
-/* Only pg_rewind finds some, in data that was shut down. */
+/* If nobody knows the fork, pg_rewind looks for it.  It needs data that was shut down. */
 static bool
 look_for_fork(const PgrJob *job, const char *directory, Divergence *divergence)
 {

@@ -1,8 +1,8 @@
 /*
  * rejoin/source.c
- *		What the server that the data is to come from lets this node do.
+ *		Questions to the source, the server that the data is to come from.
  *
- * Asked before anything is touched, and again when one of Postgres's programs
+ * The source is asked before anything is touched, and again when one of Postgres's programs
  * got no connection: what an operator can mend is waited for, and is no reason
  * to replace data.
  */
@@ -45,6 +45,19 @@ pgr_source_connect(PgrQuery *query, const char *source, PgrConnectionKind kind)
 		return pgr_progress_failed("node \"%s\" is not in pg_replica.nodes", source);
 	strlcat(server, more[kind], sizeof(server));
 	return pgr_query_connect(query, server) || pgr_source_failed(query, source);
+}
+
+bool
+pgr_source_ask(const char *source, PgrConnectionKind kind, const char *sql, PgrRow row, void *argument)
+{
+	PgrQuery query;
+
+	if (!pgr_source_connect(&query, source, kind))
+		return false;
+	if (!pgr_query_ask(&query, sql, row, argument))
+		return pgr_source_failed(&query, source);
+	pgr_query_close(&query);
+	return true;
 }
 
 bool
@@ -106,20 +119,14 @@ bool
 pgr_source_fork(const char *source, TimeLineID timeline, XLogRecPtr *fork)
 {
 	char sql[512];
-	PgrQuery query;
 
 	*fork = InvalidXLogRecPtr;
-	if (!pgr_source_has_left(source, timeline) || !pgr_source_connect(&query, source, PGR_SESSION))
-		return false;
 	snprintf(sql, sizeof(sql),
 			 "select split_part(line, E'\\t', 2) from pg_control_checkpoint(), regexp_split_to_table(convert_from("
 			 "pg_read_binary_file('pg_wal/' || lpad(upper(to_hex(timeline_id)), 8, '0') || '.history'), 'UTF8'), "
 			 "E'\\n') as line where split_part(line, E'\\t', 1) = '%u'",
 			 timeline);
-	if (!pgr_query_ask(&query, sql, take_fork, fork))
-		return pgr_source_failed(&query, source);
-	pgr_query_close(&query);
-	return true;
+	return pgr_source_has_left(source, timeline) && pgr_source_ask(source, PGR_SESSION, sql, take_fork, fork);
 }
 
 static void
@@ -139,14 +146,10 @@ pgr_source_allows_rewind(const char *source)
 		"select name from unnest(array['pg_ls_dir(text,boolean,boolean)', 'pg_stat_file(text,boolean)', "
 		"'pg_read_binary_file(text)', 'pg_read_binary_file(text,bigint,bigint,boolean)']) as name "
 		"where not has_function_privilege('pg_catalog.' || name, 'execute')";
-	PgrQuery query;
 	char missing[PGR_WHY_SIZE] = "";
 
-	if (!pgr_source_connect(&query, source, PGR_SESSION))
+	if (!pgr_source_ask(source, PGR_SESSION, what_is_missing, take_missing, missing))
 		return false;
-	if (!pgr_query_ask(&query, what_is_missing, take_missing, missing))
-		return pgr_source_failed(&query, source);
-	pgr_query_close(&query);
 	if (missing[0] == '\0')
 		return true;
 	pgr_source_refusal = PGR_REFUSAL_DENIED;

@@ -45,16 +45,17 @@ is_directory(const char *path)
 	return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
 }
 
+/* Removes the wanted entries of a directory; with NULL all of them. */
 static bool
-remove_entry(const char *directory, const char *name, void *argument)
+remove_entries(const char *directory, bool (*is_wanted)(const char *name))
 {
-	char path[MAXPGPATH];
+	bool good = true;
 
-	/* Where a link points, or something is mounted, may be the top of a file system. */
-	if (strcmp(name, "lost+found") == 0)
-		return true;
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return pgr_file_tree_remove(path) || pgr_progress_failed_to("remove", path);
+	/* A link may point to the top of a file system, or one may be mounted here: lost+found stays. */
+	pgr_file_foreach (entry, directory, &good)
+		if (strcmp(entry.name, "lost+found") != 0 && (is_wanted == NULL || is_wanted(entry.name)))
+			good = pgr_file_tree_remove(entry.path) || pgr_progress_failed_to("remove", entry.path);
+	return good;
 }
 
 /* The directory stays, with what is mounted there, and "from" as well: so this can be repeated. */
@@ -66,7 +67,7 @@ copy_content(const char *from, const char *to)
 	snprintf(path, sizeof(path), "%s/.", to);
 	if (!pgr_file_exists(path) && mkdir(to, pg_dir_create_mode) != 0)
 		return pgr_progress_failed_to("make directory", to);
-	if (!pgr_file_each_in(path, remove_entry, NULL))
+	if (!remove_entries(path, NULL))
 		return pgr_progress_failed_to("empty", to);
 	return (pgr_file_tree_copy(from, path) && pgr_file_tree_fsync(path)) || pgr_progress_failed_to("copy", from);
 }
@@ -85,12 +86,6 @@ move(const char *from, const char *to)
 	return pgr_progress_failed_to("move", from);
 }
 
-typedef struct Move
-{
-	const char *to;
-	bool (*is_wanted)(const char *name);
-} Move;
-
 static bool
 is_not_control(const char *name)
 {
@@ -98,26 +93,18 @@ is_not_control(const char *name)
 }
 
 static bool
-move_entry(const char *directory, const char *name, void *argument)
-{
-	const Move *moving = argument;
-	char from[MAXPGPATH], to[MAXPGPATH];
-
-	if (!moving->is_wanted(name))
-		return true;
-	snprintf(from, sizeof(from), "%s/%s", directory, name);
-	snprintf(to, sizeof(to), "%s/%s", moving->to, name);
-	if (rename(from, to) != 0)
-		return pgr_progress_failed_to("move", from);
-	return true;
-}
-
-static bool
 move_entries(const char *from, const char *to, bool (*is_wanted)(const char *))
 {
-	Move moving = {to, is_wanted};
+	char target[MAXPGPATH];
+	bool good = true;
 
-	if (!pgr_file_each_in(from, move_entry, &moving))
+	pgr_file_foreach (entry, from, &good)
+	{
+		snprintf(target, sizeof(target), "%s/%s", to, entry.name);
+		if (is_wanted(entry.name) && rename(entry.path, target) != 0)
+			good = pgr_progress_failed_to("move", entry.path);
+	}
+	if (!good)
 		return pgr_progress_failed_to("move what is in", from);
 	if (!pgr_file_fsync(to) || !pgr_file_fsync(from))
 		return pgr_progress_failed_to("fsync", from);
@@ -181,12 +168,12 @@ is_moved_as_a_whole(const char *name)
 }
 
 static bool
-move_directory_out(const char *directory, const char *name, void *argument)
+move_directory_out(const char *name, const char *to)
 {
 	char path[MAXPGPATH];
 	bool is_base = strcmp(name, "base") == 0;
 
-	snprintf(path, sizeof(path), "%s/%s", (const char *) argument, name);
+	snprintf(path, sizeof(path), "%s/%s", to, name);
 	if (!is_moved_as_a_whole(name) || (is_base && !pgr_file_exists(PGR_FIRST_DATABASE)))
 		return true;
 	return move(name, path) && (!is_base || make_directory(name));
@@ -196,11 +183,14 @@ bool
 pgr_swap_out_of_data_directory(const char *to)
 {
 	char path[MAXPGPATH];
+	bool good;
 
 	snprintf(path, sizeof(path), "%s/global", to);
-	if (!make_directory(to) || !make_directory(path) || !copy_into(to, "PG_VERSION") ||
-		!copy_into(to, XLOG_CONTROL_FILE) || !move_entries("global", path, is_not_control) || !move_wal_aside(to) ||
-		!pgr_file_each_in(".", move_directory_out, unconstify(char *, to)))
+	good = make_directory(to) && make_directory(path) && copy_into(to, "PG_VERSION") &&
+		   copy_into(to, XLOG_CONTROL_FILE) && move_entries("global", path, is_not_control) && move_wal_aside(to);
+	pgr_file_foreach (entry, ".", &good)
+		good = move_directory_out(entry.name, to);
+	if (!good)
 		return false;
 	for (size_t i = 0; i < lengthof(data_files); i++)
 	{
@@ -232,7 +222,7 @@ return_wal(const char *from)
 		return pgr_progress_failed_to("examine", XLOGDIR);
 	if (realpath(path, inner) != NULL && strcmp(inner, outer) != 0)
 	{
-		/* What else the source has there is its operator's. */
+		/* Other files in the source's pg_wal belong to its operator, and are not taken. */
 		if (!move_entries(inner, outer, pgr_own_files_is_wal_entry))
 			return false;
 		if (!pgr_file_tree_remove(inner))
@@ -244,8 +234,8 @@ return_wal(const char *from)
 }
 
 /*
- * What had the name until now goes with the directory that the new one comes
- * from.  Where this node has such a directory on another disk, it stays there.
+ * The old entry of this name moves into "from", and is removed with it.  If the old
+ * one is a link to a directory on another disk, the new content is copied there.
  */
 static bool
 replace(const char *from, const char *path, const char *name)
@@ -262,13 +252,10 @@ replace(const char *from, const char *path, const char *name)
 	return move(path, name);
 }
 
-/* Everything that the source has, but its pg_control, which comes last, and what is a node's own. */
+/* Moves one entry of the new data in.  global, pg_wal and PG_VERSION come elsewhere; a node's own files stay. */
 static bool
-take_over(const char *from, const char *name, void *argument)
+take_over(const char *from, const char *path, const char *name)
 {
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%s", from, name);
 	if (is_moved_as_a_whole(name))
 		return move(path, name);
 	return pgr_own_files_is_data_directory(name) || strcmp(name, "PG_VERSION") == 0 || pgr_is_own_file(name) ||
@@ -279,9 +266,13 @@ bool
 pgr_swap_into_data_directory(const char *from)
 {
 	char path[MAXPGPATH];
+	bool good;
 
 	pgr_own_files_find();
-	if (!return_wal(from) || !pgr_file_each_in(from, take_over, NULL))
+	good = return_wal(from);
+	pgr_file_foreach (entry, from, &good)
+		good = take_over(from, entry.path, entry.name);
+	if (!good)
 		return false;
 	snprintf(path, sizeof(path), "%s/global", from);
 	if (pgr_file_exists(path) && !move_entries(path, "global", is_not_control))
@@ -299,33 +290,23 @@ pgr_swap_into_data_directory(const char *from)
 	return true;
 }
 
-/*
- * Postgres's own, but pg_control, and what an operator keeps in pg_wal.  There the
- * new WAL waits in a directory, and perhaps that of an unfinished rewind.
- */
+/* The files of an operator stay in pg_wal, and so does the directory of the new WAL. */
 static bool
-remove_old_wal(const char *directory, const char *name, void *argument)
+is_old_wal(const char *name)
 {
-	return (!pgr_own_files_is_wal_entry(name) && strcmp(name, PGR_REWIND_DIRECTORY) != 0) ||
-		   remove_entry(directory, name, argument);
-}
-
-static bool
-remove_but_control(const char *directory, const char *name, void *argument)
-{
-	return !is_not_control(name) || remove_entry(directory, name, argument);
+	return pgr_own_files_is_wal_entry(name) || strcmp(name, PGR_REWIND_DIRECTORY) == 0;
 }
 
 /* The copy has a directory where there is a symbolic link.  Where something is mounted, an empty one stays. */
 static bool
-remove_old_directory(const char *directory, const char *name, void *argument)
+remove_old_directory(const char *name)
 {
 	char path[MAXPGPATH];
 
 	if (!is_moved_as_a_whole(name))
 		return true;
 	snprintf(path, sizeof(path), "%s/.", name);
-	if (is_directory(name) && !pgr_file_each_in(path, remove_entry, NULL))
+	if (is_directory(name) && !remove_entries(path, NULL))
 		return pgr_progress_failed_to("empty", name);
 	if ((is_symlink(name) ? unlink(name) : rmdir(name)) != 0 && errno != EBUSY)
 		return pgr_progress_failed_to("remove", name);
@@ -335,16 +316,20 @@ remove_old_directory(const char *directory, const char *name, void *argument)
 bool
 pgr_swap_remove_old_data(void)
 {
-	/* The links say where there is some. */
-	if (!pgr_tablespaces_remove_old_data() || !pgr_file_each_in(".", remove_old_directory, NULL))
+	/* Tablespaces come first: only the links in pg_tblspc say where they are. */
+	bool good = pgr_tablespaces_remove_old_data();
+
+	pgr_file_foreach (entry, ".", &good)
+		good = remove_old_directory(entry.name);
+	if (!good)
 		return false;
 	for (size_t i = 0; i < lengthof(data_files); i++)
 		if (!pgr_file_tree_remove(data_files[i]))
 			return pgr_progress_failed_to("remove", data_files[i]);
-	/* What comes back after a power failure would be in the way of what moves in. */
-	if (pgr_file_exists(XLOGDIR "/.") && (!pgr_file_each_in(XLOGDIR, remove_old_wal, NULL) || !pgr_file_fsync(XLOGDIR)))
+	/* Without the fsync, a power failure could bring back old files in the place of new ones. */
+	if (pgr_file_exists(XLOGDIR "/.") && (!remove_entries(XLOGDIR, is_old_wal) || !pgr_file_fsync(XLOGDIR)))
 		return pgr_progress_failed_to("empty", XLOGDIR);
-	if (!pgr_file_each_in("global", remove_but_control, NULL) || !pgr_file_fsync("global"))
+	if (!remove_entries("global", is_not_control) || !pgr_file_fsync("global"))
 		return pgr_progress_failed_to("empty", "global");
 	if (!pgr_file_tree_remove(PGR_REWIND_DIRECTORY))
 		return pgr_progress_failed_to("remove", PGR_REWIND_DIRECTORY);

@@ -5,8 +5,8 @@
  * A tablespace of the source comes to where this node's data directory links
  * it already, if it does; otherwise to the path that it has on the source.
  * There a clone is made in a directory of its own, beside the old data (P8).
- * Of what lies in such a place only the directory of this version of Postgres
- * is this node's, and only if this node's data links the place.
+ * In such a place this node owns only the directory of this version of Postgres,
+ * and only if its data links the place.
  */
 #include "postgres.h"
 
@@ -26,9 +26,11 @@
 #include "settings/settings.h"
 
 #define LINKS "pg_tblspc"
-#define STAGED_LINKS PGR_REWIND_DIRECTORY "/" LINKS
 
-/* Has this node's name, so that the source can tell whether two servers use one place. */
+/* The old data has its links in one of these; a rewind may have moved them. */
+static const char *const old_links[] = {LINKS, PGR_REWIND_DIRECTORY "/" LINKS};
+
+/* The directory of a copy has this node's name, so that the source can tell whether two servers use one place. */
 static void
 clone_name(char *out, size_t size)
 {
@@ -52,13 +54,10 @@ version_directory(char *out, size_t size, const char *place)
 
 /* Where the link points; false if there is none, as of a tablespace in place. */
 static bool
-follow(const char *directory, const char *name, char *out, size_t size)
+follow(const char *link, char *out, size_t size)
 {
-	char path[MAXPGPATH];
-	ssize_t length;
+	ssize_t length = readlink(link, out, size - 1);
 
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	length = readlink(path, out, size - 1);
 	if (length <= 0 || (size_t) length >= size - 1 || out[0] != '/')
 		return false;
 	out[length] = '\0';
@@ -108,25 +107,6 @@ data_is_fresh(void)
 
 	return !pgr_control_read(XLOG_CONTROL_FILE, &control) ||
 		   (control.checkPointCopy.ThisTimeLineID == 1 && control.checkPointCopy.nextOid <= FirstNormalObjectId);
-}
-
-static bool
-make_beside_old(const char *directory, const char *name, void *argument)
-{
-	bool *good = argument;
-	char place[MAXPGPATH];
-
-	if (follow(directory, name, place, sizeof(place)))
-		*good = make_clone_directory(name, place);
-	return *good;
-}
-
-/* Calls visit for each entry where the old data may have its links; what is absent has none. */
-static bool
-each_old_entry(PgrEntryVisit visit, void *argument)
-{
-	return (!pgr_file_exists(LINKS) || pgr_file_each_in(LINKS, visit, argument)) &&
-		   (!pgr_file_exists(STAGED_LINKS) || pgr_file_each_in(STAGED_LINKS, visit, argument));
 }
 
 /* OID, whether the source sees a directory that this node has just made, location. */
@@ -286,12 +266,18 @@ take_places_of_primary(const char *primary, PgrTablespaces *found)
 static bool
 find_places(const char *source, const char *primary, PgrTablespaces *found)
 {
+	char place[MAXPGPATH];
 	bool good = true;
 
 	memset(found, 0, sizeof(*found));
 	n_made = 0;
-	if (!each_old_entry(make_beside_old, &good))
-		return good ? pgr_progress_failed_to("read", LINKS) : false;
+	for (size_t i = 0; i < lengthof(old_links) && good; i++)
+		if (pgr_file_exists(old_links[i]))
+			pgr_file_foreach (link, old_links[i], &good)
+				if (follow(link.path, place, sizeof(place)) && !make_clone_directory(link.name, place))
+					return false;
+	if (!good)
+		return pgr_progress_failed_to("read", LINKS);
 	if (!ask_source(source, n_made > 0, found) ||
 		(strcmp(source, primary) != 0 && !take_places_of_primary(primary, found)))
 		return false;
@@ -400,12 +386,12 @@ pgr_tablespaces_fsync(const PgrTablespaces *found)
 }
 
 static bool
-remove_old(const char *directory, const char *name, void *argument)
+remove_old(const char *link)
 {
 	char place[MAXPGPATH];
 	char path[MAXPGPATH];
 
-	if (!follow(directory, name, place, sizeof(place)))
+	if (!follow(link, place, sizeof(place)))
 		return true;
 	/* There is no copy of what the source does not have. */
 	clone_directory(path, sizeof(path), place);
@@ -421,29 +407,34 @@ remove_old(const char *directory, const char *name, void *argument)
 bool
 pgr_tablespaces_remove_old_data(void)
 {
-	return each_old_entry(remove_old, NULL);
+	bool good = true;
+
+	for (size_t i = 0; i < lengthof(old_links); i++)
+		if (pgr_file_exists(old_links[i]))
+			pgr_file_foreach (link, old_links[i], &good)
+				good = remove_old(link.path);
+	return good;
 }
 
 static bool
-exchange_link(const char *directory, const char *name, const char *target, const char *beside)
+exchange_link(const char *path, const char *target, const char *beside)
 {
-	char path[MAXPGPATH], new_link[MAXPGPATH];
+	char new_link[MAXPGPATH];
 
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	snprintf(new_link, sizeof(new_link), "%s/tablespace", beside);
 	if (!pgr_file_tree_remove(new_link) || symlink(target, new_link) != 0 || rename(new_link, path) != 0)
 		return pgr_progress_failed_to("link", path);
-	return pgr_file_fsync(directory);
+	return pgr_file_fsync_parent(path);
 }
 
-/* Into the directory from which return_one() takes it.  Until the link leads there, this is repeated. */
+/* Moves a tablespace to where return_one() finds it.  This can be repeated until the link leads there. */
 static bool
-set_aside(const char *directory, const char *name, void *argument)
+set_aside(const char *link, const char *data)
 {
 	char place[MAXPGPATH], aside[MAXPGPATH], from[MAXPGPATH], to[MAXPGPATH], own[2 * PGR_NAME_SIZE];
 
 	clone_name(own, sizeof(own));
-	if (!follow(directory, name, place, sizeof(place)) || strcmp(last_dir_separator(place) + 1, own) == 0)
+	if (!follow(link, place, sizeof(place)) || strcmp(last_dir_separator(place) + 1, own) == 0)
 		return true;
 	clone_directory(aside, sizeof(aside), place);
 	version_directory(from, sizeof(from), place);
@@ -453,27 +444,37 @@ set_aside(const char *directory, const char *name, void *argument)
 		return pgr_progress_failed_to("move", from);
 	return !pgr_file_exists(to) ||
 		   (((pgr_file_fsync(aside) && pgr_file_fsync(place)) || pgr_progress_failed_to("fsync", place)) &&
-			exchange_link(directory, name, aside, argument));
+			exchange_link(link, aside, data));
+}
+
+static bool
+for_each_link(const char *data, bool (*step)(const char *link, const char *data))
+{
+	char directory[MAXPGPATH];
+	bool good = true;
+
+	snprintf(directory, sizeof(directory), "%s/" LINKS, data);
+	if (pgr_file_exists(directory))
+		pgr_file_foreach (link, directory, &good)
+			good = step(link.path, data);
+	return good;
 }
 
 bool
 pgr_tablespaces_set_aside(const char *in)
 {
-	char directory[MAXPGPATH];
-
-	snprintf(directory, sizeof(directory), "%s/" LINKS, in);
-	return !pgr_file_exists(directory) || pgr_file_each_in(directory, set_aside, unconstify(char *, in));
+	return for_each_link(in, set_aside);
 }
 
-/* Until the link is exchanged for one to the place itself, this is repeated. */
+/* Moves a tablespace back to its place.  This can be repeated until the link leads there. */
 static bool
-return_one(const char *directory, const char *name, void *argument)
+return_one(const char *link, const char *data)
 {
 	char copy[MAXPGPATH], place[MAXPGPATH], from[MAXPGPATH], to[MAXPGPATH], own[2 * PGR_NAME_SIZE];
 	char *slash;
 
 	clone_name(own, sizeof(own));
-	if (!follow(directory, name, copy, sizeof(copy)))
+	if (!follow(link, copy, sizeof(copy)))
 		return true;
 	strlcpy(place, copy, sizeof(place));
 	slash = strrchr(place, '/');
@@ -486,14 +487,11 @@ return_one(const char *directory, const char *name, void *argument)
 		return pgr_progress_failed_to("move", from);
 	if (!pgr_file_tree_remove(copy) || !pgr_file_fsync(place))
 		return pgr_progress_failed_to("remove", copy);
-	return exchange_link(directory, name, place, argument);
+	return exchange_link(link, place, data);
 }
 
 bool
 pgr_tablespaces_return(const char *from)
 {
-	char directory[MAXPGPATH];
-
-	snprintf(directory, sizeof(directory), "%s/" LINKS, from);
-	return !pgr_file_exists(directory) || pgr_file_each_in(directory, return_one, unconstify(char *, from));
+	return for_each_link(from, return_one);
 }

@@ -22,74 +22,61 @@
 
 #define KEPT_BYTES (UINT64CONST(1024) * 1024 * 1024)
 
-typedef struct Keeping
-{
-	const char *wal;
-	const char *to;
-	XLogSegNo fork; /* what holds it comes from the new primary */
-	int segment_size;
-	uint64 room;
-	uint64 bytes; /* with those of rewinds before (P10) */
-	int left_out;
-} Keeping;
-
+/* The copy gets its name when it is whole, so that no half of a segment is archived. */
 static bool
-keep_file(const char *directory, const char *entry, void *argument)
+copy_whole(const char *wal, const char *name, const char *to)
 {
-	Keeping *keeping = argument;
-	char name[MAXFNAMELEN];
-	char from[MAXPGPATH], half[MAXPGPATH], to[MAXPGPATH];
-	TimeLineID timeline;
-	XLogSegNo segment;
+	char from[MAXPGPATH], half[MAXPGPATH];
 
-	if (!pgr_archive_backlog_file(entry, name, sizeof(name)) || !IsXLogFileName(name))
+	snprintf(from, sizeof(from), "%s/%s", wal, name);
+	snprintf(half, sizeof(half), "%s.half", to);
+	if (pgr_file_copy(from, half) && rename(half, to) == 0)
 		return true;
-	XLogFromFileName(name, &timeline, &segment, keeping->segment_size);
-	if (segment >= keeping->fork)
-		return true;
-	snprintf(from, sizeof(from), "%s/%s", keeping->wal, name);
-	snprintf(half, sizeof(half), "%s/%s.half", keeping->to, name);
-	snprintf(to, sizeof(to), "%s/%s", keeping->to, name);
-	if (pgr_file_exists(to))
-		return true; /* by an attempt before; what is before the fork does not change */
-	if (keeping->bytes + keeping->segment_size <= keeping->room && pgr_file_copy(from, half) && rename(half, to) == 0)
-		keeping->bytes += keeping->segment_size;
-	else
-	{
-		/* No half of a segment is handed in. */
-		(void) unlink(half);
-		keeping->left_out++;
-	}
-	return true;
+	(void) unlink(half);
+	return false;
 }
 
 void
 pgr_unarchived_wal_keep(const char *wal, XLogRecPtr fork, int segment_size)
 {
-	Keeping keeping = {.wal = wal, .segment_size = segment_size};
-	uint64 before;
+	uint64 before, bytes, room; /* the copies of earlier rewinds count, too (P10) */
+	int left_out = 0;
 	char directory[MAXPGPATH];
 	char status[MAXPGPATH];
 
 	if (XLogArchiveMode == ARCHIVE_MODE_OFF)
 		return;
 	pgr_archive_backlog_directory(directory, sizeof(directory));
-	keeping.to = directory;
-	XLByteToSeg(fork, keeping.fork, segment_size);
 	snprintf(status, sizeof(status), "%s/archive_status", wal);
 	(void) mkdir(directory, S_IRWXU);
-	keeping.bytes = before = pgr_file_tree_size(directory);
-	keeping.room = Min(KEPT_BYTES, before + pgr_file_space_to_spare(directory));
-	(void) pgr_file_each_in(status, keep_file, &keeping);
+	bytes = before = pgr_file_tree_size(directory);
+	room = Min(KEPT_BYTES, before + pgr_file_space_to_spare(directory));
+	pgr_file_foreach (entry, status, NULL)
+	{
+		char name[MAXFNAMELEN], to[MAXPGPATH];
+		TimeLineID timeline;
+		XLogSegNo segment;
+
+		if (!pgr_archive_backlog_file(entry.name, name, sizeof(name)) || !IsXLogFileName(name))
+			continue;
+		XLogFromFileName(name, &timeline, &segment, segment_size);
+		snprintf(to, sizeof(to), "%s/%s", directory, name);
+		/* The new primary archives the segment of the fork.  An earlier attempt may have made the copy. */
+		if (segment >= fork / segment_size || pgr_file_exists(to))
+			continue;
+		if (bytes + segment_size <= room && copy_whole(wal, name, to))
+			bytes += segment_size;
+		else
+			left_out++;
+	}
 	(void) pgr_file_fsync(directory);
-	if (keeping.bytes > before || keeping.left_out > 0)
-		ereport(LOG,
-				(errmsg("pg_replica kept %llu bytes of WAL in \"%s\", which this node had not archived",
-						(unsigned long long) (keeping.bytes - before), directory),
-				 keeping.left_out == 0 ? 0
-									   : errdetail("%d segments more could not be copied, or are more than %llu bytes. "
-												   "They are missing in the archive.",
-												   keeping.left_out, (unsigned long long) keeping.room)));
+	if (bytes > before || left_out > 0)
+		ereport(LOG, (errmsg("pg_replica kept %llu bytes of WAL in \"%s\", which this node had not archived",
+							 (unsigned long long) (bytes - before), directory),
+					  left_out == 0 ? 0
+									: errdetail("%d segments more could not be copied, or are more than %llu bytes. "
+												"They are missing in the archive.",
+												left_out, (unsigned long long) room)));
 }
 
 void

@@ -1,8 +1,6 @@
 /*
  * rejoin/work.h
- *		Between the files that do the work before a start: before_start.c, rejoin/job.c,
- *		rejoin/job_file.c, rejoin/swap_data.c, rejoin/tablespaces.c, rejoin/tools.c, rejoin/rewind.c,
- *		rejoin/common_wal.c, rejoin/clone.c.
+ *		What the files of this folder share for the work before a start.
  *
  * The data directory stays one that a postmaster can begin to start in,
  * whenever it is killed: settings, certificates and everything else that is
@@ -28,44 +26,12 @@
 /* Checksum of the backup_label that our own work left. */
 #define PGR_LABEL_FILE "pg_replica.label"
 
-typedef enum PgrStep
-{
-	PGR_STEP_ORDERED = 0,	/* nothing was touched */
-	PGR_STEP_STAGING = 1,	/* rewind: the data moves into the other directory */
-	PGR_STEP_STAGED = 2,	/* rewind: it is there, and as it was */
-	PGR_STEP_REMOVING = 3,	/* clone: it is complete, the old data is removed */
-	PGR_STEP_RETURNING = 4, /* the new data moves into the data directory */
-	PGR_STEP_FINISHING = 5, /* it is there */
-	PGR_STEP_REWINDING = 6	/* between 2 and 4: pg_rewind changes it */
-} PgrStep;
-
-/* The file "work" in the state directory. */
-typedef struct PgrJob
-{
-	char node[PGR_NAME_SIZE]; /* whose work this is */
-	PgrWork work;
-	PgrStep step;
-	char source[PGR_NAME_SIZE];	 /* the primary */
-	char standby[PGR_NAME_SIZE]; /* from which a clone takes its copy, or empty */
-	uint32 failures;			 /* of this kind of work */
-	uint32 identity_length;
-	uint8 identity[PGR_IDENTITY_MAX];
-	char why[PGR_WHY_SIZE];
-
-	/* Of a rewind, if it is known: where the cluster's history left the timeline that this node is on. */
-	TimeLineID timeline;
-	XLogRecPtr fork; /* 0: not known */
-} PgrJob;
-
 /* rejoin/job_file.c; *found is false if there is none. */
 extern bool pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size);
 extern bool pgr_job_file_write(const PgrJob *job, char *problem, size_t size);
 
 /* Writes the step; a failure ends the helper, which is started again. */
 extern void pgr_job_file_step(PgrJob *job, PgrStep step);
-
-/* rejoin/order.c: what the voter child has answered to a server that ended as a primary. */
-extern void pgr_order_to_job(PgrJob *job);
 
 /*
  * rejoin/swap_data.c: all can be repeated after having been interrupted, and answer
@@ -100,6 +66,9 @@ typedef enum PgrConnectionKind
 /* False with a logged reason. */
 extern bool pgr_source_connect(PgrQuery *query, const char *source, PgrConnectionKind kind);
 
+/* Connects, asks and closes; false with a logged reason. */
+extern bool pgr_source_ask(const char *source, PgrConnectionKind kind, const char *sql, PgrRow row, void *argument);
+
 /* Logs why it failed.  If it got no connection, the source is asked for the reason.  Answers false. */
 extern bool pgr_source_tool_failed(const PgrProgram *tool, const char *source, PgrConnectionKind kind);
 
@@ -118,7 +87,7 @@ extern bool pgr_source_has_left(const char *source, TimeLineID timeline);
  */
 extern bool pgr_source_fork(const char *source, TimeLineID timeline, XLogRecPtr *fork);
 
-/* Lets the source us in, and do what pg_rewind does?  False with a logged reason. */
+/* Does the source let this node in, and allow what pg_rewind does?  False with a logged reason. */
 extern bool pgr_source_allows_rewind(const char *source);
 
 /*
@@ -146,7 +115,8 @@ extern void pgr_common_wal_keep(PgrCommonWal *common, XLogRecPtr fork, char *tol
 /* After it; false with a logged reason. */
 extern bool pgr_common_wal_return(const PgrCommonWal *common);
 
-/* What is not replicated can be fetched beside a copy of a standby; false with a logged reason. */
+/* Whether the primary's files that are not replicated are few enough to be fetched one by one; false with a logged
+ * reason. */
 extern bool pgr_other_files_are_few(const char *primary);
 
 /* rejoin/wal_sizes.c: a server can start on data with these WAL segments; false with a logged reason. */

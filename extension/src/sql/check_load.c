@@ -6,7 +6,7 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
+#include <fnmatch.h>
 #include <locale.h>
 
 #include "base/compat.h"
@@ -28,6 +28,7 @@
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 
+#include "base/files.h"
 #include "fence/sync_readers.h"
 #include "settings/settings.h"
 #include "sql/check.h"
@@ -94,52 +95,34 @@ unlogged_tables_here(void)
 	return n;
 }
 
-/* Only unlogged relations have a file to begin anew from. */
+/* Only unlogged relations have an init fork. */
 static bool
-has_unlogged_in(const char *path)
+has_unlogged_in(const char *directory)
 {
-	DIR *directory = AllocateDir(path);
-	struct dirent *entry;
-	bool found = false;
-
-	while (!found && (entry = ReadDirExtended(directory, path, DEBUG1)) != NULL)
-	{
-		size_t length = strlen(entry->d_name);
-
-		found = length > 5 && strcmp(entry->d_name + length - 5, "_init") == 0;
-	}
-	if (directory != NULL)
-		FreeDir(directory);
-	return found;
+	pgr_file_foreach (entry, directory, NULL)
+		if (fnmatch("?*_init", entry.name, 0) == 0)
+			return true;
+	return false;
 }
 
 static bool
 has_unlogged(Oid database)
 {
-	bool found = has_unlogged_in(psprintf("base/%u", database));
-	DIR *directory = AllocateDir("pg_tblspc");
-	struct dirent *entry;
-
-	while (!found && (entry = ReadDirExtended(directory, "pg_tblspc", DEBUG1)) != NULL)
-		if (entry->d_name[0] != '.')
-			found =
-				has_unlogged_in(psprintf("pg_tblspc/%s/%s/%u", entry->d_name, TABLESPACE_VERSION_DIRECTORY, database));
-	if (directory != NULL)
-		FreeDir(directory);
-	return found;
+	pgr_file_foreach (link, "pg_tblspc", NULL)
+		if (has_unlogged_in(psprintf("%s/%s/%u", link.path, TABLESPACE_VERSION_DIRECTORY, database)))
+			return true;
+	return has_unlogged_in(psprintf("base/%u", database));
 }
 
 /* The names of the databases that have some, without this session's. */
 static char *
 unlogged_elsewhere(void)
 {
-	DIR *directory = AllocateDir("base");
-	struct dirent *entry;
 	char *names = "";
 
-	while ((entry = ReadDirExtended(directory, "base", DEBUG1)) != NULL)
+	pgr_file_foreach (entry, "base", NULL)
 	{
-		Oid database = (Oid) strtoul(entry->d_name, NULL, 10);
+		Oid database = atooid(entry.name);
 		char *name = database == InvalidOid || database == MyDatabaseId || !has_unlogged(database)
 						 ? NULL
 						 : get_database_name(database);
@@ -147,12 +130,10 @@ unlogged_elsewhere(void)
 		if (name != NULL)
 			names = psprintf("%s%s%s", names, names[0] == '\0' ? "" : ", ", name);
 	}
-	if (directory != NULL)
-		FreeDir(directory);
 	return names;
 }
 
-/* Where there are some, in words; empty: nowhere. */
+/* Says where there are unlogged tables; empty: nowhere. */
 static char *
 unlogged_tables(void)
 {

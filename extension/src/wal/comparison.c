@@ -30,6 +30,7 @@
 #include "base/control_file.h"
 #include "base/files.h"
 #include "base/guard.h"
+#include "base/text.h"
 #include "wal/comparison.h"
 #include "wal/standby_signal.h"
 
@@ -53,38 +54,27 @@ typedef struct Holders
 	char names[FILES_MAX][MAXFNAMELEN];
 } Holders;
 
-static bool
-note_holder(const char *directory, const char *name, void *argument)
-{
-	Holders *holders = argument;
-	XLogLongPageHeaderData header;
-	char path[MAXPGPATH];
-	int fd;
-	bool read_whole;
-
-	if (!IsXLogFileName(name))
-		return true;
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return true;
-	read_whole = pread(fd, &header, sizeof(header), 0) == (ssize_t) sizeof(header);
-	close(fd);
-	if (read_whole && header.std.xlp_magic == XLOG_PAGE_MAGIC && (header.std.xlp_info & XLP_LONG_HEADER) != 0 &&
-		header.std.xlp_pageaddr == holders->start && header.xlp_sysid == GetSystemIdentifier())
-		strlcpy(holders->names[holders->n++], name, MAXFNAMELEN);
-	return holders->n < FILES_MAX;
-}
-
 static void
 find_holders(XLogRecPtr at, Holders *holders)
 {
 	holders->start = at - XLogSegmentOffset(at, wal_segment_size);
 	holders->n = 0;
-	(void) pgr_file_each_in(XLOGDIR, note_holder, holders);
+	pgr_file_foreach (entry, XLOGDIR, NULL)
+	{
+		XLogLongPageHeaderData header;
+		int fd = IsXLogFileName(entry.name) && holders->n < FILES_MAX ? open(entry.path, O_RDONLY | O_CLOEXEC) : -1;
+
+		if (fd < 0)
+			continue;
+		if (pread(fd, &header, sizeof(header), 0) == (ssize_t) sizeof(header) &&
+			header.std.xlp_magic == XLOG_PAGE_MAGIC && (header.std.xlp_info & XLP_LONG_HEADER) != 0 &&
+			header.std.xlp_pageaddr == holders->start && header.xlp_sysid == GetSystemIdentifier())
+			strlcpy(holders->names[holders->n++], entry.name, MAXFNAMELEN);
+		close(fd);
+	}
 }
 
-/* Its own name tells the file that is in use; of several timelines the latest goes on from the others. */
+/* The file in use is the one whose name fits its content.  If several timelines have one, the latest counts. */
 static const char *
 file_in_use(const Holders *holders)
 {
@@ -151,12 +141,11 @@ digest_piece(const char *name, XLogRecPtr from, XLogRecPtr to, char *out)
 	close(fd);
 	if (!good || pg_cryptohash_final(context, digest, sizeof(digest)) != 0)
 		return false;
-	for (int i = 0; i < DIGEST_BYTES; i++)
-		snprintf(out + 2 * i, 3, "%02x", digest[i]);
+	(void) pgr_text_to_hex(digest, DIGEST_BYTES, out);
 	return true;
 }
 
-/* Where the piece begins that ends there. */
+/* The beginning of the piece that ends at "end". */
 static XLogRecPtr
 piece_before(XLogRecPtr end)
 {

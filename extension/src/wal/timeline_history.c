@@ -31,14 +31,13 @@ pgr_history_read(TimeLineID timeline, TimeLineID *parent, XLogRecPtr *fork)
 {
 	char path[MAXPGPATH];
 	char *text, *line, *rest;
-	size_t length;
 
 	*parent = 0;
 	*fork = InvalidXLogRecPtr;
 	if (timeline <= 1)
 		return PGR_HISTORY_ABSENT;
 	TLHistoryFilePath(path, timeline);
-	text = pgr_file_read(path, HISTORY_LIMIT, &length);
+	text = pgr_file_read(path, HISTORY_LIMIT, NULL);
 	if (text == NULL)
 		return PGR_HISTORY_ABSENT;
 	if (strncmp(text, PGR_PLACEHOLDER_MARK, strlen(PGR_PLACEHOLDER_MARK)) == 0)
@@ -85,24 +84,6 @@ pgr_history_of_ancestor(const char *history, size_t length, TimeLineID timeline,
 	return false;
 }
 
-typedef struct Numbers
-{
-	int n;
-	TimeLineID number[PGR_HISTORIES_MAX];
-} Numbers;
-
-static bool
-collect_number(const char *directory, const char *name, void *argument)
-{
-	Numbers *numbers = argument;
-	unsigned int number;
-
-	if (strlen(name) == strlen("00000000.history") && IsTLHistoryFileName(name) && sscanf(name, "%08X", &number) == 1 &&
-		numbers->n < PGR_HISTORIES_MAX)
-		numbers->number[numbers->n++] = number;
-	return true;
-}
-
 static int
 compare_numbers(const void *a, const void *b)
 {
@@ -114,14 +95,35 @@ compare_numbers(const void *a, const void *b)
 int
 pgr_histories(const TimeLineID **number)
 {
-	static Numbers found;
+	static TimeLineID found[PGR_HISTORIES_MAX];
+	bool good = true;
+	int n = 0;
 
-	found.n = 0;
-	if (!pgr_file_each_in(XLOGDIR, collect_number, &found))
-		return -1;
-	qsort(found.number, found.n, sizeof(TimeLineID), compare_numbers);
-	*number = found.number;
-	return found.n;
+	pgr_file_foreach (entry, XLOGDIR, &good)
+		if (IsTLHistoryFileName(entry.name) && n < PGR_HISTORIES_MAX)
+			found[n++] = strtoul(entry.name, NULL, 16);
+	qsort(found, n, sizeof(TimeLineID), compare_numbers);
+	*number = found;
+	return good ? n : -1;
+}
+
+static bool
+is_real(TimeLineID timeline)
+{
+	TimeLineID parent;
+	XLogRecPtr fork;
+
+	return pgr_history_read(timeline, &parent, &fork) == PGR_HISTORY_REAL;
+}
+
+/* Answers how many files it has removed: 1 or 0. */
+static int
+remove_history(TimeLineID timeline)
+{
+	char path[MAXPGPATH];
+
+	TLHistoryFilePath(path, timeline);
+	return unlink(path) == 0;
 }
 
 int
@@ -133,16 +135,12 @@ pgr_strange_histories_remove(TimeLineID above, const TimeLineID *line, int n)
 
 	for (int i = 0; i < found; i++)
 	{
-		TimeLineID parent;
-		XLogRecPtr fork;
-		char path[MAXPGPATH];
 		bool known = number[i] <= above;
 
 		for (int k = 0; k < n; k++)
 			known = known || line[k] == number[i];
-		TLHistoryFilePath(path, number[i]);
-		if (!known && pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_REAL && unlink(path) == 0)
-			removed++;
+		if (!known && is_real(number[i]))
+			removed += remove_history(number[i]);
 	}
 	if (removed > 0)
 		(void) pgr_file_fsync(XLOGDIR);
@@ -155,11 +153,10 @@ has_byte(TimeLineID newest, TimeLineID timeline, XLogRecPtr position)
 {
 	char path[MAXPGPATH];
 	char *text, *line, *rest;
-	size_t length;
 	bool found = false;
 
 	TLHistoryFilePath(path, newest);
-	text = pgr_file_read(path, HISTORY_LIMIT, &length);
+	text = pgr_file_read(path, HISTORY_LIMIT, NULL);
 	if (text == NULL)
 		return true;
 	for (line = strtok_r(text, "\n", &rest); line != NULL && !found; line = strtok_r(NULL, "\n", &rest))
@@ -183,18 +180,13 @@ pgr_unreachable_histories_remove(const ControlFileData *control)
 
 	for (int i = found - 1; i >= 0 && number[i] > own; i--)
 	{
-		TimeLineID parent;
-		XLogRecPtr fork;
-		char path[MAXPGPATH];
-
-		if (pgr_history_read(number[i], &parent, &fork) != PGR_HISTORY_REAL)
+		if (!is_real(number[i]))
 			continue;
 		if (has_byte(number[i], control->checkPointCopy.ThisTimeLineID, control->checkPoint) &&
 			(XLogRecPtrIsInvalid(control->minRecoveryPoint) ||
 			 has_byte(number[i], control->minRecoveryPointTLI, control->minRecoveryPoint - 1)))
 			break;
-		TLHistoryFilePath(path, number[i]);
-		removed += unlink(path) == 0;
+		removed += remove_history(number[i]); /* unreachable */
 	}
 	if (removed > 0)
 		(void) pgr_file_fsync(XLOGDIR);
@@ -213,20 +205,11 @@ pgr_history_remove_placeholders(void)
 		return -1;
 	for (int i = n - 1; i >= 0; i--)
 	{
-		TimeLineID parent;
-		XLogRecPtr fork;
-		char path[MAXPGPATH];
 		bool joined = i + 1 < n && number[i + 1] == number[i] + 1;
 
-		if (pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_REAL || (joined && kept))
-		{
-			kept = true;
-			continue;
-		}
-		kept = false;
-		TLHistoryFilePath(path, number[i]);
-		if (unlink(path) == 0)
-			removed++;
+		kept = is_real(number[i]) || (joined && kept);
+		if (!kept)
+			removed += remove_history(number[i]);
 	}
 	if (removed > 0)
 		(void) pgr_file_fsync(XLOGDIR);
