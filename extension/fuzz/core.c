@@ -19,7 +19,7 @@ extern int64_t pgr_java_headroom(void);
 extern int32_t pgr_java_failure(void *out, int32_t capacity);
 extern int32_t pgr_java_collections;
 
-/* What a core may answer with when it stops itself: rules of its own, in words. */
+/* The exceptions with which a core may stop itself: each names one of its own rules. */
 static const char *const foreseen[] = {
 	"pgreplica.base.InvariantViolation",
 	"pgreplica.codec.DamagedState",

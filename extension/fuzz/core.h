@@ -9,10 +9,9 @@
 #include <stdint.h>
 
 /*
- * One event.  False: the core refused it, as it may, and waits for a start.
- * Whatever else a refusal could be ends the process: no event may lead to an
- * exception that nobody foresaw, to an answer that does not fit, to more
- * garbage than a step may make, or to a collection inside a step.
+ * One event. False: the core refused it, as it may, and waits for a start. Any other refusal ends the process: no event
+ * may lead to an exception that nobody foresaw, to an answer that does not fit, to more garbage than a step may make,
+ * or to a collection inside a step.
  */
 extern int core_takes(const uint8_t *event, size_t length);
 

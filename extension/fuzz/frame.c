@@ -1,9 +1,8 @@
 /*
- * frame.c
- *		Fuzz target: a frame as a connected node, or whoever took its place, sends it.
+ * frame.c Fuzz target: a frame as a connected node, or an impostor, sends it.
  *
- * Input: the stream; with the lowest bit of its first byte the frame that
- * begins there is given its right signature, or none would ever be complete.
+ * Input: the stream; with the lowest bit of its first byte the frame that begins there is given its right signature, or
+ * none would ever be complete.
  */
 #include "host.h"
 

@@ -67,7 +67,7 @@ build() {
 status=0
 for target in "${targets[@]}"; do
     build "$target"
-    # What this run finds new goes into the first of its directories.
+    # libFuzzer puts the new inputs of this run into the first of its directories.
     directories=("$work/$target")
     for known in "corpus/$target" "$inputs/$target"; do
         [ ! -d "$known" ] || directories+=("$known")

@@ -17,7 +17,7 @@ static bool disk_fails = false;
 static int writes = 0;
 static char written[1024];
 
-/* What the rest of the host would bring along. */
+/* Stand-ins for the rest of the host. */
 int
 pgr_addresses_lookup_error(int node)
 {

@@ -120,7 +120,7 @@ main(int argc, char **argv)
 	CHECK(is_there(XLOGDIR "/archive_status/%08X.history.done", 3));
 	CHECK(!is_there(XLOGDIR "/archive_status/%08X.history.done", 4));
 
-	/* What is still to be archived stays, unless there is a copy. */
+	/* A segment that is still to be archived stays, unless there is a copy. */
 	CHECK(rename(XLOGDIR "/archive_status/000000020000000000000004.done",
 				 XLOGDIR "/archive_status/000000020000000000000004.ready") == 0 &&
 		  mkdir("copies", 0700) == 0);

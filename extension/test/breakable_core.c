@@ -33,7 +33,7 @@ recurse(int depth)
 	return depth < 0 ? 0 : recurse(depth + 1) + stack[0];
 }
 
-/* Which way to die was ordered; empty: none. */
+/* Reads and removes the file that names the way to die; empty: there is none. */
 static void
 take_order(char *order, size_t size)
 {

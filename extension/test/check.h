@@ -9,7 +9,7 @@
 
 static int failures = 0;
 
-/* What else is known when it is not true is printed behind it, as by printf. */
+/* If the condition is false, the further arguments are printed behind it, as by printf. */
 #define CHECK_OR_SAY(condition, ...)                                       \
 	do                                                                     \
 	{                                                                      \

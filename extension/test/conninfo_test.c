@@ -55,7 +55,7 @@ main(void)
 {
 	char conninfo[PGR_CONNINFO_SIZE];
 
-	/* What runs this test has variables of its own. */
+	/* The program that runs this test has environment variables of its own. */
 	(void) clearenv();
 	(void) setenv("NOT_FOR_PG", "x", 1);
 	set_as_a_container_does();
@@ -80,7 +80,7 @@ main(void)
 	CHECK_OR_SAY(strstr(conninfo, "-c search_path=pg_catalog") != NULL && strstr(conninfo, "-c role=none") != NULL &&
 					 strstr(conninfo, "-c statement_timeout=0") != NULL,
 				 ": %s", conninfo);
-	/* What an operator demands is in it, and cannot lead elsewhere. */
+	/* The operator's parameters are in the connection string, and cannot lead to another server. */
 	CHECK_OR_SAY(strncmp(conninfo, "sslmode=require port=1 host=", 28) == 0 && strstr(conninfo, " port='5432'") != NULL,
 				 ": %s", conninfo);
 
@@ -100,7 +100,7 @@ main(void)
 	pgr_election_timeout = 6000;
 	CHECK_OR_SAY(pgr_connect_limit_ms() == 12000, ": %d", pgr_connect_limit_ms());
 
-	/* It goes where libpq looks, behind what an operator wrote. */
+	/* A new option goes into the "options" that libpq uses, which is the last one. */
 	strlcpy(conninfo, "options='-c x=1' options='-c y=2'", sizeof(conninfo));
 	CHECK_OR_SAY(pgr_conninfo_add_option(conninfo, sizeof(conninfo), "a.b", "3") &&
 					 strcmp(conninfo, "options='-c x=1' options='-c a.b=3 -c y=2'") == 0,

@@ -11,7 +11,7 @@
 
 #include "check.h"
 
-/* What the rest of the host and the server would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 static PgrAssistantShared assistant;
 PgrAssistantShared *pgr_assistant = &assistant;
 PgrConfig pgr_config;
@@ -65,7 +65,7 @@ __wrap_fdatasync(int fd)
 	return fails("fdatasync") ? -1 : __real_fdatasync(fd);
 }
 
-/* What fails in one round, and what is then said. */
+/* The call that fails in each round, and the text that is then expected. */
 static const struct
 {
 	const char *call;

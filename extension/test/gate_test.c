@@ -11,7 +11,7 @@
 
 #define REFUSALS 100
 
-/* What the rest of the host and the server would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 static PgrGateShared gate;
 PgrGateShared *pgr_gate = &gate;
 BackendType MyBackendType = B_WAL_RECEIVER;

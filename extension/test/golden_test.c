@@ -25,7 +25,7 @@
 
 #define INODE 4711
 
-/* What the server and the rest of the host would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 ResourceOwner CurrentResourceOwner = NULL;
 char *DataDir = "data";
 char *pgr_node_name = "n1";

@@ -14,13 +14,13 @@
 #include "golden.h"
 #include "peers/internal.h"
 
-/* What the rest of the host would bring along; what the server would is in fuzz/host.c. */
+/* Stand-ins for the rest of the host; those for the server are in fuzz/host.c. */
 PgrConnection pgr_connections[PGR_NET_CONNECTIONS];
 int pgr_connections_used = 0;
 PgrPeer pgr_peers[PGR_MAX_NODES];
 int64 pgr_connections_start_number = 7;
 
-/* What is said of a node that comes back. */
+/* Counts the warnings about a node that comes back. */
 static int warnings;
 extern bool __real_errstart(int elevel, const char *domain);
 
@@ -191,7 +191,7 @@ takes_newcomer(void)
 	return listener.state == PGR_CONNECTION_ESTABLISHED && dialler.state == PGR_CONNECTION_ESTABLISHED;
 }
 
-/* P12: whoever is on no list is heard in a cluster only, and only with the secret. */
+/* P12: a node that is on no list is heard only by a member of a cluster, and only with the secret. */
 static void
 test_newcomer(void)
 {

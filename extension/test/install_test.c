@@ -15,7 +15,7 @@
 #include "sql/configuration.h"
 #include "sql/installation.h"
 
-/* What the server and the rest of the host would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 int PostPortNumber = 5432;
 pid_t PostmasterPid = 1;
 char *ListenAddresses = "*";
@@ -98,7 +98,7 @@ pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const ch
 	va_end(values);
 }
 
-/* As pg_replica.nodes has it; an error's text instead. */
+/* Returns the list in the form of pg_replica.nodes, or the text of the error. */
 static const char *
 nodes_of(const char *list, const char *name)
 {
@@ -169,7 +169,7 @@ test_mistakes(void)
 	CHECK(says(nodes_of("db1:5433, db2, db3", "db1"), "listens on port 5433, but its port is 5432"));
 }
 
-/* The list can be used, and whoever wrote it should know. */
+/* These lists can be used, but the operator is warned. */
 static void
 test_warnings(void)
 {
@@ -220,7 +220,7 @@ test_volumes(void)
 	CHECK(!pgr_install_is_volume("/proc"));
 }
 
-/* What is made of a secret that was copied so; an error's text instead. */
+/* Returns the secret that is made of this pasted text, or the text of the error. */
 static const char *
 given(const char *text)
 {

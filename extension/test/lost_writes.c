@@ -19,10 +19,7 @@
 
 #define BEHIND_THE_SERVERS_FILES 900
 
-/*
- * Followed by the path, the bytes that were there, and the inode once more.  With
- * no path: the file is synced.
- */
+/* A note is followed by the path, the former bytes, and the inode once more. Without a path: the file is synced. */
 typedef struct Note
 {
 	uint64_t inode;
@@ -63,7 +60,7 @@ append(Note *note, const char *path, const void *before)
 							{&note->inode, sizeof(note->inode)}};
 	ssize_t length = (ssize_t) (sizeof(*note) + note->path_length + note->length + sizeof(note->inode));
 
-	/* One call, so that what other processes note stays before or behind it. */
+	/* One call writes the whole note, so that those of other processes come before or behind it. */
 	if (writev(journal, parts, 4) != length)
 		abort();
 }
@@ -110,7 +107,7 @@ pwritev(int file, const struct iovec *parts, int count, off_t at)
 	return real_pwritev(file, parts, count, at);
 }
 
-/* What is written from now on is not synced by it.  The machine does not really crash, so the disk has no work. */
+/* Notes a sync, which covers no later writes. The machine does not really crash, so the disk has no work. */
 static int
 note_sync(int file)
 {

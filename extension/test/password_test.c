@@ -15,7 +15,7 @@
 #include "settings/settings.h"
 #include "utils/resowner.h"
 
-/* What the server and the rest of the host would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 ResourceOwner CurrentResourceOwner = NULL;
 char *pgr_passfile;
 char *pgr_secret_file;

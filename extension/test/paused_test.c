@@ -12,7 +12,7 @@
 
 #include "check.h"
 
-/* As the assistant does. */
+/* The assistant looks at this interval, too. */
 #define LOOKS_EVERY_MS 5000
 
 static int64 now_ms = 1000;
@@ -82,7 +82,7 @@ pgr_table_find(const char *name, PgrTable *table)
 	return true;
 }
 
-/* So long after its replay has stopped, if it looks first when so much time has passed. */
+/* How long after its replay has stopped the node restarts, if its first look comes after first_look_ms. */
 static int64
 restarts_after_ms(char *node, int64 first_look_ms)
 {

@@ -20,7 +20,7 @@ PG_MODULE_MAGIC;
 
 extern PGDLLEXPORT void _PG_init(void);
 
-/* Of one column of integers. */
+/* The table to write to, which has one column of integers. */
 static char *table_name = "";
 
 static void

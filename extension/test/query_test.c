@@ -75,7 +75,7 @@ tell_failure(int to, char letter, const char *sqlstate, const char *text)
 	tell(to, letter, content, length + 1);
 }
 
-/* Whatever is asked before the connection begins is declined. */
+/* Declines every request that comes before the startup message. */
 static void
 hear_start(int from)
 {
@@ -267,7 +267,7 @@ takes_rows_and_nothing_else(void)
 int
 main(int argc, char **argv)
 {
-	/* As the server's libpqwalreceiver brings it. */
+	/* Loads libpq as the server's libpqwalreceiver does. */
 	if (dlopen("libpq.so.5", RTLD_NOW | RTLD_GLOBAL) == NULL)
 	{
 		printf("%s\n", dlerror());

@@ -11,7 +11,7 @@
 
 #define OTHERS (2 * PGR_OBSERVED_RECEIVERS)
 
-/* What the rest of the host and the server would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 WalSndCtlData *WalSndCtl;
 int max_wal_senders = OTHERS + 3;
 static PgrSyncReader readers[OTHERS + 3];

@@ -24,7 +24,7 @@
 #define STATUSES_PER_BYTE 4
 #define IN_A_FILE (SLRU_PAGES_PER_SEGMENT * BLCKSZ * STATUSES_PER_BYTE)
 
-/* As the server has it, for ordinary numbers. */
+/* The server's function, for ordinary transaction ids. */
 bool
 TransactionIdPrecedes(TransactionId one, TransactionId other)
 {
@@ -62,7 +62,7 @@ has_committed(TransactionId transaction)
 	return (byte >> transaction % STATUSES_PER_BYTE * 2 & 3) == 1;
 }
 
-/* The checkpoint before the fork knew of all transactions before this one. Of these one ended in lost WAL. */
+/* The checkpoint before the fork knew of all transactions before "next". One of them ended in lost WAL. */
 static void
 only_later_ones_are_taken_back(TransactionId next)
 {

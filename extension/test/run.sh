@@ -7,7 +7,7 @@ only=${1:-}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# What a test does not reach of the files it has inside may ask for what is not there.
+# Code that a test includes but does not reach may refer to symbols that are missing.
 build() {
     local program=$1
     shift
@@ -47,7 +47,7 @@ build segments_test segments_test.c ../src/wal/fork_segment.c
 build tool_test tool_test.c ../fuzz/host.c ../src/base/program.c ../src/rejoin/tools.c ../src/rejoin/order.c \
     ../src/rejoin/left_out.c ../src/rejoin/own_files.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
-# What it waits for in vain would never end.
+# If this test waited in vain, it would never end.
 timeout 60 "$work/tool_test" "$work"
 build query_test query_test.c ../src/peers/query.c
 "$work/query_test"

@@ -9,7 +9,7 @@
 
 #include "check.h"
 
-/* What the rest of the host would bring along. */
+/* Stand-ins for the rest of the host. */
 static PgrFenceShared fence;
 PgrFenceShared *pgr_fence = &fence;
 char *pgr_replication_user = "replicator";
@@ -25,7 +25,7 @@ pgr_fence_is_open(void)
 #define PASSWORD "R\0\0\0\27\0\0\0\12SCRAM-SHA-256\0\0"
 #define REFUSAL(sqlstate) "N\0\0\0\10a\0b\0E\0\0\0\30SFATAL\0C" sqlstate "\0Mwhy\0\0"
 
-/* What is found wrong with a server that answers so; empty: nothing. */
+/* The problem that is found with a server that gives this answer; empty if there is none. */
 #define AFTER(answer) after(answer, sizeof(answer) - 1)
 
 static const char *

@@ -16,7 +16,7 @@
 #include "check.h"
 #include "node/sync_setting.h"
 
-/* What the server would bring along. */
+/* Stand-ins for the server. */
 WalSndCtlData *WalSndCtl;
 int max_wal_senders = 4;
 int MyProcPid = 1;
@@ -182,7 +182,7 @@ assistant_wrote(int generation)
 
 static PgrSyncReading seen;
 
-/* What a look says of the postmaster, the checkpointer and the walsenders. */
+/* Describes what a look finds of the postmaster, the checkpointer and the walsenders. */
 static const char *
 look(void)
 {

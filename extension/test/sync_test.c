@@ -136,7 +136,7 @@ test_another_hand(void)
 	LOOKS_LIKE("1: 1 0");
 }
 
-/* What this process goes by after the file has said so. */
+/* Whether this process takes the text when its file has it. */
 static bool
 is_taken(const char *text)
 {

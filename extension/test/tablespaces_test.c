@@ -27,7 +27,7 @@
 #define DATA "/" TABLESPACE_VERSION_DIRECTORY "/5"
 #define COPY "/" PGR_CLONE_DIRECTORY ".n1"
 
-/* What the rest of the host would bring along. */
+/* Stand-ins for the rest of the host. */
 char *pgr_node_name = "n1";
 PgrRefusal pgr_source_refusal = PGR_REFUSAL_NONE;
 
@@ -35,7 +35,7 @@ static char home[MAXPGPATH];
 static char problem[1024];
 static ControlFileData control;
 
-/* What the source has: OID, and the place's name. */
+/* The source's tablespaces: the OID, and the name of the place. */
 static const char *source[4][2];
 
 bool
@@ -145,7 +145,7 @@ a_new_tablespace_takes_the_place_of_a_dropped_one(void)
 	CHECK(pgr_tablespaces_find("n2", "n2", &found));
 	CHECK(pgr_file_exists("one" DATA));
 
-	/* As pg_basebackup leaves it. */
+	/* pg_basebackup leaves a tablespace like this. */
 	make_directory("one" COPY DATA "/new");
 	make_link(PGR_CLONE_DIRECTORY "/pg_tblspc", "16400", "one" COPY);
 	for (int i = 0; i < 2; i++)

@@ -64,7 +64,7 @@ is_ended(TransactionId transaction, bool committed)
 	return TransactionIdIsNormal(transaction) && TransactionIdDidCommit(transaction) == committed;
 }
 
-/* What only the standby says of a row must be true. */
+/* A hint that only the standby has for a row must be true. */
 static void
 compare_rows(Comparison *comparison, char *mine, char *others)
 {
@@ -333,7 +333,7 @@ differences_of_transactions(PG_FUNCTION_ARGS)
 	for (uint32 i = PG_GETARG_INT64(3); i < PG_GETARG_INT64(4) && found.len < 1000; i++)
 		if (offset_of(".", i) != offset_of(directory, i))
 			appendStringInfo(&found, "multixact %u begins elsewhere; ", i);
-	/* Whoever reads the latest one waits for the next to begin, as long as its entry is empty. */
+	/* A reader of the latest multixact waits for the next one to begin, as long as the next one's entry is empty. */
 	for (uint32 i = PG_GETARG_INT64(4) + 1; i % OFFSETS_PER_PAGE != 0 && found.len < 1000; i++)
 		if (offset_of(directory, i) != 0)
 			appendStringInfo(&found, "multixact %u, which nobody made, begins somewhere; ", i);

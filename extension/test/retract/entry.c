@@ -29,7 +29,7 @@ PG_MODULE_MAGIC;
 
 static int steps_left = 0;
 
-/* What a write replaced, until the file is synced. */
+/* The bytes that a write replaced, kept until the file is synced. */
 typedef struct Unsynced
 {
 	char path[MAXPGPATH];

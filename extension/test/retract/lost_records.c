@@ -21,8 +21,8 @@ PG_FUNCTION_INFO_V1(empty_file);
 extern void lost_records_init(void);
 
 /*
- * After "SET test.stops = on" a transaction stops where it would write the record of
- * its commit.  What it has done is on disk then.
+ * After "SET test.stops = on" a transaction stops where it would write the record of its commit. Its changes are on
+ * disk then.
  */
 static void
 stop_before_commit(XactEvent event, void *argument)
@@ -43,7 +43,7 @@ redo(XLogReaderState *record)
 		ereport(LOG, (errcode_for_file_access(), errmsg("could not empty a file: %m")));
 }
 
-/* As extensions do that have a resource manager of their own, and files without pages. */
+/* Empties a file as extensions do that have a resource manager of their own, and files without pages. */
 Datum
 empty_file(PG_FUNCTION_ARGS)
 {

@@ -50,7 +50,7 @@ class UpgradeTest {
             var present = release(ServerCopy.builtFor(primary.version()).orElseThrow());
             var later = release(made);
             assertThat(later).isNotEqualTo(present);
-            // What they say of their files must not be what they found before these changed.
+            // The nodes' facts about their files must not be from before these files changed.
             for (var node : cluster.nodes()) awaitFacts(node, cluster.blueprint().passwords().replication());
             cluster.install(made);
             assertThatThrownBy(() -> primary.sql("alter extension pg_replica update")).as("before its library runs")
@@ -107,7 +107,7 @@ class UpgradeTest {
                 "$1");
     }
 
-    /** As every node sees them, itself and the others. */
+    /** Waits until every node sees these versions, for itself and the others. */
     private static void awaitVersions(Cluster cluster, Map<String, String> versions) {
         for (var node : cluster.nodes()) {
             Await.condition(node + " sees " + versions, LIMIT, () -> node.sql(

@@ -46,7 +46,7 @@ class WalRoomTest {
                 SlowWork.awaitReason(primary, node, "no more WAL is received", cluster);
                 assertThat(disk.mount().toFile().getUsableSpace()).isGreaterThan(32L * MEGABYTE);
 
-                // With room it goes on, although it still cannot replay.
+                // With room the standby receives again, although it still cannot replay.
                 disk.free();
                 Await.condition(node + " has received what was written", Cluster.WHOLE_LIMIT,
                         () -> primary
@@ -64,7 +64,7 @@ class WalRoomTest {
         }
     }
 
-    /** It is connected all the while, and its slot may keep more than there is room for. */
+    /** The standby is connected all the while, and its slot may keep more than there is room for. */
     @Test
     @Guards({P10, P11})
     void aStandbyThatFallsBehindFillsNoDisk() throws IOException {
@@ -129,7 +129,7 @@ class WalRoomTest {
                 cluster::describe);
     }
 
-    /** It is noticed at once when there is room again. */
+    /** The node notices at once when there is room again. */
     private static void fillsTheDiskOfATablespace(Cluster cluster, Node primary, Node node) throws IOException {
         var place = node.files().data().resolve("fast");
         Exec.run(List.of("mount", "-t", "tmpfs", "-o", "size=128m,mode=0700", "tmpfs", place.toString()));

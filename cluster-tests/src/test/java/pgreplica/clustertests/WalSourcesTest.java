@@ -47,7 +47,10 @@ class WalSourcesTest {
         }
     }
 
-    /** Safety rule B18. Whoever names itself after a node is let in by exactly that name, and only by the primary. */
+    /**
+     * Safety rule B18. A standby that names itself after a node is let in by exactly that name, and only by the
+     * primary.
+     */
     @Test
     @Guards({P3, P6})
     void onlyNamesOfTheClusterAreAdmitted() throws Exception {

@@ -30,14 +30,14 @@ import pgreplica.harness.wire.SqlFailure;
 
 /**
  * A server with ten years of habits, leftovers and hardening, all at once: it founds a cluster, is lost, and comes
- * back. What each habit does by itself is in the tests of its part.
+ * back. Each habit alone is tested with the part that it concerns.
  */
 @Tag("cluster")
 @Timeout(300)
 class WorstSiteTest {
     private static final String GERMAN = "de_DE.UTF-8";
 
-    /** What was set for people, jobs and a former cluster manager, on every server. */
+    /** Settings for people, batch jobs and a former cluster manager, on every server. */
     private static final Map<String, String> EVERYWHERE = Map.ofEntries(Map.entry("pg_replica.sync_mode", "quorum"),
             Map.entry("lc_messages", GERMAN), Map.entry("log_hostname", "on"), Map.entry("hot_standby", "off"),
             Map.entry("restore_command", "false"), Map.entry("recovery_target", "immediate"),
@@ -102,7 +102,7 @@ class WorstSiteTest {
         }
     }
 
-    /** What the server was before: returns the tablespace that it has. */
+    /** Gives the server its past; returns the tablespace that it has. */
     private static String liveThrough(Node server, PgInstall install) throws IOException {
         var settings = new TreeMap<>(EVERYWHERE);
         settings.putAll(Map.of("shared_preload_libraries", "", "recovery_target", "", "restore_command", "",
@@ -136,7 +136,7 @@ class WorstSiteTest {
         return space(data);
     }
 
-    /** Whoever reads from it waits for ever. */
+    /** Makes a named pipe, whose reader would wait for ever. */
     private static void makePipe(Path data) {
         Exec.run(List.of("mkfifo", data.resolve("pipe").toString()));
     }

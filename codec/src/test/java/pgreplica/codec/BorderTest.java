@@ -23,7 +23,7 @@ import pgreplica.node.Event;
 
 /**
  * docs/internals/border.md, the codecs here and the host in C have the same events and actions, with the same numbers
- * and the same fields. Who adds one and forgets a place is told which.
+ * and the same fields. The test names each place where a new one is missing.
  */
 class BorderTest {
     private static final Path PAGE = Path.of("../docs/internals/border.md");
@@ -31,7 +31,7 @@ class BorderTest {
     private static final int SAMPLES = 100;
 
     /**
-     * What the page says of a field.
+     * A field as the page describes it.
      *
      * @param items       of a list, or of a structure that has a section of its own and no type
      * @param conditional it is there only if the bool before it is true
@@ -102,7 +102,7 @@ class BorderTest {
     // ---- the core ----------------------------------------------------------------------------
 
     /**
-     * The names of these kinds by their numbers. What the core writes for them is read as the page says.
+     * The names of these kinds by their numbers. The core's bytes for them are read as the page says.
      *
      * @param head bytes before the fields; the first is the number
      */
@@ -163,7 +163,9 @@ class BorderTest {
         return section.group(1);
     }
 
-    /** Those that a text names, in their order: each as code that begins with a type, or by a link to its section. */
+    /**
+     * The fields that a text names, in their order: each as code that begins with a type, or by a link to its section.
+     */
     private static List<Field> fieldsIn(String text) throws IOException {
         var fields = new ArrayList<Field>();
         for (var found : matches("`((?:u8|u32|i64|bool|bytes|str|list)\\b[^`]*)`|\\(#([\\w-]+)\\)( if )?", text)) {
@@ -177,7 +179,7 @@ class BorderTest {
         return fields;
     }
 
-    /** For example {@code list files {str name, bytes content}}, or {@code i64 endLsn if left}. */
+    /** Parses a field such as {@code list files {str name, bytes content}}, or {@code i64 endLsn if left}. */
     private static Field field(String text) {
         var items = new ArrayList<Field>();
         int open = text.indexOf('{');
@@ -224,7 +226,7 @@ class BorderTest {
         return definitions;
     }
 
-    /** What code of the host reads or writes, through whatever it calls; items of a list once. */
+    /** The types that code of the host reads or writes, also through its calls; the items of a list count once. */
     private static String bytesOf(String code, Map<String, String> definitions) {
         var bytes = new StringBuilder();
         for (var word : matches("\\w+", code)) {

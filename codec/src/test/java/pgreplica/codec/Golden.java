@@ -16,7 +16,9 @@ record Golden(String name, Object meaning, byte[] written, Function<byte[], Obje
     private static final Path FOLDER = Path.of("src", "test", "goldens");
     private static final int BYTES_PER_LINE = 32;
 
-    /** With -Dpgreplica.goldens=write: makes what is missing. What is there is never written again. */
+    /**
+     * Reads the golden. With -Dpgreplica.goldens=write a missing one is made first; an existing one is never written.
+     */
     byte[] kept(String release) throws IOException {
         var file = FOLDER.resolve(release).resolve(name + ".hex");
         if (!Files.exists(file) && "write".equals(System.getProperty("pgreplica.goldens"))) {

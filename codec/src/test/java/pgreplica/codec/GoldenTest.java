@@ -21,7 +21,7 @@ import pgreplica.raft.Message;
 import pgreplica.raft.Payload;
 
 /**
- * What a released version wrote is read for ever: its files by a node that was upgraded, its messages by nodes that are
+ * The formats of a release are read for ever: its files by a node that was upgraded, its messages by nodes that are
  * upgraded before it. CONTRIBUTING.md says what to do when a format changes.
  */
 class GoldenTest {
@@ -36,7 +36,7 @@ class GoldenTest {
         assertThat(golden.decoded(golden.kept("1.0.0"))).isEqualTo(golden.meaning());
     }
 
-    /** Of formats that are still the current ones. A change of format takes its goldens out of here. */
+    /** Applies to formats that are still the current ones. A change of format takes its goldens out of here. */
     @ParameterizedTest
     @FieldSource("OF_1_0_0")
     void isWrittenAsItWas(Golden golden) throws IOException {

@@ -39,7 +39,7 @@ import pgreplica.raft.Payload;
 import pgreplica.raft.Release;
 import pgreplica.raft.SnapshotImage;
 
-/** What the files and messages that release 1.0.0 wrote mean, one of each kind. */
+/** The meaning of the files and messages that release 1.0.0 wrote, one of each kind. */
 final class Goldens100 {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N2 = new NodeId("n2");

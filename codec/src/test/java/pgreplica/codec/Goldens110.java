@@ -19,7 +19,7 @@ import pgreplica.raft.Log;
 import pgreplica.raft.Payload;
 import pgreplica.raft.SnapshotImage;
 
-/** What release 1.1.0 writes that 1.0.0 did not: the log of a cluster that follows another one. */
+/** The formats that release 1.1.0 added: the log of a cluster that follows another one. */
 final class Goldens110 {
     private static final long SYSTEM = 7_300_000_000_000_000_001L;
 

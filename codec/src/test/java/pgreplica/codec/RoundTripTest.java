@@ -16,7 +16,7 @@ import pgreplica.node.Event;
 import pgreplica.node.PeerMessage;
 import pgreplica.raft.Ballot;
 
-/** What is written is read back, and what is cut short anywhere is refused. */
+/** Every value is read back as it was written, and bytes that are cut short anywhere are refused. */
 class RoundTripTest {
     @Property
     void everyEnvelope(@ForAll long seed) {

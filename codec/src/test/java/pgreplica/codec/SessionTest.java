@@ -31,7 +31,7 @@ class SessionTest {
         assertThat(second.node().orElseThrow().raft().self()).isEqualTo(voter);
     }
 
-    /** Whoever lost the ballot may have voted, so an incomplete directory is refused. */
+    /** A node that lost its ballot may have voted, so an incomplete directory is refused. */
     @Test
     void anIncompleteDirectoryIsRefused() {
         carryOut(new Session().step(start(N1, 11)));

@@ -15,7 +15,7 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 
-/** What follows from the committed entries: who is appointed, on which timeline, and how text is sorted. */
+/** The state that follows from the committed entries: the appointments, their timelines, and how text is sorted. */
 class ClusterStateTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N2 = new NodeId("n2");
@@ -68,7 +68,7 @@ class ClusterStateTest {
                 .isInstanceOf(InvariantViolation.class).hasMessageContaining("P5");
     }
 
-    /** P15: whoever was appointed and never began a timeline has sorted nothing. */
+    /** P15: a node that was appointed and never began a timeline has sorted nothing. */
     @Test
     void textIsSortedAsTheLastPrimaryDidThatCanHaveWritten() {
         assertThat(state.collation()).isEmpty();

@@ -64,7 +64,7 @@ class RuleTest {
             String selfObstacle, Optional<NodeId> better, Optional<NodeId> successor,
             boolean ahead, String heldBack, long lossBytes, boolean lossAllowed) implements View {}
 
-    /** What the leader says is what an operator looks for. */
+    /** An operator searches the manual for the words that the leader has logged. */
     @Test
     void theManualQuotesTheRulesThatThereAre() throws IOException {
         var manual = Path.of("docs/troubleshooting.md");

@@ -9,7 +9,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 import pgreplica.instance.Observation.Phase;
 
-/** What a node remembers of its data while a rewind or clone replaces it. */
+/** The record that a node keeps of its data while a rewind or clone replaces it. */
 class InstanceRecordTest {
     private static final DataIdentity OLD = new DataIdentity("c1", 7);
     private static final DataIdentity RENEWED = new DataIdentity("c1", 8);

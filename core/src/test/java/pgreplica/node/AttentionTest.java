@@ -35,7 +35,7 @@ class AttentionTest {
                 .map(Action.WakeAt.class::cast).filter(which).toList();
     }
 
-    /** Or every heartbeat would wake the leader once for each answer. */
+    /** Otherwise every heartbeat would wake the leader once for each answer. */
     @Test
     void nothingGoesOnInACalmCluster() {
         for (int i = 0; i < 100; i++) {

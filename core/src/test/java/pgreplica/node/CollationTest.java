@@ -76,7 +76,7 @@ class CollationTest {
         cluster.run(4000);
         assertThat(cluster.open()).as(() -> told(cluster)).contains(N3);
         assertThat(told(cluster)).contains("REINDEX what is sorted by text");
-        // It has written: from now on the others are those that differ.
+        // n3 has written: from now on the others are those that differ.
         assertThat(reason(cluster, "n2"))
                 .contains("it sorts text by libc 2.36, the cluster's data is sorted by libc 2.41");
     }
@@ -106,7 +106,9 @@ class CollationTest {
         assertThat(cluster.open()).as(() -> told(cluster)).isPresent().isNotEqualTo(Optional.of(N1));
     }
 
-    /** What was acknowledged may be only on the one that is not promoted: nobody is, and the way out is told. */
+    /**
+     * An acknowledged commit may be only on the node with other collations: none is promoted, and the remedy is told.
+     */
     @Test
     void aCommitThatOnlyItHasIsNotGivenUp() {
         var cluster = founded(new SyncWish(SyncWish.Mode.QUORUM, 0));
@@ -127,7 +129,7 @@ class CollationTest {
         assertThat(cluster.open()).as(() -> told(cluster)).contains(N3);
     }
 
-    /** With quorum commits, too, the one that matches takes over when it has what was acknowledged. */
+    /** With quorum commits, too, a node with the same collations takes over if it has all acknowledged commits. */
     @Test
     void inQuorumModeTheReportOfTheOneThatDiffersCounts() {
         var cluster = founded(new SyncWish(SyncWish.Mode.QUORUM, 0));
@@ -151,7 +153,7 @@ class CollationTest {
         assertThat(cluster.open()).contains(N1);
     }
 
-    /** Not of one that was appointed and never served: what it never wrote is not sorted its way. */
+    /** A node that was appointed and never served does not count: it has written nothing that is sorted its way. */
     @Test
     void onlyAPrimaryThatServedDecidesHowTheDataIsSorted() {
         var cluster = founded(SyncWish.OFF);

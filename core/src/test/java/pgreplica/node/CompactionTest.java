@@ -8,7 +8,7 @@ import pgreplica.base.Timeline;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
 
-/** Whatever is decided, and however often, log and state stay within their bounds (P10). */
+/** The Raft log and the state stay within their bounds, however many decisions there are (P10). */
 class CompactionTest {
     @Test
     void tenThousandAppointmentsLeaveABoundedLogAndState() {

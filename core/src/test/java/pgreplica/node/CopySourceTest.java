@@ -12,7 +12,7 @@ import pgreplica.base.NodeId;
 class CopySourceTest {
     private final SmallCluster cluster = SmallCluster.founded(4);
 
-    /** Whom the clone of n4 asks first; empty: the primary. */
+    /** The standby that the clone of n4 asks first; empty: the primary. */
     private String sourceOfNewCopy() {
         cluster.run(1000);
         cluster.done.clear();
@@ -53,7 +53,7 @@ class CopySourceTest {
         cluster.inside("n2", turn -> assertThat(turn.lastSent.admitted).isEmpty());
     }
 
-    /** Its replay has stopped: it streams, and does not get on. */
+    /** The standby's replay has stopped: it streams, and does not advance. */
     @Test
     void aStandbyThatLagsGivesNoCopy() {
         cluster.kill("n3");

@@ -58,7 +58,7 @@ class CrashGraceTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
     }
 
-    /** It takes sessions before it has replayed all that it wrote. */
+    /** The crashed primary takes sessions before it has replayed all that it wrote. */
     @Test
     void aPrimaryThatStillReplaysItsWalIsWaitedFor() {
         var cluster = founded();
@@ -87,7 +87,7 @@ class CrashGraceTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent();
     }
 
-    /** Who was appointed after it died before it was promoted, so this one is the last that served. */
+    /** The node that was appointed next died before its promotion, so n1 is still the last that served. */
     @Test
     void anAppointmentThatCameToNothingChangesNothing() {
         var cluster = founded();
@@ -120,10 +120,10 @@ class CrashGraceTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
     }
 
-    /** Its worker said why it leaves, and then nothing is heard of it for a while. */
+    /** A cluster whose primary has reported that its server crashed, and is then silent for a while. */
     private static SmallCluster away(long millis) {
         var cluster = founded();
-        cluster.run(60_000); // Its promotion is long over.
+        cluster.run(60_000); // The primary's promotion is long over.
         return away(cluster, millis);
     }
 
@@ -151,7 +151,7 @@ class CrashGraceTest {
         isPrimaryAgain(cluster);
     }
 
-    /** It reaches the others before they reach it, and by then it has replayed all that it has. */
+    /** The primary reaches the others before they reach it, and by then it has replayed all that it has. */
     @Test
     void aReturningPrimaryIsWaitedForUntilItIsConnected() {
         var cluster = away(3000);
@@ -165,8 +165,9 @@ class CrashGraceTest {
     }
 
     /**
-     * It has heard of no term since its crash, and its report counts in the others' term only. It learns that term from
-     * the next heartbeat that arrives, whenever that is due, and the leader looks at the cluster all the time.
+     * The primary has heard of no term since its crash, and its report counts in the others' term only. It learns that
+     * term from the next heartbeat that arrives, whenever that is due, and the leader looks at the cluster all the
+     * time.
      */
     @Test
     void aPrimaryThatIsBackIsWaitedForUntilItHasReported() {
@@ -187,7 +188,7 @@ class CrashGraceTest {
         }
     }
 
-    /** It says where it is before it has closed the way in for WAL, and only then does it report. */
+    /** The primary sends its position before it has closed its gate, and reports only after that. */
     @Test
     void aReturningPrimaryIsWaitedForWhileItSeals() {
         var cluster = away(3000);
@@ -199,7 +200,6 @@ class CrashGraceTest {
         isPrimaryAgain(cluster);
     }
 
-    /** Nor is it waited for without end. */
     @Test
     void aReturningPrimaryThatNeverReportsIsNotWaitedFor() {
         var cluster = away(3000);
@@ -209,7 +209,7 @@ class CrashGraceTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent().isNotEqualTo(Optional.of(N1));
     }
 
-    /** What it said does not hold the others up for ever. */
+    /** The primary's last status does not hold the others up for ever. */
     @Test
     void aReturningPrimaryThatCannotBeReachedIsNotWaitedFor() {
         var cluster = away(3000);
@@ -227,7 +227,7 @@ class CrashGraceTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent().isNotEqualTo(Optional.of(N1));
     }
 
-    /** It was told to take over long ago. */
+    /** The primary was told to take over long ago. */
     @Test
     void aPrimaryThatTookOverOnRequestIsWaitedForAsWell() {
         var cluster = founded();

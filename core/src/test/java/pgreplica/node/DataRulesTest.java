@@ -17,7 +17,7 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.WalReport;
 import pgreplica.raft.Message;
 
-/** What a node says of its data, and whom it lets write it: the rules A1, A2, A7, A9, A11, B1, B6, B17, B18. */
+/** A node's report of its data, and whom it lets write that data: the rules A1, A2, A7, A9, A11, B1, B6, B17, B18. */
 class DataRulesTest {
     private static final NodeId N1 = new NodeId("n1");
     private final SmallCluster cluster = founded();

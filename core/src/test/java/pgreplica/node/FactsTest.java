@@ -10,7 +10,7 @@ import pgreplica.instance.Gate;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
 
-/** What makes this node tell others, and SQL, anew. */
+/** The changes that make a node send its status and publish its tables anew. */
 class FactsTest {
     private final SmallCluster cluster = SmallCluster.founded(3);
 
@@ -60,7 +60,7 @@ class FactsTest {
         assertThat(settings.listedNode(new pgreplica.base.NodeId("n9"))).isEmpty();
     }
 
-    /** What an operator allowed, and what was begun, was of the old term. */
+    /** An allowed loss and a begun handover belong to the old term. */
     @Test
     void aNewTermBeginsWithNothingOfTheOldOne() {
         var later = SmallCluster.founded(3);

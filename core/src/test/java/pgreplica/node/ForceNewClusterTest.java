@@ -117,7 +117,7 @@ class ForceNewClusterTest {
                 .isEqualTo(new Timeline(14));
     }
 
-    /** Nobody tells it what was decided, so it goes by its log. */
+    /** No leader tells the survivor which entries are committed, so it goes by its whole log. */
     @Test
     void aSurvivorThatStartedAnewKnowsWhatWas() {
         loseTheOthers();
@@ -145,7 +145,9 @@ class ForceNewClusterTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n1"));
     }
 
-    /** A11: whoever gave way has no vote in the lost cluster left, by which another could still lead it. */
+    /**
+     * A11: a node that gave way has no vote left in the lost cluster, by which another could still lead that cluster.
+     */
     @Test
     void aNodeThatGaveWayElectsNobodyInTheLostCluster() {
         loseTheOthers();

@@ -54,7 +54,7 @@ class ForgottenStateTest {
                 .contains(before.raft().self());
     }
 
-    /** It was a learner, and had not got the log yet. */
+    /** The node was a learner, and had not got the log yet. */
     @Test
     void aLearnerThatForgotIsAdmittedUnderItsNewNumber() {
         cluster.run(1000);

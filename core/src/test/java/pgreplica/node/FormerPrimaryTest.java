@@ -50,7 +50,7 @@ class FormerPrimaryTest {
         assertThat(ask(LONG, true)).as("it has its answer").isEmpty();
     }
 
-    /** The power failed when the decision was on disk, and the order for it was not. */
+    /** The power failed when the decision was on disk, and the job's file was not. */
     @Test
     void decidesAnewWhenItsJobWasLost() {
         takeOver();
@@ -127,7 +127,7 @@ class FormerPrimaryTest {
         assertStarts(ask(2000));
     }
 
-    /** Whoever took over is lost as well: this data may be the best that is left, so nothing is taken from it. */
+    /** The next primary is lost as well: this data may be the best that is left, so nothing is taken from it. */
     @Test
     void keepsItsDataIfTheNewPrimaryIsLost() {
         var lost = takeOver();
@@ -148,7 +148,7 @@ class FormerPrimaryTest {
         assertStarts(ask(0));
     }
 
-    /** It was frozen, and hears the new leader before it has the entry that appointed it. */
+    /** The former primary was frozen, and hears the new leader before it has the entry that appointed that leader. */
     @Test
     void aRunningOneStopsBeforeItIsToldWhatItNeeds() {
         takeOver();
@@ -171,7 +171,7 @@ class FormerPrimaryTest {
         return state.raft().leader().isPresent() && state.applied().term().equals(state.raft().term());
     }
 
-    /** With all that it has. */
+    /** The server starts with all its WAL. */
     private static void assertStarts(Optional<Action.StartAfter> answer) {
         assertThat(answer.orElseThrow().work()).isEqualTo(Event.Work.NONE);
         assertThat(answer.orElseThrow().fork()).isEqualTo(Lsn.ZERO);
@@ -184,7 +184,7 @@ class FormerPrimaryTest {
         cluster.restartWorker("n1");
     }
 
-    /** What is answered now to a server that has waited for so long. */
+    /** The answer that a server gets now, after it has waited this long. */
     private Optional<Action.StartAfter> ask(long waitedMillis) {
         return ask(waitedMillis, false);
     }

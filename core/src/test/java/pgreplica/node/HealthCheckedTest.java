@@ -7,7 +7,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 
-/** What the core makes of the operator's own check of the primary (decision 24). */
+/** How the core reacts to the operator's own check of the primary (decision 24). */
 class HealthCheckedTest {
     private static final Optional<NodeId> PRIMARY = Optional.of(new NodeId("n1"));
     private static final int GRACE_MILLIS = 5000;
@@ -55,7 +55,7 @@ class HealthCheckedTest {
     /** P10: each attempt holds up writes for a moment. */
     @Test
     void aFailoverThatIsRefusedIsAskedForLessAndLessOften() {
-        // Nobody takes over by itself while that is so.
+        // While failover is paused, the health check's requests are refused.
         cluster.give("n1", new Event.Requested(1, "pause", List.of()));
         cluster.run(1000);
         tell(cluster.now - 1, cluster.now);

@@ -10,7 +10,7 @@ import pgreplica.base.VoterId;
 import pgreplica.instance.DataIdentity;
 import pgreplica.raft.Message;
 
-/** Who is heard: listed nodes, under their own name, of this cluster. Guards P12. */
+/** Only listed nodes of this cluster are heard, and only under their own names. Guards P12. */
 class InboxTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N2 = new NodeId("n2");
@@ -65,7 +65,7 @@ class InboxTest {
         assertThat(answered(N1, "", new VoterId(N1, n1.number() + 1), n2, preVote())).isFalse();
     }
 
-    /** It is judged by whoever leads, and so it must be known. */
+    /** The leader judges a node by its status, so that is noted even if the node is of another cluster. */
     @Test
     void aStatusIsNotedWithTheSendersCluster() {
         var status = new PeerMessage.Status(OwnStatus.status(new Turn(cluster.member("n1").state, cluster.now)));
@@ -74,7 +74,7 @@ class InboxTest {
         assertThat(cluster.member("n2").state.peers().get(N1).heardAtMillis()).isEqualTo(cluster.now);
     }
 
-    /** Its data may say already whose it is. */
+    /** The node's data may name its cluster already. */
     @Test
     void aNodeOfNoClusterHearsTheOneThatItsDataBelongsTo() {
         var young = new SmallCluster(3);

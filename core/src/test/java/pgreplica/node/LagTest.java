@@ -6,7 +6,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 
-/** What members() says about how far a standby is behind, and for how long (P4). */
+/** members() shows how far a standby is behind, and for how long (P4). */
 class LagTest {
     private static final NodeId N1 = new NodeId("n1");
 

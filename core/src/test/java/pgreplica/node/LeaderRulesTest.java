@@ -15,7 +15,7 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.raft.Message;
 
-/** Who leads and who is appointed: the rules A5, A10, B3, B5, B8, B10, B13, B20. */
+/** Which node leads and which is appointed: the rules A5, A10, B3, B5, B8, B10, B13, B20. */
 class LeaderRulesTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N3 = new NodeId("n3");

@@ -10,7 +10,7 @@ import pgreplica.instance.Observation.Phase;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 
-/** What a leader sees of the others, by what it then decides (P4). */
+/** A leader's view of the other nodes, tested by the decisions that follow from it (P4). */
 class LeaderViewTest {
     private static final int LAG = 1000;
     private final SmallCluster cluster = SmallCluster.founded(3);
@@ -92,7 +92,7 @@ class LeaderViewTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n3"));
     }
 
-    /** Who was appointed in between was never primary, and has nothing to lose. */
+    /** The node that was appointed in between was never primary, and has nothing to lose. */
     @Test
     void theLastPrimarysWalStillCountsAfterAFailedPromotion() {
         for (var node : List.of("n2", "n3")) configure(node, 100, LAG - 1);
@@ -116,7 +116,7 @@ class LeaderViewTest {
                 line -> line.contains("replaces n2") && line.contains(LAG + " bytes of WAL known of n1 are given up"));
     }
 
-    /** What the former primary writes after its fence was closed was acknowledged to nobody. */
+    /** WAL that the former primary writes after its fence was closed was acknowledged to nobody. */
     @Test
     void theTargetOfAHandoverIsNotHeldBackByMaxFailoverLag() {
         for (var node : List.of("n1", "n2", "n3")) configure(node, 100, 0);
@@ -134,7 +134,7 @@ class LeaderViewTest {
                 .isNotEqualTo(Optional.of(new NodeId("n1")));
     }
 
-    /** Else nobody would be primary, also when it is well again. */
+    /** Otherwise there would be no primary, even when this one is well again. */
     @Test
     void anAilingPrimaryGoesOnWhereTooMuchWouldBeGivenUp() {
         for (var node : List.of("n1", "n2", "n3")) configure(node, 100, LAG - 1);

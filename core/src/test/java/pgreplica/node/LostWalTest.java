@@ -12,7 +12,7 @@ class LostWalTest {
     private final SmallCluster.Member n1 = cluster.member("n1");
     private final SmallCluster.Member n2 = cluster.member("n2");
 
-    /** It does not stream, and the primary has written on and keeps nothing from before {@code oldest}. */
+    /** n2 does not stream, and the primary has written on and keeps nothing from before {@code oldest}. */
     private void breakTheStream(Lsn oldest) {
         cluster.run(1000);
         n2.upstream = Optional.empty();
@@ -43,7 +43,7 @@ class LostWalTest {
         assertThat(isCloned()).isFalse();
     }
 
-    /** From an archive, or from a stream that breaks again and again. */
+    /** The standby gets WAL from an archive, or from a stream that breaks again and again. */
     @Test
     void aStandbyThatAdvancesIsNotCloned() {
         breakTheStream(new Lsn(0x2000000));

@@ -15,7 +15,7 @@ import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.raft.Message;
 
-/** What was asked of Postgres: whether it came about, failed, or never was heard of again. Guards P11. */
+/** Operations that Postgres was asked for, which succeed, fail, or are never heard of again. Guards P11. */
 class PendingOperationTest {
     private static final NodeId N1 = new NodeId("n1");
     private final SmallCluster cluster = SmallCluster.founded(3);
@@ -48,7 +48,7 @@ class PendingOperationTest {
         assertThat(cluster.open()).as(() -> told()).isPresent();
     }
 
-    /** With one node lost, its vote is one of two, and a server that hangs takes seconds to end. */
+    /** With one node lost, n2's vote is one of two, and a server that hangs takes seconds to end. */
     @Test
     void aServerThatHangsRestartsWhenAnotherIsAppointed() {
         preferN2WhichHangs();
@@ -77,7 +77,7 @@ class PendingOperationTest {
         assertThat(cluster.last("n2", Action.Restart.class)).as(() -> told()).isPresent();
     }
 
-    /** It is not asked again for its priority, also when the node after it was appointed in vain, too. */
+    /** n2 is not preferred again for its priority, even if the promotion of the node after it did not end either. */
     @Test
     void aServerThatHungIsNotPreferredAfterAnotherAppointment() {
         preferN2WhichHangs();
@@ -106,7 +106,7 @@ class PendingOperationTest {
         cluster.run(1000);
     }
 
-    /** Nobody would ask for it again, and no other node can take over. */
+    /** Nobody would ask for the promotion again, and no other node can take over. */
     @Test
     void aPromotionAskedForInAFormerTermIsNotWaitedForForEver() {
         allowNoOtherThanN2();
@@ -132,7 +132,7 @@ class PendingOperationTest {
      */
     @Test
     void aPromotionThatGetsOnIsWaitedFor() {
-        // It goes on also where leadership is lost for a moment.
+        // The promotion goes on even if leadership is lost for a moment.
         promoteWithMuchToReplay((from, sent) -> cluster.now % 20_000 < 2000);
         assertThat(cluster.open()).as(() -> told()).contains(new NodeId("n2"));
         assertThat(all(Action.Restart.class)).isEmpty();
@@ -165,7 +165,7 @@ class PendingOperationTest {
         cluster.run(10_000);
     }
 
-    /** It is fenced meanwhile, so nothing but its return is at stake. */
+    /** The server is fenced meanwhile, so only its return as a standby is at stake. */
     @Test
     void aRestartThatNeverHappensIsAskedForAgain() {
         cluster.member("n2").ignores = action -> action instanceof Action.Restart;

@@ -6,7 +6,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 
-/** What is published only when it changes is what it should be all the same, on every node. */
+/** Tables that are published only when they change are up to date all the same, on every node. */
 class PublisherTest {
     private static List<List<String>> table(SmallCluster cluster, String node, String name) {
         var page = cluster.last(node, Action.Publish.class, publish -> publish.page() == Action.Page.SETTLED)

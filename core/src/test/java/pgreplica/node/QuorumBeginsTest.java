@@ -99,14 +99,15 @@ class QuorumBeginsTest {
     }
 
     /**
-     * What Postgres waits for is more than the log says, and whoever lost its lease for a moment may go on under it.
+     * Postgres waits for more standbys than the log says. A primary that lost its lease for a moment may go on like
+     * that.
      */
     @Test
     void aLeaseThatComesBackOpensUnderTheNextSettingToo() {
         var cluster = serving(SyncWish.Mode.QUORUM);
         var primary = cluster.member("n1");
         var before = primary.end.value();
-        // It goes on confirming, but is far behind.
+        // n3 goes on confirming, but is far behind.
         cluster.member("n3").confirms = flushed -> new Lsn(before + cluster.now);
         primary.end = new Lsn(before + 10_000_000);
         wish(cluster, SyncWish.Mode.QUORUM, 2);
@@ -116,7 +117,7 @@ class QuorumBeginsTest {
 
         var term = primary.state.raft().term();
         cluster.loses = (from, sent) -> true;
-        // It is over, and the answer to what is said to a node that is back brings it back.
+        // The lease runs out. The heartbeat to a node that is back is answered, and that renews the lease.
         while (primary.lease > 0) cluster.run(5);
         cluster.loses = (from, sent) -> false;
         cluster.give("n1", new Event.PeerConnected(new NodeId("n2")));
@@ -157,7 +158,7 @@ class QuorumBeginsTest {
         assertThat(committed(cluster).waits()).as(() -> String.join("\n", cluster.log)).isTrue();
     }
 
-    /** Whoever changes his mind before it is committed gets what there was. */
+    /** If the operator takes a change back before it is committed, the former state returns. */
     @Test
     void aChangeThatIsNoLongerWantedIsDropped() {
         var cluster = serving(SyncWish.Mode.OFF);

@@ -20,7 +20,7 @@ class ReliefTest {
     }
 
     private void foundAndServeFor(long millis) {
-        // Only how long it was counts, not when.
+        // Only the length of a tenure counts, not its time of day.
         for (var node : cluster.members.keySet()) {
             cluster.inside(node.name(),
                     turn -> turn.settings = SmallCluster.like(turn.settings, 100, -1, false, 1_700_000_000_000L));

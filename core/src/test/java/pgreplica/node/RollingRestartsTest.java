@@ -7,7 +7,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 
-/** restart(): which servers, in which order, and what whoever asked is told. */
+/** restart(): which servers restart, in which order, and what the operator is told. */
 class RollingRestartsTest {
     private final SmallCluster cluster = SmallCluster.founded(3);
 
@@ -111,7 +111,7 @@ class RollingRestartsTest {
         for (var name : List.of("n1", "n2", "n3")) assertThat(pending(primary, name)).as(name).isEmpty();
     }
 
-    /** Its session does not last: it is told at once that a restart has begun, or why not. */
+    /** A session on a standby does not outlast the round, so it is told early that the round has begun, or why not. */
     @Test
     void aRequestOnAStandbyIsAnsweredBeforeTheRoundEnds() {
         cluster.change("n3", "shared_buffers");
@@ -128,7 +128,7 @@ class RollingRestartsTest {
         return cluster.last(asked, Action.Reply.class).orElseThrow().text();
     }
 
-    /** Those that read their settings for it. */
+    /** The nodes that have read their settings for a restart. */
     private List<String> restarted() {
         return cluster.done.stream().filter(one -> one.action() instanceof Action.ReadSettings)
                 .map(one -> one.node().name()).toList();

@@ -9,7 +9,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.raft.Input;
 
-/** Every data node keeps WAL for every other, so that whoever becomes primary has what they need (lesson 36). */
+/** Every data node keeps WAL for every other, so that the next primary has what they need (lesson 36). */
 class SlotsTest {
     private final SmallCluster cluster = SmallCluster.founded(3);
 

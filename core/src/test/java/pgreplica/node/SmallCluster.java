@@ -46,7 +46,7 @@ final class SmallCluster {
     long now = 1000;
     /** The primary of another cluster. */
     Optional<Member> abroad = Optional.empty();
-    /** Whoever else receives from the primary here. */
+    /** Further receivers of the primary's WAL, which are not nodes. */
     List<Observation.Receiver> more = List.of();
 
     record Done(NodeId node, Action action) {}
@@ -55,7 +55,7 @@ final class SmallCluster {
         NodeState state;
         boolean up = true;
         boolean stalled;
-        /** Its next process is the one that votes before the server starts. */
+        /** The node's next process is the voter child. */
         boolean beforeStart;
         long lease;
         boolean quorum;
@@ -68,10 +68,10 @@ final class SmallCluster {
         Lsn end = new Lsn(0x1000000);
         Phase phase = Phase.STANDBY;
         boolean pristine;
-        /** Who wrote its WAL: two copies that went on apart have different ones. */
+        /** Names the writer of this WAL: two copies that went on apart have different ones. */
         String writer = "";
         boolean wasPrimary;
-        /** As a release that knows nothing of such questions. */
+        /** Behaves like a release that does not answer questions about its WAL. */
         boolean comparesNothing;
         String collation = "libc 2.36";
         long systemIdentifier;
@@ -85,7 +85,7 @@ final class SmallCluster {
         /** Where the WAL begins that it still has. */
         Lsn oldest = Lsn.ZERO;
         boolean gateSticks;
-        /** What its Postgres is asked and never does. */
+        /** The actions that this node's Postgres never carries out. */
         Predicate<Action> ignores = action -> false;
         Observation.Flags flags = Observation.Flags.NONE;
         /** synchronous_standby_names in force, and whether a wish for another is heard. */
@@ -152,7 +152,7 @@ final class SmallCluster {
         }
     }
 
-    /** Whose first node serves; what was said and done until then is forgotten. */
+    /** A cluster whose first node serves. Its log and its actions until then are cleared. */
     static SmallCluster founded(int size) {
         var cluster = new SmallCluster(size);
         cluster.run(8000);
@@ -240,7 +240,7 @@ final class SmallCluster {
         }
     }
 
-    /** What holds for every action, whatever is tried. */
+    /** Checks the rules that hold for every action in every test. */
     private static void keepsTheRules(NodeId id, Member member, Action action, long now) {
         var cluster = member.state.cluster();
         switch (action) {
@@ -273,7 +273,7 @@ final class SmallCluster {
         return like(had, had.priority(), had.maxFailoverLagBytes(), true, had.wallClockOffsetMillis());
     }
 
-    /** Only the first nodes stand in its list. */
+    /** These settings with only the first nodes in the list. */
     static Settings listing(Settings had, int nodes) {
         return new Settings(had.self(), had.listed().subList(0, nodes), had.electionTimeoutMillis(), had.priority(),
                 had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(), had.version(),
@@ -322,7 +322,7 @@ final class SmallCluster {
                 if (arrives) target.inbox.add(new Event.MessageReceived(id, envelope));
             }
             case Action.SetLease(var until, _, _, var quorum) -> {
-                // As the host does: what is seen from now on was not acknowledged before the backends knew.
+                // The host, too, tells an observation at once, which then comes after the backends knew of the change.
                 boolean another = quorum != member.quorum || until == 0 && member.lease > 0;
                 member.tellAnyway |= another && member.looksAnew;
                 member.lease = until;
@@ -332,7 +332,7 @@ final class SmallCluster {
             case Action.Seal(var term) -> {
                 member.upstream = Optional.empty();
                 member.sealed = Optional.of(term);
-                // It takes its time to find that the gate cannot be closed.
+                // The host takes its time to find that the gate cannot be closed.
                 var answer = new Event.Sealed(term, !member.gateSticks, member.observation());
                 (member.gateSticks ? member.nextTick : member.inbox).add(answer);
             }
@@ -369,7 +369,10 @@ final class SmallCluster {
         }
     }
 
-    /** As the host does it: its position, the time of its last checkpoint, and what tells its content. */
+    /**
+     * Compares as the host does. A summary has the position, the time of the last checkpoint, and a mark of the
+     * content.
+     */
     private static Event compare(Member member, long questionId, String summary) {
         String system = " " + member.systemIdentifier + member.writer;
         if (summary.isEmpty()) {
@@ -421,7 +424,7 @@ final class SmallCluster {
         }
     }
 
-    /** Its files say something else than the running server does. */
+    /** Changes these settings in the node's files, so that they wait for a restart. */
     void change(String name, String... settings) {
         member(name).waiting = List.of(settings);
         tellWaiting(member(name), Math.max(1, member(name).startedMillis));
@@ -432,7 +435,7 @@ final class SmallCluster {
         member.inbox.add(new Event.ServerWaits(new Restarts.Server(started, member.waiting, "")));
     }
 
-    /** Its server starts anew, as after a crash, and has not come to the end of its WAL yet. */
+    /** The node's server starts anew, as after a crash, and has not come to the end of its WAL yet. */
     void crash(String name) {
         member(name).lease = 0;
         member(name).phase = Phase.STARTING;
@@ -451,7 +454,7 @@ final class SmallCluster {
         restartWorker(name);
     }
 
-    /** Its state directory is lost, its data is not. */
+    /** The node's state directory is lost, its data is not. */
     void forget(String name) {
         var member = member(name);
         var empty = new Log(new SnapshotImage(LogPosition.START, Configuration.EMPTY, ClusterState.EMPTY), List.of());
@@ -462,7 +465,7 @@ final class SmallCluster {
         beginLife(new NodeId(name), member, member.state.settings(), files);
     }
 
-    /** Its machine starts again with other libraries. */
+    /** The node's machine starts again with other libraries. */
     void upgrade(String name, String collation) {
         member(name).collation = collation;
         start(name);

@@ -42,7 +42,7 @@ class SyncSettingTest {
         assertThat(told(reading("ANY 1 (\"n2_i5_t3\")", 2, 2, 0))).isNotEqualTo(SyncUse.UNKNOWN);
         use = use.wanting("");
         assertThat(told(reading("", 3, 2, 1))).isEqualTo(SyncUse.UNKNOWN);
-        // It was never seen to be in force, and the checkpointer may act on it late.
+        // The text before was never seen to be in force, and the checkpointer may act on it late.
         use = use.wanting(ONE);
         assertThat(told(reading(ONE, 4, 2, 1))).isEqualTo(SyncUse.UNKNOWN);
         assertThat(told(reading(ONE, 4, 2, 2))).isEqualTo(ONE);

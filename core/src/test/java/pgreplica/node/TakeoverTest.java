@@ -6,7 +6,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 
-/** What members() and a dry run of switchover() say of who could be primary now. */
+/** members() and a dry run of switchover() show which nodes could be primary now. */
 class TakeoverTest {
     private final SmallCluster cluster = SmallCluster.founded(3);
 

@@ -8,7 +8,7 @@ import java.util.TreeSet;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.InvariantViolation;
 
-/** Who votes, what a majority of them has, and which times go together. Guards P1 and P2. */
+/** Voters, their majorities, and the times that fit together. Guards P1 and P2. */
 class ConfigurationTest {
     private static long reached(long... values) {
         return Sample.voters(values.length).reachedByMajority(values);

@@ -309,7 +309,7 @@ class ElectionTest {
         return voter.hear(4, new Message.PreVoteReply(TWO, true)).hear(5, new Message.PreVoteReply(TWO, true));
     }
 
-    /** Else they split the votes, the more often the further apart they are. */
+    /** Otherwise they split the votes, and the further apart they are, the more often. */
     @Test
     void oneOfTwoPreCandidatesGoesFirst() {
         assertThat(thirdBeside(1, Sample.FOUNDING).state.role()).isInstanceOf(Role.PreCandidate.class);

@@ -24,7 +24,7 @@ class FailoverTimeTest {
             return times.get(times.size() - 1);
         }
 
-        /** What 19 of 20 runs keep. */
+        /** The time that 19 of 20 runs stay within. */
         private static long mostly(List<Long> times) {
             return times.get(times.size() * 19 / 20);
         }
@@ -70,7 +70,7 @@ class FailoverTimeTest {
         assertThat(Times.most(times.open())).isLessThan(2500);
     }
 
-    /** With a quarter of the election timeout from a question to its answer, of which an election has three. */
+    /** A round trip takes a quarter of the election timeout, and an election needs three. */
     @ParameterizedTest
     @ValueSource(ints = {3, 5})
     void farApartItTakesTheAnswersLonger(int size) {

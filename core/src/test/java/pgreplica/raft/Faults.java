@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Random;
 
-/** What goes wrong in a simulated group, and what its operators do meanwhile: one run is one seed. */
+/** The faults in a simulated group, and what its operators do meanwhile: one run is one seed. */
 final class Faults {
     private static final long SECOND = 1_000_000;
 
@@ -163,7 +163,7 @@ final class Faults {
         world.feed(leader.get(), new Input.Transfer(anyHost().self, random.nextInt(3) > 0));
     }
 
-    /** One at a time, and only while all the others have their disks. */
+    /** Only one disk is lost at a time, and only while all the others have theirs. */
     private void loseDisk() {
         if (!world.isComplete()) return;
         var host = anyHost();

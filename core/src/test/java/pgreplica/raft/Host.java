@@ -21,7 +21,7 @@ final class Host {
 
     /** Null while no voter runs here. */
     RaftState raft;
-    /** Counts the lives of the voter, so that what was meant for an earlier one is dropped. */
+    /** Counts the starts of the voter, so that events for an earlier process are dropped. */
     int life;
     boolean frozen;
     long fenceUntilMillis;

@@ -20,7 +20,7 @@ class LeaseTest {
         return new Message.VoteRequest(new Term(term), Sample.at(2, 2), Optional.ofNullable(release));
     }
 
-    /** What the voter says it has promised to others when it gives this vote. */
+    /** The time that the voter says it has promised to others when it gives this vote. */
     private static long promisedWhenVotingFor(Voter voter, int candidate, Message.VoteRequest request) {
         voter.hear(candidate, request).feed(new Input.GrantReady(request.term(), Optional.empty()));
         return ((Message.VoteReply) voter.sentTo(candidate).get(0)).promisedToOthersMillis();
@@ -86,8 +86,8 @@ class LeaseTest {
     }
 
     /**
-     * It hears such a leader less often than by its own setting, and would let whoever is cut off from it take over
-     * (P14).
+     * The voter hears such a leader less often than its own setting expects, and would otherwise help a node that is
+     * cut off from the leader to take over (P14).
      */
     @Test
     void aVoterStaysLoyalAsLongAsItsPromiseLasts() {
@@ -99,7 +99,7 @@ class LeaseTest {
         assertThat(voter.hear(3, request).sentTo(3)).containsExactly(new Message.PreVoteReply(THREE, true));
     }
 
-    /** Else each later restart would hold elections up. */
+    /** Otherwise each later restart would hold elections up. */
     @Test
     void aLongPromiseIsForgottenWhenItHasRunOut() {
         var voter = followingALongLease();
@@ -110,7 +110,7 @@ class LeaseTest {
         assertThat(voter.state.ballot().promisedMillis()).isEqualTo(Sample.SETTINGS.promiseMillis());
     }
 
-    /** It hears from no leader that promises are shorter by now. */
+    /** A leader hears from no other leader that promises are shorter by now. */
     @Test
     void aLeaderForgetsALongPromiseToo() {
         var voter = followingALongLease().hear(2, new Message.TimeoutNow(TWO, Optional.empty()));

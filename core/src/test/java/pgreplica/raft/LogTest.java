@@ -7,7 +7,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.InvariantViolation;
 
-/** What a log can be, and what can be asked of it. Guards P1. */
+/** The invariants and operations of a log. Guards P1. */
 class LogTest {
     private static final Log FOUNDED = Sample.founded(Sample.voters(3));
 

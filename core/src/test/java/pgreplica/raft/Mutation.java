@@ -117,7 +117,7 @@ enum Mutation {
         }
     };
 
-    /** What the message of the broken promise begins with. */
+    /** The beginning of the message about the broken promise. */
     final String promise;
     /** Seeds long before it were tried in vain: the search begins here. */
     final long firstSeed;

@@ -8,7 +8,7 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.VoterId;
 
-/** What the tests of this package are made of. */
+/** Sample values for the tests of this package. */
 final class Sample {
     static final RaftSettings SETTINGS = new RaftSettings(1000, 100, 800, 900);
     static final LogPosition FOUNDING = at(1, 1);
@@ -18,7 +18,7 @@ final class Sample {
     /** A command that says nothing but which one it is. */
     record Cmd(long number) implements Command {}
 
-    /** What a voter says beside its vote here: who says it, and for which term. */
+    /** The attachment of a vote in these tests: the voter's node, and the term. */
     record Report(NodeId node, Term term) implements Attachment {}
 
     /** A chain over everything applied: two nodes that applied the same have the same. */
@@ -56,7 +56,7 @@ final class Sample {
         return ballot(new Term(1), Optional.empty());
     }
 
-    /** Of a voter that has followed a leader. */
+    /** The ballot of a voter that has followed a leader. */
     static Ballot ballot(Term term, Optional<VoterId> votedFor) {
         return new Ballot(term, votedFor, SETTINGS.promiseMillis());
     }

@@ -90,7 +90,7 @@ final class Voter {
         return hear(from, new Message.AppendReply(state.term(), true, state.lastPosition().index(), now));
     }
 
-    /** What was sent in the last step, in order. */
+    /** The messages that were sent in the last step, in order. */
     List<Message> sent() {
         var messages = new ArrayList<Message>();
         for (var output : outputs) {

@@ -59,7 +59,7 @@ final class World {
         agenda.add(new Event(nowMicros + micros, eventNumber++, what));
     }
 
-    /** For the life of the voter that runs now. */
+    /** Runs {@code what} later, unless the voter's present process has ended by then. */
     void afterIfAlive(Host host, long micros, Runnable what) {
         int life = host.life;
         after(micros, () -> {
@@ -98,7 +98,7 @@ final class World {
         if (host.isOpen(nowMicros)) feed(host, new Input.Campaign());
     }
 
-    /** The voter's process ends. What is in shared memory stays, and backends go on by it. */
+    /** The voter's process ends. Shared memory stays, and backends go on by it. */
     void killVoter(Host host) {
         host.raft = null;
         host.inbox.clear();
@@ -262,7 +262,7 @@ final class World {
 
     // ---- operators
 
-    /** What the layer above does on a leader: commands, and members that come and go one at a time. */
+    /** Plays the layer above on a leader: proposes commands, and adds and removes members one at a time. */
     void operate(Host host, int choice) {
         if (!host.leads() || host.frozen) return;
         feed(host, new Input.Propose(new Sample.Cmd(++commandNumber)));

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.raft.Command;
 import pgreplica.raft.Snapshot;
 
-/** Who may know whom. */
+/** Which Java package may use which. */
 class LayersTest {
     private static final JavaClasses CODE = new ClassFileImporter()
             .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)

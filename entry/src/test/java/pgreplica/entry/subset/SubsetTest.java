@@ -16,7 +16,7 @@ import pgreplica.base.NodeId;
 import pgreplica.codec.ByteReader;
 import pgreplica.entry.NativeEntry;
 
-/** What is compiled to C stays in the part of Java where both builds were shown to agree. */
+/** The code that is compiled to C stays in the part of Java where both builds were shown to agree. */
 class SubsetTest {
     @Test
     void compiledCodeStaysInTheSubset() throws IOException, URISyntaxException {
