@@ -63,7 +63,7 @@ final class TestReport {
         trouble.getTextContent().strip().lines().limit(SHOWN_LINES).forEach(line -> System.out.println("    " + line));
     }
 
-    /** What the annotation of the method, or else of its class, says in the source. */
+    /** The guarantees that the annotation of the method, or else of its class, names in the source. */
     private Optional<String> guarantees(String type, String name) throws IOException {
         var source = source(type.substring(type.lastIndexOf('.') + 1).replaceFirst("[$(].*", ""));
         if (source.isEmpty()) return Optional.empty();

@@ -24,7 +24,7 @@
 
 #define ATTEMPTS_MAX 50
 
-/* What the rest of the host and the server would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 PgrRefusal pgr_source_refusal = PGR_REFUSAL_NONE;
 static PgrWorkShared work;
 

@@ -22,14 +22,14 @@
 
 #define ORDER_AFTER_MS 300
 #define SOON_MS 3000
-/* What base/program.c gives a program, and what it may then take to notice. */
+/* The time that base/program.c gives a program, and that plus the time that it may take to notice. */
 #define AT_LEAST_MS 10000
 #define AT_MOST_MS 15000
 
-/* For ever, where a test does not set it: a busy machine may not let a program do anything for a while. */
+/* No limit, unless a test sets one: a busy machine may not let a program do anything for a while. */
 int stall_limit_ms = INT_MAX;
 
-/* What the rest of the host and the server would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 static PgrWorkShared work;
 int pgr_data_lock_fd = -1;
 char my_exec_path[MAXPGPATH];
@@ -99,7 +99,7 @@ ends_when_it_is_told(void)
 	CHECK_OR_SAY(!good && strstr(tool.last_line, "newer order") != NULL, ": \"%s\"", tool.last_line);
 }
 
-/* Its own words are in English; what a server says may contain anything. */
+/* The program's own words are in English; the server's message behind them may contain anything. */
 static void
 tells_whether_it_got_a_connection(void)
 {
@@ -160,7 +160,7 @@ is_ended_only_when_it_does_nothing(void)
 	stall_limit_ms = INT_MAX;
 }
 
-/* One that is stopped takes no other signal. */
+/* A stopped program takes no signal but SIGKILL. */
 static void
 is_killed_otherwise(void)
 {

@@ -20,7 +20,7 @@
 #include "state/state_directory.h"
 #include "utils/resowner.h"
 
-/* What the server would bring along. */
+/* Stand-ins for the server. */
 ResourceOwner CurrentResourceOwner = NULL;
 
 ResourceOwner
@@ -234,7 +234,7 @@ test_store(void)
 	CHECK(!pgr_state_directory_open(state, problem, sizeof(problem)));
 }
 
-/* What was asked of the system in the state directory, in its order.  run.sh puts these in the place of libc's. */
+/* The system calls made in the state directory, in their order. run.sh puts the wrappers in the place of libc's. */
 static char calls[512];
 static bool sync_fails = false;
 
@@ -289,10 +289,7 @@ made_calls(const char *wanted)
 	return same;
 }
 
-/*
- * What a loss of power takes away is seen by nobody who survives it, so the
- * order of calls is all that there is to look at (P9).
- */
+/* A test that goes on running cannot see what a loss of power takes away, so it checks the order of the calls (P9). */
 static void
 test_durability(void)
 {
@@ -310,7 +307,7 @@ test_durability(void)
 	CHECK(made_calls("sync log; sync durable; "));
 	CHECK(pgr_state_directory_append("log", 3, "def", 3, problem, sizeof(problem)));
 	CHECK(made_calls("sync log; "));
-	/* Nobody is told what a former process wrote, before it is on disk. */
+	/* A file that a former process wrote is synced before it is read. */
 	CHECK(pgr_state_directory_each(count_file, &files, problem, sizeof(problem)) && files == 2);
 	CHECK(made_calls("sync ballot; read ballot; sync log; read log; "));
 	CHECK(pgr_state_directory_remove("ballot", problem, sizeof(problem)));

@@ -1,4 +1,4 @@
-# What raises an alert, and what does not: ./dev alerts
+# Tests which series raise an alert, and which do not: ./dev alerts
 rule_files:
   - alerts.yml
 evaluation_interval: 15s

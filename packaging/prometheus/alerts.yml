@@ -75,7 +75,7 @@ groups:
             docs/troubleshooting.md#nobody-is-promoted
 
       - alert: PgReplicaProblem
-        # What has not been looked at for long says nothing.
+        # A check() that has not run for long counts as a problem, too.
         expr: >-
           max by (job, instance) (pg_replica_problems) > 0
           or max by (job, instance) (pg_replica_check_age_seconds) > 900

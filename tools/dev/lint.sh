@@ -63,7 +63,7 @@ lint_shell() {
     nice shellcheck --external-sources --source-path=SCRIPTDIR --format=gcc "$@"
 }
 
-# What .editorconfig says of every line.
+# Checks every line against .editorconfig.
 lint_lines() {
     LC_ALL=C awk '
         function complain(what) { printf "%s:%d: %s\n", FILENAME, FNR, what; failed = 1 }
@@ -96,7 +96,7 @@ lint_with() {
     "$linter" "$@"
 }
 
-# Those of the lines read that are among $@; all of them if there is none.
+# Prints those lines of its input that are among $@; all of them if there is no argument.
 among() { if [ $# = 0 ]; then cat; else grep -xF "$(realpath -m --relative-to=. -- "$@")" || true; fi; }
 
 # The formatters. Each takes "write" or "check", and files. "check" names those that differ, and fails.

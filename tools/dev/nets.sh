@@ -60,7 +60,7 @@ twin() {
     run_twin twin "$@"
 }
 
-# The same with TeaVM's heap verifier, which looks at every object at every collection, and a small heap.
+# The twin test with TeaVM's heap verifier, which looks at every object at every collection, and a small heap.
 verify() {
     build
     build_twin twin-verified "$BUILD/generated" gcc "$(optimised "${1:-1000000}")" -DTEAVM_MEMORY_TRACE=1 \
@@ -74,18 +74,18 @@ run_twin() {
     (java_main simulator pgreplica.simulator.twin.TwinMain "$BUILD/$program" "$@")
 }
 
-# The same under AddressSanitizer and UndefinedBehaviorSanitizer.
+# The twin test under AddressSanitizer and UndefinedBehaviorSanitizer.
 sanitized() {
     build
     need_clang
-    # What the generated code does on purpose is not for the sanitizer: shifts as Java's, casts of functions.
+    # The sanitizer must ignore what the generated code does on purpose: shifts as Java's, casts of functions.
     build_twin twin-sanitized "$BUILD/generated" "$CLANG" "$(optimised "${1:-1000000}")" -g1 \
         -fsanitize=address,undefined \
         -fno-sanitize-recover=all -fno-sanitize=shift,alignment
     run_twin twin-sanitized "$@"
 }
 
-# The same with sanitizers, with another compiler, and with other heaps. $1 events for each, $2 which.
+# The twin test with sanitizers, with another compiler, and with other heaps. $1: events for each; $2: the seed.
 twins() {
     local events=${1:-1000000} seed=${2:-3} heap smallest
     need_clang
@@ -103,7 +103,7 @@ twins() {
     done
 }
 
-# In KiB: the smallest power of two in which the first events run, by trying.
+# Prints the smallest heap, in KiB and a power of two, in which the first events run.
 smallest_heap() {
     local heap
     for heap in 256 512 1024 2048 4096; do
@@ -133,7 +133,7 @@ alerts() {
     (cd packaging/prometheus && "$PROMTOOL" check rules alerts.yml && "$PROMTOOL" test rules alerts-test.yml) >&2
 }
 
-# What decides whether TeaVM needs our changes, and whether they are enough.
+# A hash of all that decides whether TeaVM needs our changes, and whether they are enough.
 heap_fixes_key() {
     {
         grep teavm pom.xml
@@ -189,7 +189,7 @@ one_unit() {
     sed -n 's/^<testsuite .* time="\([^"]*\)" tests="\([^"]*\)".*/\2 tests passed in \1 s/p' $file
 }
 
-# What this version writes, kept for all later ones to read: only what is missing, never what is there.
+# Writes this version's missing goldens, which all later ones must read. Existing ones are never written.
 goldens() {
     need_java
     need_c
@@ -309,17 +309,17 @@ cluster_tests() {
     (need_browser) || say "NOT TESTED: the health port's page, without Chromium"
     command -v arping >/dev/null || (install_packages iputils-arping) || true
     [ -f /usr/share/i18n/locales/de_DE ] || (install_packages locales) || true
-    # For long tests alone.
+    # Only long tests need the backup tools.
     [ "$excluded$groups" != none ] || { command -v pgbackrest && command -v barman; } >/dev/null ||
         (install_packages --no-install-recommends pgbackrest barman) || true
-    # For MigrationTest alone.
+    # Only MigrationTest needs the other failover managers.
     [ "$excluded$groups" != none ] || [[ ${properties[*]} == *-Dtest=* && ${properties[*]} != *Migration* ]] ||
         fetch_managers || true
     pack
     if [ "$version" = 17 ] && [ -z "$groups" ] && ! (tools/servers "$SERVERS" 17-libc); then
         say "NOT TESTED: servers with two versions of libc, of which the other cannot be fetched here"
     fi
-    # Those of another version may be written at this moment.
+    # Each version has its own directory: the traces of another one may be written at this moment.
     traces=$BUILD/traces/${version:-$PGREPLICA_PG}
     rm -rf "$traces"
     begun=$(mktemp)
@@ -334,12 +334,12 @@ cluster_tests() {
     }
     rm -f "$begun"
     replay_kept_traces "$traces" || failed=1
-    # Those of a run that went well tell nothing more.
+    # The traces of a run that went well tell nothing more.
     [ "$failed" = 1 ] || rm -rf "$traces"
     return "$failed"
 }
 
-# What the cores of real servers were told, once more on the JVM: the same answers.
+# Replays the traces of real servers on the JVM, which must give the same answers.
 replay_kept_traces() {
     local traces
     traces=$(find "$1" -type f 2>/dev/null) || return 0

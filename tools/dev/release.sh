@@ -1,12 +1,12 @@
 # shellcheck shell=bash disable=SC2153
 # Part of ./dev: all that is handed out of a release, in build/release.
 
-# For the versions of --pg, or all that a Debian has.
+# Makes a release for the versions of --pg, or for all that a Debian has.
 release() {
     local out=$BUILD/release versions key version package debian suite
     [ "$(id -u)" = 0 ] || die "release needs root: it builds each package in its own Debian"
     mapfile -t versions < <(versions_in "$@")
-    # Those that a Debian has.
+    # These are the versions that a Debian has.
     [ ${#versions[@]} -gt 0 ] || versions=(15 17 18)
     command -v apt-ftparchive >/dev/null || install_packages apt-utils
     command -v gpg >/dev/null || install_packages gpg

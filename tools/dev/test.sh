@@ -77,8 +77,8 @@ homes_in_memory() {
         export PGREPLICA_HOMES=/dev/shm
 }
 
-# A number that differs from commit to commit, so that each simulates and searches other clusters. What fails with one
-# was wrong before, and fails again with the same number.
+# A number that differs from commit to commit, so that each simulates and searches other clusters. A failure with one is
+# an old bug, and comes again with the same number.
 seed_of_commit() { printf '%d' "0x$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)"; }
 
 # Without --pg: everything on the server that pg_config names, and what is essential on others.
@@ -126,7 +126,7 @@ on_others() {
     done
 }
 
-# Its sources are built for FormerReleaseTest, if this clone has them.
+# Builds the former release for FormerReleaseTest, if this clone has its sources.
 former_release() {
     local sources=$BUILD/former
     if ! git cat-file -e "$FORMER_RELEASE" 2>/dev/null; then
@@ -182,7 +182,7 @@ prove() {
     report
 }
 
-# What this branch has and the one that it lands on has not; where both are the same, the last commit.
+# The files in which this branch differs from the one that it lands on; if there are none, those of the last commit.
 changed_files() {
     local base
     base=$(git merge-base HEAD '@{upstream}' 2>/dev/null) || base=$(git rev-parse HEAD)
@@ -205,7 +205,7 @@ tests_of_planted_bugs() {
 
 with_commas() { printf '%s\n' "$@" | paste -sd,; }
 
-# What the change can break, in two minutes or less.
+# test_changed runs what the change can break, in two minutes or less.
 MOST_CLUSTER_TESTS=8
 test_changed() {
     local start=$SECONDS files modules tests

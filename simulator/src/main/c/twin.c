@@ -93,7 +93,7 @@ put_number(uint64_t number, int width)
 	put(bytes, width);
 }
 
-/* False at the end of the input.  What was answered is written before waiting. */
+/* Reads input; false at its end. Earlier answers are written before it waits. */
 static int
 get(uint8_t *bytes, size_t length)
 {
@@ -132,7 +132,7 @@ hash_word(uint64_t word)
 	hash ^= hash >> 29;
 }
 
-/* As RunningHash.java: the length, the words, the rest filled up with zeros. */
+/* Hashes as RunningHash.java does: the length, the words, the rest filled up with zeros. */
 static void
 hash_bytes(const uint8_t *bytes, size_t length)
 {
@@ -164,7 +164,7 @@ collect(void)
 	headroom_when_clean = pgr_core_headroom();
 }
 
-/* The core has refused an event.  Who reads the bytes also wants to know why. */
+/* The core has refused an event. A caller that asked for the bytes also wants to know why. */
 static void
 refused(int answer, uint32_t flags)
 {

@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** What a node holds in the end. */
+/** The rows that a node holds in the end. */
 public record Contents(String node, List<Row> rows) {
 
     /** One element of a list. {@code after}: the last id of the list that the appending transaction saw, or 0. */

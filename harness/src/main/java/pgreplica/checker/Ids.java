@@ -27,7 +27,7 @@ public final class Ids {
         return ids;
     }
 
-    /** What is in {@code wanted} and not in {@code present}. */
+    /** The ids that are in {@code wanted} and not in {@code present}. */
     static BitSet missing(BitSet wanted, BitSet present) {
         var missing = (BitSet) wanted.clone();
         missing.andNot(present);

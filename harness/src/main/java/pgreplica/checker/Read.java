@@ -6,9 +6,8 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * What one reader saw of some lists; a list that it asked for and that was empty is there, and empty.
- * {@code ofPrimary}: the server said after the read that it accepts writes. What a fenced server or a standby shows
- * promises nothing.
+ * One read of some lists; a list that it asked for and that was empty is there, and empty. {@code ofPrimary}: the
+ * server said after the read that it accepts writes. A read on a fenced server or a standby promises nothing.
  */
 public record Read(String reader, String node, boolean ofPrimary, long beganNanos, long endedNanos,
         SortedMap<Integer, BitSet> lists) {

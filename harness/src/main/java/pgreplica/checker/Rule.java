@@ -1,6 +1,6 @@
 package pgreplica.checker;
 
-/** What a history and the data in the end must agree on. */
+/** The rules that a history and the final data must keep. */
 public enum Rule {
     ACKNOWLEDGED_STAYS("every acknowledged append is on every node in the end"),
     ONCE("no append is there twice"),

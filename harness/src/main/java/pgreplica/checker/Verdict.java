@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** What the checker found. {@code lost}: promised appends that are missing, which only async mode may have. */
+/** The checker's findings. {@code lost}: promised appends that are missing, which only async mode may have. */
 public record Verdict(List<Violation> violations, List<Append> lost) {
 
     public record Violation(Rule rule, String what) {

@@ -34,7 +34,7 @@ public final class Await {
                     throw new HarnessException("waited " + limit.toMillis() + " ms for: " + what + "\n" + explain.get(),
                             refused);
                 }
-                // What takes long is looked at less often: asking costs the servers time as well.
+                // A long wait looks less often: asking costs the servers time as well.
                 pause(System.nanoTime() - start > PATIENT_AFTER_NANOS ? PATIENT_POLL_MILLIS : pauseAfter(asked));
             }
         }
@@ -75,7 +75,7 @@ public final class Await {
         }
     }
 
-    /** As long as the question took: nobody is kept busy by questions alone. */
+    /** Pauses as long as the question took, so that questions alone do not keep a server busy. */
     private static long pauseAfter(long asked) {
         return Math.clamp((System.nanoTime() - asked) / 1_000_000, POLL_MILLIS, PATIENT_POLL_MILLIS);
     }

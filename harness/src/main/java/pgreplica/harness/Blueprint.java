@@ -18,7 +18,7 @@ import pgreplica.harness.run.PgInstall;
 import pgreplica.harness.run.ServerCopy;
 
 /**
- * What a cluster was made of: everything that a command in another shell needs to know. It is kept in the cluster's
+ * The description of a cluster: everything that a command in another shell needs to know. It is kept in the cluster's
  * home, readable by its owner only, since it holds passwords.
  */
 public record Blueprint(String name, Path home, String version, Network network, Options options,
@@ -29,7 +29,7 @@ public record Blueprint(String name, Path home, String version, Network network,
     /** {@code plain}: ordinary servers without the extension, each for itself. */
     public record Options(boolean plain, boolean checksums, boolean fsync, boolean configInside, String superuser) {}
 
-    /** Of the superuser, of the replication role, and of the role that applications use. */
+    /** The passwords of the superuser, of the replication role, and of the role that applications use. */
     public record Passwords(String superuser, String replication, String application) {}
 
     public static final String REPLICATION = "replicator";

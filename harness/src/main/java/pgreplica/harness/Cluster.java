@@ -118,7 +118,7 @@ public final class Cluster implements AutoCloseable {
         return Await.value(which + " is the primary", PRIMARY_LIMIT, () -> primary().filter(wanted), this::describe);
     }
 
-    /** One primary, and everyone else streams. Of plain servers: all of them accept connections. */
+    /** Waits until there is one primary and all others stream; with plain servers, until all accept connections. */
     public Cluster awaitWhole() {
         if (blueprint.options().plain()) {
             nodes.forEach(node -> node.awaitAccepting(PRIMARY_LIMIT));
@@ -138,7 +138,7 @@ public final class Cluster implements AutoCloseable {
         }
     }
 
-    /** Every look costs the servers a process, so whoever is likely to be the last is asked first. */
+    /** Every look costs the servers a process, so the node that is likely to be the last is asked first. */
     public boolean isWhole() {
         int primaries = 0;
         for (var node : nodes.reversed()) {
@@ -203,7 +203,7 @@ public final class Cluster implements AutoCloseable {
     private long cutPort(Node node, ToIntFunction<NodeSpec> port) {
         long instant = System.nanoTime();
         for (var other : others(node)) {
-            // In namespaces both are the same.
+            // In namespaces both nodes have the same port.
             for (int number : new TreeSet<>(List.of(port.applyAsInt(node.spec()), port.applyAsInt(other.spec())))) {
                 blueprint.network().cutPort(node.spec().number(), other.spec().number(), number);
                 blueprint.network().cutPort(other.spec().number(), node.spec().number(), number);
@@ -229,7 +229,7 @@ public final class Cluster implements AutoCloseable {
         return writer;
     }
 
-    /** For libpq: all nodes, and the one to take is the one that accepts writes. */
+    /** A libpq URI that lists all nodes and chooses the one that accepts writes. */
     public String uri() {
         var hosts = nodes.stream().map(node -> node.spec().host() + ":" + node.spec().port())
                 .collect(Collectors.joining(","));

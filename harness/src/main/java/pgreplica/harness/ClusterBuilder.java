@@ -21,7 +21,7 @@ import pgreplica.harness.run.ServerCopy;
 
 /** Describes a cluster, and makes it. */
 public final class ClusterBuilder {
-    /** The same for all clusters of this JVM, so that the data which holds them is made once. */
+    /** The passwords are the same for all clusters of this JVM, so that the data which holds them is made once. */
     private static final Blueprint.Passwords PASSWORDS = new Blueprint.Passwords(random(), random(), random());
 
     private static final int SERVER_PORT_IN_NAMESPACE = 5432;
@@ -94,10 +94,10 @@ public final class ClusterBuilder {
         return this;
     }
 
-    /** With a core that {@link Node#breakCore} can tell to die. */
+    /** Uses a core that {@link Node#breakCore} can tell to die. */
     public ClusterBuilder breakable() {
         breakable = true;
-        // What such a core dies of is not in its events, so a replay could only differ.
+        // The cause of such a core's death is not in its events, so a replay could only differ.
         return untraced();
     }
 
@@ -114,7 +114,7 @@ public final class ClusterBuilder {
         return plain().set("wal_log_hints", "on").set("wal_keep_size", "512MB");
     }
 
-    /** With the very programs of another cluster, which ends later. */
+    /** Uses the very programs of another cluster, which must end later. */
     public ClusterBuilder programsOf(Cluster other) {
         lender = other;
         return version(other.blueprint().version());
@@ -178,7 +178,7 @@ public final class ClusterBuilder {
         }
     }
 
-    /** As it was just built, in a copy of the server; otherwise as it is installed. */
+    /** Provides the extension that was just built, in a copy of the server; without a build, the installed one. */
     private void provideExtension(Blueprint blueprint) {
         var installed = PgInstall.find(blueprint.version());
         var build = breakable ? ServerCopy.breakableFor(blueprint.version()) : ServerCopy.builtFor(blueprint.version());

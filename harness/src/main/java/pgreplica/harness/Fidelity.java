@@ -43,7 +43,7 @@ public final class Fidelity {
 
     private Fidelity() {}
 
-    /** What differs between the primary and a standby that has replayed everything; empty if nothing does. */
+    /** The differences between the primary and a standby that has replayed everything; empty if there are none. */
     public static List<String> differences(Node primary, Node standby) {
         var position = primary.sql("select pg_current_wal_flush_lsn()").single();
         Await.condition(standby + " has replayed " + position, CATCH_UP_LIMIT,
@@ -73,7 +73,7 @@ public final class Fidelity {
             for (var table : node.sql(database, TABLES).values()) {
                 var name = quote(table.get(0)) + "." + quote(table.get(1));
                 // WAL records a sequence some values ahead, so a standby's last value is rightly larger: no value is
-                // given twice. What must agree is its definition.
+                // given twice. Only its definition must agree.
                 tables.put(name, table.get(2).equals("S")
                         ? "select s::text from pg_sequence s where seqrelid = '" + name + "'::regclass"
                         : "select t::text from " + name + " t");

@@ -24,9 +24,7 @@ import pgreplica.harness.run.PgInstall;
  * as if initdb had made it.
  */
 final class FreshData {
-    /**
-     * In pg_control the first field; in a segment of WAL behind the header of its first page (XLogLongPageHeaderData).
-     */
+    /** The system identifier is the first field of pg_control, and in a WAL segment it is in XLogLongPageHeaderData. */
     private static final int IDENTIFIER_IN_CONTROL = 0;
     private static final int IDENTIFIER_IN_SEGMENT = 24;
 
@@ -38,7 +36,7 @@ final class FreshData {
 
     /** @param statements what was executed there since, by a server without our extension */
     static void create(Path data, Blueprint blueprint, List<String> statements) {
-        // Not the cluster's own programs, which are a copy of these and end with it.
+        // Use the installed programs, not the cluster's own, which are a copy of them and end with the cluster.
         var kind = new Kind(PgInstall.find(blueprint.version()), blueprint.options().superuser(),
                 blueprint.options().checksums(), List.copyOf(statements));
         Exec.run(List.of("cp", "-a", "--reflink=auto", MADE.computeIfAbsent(kind, FreshData::make).toString(),
@@ -83,7 +81,7 @@ final class FreshData {
         }
     }
 
-    /** As initdb composes it: the time, and chance. */
+    /** Gives the data a new system identifier, composed as initdb does: of the time and a random number. */
     private static void identify(Path data) throws IOException {
         long identifier = System.currentTimeMillis() / 1000 << 32 | new SecureRandom().nextInt() & 0xffffffffL;
         var control = data.resolve("global/pg_control");

@@ -6,7 +6,7 @@ import java.util.List;
 
 /** The table that writers write to: one row per commit. */
 public final class Ledger {
-    /** Who wrote a row: the node's name, taken from the setting that no rewind or clone changes. */
+    /** The column "node" says which node wrote a row. It is taken from a setting that no rewind or clone changes. */
     static final String TABLE = """
             create table if not exists ledger (
                 connection bigint not null,

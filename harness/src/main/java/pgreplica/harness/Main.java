@@ -27,7 +27,7 @@ public final class Main {
                 .execute(arguments);
     }
 
-    /** What goes wrong outside is told in its own words; a stack trace is for what should not happen. */
+    /** A failure of the surroundings is shown as its message; only an unexpected one gets a stack trace. */
     private static int report(Exception failure, CommandLine command) throws Exception {
         if (!(failure instanceof HarnessException)) throw failure;
         command.getErr().println("error: " + failure.getMessage());

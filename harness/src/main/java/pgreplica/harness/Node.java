@@ -31,7 +31,7 @@ public final class Node {
     private final Account account = Account.forServers();
     private Launch launch = Launch.PLAIN;
     private Optional<Path> system = Optional.empty();
-    /** What was started last; with a launch of its own it may be another than the server. */
+    /** The process that was started last; with a launch of its own it may be another than the server. */
     private Optional<Process> started = Optional.empty();
 
     Node(Blueprint blueprint, NodeSpec spec) {
@@ -84,13 +84,13 @@ public final class Node {
     }
 
     private Optional<ProcessTable.Entry> postmasterEntry() {
-        // What was started may have ended, or may only wait for the server.
+        // The process that was started may have ended, or may only wait for the server.
         if (launch != Launch.PLAIN) return ProcessTable.look().postmasterIn(files.data());
         try {
             if (!Files.isReadable(files.pid())) return Optional.empty();
             long pid = Long.parseLong(Files.readString(files.pid()).trim());
-            // Of what another program started, the number may have been given to another process since. One that is
-            // executing a program has no command line for a moment.
+            // If another program started the server, its pid may have been given to another process since. A process
+            // that is executing a program has no command line for a moment.
             boolean ours = started.filter(process -> process.pid() == pid && process.isAlive()).isPresent();
             return ProcessTable.find(pid).filter(entry -> ours || entry.commandLine().isEmpty()
                     || entry.commandLine().contains(files.data().toString()));
@@ -101,13 +101,13 @@ public final class Node {
 
     // ---- start and stop
 
-    /** From its next start on. */
+    /** Chooses how the server is launched from its next start on. */
     public Node launchedBy(Launch chosen) {
         launch = chosen;
         return this;
     }
 
-    /** From its next start on: the same programs with the libraries of another system. */
+    /** From its next start on, the server runs the same programs with the libraries of another system. */
     public Node inSystem(Path root) {
         system = Optional.of(root);
         return this;
@@ -159,7 +159,7 @@ public final class Node {
         ProcessTable.signal(signal, List.of(pid));
     }
 
-    /** What still exists of the shared memory that this server was seen with, at this call or an earlier one. */
+    /** The shared memory that still exists of all that this server was seen with, at this call or an earlier one. */
     public List<String> sharedMemory() {
         SharedMemory.note(files.sharedMemory(), pids(processes()));
         return SharedMemory.left(files.sharedMemory());
@@ -218,7 +218,9 @@ public final class Node {
         return instant;
     }
 
-    /** Of a cluster made breakable: the core dies in this way at its next event. Returns the moment of the order. */
+    /**
+     * Makes the core die in this way at its next event, in a cluster that is breakable. Returns the moment of the call.
+     */
     public long breakCore(String way) {
         long instant = System.nanoTime();
         try {
@@ -356,7 +358,7 @@ public final class Node {
         return this;
     }
 
-    /** In recovery and connected to an upstream. */
+    /** Waits until the server is in recovery and connected to an upstream. */
     public Node awaitStreaming(Duration limit) {
         Await.condition(name() + " is a streaming standby", limit, () -> status().isStreamingStandby(), this::describe);
         return this;

@@ -19,7 +19,10 @@ public record NodeFiles(Path home, boolean configInside) {
         return home.resolve("socket");
     }
 
-    /** What the core of this node was told; former lives of it are beside it, with a number behind the name. */
+    /**
+     * The events that this node's core was told. Traces of former processes are beside it, with a number behind the
+     * name.
+     */
     public Path trace() {
         return home.resolve("trace");
     }
@@ -44,7 +47,7 @@ public record NodeFiles(Path home, boolean configInside) {
         return home.resolve("passfile");
     }
 
-    /** What its killed servers had mapped. */
+    /** The list of the shared memory that this node's killed servers had mapped. */
     public Path sharedMemory() {
         return home.resolve("shared_memory");
     }

@@ -5,7 +5,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 
-/** What a node says of itself, and what the machine says of its processes. */
+/** A node's status: its own answers, and the state of its processes on the machine. */
 public record NodeStatus(String name, Life life, Optional<Server> server, Optional<ReplicaStatus> extension,
         Optional<String> problem) {
 

@@ -30,7 +30,7 @@ public final class PlainReplication {
                 cluster::describe);
     }
 
-    /** As {@code pg_basebackup -R} makes one. */
+    /** Makes a standby as {@code pg_basebackup -R} does. */
     public static void clone(Node primary, Node standby) {
         if (standby.life() != NodeStatus.Life.DOWN) standby.stop();
         Trees.delete(standby.files().data());
@@ -41,7 +41,7 @@ public final class PlainReplication {
         standby.start();
     }
 
-    /** From its next start on, with the data that it has. */
+    /** Makes the server a standby from its next start on, with the data that it has. */
     public static void follow(Node primary, Node standby) {
         // Over TCP and with a password, as between machines; a socket in the file system is faster.
         var connection = "host=" + primary.spec().host() + " port=" + primary.spec().port() + " user="

@@ -38,7 +38,7 @@ final class StatusQuery {
     private static NodeStatus ask(Node node, NodeStatus.Life life, Session session) throws IOException, SqlFailure {
         var row = session.query(SERVER, LIMIT).values().getFirst();
         boolean inRecovery = row.get(0).equals("t");
-        // What a new session would be told, though this one may be older.
+        // This is what a new session would be told, though this session may be older.
         boolean readOnly = inRecovery || row.get(5).equals("on");
         var server = new NodeStatus.Server(inRecovery, readOnly, Integer.parseInt(row.get(1)),
                 Long.parseLong(row.get(2)), row.get(3).equals("t"), row.get(4));

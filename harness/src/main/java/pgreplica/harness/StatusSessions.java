@@ -28,7 +28,7 @@ final class StatusSessions {
         void close();
     }
 
-    /** From now on, until the last wait has ended. */
+    /** Keeps sessions open from now on, until the last wait has ended. */
     static synchronized Wait keep() {
         waiting++;
         return () -> endWait().forEach(Session::close);
@@ -65,7 +65,7 @@ final class StatusSessions {
         }
     }
 
-    /** Nobody else can use it meanwhile. */
+    /** Takes the node's kept session, so that nobody else can use it meanwhile. */
     private static synchronized Optional<Session> take(Node node) {
         return Optional.ofNullable(KEPT.remove(node));
     }

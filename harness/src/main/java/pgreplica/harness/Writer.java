@@ -27,7 +27,7 @@ public final class Writer implements AutoCloseable {
     private static final long PATIENT_RETRY_MILLIS = 100;
     private static final AtomicLong NEXT_CONNECTION = new AtomicLong(System.currentTimeMillis() * 100);
 
-    /** Who writes where, how fast, and how long it waits for an answer. */
+    /** How many clients write to which nodes, how fast, and how long they wait for an answer. */
     public record Options(List<Node> targets, int connections, Duration pace, Duration connectLimit,
             Duration statementLimit, Optional<Path> file) {
 
@@ -122,7 +122,7 @@ public final class Writer implements AutoCloseable {
         return acknowledged().stream().filter(row -> row.node().equals(node.name())).toList();
     }
 
-    /** What this node acknowledged after an instant of System.nanoTime. */
+    /** The commits that this node acknowledged after an instant of System.nanoTime. */
     public List<Acknowledgement> acknowledgedBy(Node node, long afterNanos) {
         return acknowledgedBy(node).stream().filter(row -> row.nanos() > afterNanos).toList();
     }
@@ -184,7 +184,8 @@ public final class Writer implements AutoCloseable {
                 if (next > id) preferred = index;
                 id = next;
             }
-            // On a busy machine connections take long, and whoever asks again at once keeps it from electing a primary.
+            // On a busy machine connections take long, and a client that asks again at once keeps the cluster from
+            // electing a primary.
             long took = id > before ? 0 : (System.nanoTime() - start) / 1_000_000;
             if (!stopping) sleep(Math.clamp(took, RETRY_MILLIS, PATIENT_RETRY_MILLIS));
         }
@@ -245,7 +246,7 @@ public final class Writer implements AutoCloseable {
         }
     }
 
-    /** Ends all clients. What was acknowledged can still be asked. */
+    /** Ends all clients. Their acknowledged commits can still be asked for. */
     public Writer stop() {
         stopping = true;
         try {

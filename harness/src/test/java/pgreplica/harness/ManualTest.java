@@ -24,10 +24,10 @@ class ManualTest {
     private static final Pattern SETTING = Pattern
             .compile("(?:define_\\w+|DefineCustom\\w+)\\(\\s*\"(pg_replica\\.\\w+)\"");
     private static final Pattern FUNCTION = Pattern.compile("CREATE FUNCTION pg_replica\\.(\\w+)");
-    /** What check() looks at beside settings. */
+    /** Finds the rows of check() in the host that are not settings. */
     private static final Pattern CHECKED = Pattern
             .compile("(?:pgr_check_report|report_judgement)\\(\\s*to, \"([^\"]+)\"");
-    /** The same of the core, whose rows begin with a name and a value. */
+    /** Finds the rows of check() in the core, which begin with a name and a value. */
     private static final Pattern CHECKED_BY_CORE = Pattern.compile("List\\.of\\(\"(\\w+)\", (?!\")");
     private static final Pattern LESSONS = Pattern.compile("[Ll]essons? (\\d+(?:(?:,| and) \\d+)*)");
     /** A C file, a class of tests, a planted bug. */
@@ -53,7 +53,7 @@ class ManualTest {
         assertThat(dead).isEmpty();
     }
 
-    /** Who is woken at night is to find the place. */
+    /** An operator whom an alert wakes at night must find its place in the manual. */
     @Test
     void everyAlertLeadsSomewhere() throws IOException {
         var alerts = Files.readString(ROOT.resolve("packaging/prometheus/alerts.yml"));
@@ -141,7 +141,7 @@ class ManualTest {
         return quotes;
     }
 
-    /** As GitHub names them. */
+    /** The anchors of a page's headings, as GitHub names them. */
     private static Set<String> anchors(Path page) throws IOException {
         return Files.readString(page).lines().filter(line -> line.matches("#+ .*"))
                 .map(line -> line.replaceAll("^#+ ", "").toLowerCase(Locale.ROOT).replaceAll("[^\\w\\- ]", "")

@@ -59,12 +59,12 @@ class NamedServerTest {
         assertThat(file.toFile().setExecutable(true)).isTrue();
     }
 
-    /** What ./dev finds or says, where another version is installed. */
+    /** The pg_config that ./dev finds for 16, or its message, on a machine with another version. */
     private static String pgConfigOf16(Optional<Path> binaries) throws Exception {
         var find = "die() { echo \"$*\"; exit 1; }; SERVERS=none OWN=15; . tools/dev/needs.sh; pg_config_of 16";
         var shell = new ProcessBuilder("bash", "-c", find).directory(ROOT.toFile()).redirectErrorStream(true);
         shell.environment().remove("PGREPLICA_PG_BIN_16");
-        // Not where a person installs micromamba, which would bring one.
+        // This PATH leaves out where people install micromamba, which would bring a server.
         shell.environment().put("PATH", "/usr/bin:/bin");
         binaries.ifPresent(place -> shell.environment().put("PGREPLICA_PG_BIN_16", place.toString()));
         var process = shell.start();

@@ -16,10 +16,7 @@ import org.junit.jupiter.api.Test;
 
 import pgreplica.harness.run.Json;
 
-/**
- * What is said of a release in several places is the same in all of them, and what PGXN's specification 1.0.0 asks is
- * said.
- */
+/** A release is described alike in all places, and META.json has all that PGXN's specification 1.0.0 asks for. */
 class PackagingTest {
     private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
     private static final String DOCKERFILE = "packaging/docker/Dockerfile";
@@ -66,7 +63,7 @@ class PackagingTest {
         assertThat(first("CHANGELOG.md", "(?m)^## (?:\\[)?(\\d[^\\] ]*)")).isEqualTo(version);
     }
 
-    /** What the image copies is there, and it is made on the Debian that has the server that it asks for. */
+    /** The files that the image copies exist, and its Debian has the server that it asks for. */
     @Test
     void theImageIsMadeOfWhatThereIs() throws IOException {
         var instructions = instructions();

@@ -18,7 +18,7 @@ final class DriftingClock {
         return shownWhenSet + elapsed + elapsed * driftMillionths / 1_000_000;
     }
 
-    /** From now on it runs at another rate. */
+    /** From now on the clock runs at another rate. */
     void drift(long millionths) {
         set(now());
         driftMillionths = millionths;

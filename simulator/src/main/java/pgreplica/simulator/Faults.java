@@ -9,7 +9,7 @@ import pgreplica.cluster.ClusterState;
 import pgreplica.node.NodeState;
 import pgreplica.node.SyncWish;
 
-/** What goes wrong: one fault after the other, until the world is healed. */
+/** Injects one fault after the other, until the world is healed. */
 final class Faults {
     /** More than happen in one round. */
     private static final int NUMBERS = 10_000;
@@ -17,7 +17,7 @@ final class Faults {
     private final World world;
     private final Optional<Set<Integer>> only;
     private final Dice pace;
-    /** Of the fault that happens now: leaving one out changes no other. */
+    /** The dice of the fault that happens now. Each fault has its own, so that leaving one out changes no other. */
     private Dice dice;
     private int number;
     private boolean active = true;
@@ -108,7 +108,7 @@ final class Faults {
         });
     }
 
-    /** What is written and not synced is what a loss of power takes away. */
+    /** The loss strikes now or within the next write: it takes away only what is written and not synced. */
     private void inAWriteOrNow(Host host, Runnable loss) {
         if (dice.chance(0.6)) loss.run();
         else host.inNextWrite(dice.chance(0.7), loss);
@@ -195,7 +195,7 @@ final class Faults {
         host.clock.drift(millionths);
     }
 
-    /** Those that need a restart: other servers have the former ones meanwhile. */
+    /** Changes settings that need a restart, so that other servers have the former values meanwhile. */
     private void changeSettings(Host host) {
         host.priority = dice.below(4) * 50;
         if (dice.chance(0.5)) host.electionTimeoutMillis = 500 << dice.below(4);
@@ -251,8 +251,7 @@ final class Faults {
     }
 
     /**
-     * Whoever paused failover or took a node out undoes it when all is well, and looks again: it may still be on its
-     * way.
+     * An operator undoes a pause or a removal when all is well, and looks again, because one may still be on its way.
      */
     private void resume(int looks) {
         for (var host : world.hosts) {
@@ -267,12 +266,12 @@ final class Faults {
     /** Once in a run: a second lost voter of three could not be told from the first one's return. */
     private void loseStateOnce(Host host) {
         if (lostState || world.present() < 3 || !world.everyHostVotes() || !founded()) return;
-        // Whoever forgets what its data is has lost a copy; a quorum commit survives one such loss at a time.
+        // A node that loses its state directory has lost a copy; a quorum commit survives one such loss at a time.
         boolean quorum = world.sync.mode() != SyncWish.Mode.OFF || world.promises.durable > 0;
         // With a witness two such losses can be all the copies there are.
         boolean fewCopies = world.hosts.stream().anyMatch(other -> other.witness);
         if ((quorum || fewCopies) && !world.promises.unwell().isEmpty()) return;
-        // Nobody but an operator can say that the last copy is one.
+        // If the last copy lost its state, only an operator could say that it is the cluster's.
         boolean another = world.hosts.stream()
                 .anyMatch(other -> other != host && (other.postgres.isPrimary() || other.postgres.isStreaming()));
         if (!another) return;

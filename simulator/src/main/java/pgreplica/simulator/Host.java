@@ -50,7 +50,7 @@ final class Host {
     /** A write whose end is waited for; the process does nothing else meanwhile. */
     private Optional<HostAction> storing = Optional.empty();
     private boolean workerFrozen;
-    /** What happens in the middle of the next write, or of the next one to the log. */
+    /** The fault that strikes in the middle of the next write, or of the next one to the log. */
     private Optional<Runnable> inNextWrite = Optional.empty();
     private boolean inNextAppend;
     private long startedMillis;
@@ -59,15 +59,15 @@ final class Host {
     private long wakeDueMillis;
     private long wakeSetMillis = Long.MAX_VALUE;
     boolean powered;
-    /** It is part of the cluster, or an operator has begun to add it. */
+    /** The host is part of the cluster, or an operator has begun to add it. */
     boolean present = true;
-    /** In its configuration; the server knows what was there when it started. */
+    /** The list in the host's configuration; the server knows the one that was there when it started. */
     List<ListedNode> listed;
     private List<ListedNode> known = List.of();
-    /** What its server read when it started, and what the core said later, which is kept in the state directory. */
+    /** The list that the server read when it started, and the one that the core told later, which is kept on disk. */
     private List<ListedNode> read = List.of();
     private List<ListedNode> learned = List.of();
-    /** It takes calls of those that it does not list. */
+    /** The host accepts connections of nodes that it does not list. */
     private boolean welcomesOthers;
     int priority = 100;
     private int knownPriority = 100;
@@ -81,13 +81,13 @@ final class Host {
     /** Chance that the machine was given other libraries while it was off. */
     double upgradesAtBoot;
     boolean frozen;
-    /** For good, as far as anybody knows. */
+    /** The host is lost for good, as far as anybody knows. */
     boolean lost;
     /** Counts the processes in which the core ran. */
     int life;
     /** Whether the log asked for a quorum when its core was last alive. */
     boolean waitsByLog;
-    /** What the promises were last checked on. */
+    /** The state that the promises were last checked on. */
     RaftState checked;
     /** Chance that the power fails in the middle of a list of actions. */
     double crashesBetweenActions;
@@ -121,7 +121,7 @@ final class Host {
         return new Collation(collation, mismatchAllowed);
     }
 
-    /** Its next processes sort text as a later Debian does. */
+    /** The host's next processes sort text as a later Debian does. */
     void upgrade() {
         if (collation.equals(UPGRADED)) return;
         collation = UPGRADED;
@@ -168,7 +168,8 @@ final class Host {
     }
 
     /**
-     * Only the process in which the core runs; the server goes on, and its watchdog thaws or ends it (node/watchdog.c).
+     * Freezes only the process in which the core runs. The server goes on, and its watchdog thaws or ends it
+     * (node/watchdog.c).
      */
     void freezeWorker(long millis, boolean ends) {
         if (session.isEmpty() || isStuck()) return;
@@ -183,7 +184,7 @@ final class Host {
         });
     }
 
-    /** As a server does that starts. */
+    /** Reads the settings as a server does that starts. */
     void readSettings() {
         read = listed;
         known = Stream.concat(listed.stream(), learned.stream().filter(node -> !listed.contains(node))).toList();
@@ -257,7 +258,9 @@ final class Host {
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
     }
 
-    /** As a worker does whose disk failed it: what was to follow does not happen, and it comes back later and later. */
+    /**
+     * The worker exits because its disk failed: the remaining actions do not happen, and it comes back later and later.
+     */
     private void leave() {
         world.say(this, "WORKER LEAVES: its disk failed");
         failures = world.nowMillis - startedMillis >= QUICK_FAILURE_MILLIS ? 1 : failures + 1;
@@ -297,7 +300,7 @@ final class Host {
         give(new HostEvent.Plain(event));
     }
 
-    /** In calm it does not wake up for a message that calls for no answer. */
+    /** An idle host does not wake up for a message that calls for no answer. */
     void hear(HostEvent.MessageReceived message) {
         if (session.isEmpty() || !canWait(message)) {
             give(message);
@@ -432,7 +435,7 @@ final class Host {
         catchUp();
     }
 
-    /** By the assistant, in its own time. */
+    /** The assistant writes the file later. */
     private void storeLater(String name, byte[] content) {
         if (!beforeStart) postgres.later(disk.laterMillis(), () -> disk.replaceIfPossible(name, content));
     }

@@ -6,8 +6,9 @@ import java.util.Optional;
 import pgreplica.node.SyncWish;
 
 /**
- * One node is never promoted however often it is asked, and has the most WAL of those that are left when the primary is
- * lost. All other faults end before a cluster has to be well again; with this one it must do without that node (P11).
+ * One node's promotion never ends however often it is asked for, and that node has the most WAL of those that are left
+ * when the primary is lost. All other faults end before a cluster has to be well again; with this one it must do
+ * without that node (P11).
  */
 final class LastingFault {
     /** After thirty election timeouts a promotion is given up. */

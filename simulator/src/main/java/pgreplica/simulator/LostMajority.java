@@ -35,7 +35,7 @@ final class LostMajority {
         world.in(1000, () -> ask(0));
     }
 
-    /** What a fault had scheduled does not bring it back. */
+    /** Loses the host for good: a start that a fault has scheduled does not bring it back. */
     private static void lose(Host host) {
         host.losePower();
         host.lost = true;

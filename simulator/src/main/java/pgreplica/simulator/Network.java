@@ -7,11 +7,11 @@ import pgreplica.base.NodeId;
 import pgreplica.codec.HostEvent;
 import pgreplica.node.Event;
 
-/** Who can reach whom: connections that come and go, messages that are late, overtaken or lost. */
+/** Simulates the network: connections that come and go, messages that are late, overtaken or lost. */
 final class Network {
     private static final long LOOK_EVERY_MILLIS = 50;
     private static final long SILENCE_MILLIS = 3000;
-    /** By then nobody takes a server that refuses connections for one that restarts; here this is told at once. */
+    /** A server that refuses connections this long is not taken for one that restarts; here that is told at once. */
     private static final long REFUSED_MILLIS = 1000;
 
     /** A message on its way that somebody holds back. */
@@ -52,7 +52,7 @@ final class Network {
         cut[from][to] = now;
     }
 
-    /** Only the Postgres port: control messages still pass (B9). */
+    /** Cuts only the Postgres port: control messages still pass (B9). */
     void cutData(int a, int b, boolean now) {
         dataCut[a][b] = now;
         dataCut[b][a] = now;
@@ -93,7 +93,7 @@ final class Network {
         });
     }
 
-    /** What is sent from now on arrives only when {@link #letGo} is called. */
+    /** Messages that are sent from now on arrive only when {@link #letGo} is called. */
     void hold(Host from, Host to) {
         held[from.index][to.index] = true;
     }
@@ -149,7 +149,7 @@ final class Network {
         int j = other.index;
         boolean possible = host.isRunning() && other.isRunning() && !cut[i][j] && !cut[j][i]
                 && !host.isStuck() && !other.isStuck() && host.lists(other) && other.takesCallsOf(host);
-        // It has not noticed yet that the last connection has ended.
+        // The other host has not noticed yet that the last connection has ended.
         boolean stale = connected[j][i] && (mutual[j][i] || lifeSeen[j][i] != host.life);
         if (!possible || stale) return;
         boolean both = !connected[j][i] && other.lists(host);

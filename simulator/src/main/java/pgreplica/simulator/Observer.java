@@ -6,7 +6,7 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.SyncReading;
 import pgreplica.node.Event;
 
-/** What of a server its node's core is told: what has changed since, a few milliseconds late. */
+/** Tells a node's core what has changed in its server, a few milliseconds late. */
 final class Observer {
     private final Host host;
     private final Dice dice;
@@ -14,11 +14,11 @@ final class Observer {
     private final Supplier<Observation> server;
 
     private Observation lastSeen = Observation.NOTHING;
-    /** What this life of the core was told. */
+    /** The reading that the core's present process was told last. */
     private SyncReading lastRead = SyncReading.NONE;
     private int lastReadIn;
     private boolean due;
-    /** By true time, as the core asked. */
+    /** The end of the frequent looks that the core asked for, by true time. */
     long oftenUntilMillis;
 
     Observer(Host host, Dice dice, SyncRep sync, Supplier<Observation> server) {
@@ -47,7 +47,7 @@ final class Observer {
         });
     }
 
-    /** The same once more is told all the same. */
+    /** Tells the next observation even if nothing has changed. */
     void lookAnew() {
         lastSeen = Observation.NOTHING;
         look();
@@ -69,7 +69,7 @@ final class Observer {
         host.give(new Event.Observed(seen, read));
     }
 
-    /** For an event that carries it. */
+    /** The present observation, for an event that carries one. */
     Observation seenNow() {
         lastSeen = server.get();
         return lastSeen;

@@ -15,7 +15,7 @@ import pgreplica.node.OtherCluster;
  * The primary of another cluster, which the simulated one can follow: no more than its data, and whether it answers.
  */
 final class OtherSite {
-    /** In the place of a node's name, as the core has it. */
+    /** Stands for the other cluster's primary where a node's name is expected, as in the core. */
     static final NodeId PRIMARY = new NodeId("other cluster");
 
     private final World world;
@@ -46,7 +46,7 @@ final class OtherSite {
         start++;
     }
 
-    /** From the data of this host, as of one of its own that has followed so far. */
+    /** The other cluster takes over with this host's data, as if one of its servers had followed the host so far. */
     void takeOverFrom(Host host) {
         data.becomeCopyOf(host.postgres.data(), DataIdentity.NONE);
         promote(data.wal.timeline() + 12);
@@ -69,7 +69,7 @@ final class OtherSite {
         if (answers && dice.chance(0.3)) data.wal.write((int) dice.between(40, 3000));
     }
 
-    /** What each host's assistant finds out. */
+    /** Tells each host what its assistant would find out about the other cluster. */
     void look() {
         var branch = data.wal.branch();
         var steps = new ArrayList<Ancestry.Step>();

@@ -34,12 +34,12 @@ final class Postgres {
     private final RejoinWork rejoin;
     final Observer observer;
 
-    // What survives a loss of power.
+    // This survives a loss of power.
     private DataDirectory data;
 
     private boolean diskFails;
 
-    // What does not.
+    // These do not survive a loss of power.
     private Phase phase = Phase.DOWN;
     private int start;
     private long leaseUntil;
@@ -122,7 +122,7 @@ final class Postgres {
         return data.systemIdentifier;
     }
 
-    /** Of its data, as it would say it. */
+    /** The incarnation in the data's identity. */
     long incarnation() {
         return data.identity.incarnation();
     }
@@ -185,7 +185,7 @@ final class Postgres {
         replay(later, mine);
     }
 
-    /** What its node had it do before the start is ordered. */
+    /** Starts the server with the job that its node has asked for before the start. */
     void startWith(Action.Restart ordered, long millis) {
         start++;
         data.unfinishedWork = Optional.of(ordered);
@@ -222,7 +222,9 @@ final class Postgres {
         orphansUntil = 0;
     }
 
-    /** What its processes did and knew is gone; the lease is its backends', which may outlive the postmaster. */
+    /**
+     * Ends the server's processes and their state. The lease stays with its backends, which may outlive the postmaster.
+     */
     private void endIn(Phase next) {
         start++;
         phase = next;
@@ -268,7 +270,7 @@ final class Postgres {
         later(dice.between(5, 300), () -> host.startProcess(false));
     }
 
-    /** What another process of the server does in its own time. */
+    /** Runs {@code what} later, as another process of the server would. */
     void later(long millis, Runnable what) {
         after(millis, start, what);
     }
@@ -394,20 +396,20 @@ final class Postgres {
         });
     }
 
-    /** By the assistant, which reads the end of the WAL: what it finds there tells which promotion wrote it. */
+    /** Compares as the assistant does, which reads the end of the WAL: that tells which promotion wrote it. */
     void compareWal(long questionId, String summary) {
         later(dice.between(5, 300),
                 () -> host.give(new Event.WalCompared(questionId, summary.isEmpty() || data.wal.hasAll(summary),
                         summary.isEmpty() ? data.wal.summary(data.standby) : "has other WAL there")));
     }
 
-    /** As a standby that was made from that server, before either was a node. */
+    /** Makes the data a standby of that server, from before either was a node. */
     void becomeStandbyOf(Postgres primary) {
         data.becomeCopyOf(primary.data, DataIdentity.NONE);
         data.standby = true;
     }
 
-    /** As a backup of that server that was restored, and so promoted, and went on by itself. */
+    /** Makes the data a backup of that server that was restored, and so promoted, and went on by itself. */
     void becomeRestoredCopyOf(Postgres primary) {
         becomeStandbyOf(primary);
         data.wal.fork(

@@ -25,7 +25,7 @@ import pgreplica.raft.Message;
 import pgreplica.raft.Payload;
 import pgreplica.raft.RaftState;
 
-/** What must hold at every moment, checked after every event. Each message names the promise. */
+/** The promises that must hold at every moment, checked after every event. Each message names the promise. */
 final class Promises {
     /** A promise that does not hold. */
     static final class Broken extends RuntimeException {
@@ -40,7 +40,7 @@ final class Promises {
         }
     }
 
-    /** What operators wanted before may still be on its way into the log. */
+    /** For this long an operator's earlier request may still be on its way into the log. */
     private static final long OPERATORS_PATIENCE_MILLIS = 9000;
 
     /** A commit whose client was told. */
@@ -74,7 +74,7 @@ final class Promises {
     /** After an event of {@code host}: what no event changed has been checked before. */
     void check(Host host) {
         oneOpenFence();
-        // What is not on disk yet may never have been: the process can still end before anything follows from it.
+        // State that is not on disk yet does not count: the process can still end before anything follows from it.
         if (host.state().isEmpty() || host.isStoring()) return;
         var state = host.state().get();
         var raft = state.raft();
@@ -131,7 +131,7 @@ final class Promises {
         boolean ofTerm = said.term().equals(disk.term());
         var votedFor = disk.ballot().votedFor().map(VoterId::node);
         return switch (said) {
-            // Of a term that nobody has entered.
+            // Pre-votes are about a term that nobody has entered.
             case Message.PreVoteRequest _, Message.PreVoteReply _ -> true;
             case Message.VoteRequest _ -> ofTerm && votedFor.equals(Optional.of(disk.self().node()));
             case Message.VoteReply reply -> ofTerm && (!reply.granted() || votedFor.equals(Optional.of(to)));
@@ -214,7 +214,7 @@ final class Promises {
         oneOpenFence();
     }
 
-    /** P3: whoever serves has every commit that a quorum confirmed. */
+    /** P3: a primary that serves has every commit that a quorum confirmed. */
     void opens(Host host) {
         sortedBy = host.collation;
         if (lossAllowed) promised.removeIf(commit -> !host.postgres.wal().contains(commit.branch(), commit.lsn()));
@@ -257,7 +257,7 @@ final class Promises {
         unpromised.clear();
     }
 
-    /** It can be decided later, by a leader whose operator wishes something else again (Raft §5.4.2). */
+    /** A waiver can be committed later, by a leader whose operator wishes something else again (Raft §5.4.2). */
     private void noteWaivers(RaftState raft) {
         for (var entry : raft.log().entries()) {
             boolean own = entry.position().term().equals(raft.term());

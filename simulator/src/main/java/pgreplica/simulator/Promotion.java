@@ -10,7 +10,7 @@ final class Promotion {
     private final World world;
     private final Dice dice;
 
-    // What survives a restart.
+    // These two faults survive a restart.
     private boolean hang;
     private boolean fail;
     private String failure = "";
@@ -34,13 +34,13 @@ final class Promotion {
         return failure;
     }
 
-    /** One that begins does not end. */
+    /** From now on a promotion that begins does not end. */
     void hang(boolean now) {
         world.say(host, now ? "WILL NOT END A PROMOTION" : "ENDS PROMOTIONS");
         hang = now;
     }
 
-    /** As soon as the cause is mended the server restarts, and knows nothing of it any more. */
+    /** Makes promotions fail. As soon as the cause is mended the server restarts, and forgets the failure. */
     void fail(boolean now) {
         world.say(host, now ? "HAS NO ROOM FOR A PROMOTION" : "HAS ROOM FOR A PROMOTION");
         fail = now;

@@ -7,8 +7,8 @@ import java.util.Optional;
 import java.util.function.LongFunction;
 
 /**
- * An endless stream of border events as hosts give them to one core: whole lives of the nodes of simulated clusters,
- * one node after the other. Each life begins with a Start, so one Session can take all of them.
+ * An endless stream of border events as hosts give them to one core: all events of the nodes of simulated clusters, one
+ * node after the other. Each process begins with a Start, so one Session can take all of them.
  */
 public final class RecordedEvents implements Iterator<byte[]> {
     private final int times;
@@ -65,7 +65,7 @@ public final class RecordedEvents implements Iterator<byte[]> {
         try {
             run.go();
         } catch (Promises.Broken promise) {
-            // What led there is as good a stream as any other.
+            // The events that led to a broken promise are as good a stream as any other.
             if (broken.isEmpty()) broken = "replay with: ./dev sim " + seed + "\n  " + promise.getMessage();
         }
         var all = new ArrayList<byte[]>();

@@ -70,7 +70,7 @@ final class SimCommand implements Callable<Integer> {
         }
     }
 
-    /** What the seeds so far came to. */
+    /** The totals of the seeds so far. */
     private static final class Totals {
         private final long startNanos = System.nanoTime();
         private final TreeMap<Integer, Cost> costs = new TreeMap<>();

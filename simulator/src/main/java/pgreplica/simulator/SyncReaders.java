@@ -15,7 +15,7 @@ import pgreplica.instance.SyncReading.Sender;
  * goes by what it has until then (decision 13).
  */
 final class SyncReaders {
-    /** What the file has, or a process has read of it. */
+    /** The setting as the file has it, or as a process has read it. */
     private record Content(long generation, String text) {
         private static final Pattern ANY = Pattern.compile("ANY (\\d+) \\((.*)\\)");
 
@@ -36,7 +36,7 @@ final class SyncReaders {
         boolean signalled;
         /** Between the signal that it notices, and the end of what it does about it. */
         boolean reads;
-        /** Of a walsender: it sends what is new, and its standby counts. */
+        /** Only for a walsender: it sends new WAL, and its standby counts. */
         boolean streams;
         boolean counts;
 
@@ -55,13 +55,13 @@ final class SyncReaders {
         }
     }
 
-    /** What a look begins with, and may be old when it ends. */
+    /** The values that a look reads first, which may be old when it ends. */
     private record Begun(boolean written, int postmaster, int checkpointer) {}
 
     private final Postgres postgres;
     private final Host host;
     private final Dice dice;
-    /** It outlives the server. */
+    /** The file outlives the server. */
     private Content file = new Content(0, "");
     private String wanted = "";
     private boolean asked;
@@ -69,7 +69,7 @@ final class SyncReaders {
     private Reader postmaster = new Reader("", file);
     private Reader checkpointer = new Reader("", file);
     private final List<Reader> senders = new ArrayList<>();
-    /** As the checkpointer has told the backends. */
+    /** Whether commits wait, as the checkpointer has told the backends. */
     private boolean commitsWait;
     private Optional<Begun> begun = Optional.empty();
 
@@ -158,7 +158,7 @@ final class SyncReaders {
         if (!busy) notice(reader, reader == checkpointer && dice.chance(0.1) ? dice.between(50, 4000) : pause());
     }
 
-    /** What follows from the text is done after it was published, and before the next signal is noticed. */
+    /** A process acts on the text after it has published it, and before it notices the next signal. */
     private void notice(Reader reader, long away) {
         reader.reads = true;
         postgres.later(away, () -> {
@@ -185,7 +185,7 @@ final class SyncReaders {
                 sender -> receivers.stream().noneMatch(receiver -> receiver.applicationName().equals(sender.standby)));
         for (var receiver : receivers) {
             if (senders.stream().anyMatch(sender -> sender.standby.equals(receiver.applicationName()))) continue;
-            // It has what the postmaster had when it was forked.
+            // A new walsender has the setting that the postmaster had when it forked.
             var sender = new Reader(receiver.applicationName(), postmaster.content);
             senders.add(sender);
             postgres.later(pause(), () -> begin(sender));
@@ -205,7 +205,7 @@ final class SyncReaders {
     long released() {
         long most = 0;
         for (var sender : senders) {
-            // What it does about a signal it does between two words of its standby.
+            // A walsender handles a signal between two messages of its standby.
             boolean hears = sender.streams && sender.counts && dice.chance(0.7);
             if (hears) most = Math.max(most, confirmed(sender.content.standbys()));
         }

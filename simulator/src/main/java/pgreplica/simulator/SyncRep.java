@@ -29,7 +29,7 @@ final class SyncRep {
         readers = new SyncReaders(postgres, host);
     }
 
-    /** The processes are gone, and with them whoever waited. */
+    /** The processes are gone, and with them the commits that waited. */
     void forget() {
         waiting.clear();
         readers.forget();

@@ -11,7 +11,7 @@ import pgreplica.base.Lsn;
  */
 final class Wal {
     /**
-     * What one promotion (or one initdb) has written.
+     * The WAL that follows one promotion, or one initdb.
      *
      * @param recordEnds where complete records end
      */
@@ -66,12 +66,12 @@ final class Wal {
         pieces.add(new Piece(last.branch(), last.start(), end));
     }
 
-    /** What a standby does with an incomplete record at its end when it starts over from the last complete one. */
+    /** Drops an incomplete record at the end, as a standby does when it starts over from the last complete one. */
     void cutIncompleteRecord() {
         extendTo(completeEnd());
     }
 
-    /** What a former primary takes back before it starts: all that it wrote behind the fork. */
+    /** Drops all WAL behind the fork, as a former primary does before it starts. */
     void cutAt(long fork) {
         var last = pieces.removeLast();
         pieces.add(new Piece(last.branch(), last.start(), Math.min(last.end(), fork)));
@@ -113,7 +113,7 @@ final class Wal {
         }
     }
 
-    /** As the host sums it up, with the true identity of the branch in place of a digest. */
+    /** A summary like the host's, with the true identity of the branch in place of a digest. */
     String summary(boolean standby) {
         return branch().timeline() + " " + new Lsn(completeEnd()) + " 2026-01-31T12:00:00Z "
                 + (standby ? "standby " : "primary ") + branch().id() + " " + completeEnd();
@@ -136,7 +136,7 @@ final class Wal {
         return false;
     }
 
-    /** As reports are compared: the later timeline, then the further end (A2). */
+    /** Compares as reports are compared: the later timeline, then the further end (A2). */
     int compareProgress(Wal other) {
         int byTimeline = Integer.compare(timeline(), other.timeline());
         return byTimeline != 0 ? byTimeline : Long.compare(completeEnd(), other.completeEnd());

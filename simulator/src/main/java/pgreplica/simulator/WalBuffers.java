@@ -2,7 +2,7 @@ package pgreplica.simulator;
 
 import java.util.ArrayDeque;
 
-/** What a primary has written and not flushed: no standby gets it, and it is gone with the server. */
+/** The WAL that a primary has written and not flushed: no standby gets it, and it is gone with the server. */
 final class WalBuffers {
     private final ArrayDeque<Integer> records = new ArrayDeque<>();
     private final Dice writer;
@@ -31,7 +31,7 @@ final class WalBuffers {
         records.clear();
     }
 
-    /** What Postgres's own process does now and then. */
+    /** Flushes now and then, as Postgres's WAL writer does. */
     void flushSometimes(Wal wal) {
         if (!records.isEmpty() && writer.chance(0.1)) flush(wal);
     }

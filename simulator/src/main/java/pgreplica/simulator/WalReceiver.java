@@ -18,7 +18,7 @@ final class WalReceiver {
     /** The connection is there and brings nothing: its process is frozen, or the network lost it without a word. */
     private boolean stalled;
     private int upstreamStart;
-    /** What the WAL will be when the write that it is in has ended, and for whom it was let in. */
+    /** The WAL as it will be when the present write has ended, and the Follow under which that write began. */
     private Optional<Wal> writing = Optional.empty();
     private Optional<Action.Follow> writesFor = Optional.empty();
     private boolean wroteLate;
@@ -39,13 +39,13 @@ final class WalReceiver {
         return gate.map(open -> open.upstream().name()).orElse("");
     }
 
-    /** As the primary {@code upstream} sees it. */
+    /** This receiver as the primary {@code upstream} sees it. */
     Optional<Receiver> connectedTo(Host upstream) {
         return gate.filter(open -> streaming && open.upstream().equals(upstream.id))
                 .map(open -> new Receiver(open.applicationName(), new Lsn(postgres.wal().end())));
     }
 
-    /** Its process has ended, with whatever it held. */
+    /** The receiver's process has ended, and the WAL that it held is gone. */
     void forget() {
         gate = Optional.empty();
         streaming = false;
@@ -106,7 +106,7 @@ final class WalReceiver {
         if (stalled || writing.isPresent())
             return streaming && admitted && upstream.postgres.startNumber() == upstreamStart;
         if (!admitted || !world.network.dataFlows(host, upstream)) return false;
-        // It looks itself, since nobody else can have known when it was told to follow (A1).
+        // The receiver checks a late write itself: nobody could know of it when the node was told to follow (A1).
         if (wroteLate && !postgres.wal().isPrefixOf(upstream.postgres.wal())) return false;
         if (!streaming) postgres.wal().cutIncompleteRecord();
         upstreamStart = upstream.postgres.startNumber();
@@ -118,7 +118,8 @@ final class WalReceiver {
     }
 
     /**
-     * It takes what comes next, and is long in writing it: that is told to nobody before, and no closed gate stops it.
+     * The receiver takes the next WAL and is slow to write it. Nobody is told before, and no closed gate stops the
+     * write.
      */
     void beginWrite() {
         if (!streaming || writing.isPresent() || gate.get().upstream().equals(OtherSite.PRIMARY)) return;

@@ -53,7 +53,7 @@ final class World {
     double slowWrites;
     /** Chance that a process is long in reading the configuration, or in what follows from it. */
     double slowReadings;
-    /** In calm, messages that call for no answer wait until a host wakes up, as on a real one. */
+    /** On an idle host, messages that call for no answer wait until it wakes up, as on a real one. */
     boolean hostsRest;
     long nowMillis;
     long events;
@@ -108,7 +108,7 @@ final class World {
         look();
     }
 
-    /** From now on every host looks at it once a second. */
+    /** From now on every host looks at the other cluster once a second. */
     OtherSite withOther() {
         if (other.isEmpty()) {
             other = Optional.of(new OtherSite(this));

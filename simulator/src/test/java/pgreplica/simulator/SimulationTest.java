@@ -44,7 +44,7 @@ class SimulationTest {
         assertThat(session.state()).isNotEmpty();
     }
 
-    /** What ./dev twin --promises relies on: of these clusters one node alone is ever there. */
+    /** ./dev twin --promises relies on this. The clusters here break a promise because only one node is ever there. */
     @Test
     void aClusterThatBreaksAPromiseIsNamed() {
         var events = new RecordedEvents(7, 1, seed -> {
@@ -84,7 +84,7 @@ class SimulationTest {
                 .hasMessageStartingWith("P2");
     }
 
-    /** Its clock is slow by {@code millionths}, the others' are fast by as much. */
+    /** The primary's clock is slow by {@code millionths}, the others' are fast by as much. */
     private static void cutOffThePrimary(long millionths) {
         var world = new World(1, 3, false, line -> {});
         for (var host : world.hosts) host.boot();

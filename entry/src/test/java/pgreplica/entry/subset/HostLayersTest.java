@@ -9,7 +9,7 @@ import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-/** Who may know whom in the C of the host: a file knows its own folder and those further down this list. */
+/** The layers of the C host: a file may use its own folder and those further down this list. */
 class HostLayersTest {
     /** The first are the files beside the folders. */
     private static final List<String> FROM_THE_TOP = List.of("", "sql", "http", "node", "receiver", "rejoin",

@@ -21,7 +21,7 @@ import pgreplica.harness.wire.SqlFailure;
 final class Clients implements AutoCloseable {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
-    /** What one turn of all clients showed; the CPU time is that of their backends, for each statement. */
+    /** The figures of one turn of all clients; the CPU time is that of their backends, for each statement. */
     record Turn(double meanMillis, double perSecond, double cpuMicros) {}
 
     private final Function<Random, String> statement;

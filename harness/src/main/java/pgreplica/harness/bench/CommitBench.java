@@ -7,14 +7,14 @@ import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.PlainReplication;
 
 /**
- * What a commit costs with sync_mode = quorum, beside three servers without the extension whose primary waits for ANY 1
- * (*), as one sets it up by hand.
+ * Measures what a commit costs with sync_mode = quorum, beside three servers without the extension whose primary waits
+ * for ANY 1 (*), as one sets it up by hand.
  */
 public final class CommitBench {
     private CommitBench() {}
 
     /**
-     * With {@code control} both sides are servers without the extension: what the method itself shows.
+     * With {@code control} both sides are servers without the extension, which shows how much the method itself strays.
      *
      * @param pairs of turns, at each start of both clusters
      */

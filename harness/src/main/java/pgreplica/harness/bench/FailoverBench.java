@@ -9,14 +9,14 @@ import pgreplica.harness.Node;
 import pgreplica.harness.Writer;
 
 /**
- * From the fault to the first commit that a waiting client is told of: clients that try all nodes each 20 ms and take
- * the one that accepts writes.
+ * Measures the time from the fault to the first commit that a waiting client is told of. The clients try all nodes each
+ * 20 ms and take the one that accepts writes.
  */
 public final class FailoverBench {
     private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final int ROWS_BEFORE = 100;
 
-    /** What happens to the primary. */
+    /** The fault that strikes the primary. */
     public enum Case {
         /** SIGKILL to all of its processes. */
         crash,
@@ -75,7 +75,7 @@ public final class FailoverBench {
         rewinds.add(primary.logSince(logged).contains("rewinding to ") ? 1.0 : 0.0);
         reattached.addAll(Reattachment.millis(cluster, primary, promoted));
         long opened = follower.firstBy(promoted).orElseThrow().nanos();
-        // What was on the wire when the network was cut arrives when it is healed; it was sent in time.
+        // Commits that were on the wire when the network was cut arrive when it is healed; they were sent in time.
         zombies.add((double) pinned.stop().acknowledgedBy(primary, opened).stream()
                 .filter(late -> fault != Case.silent || late.sentNanos() > struck).count());
         System.out.printf(

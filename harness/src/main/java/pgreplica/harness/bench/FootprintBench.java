@@ -15,17 +15,17 @@ import pgreplica.harness.run.PgInstall;
 import pgreplica.harness.run.ProcessTable;
 
 /**
- * What the extension's workers cost on an idle cluster, beside workers that do nothing in the same servers: memory at
- * rest, and CPU and wake-ups over a stated time.
+ * Measures what the extension's workers cost on an idle cluster, beside workers that do nothing in the same servers:
+ * memory at rest, and CPU and wake-ups over a stated time.
  */
 public final class FootprintBench {
     private static final List<String> OURS = List.of("pg_replica node", "pg_replica assistant", "pg_replica watchdog");
     private static final List<String> IDLE = List.of("bench empty", "bench waking", "bench talking");
 
-    /** What one process had used when it was looked at. */
+    /** The resources that one process had used when it was looked at. */
     private record Sample(Node node, String title, ProcessTable.Usage usage) {}
 
-    /** What one process needs: memory in MiB, CPU in percent of a core, times a second that it was scheduled. */
+    /** The cost of one process: memory in MiB, CPU in percent of a core, times a second that it was scheduled. */
     private record Cost(Node node, String title, double privateMemory, double proportional, double resident, double cpu,
             double wakes) {}
 

@@ -51,7 +51,7 @@ final class IdleWorker implements AutoCloseable {
         return IdleWorker.class.getResourceAsStream(NAME + ".c");
     }
 
-    /** As shared_preload_libraries names it. */
+    /** The library's name for shared_preload_libraries. */
     String library() {
         return directory.resolve(NAME).toString();
     }

@@ -19,7 +19,7 @@ public final class OverheadBench {
      * With {@code control} neither server has the extension, which shows how much the method itself strays.
      *
      * @param pairs of turns, at each start of both servers
-     * @param scale pgbench's; sessions are new at each pair, and only of a small table do they soon have reached all
+     * @param scale pgbench's; sessions are new at each pair, and they soon have touched all pages only of a small table
      */
     public static Report run(int starts, int pairs, int scale, boolean control, String version) {
         var sides = new SideBySide(List.of(control ? "control" : "with the extension", "without"), pairs);

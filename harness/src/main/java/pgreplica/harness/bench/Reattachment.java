@@ -12,8 +12,8 @@ import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 
 /**
- * From the end of a promotion to the moment when the standbys that were left stream from the new primary, by what both
- * wrote to their logs. All servers run on one machine and so by one clock.
+ * Measures the time from the end of a promotion to the moment when the standbys that were left stream from the new
+ * primary, by what both wrote to their logs. All servers run on one machine and so by one clock.
  */
 final class Reattachment {
     private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss.SSS");
@@ -22,7 +22,10 @@ final class Reattachment {
 
     private Reattachment() {}
 
-    /** In milliseconds, each standby but the former primary. One that streamed first counts as 0. */
+    /**
+     * The milliseconds for each standby but the former primary. One that streamed before the promotion ended counts as
+     * 0.
+     */
     static List<Double> millis(Cluster cluster, Node former, Node promoted) {
         var found = PROMOTED.matcher(promoted.log());
         LocalDateTime opened = null;

@@ -13,8 +13,8 @@ import pgreplica.harness.Node;
 import pgreplica.harness.Writer;
 
 /**
- * From the return of a former primary, which was lost under load, until it streams as a standby. The same data is also
- * brought back by hand, with pg_rewind, in the same run.
+ * Measures the time from the return of a former primary, which was lost under load, until it streams as a standby. The
+ * same data is also brought back by hand, with pg_rewind, in the same run.
  */
 public final class RejoinBench {
     private static final Duration LIMIT = Duration.ofMinutes(15);
@@ -24,7 +24,7 @@ public final class RejoinBench {
     private static final int BYTES_OF_A_ROW = 1000;
     private static final long ROWS_AT_A_TIME = 250_000;
 
-    /** What happens to the primary. */
+    /** The fault that strikes the primary. */
     public enum Case {
         /** SIGKILL to all of its processes; later it is started. */
         crash,
@@ -34,7 +34,7 @@ public final class RejoinBench {
         cut
     }
 
-    /** What became of its data. */
+    /** How the former primary's data was brought back. */
     private enum Way {
         kept("nothing was taken away"), retracted("its WAL was retracted"), rewound("pg_rewind"), cloned("cloned");
 

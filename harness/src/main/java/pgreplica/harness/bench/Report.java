@@ -14,7 +14,7 @@ import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.Json;
 import pgreplica.harness.run.PgInstall;
 
-/** What was measured, on what, with which source. */
+/** The report of a benchmark: its figures, the machine, and the version of the source. */
 public final class Report {
     private final Map<String, Object> head = new LinkedHashMap<>();
     private final List<Statistics> statistics = new ArrayList<>();

@@ -69,14 +69,14 @@ final class RewoundByHand implements AutoCloseable {
                     // Recovery would remove WAL that pg_rewind needs.
                     + "wal_keep_size = '1TB'\n");
             Account.forServers().own(home);
-            // What the copy left in memory must not be written out at the cost of either way back.
+            // The copy's dirty pages must not be written out while either way back is measured.
             Exec.run(List.of("sync", "-f", home.toString()));
         } catch (IOException failure) {
             throw new HarnessException("cannot copy the data of " + former + ": " + failure.getMessage(), failure);
         }
     }
 
-    /** Of pg_rewind, which recovers the data first, and of the start after it. */
+    /** The time that pg_rewind takes, which recovers the data first, and the start after it. */
     double millisUntilStreaming(Node primary) {
         var source = primary.superuser("postgres");
         var connection = "host=" + source.host() + " port=" + source.port() + " user=" + source.user();

@@ -28,7 +28,7 @@ final class SideBySide {
     private final int pairs;
     private final Map<String, Load> loads = new LinkedHashMap<>();
 
-    /** What was seen of one load, at all starts. */
+    /** The samples of one load, over all starts. */
     private static final class Load {
         final List<List<Clients.Turn>> turns = List.of(new ArrayList<>(), new ArrayList<>());
         final List<Double> latency = new ArrayList<>();

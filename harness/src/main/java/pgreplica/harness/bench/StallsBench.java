@@ -25,7 +25,7 @@ public final class StallsBench {
     private static final Duration AFTERMATH = Duration.ofMillis(1500);
     private static final int BUSY_PROCESSES_PER_CPU = 50;
 
-    /** What stands still. */
+    /** The part that stands still. */
     public enum Case {
         /** SIGSTOP to the node worker of the primary. */
         worker,

@@ -11,7 +11,7 @@ public record Statistics(String what, String unit, List<Double> values) {
         return quantile(0.5);
     }
 
-    /** By linear interpolation between the two nearest values. */
+    /** The quantile, by linear interpolation between the two nearest values. */
     public double quantile(double share) {
         var sorted = values.stream().sorted().toList();
         if (sorted.isEmpty()) return Double.NaN;
@@ -21,7 +21,7 @@ public record Statistics(String what, String unit, List<Double> values) {
         return sorted.get(below) + (position - below) * (sorted.get(above) - sorted.get(below));
     }
 
-    /** With 95 % confidence the median of what was sampled is from here on, or up to here: the sign test's interval. */
+    /** The lower or upper end of the median's 95 % confidence interval, by the sign test. */
     public double medianBound(boolean upper) {
         double reach = 0.98 / Math.sqrt(values.size());
         return quantile(Math.clamp(0.5 + (upper ? reach : -reach), 0, 1));

@@ -46,7 +46,7 @@ final class Disturber implements Runnable {
         }
     }
 
-    /** Every commit that waits on this node is cancelled or terminated, whoever it belongs to. */
+    /** Every commit that waits on this node is cancelled or terminated, whichever client it belongs to. */
     void strikeAllWaiting(Node primary) {
         try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
             for (var pid : session.query(WAITING, LIMIT).column(0)) {

@@ -6,7 +6,7 @@ import pgreplica.checker.Forks;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 
-/** What the cluster says of the way its data came. */
+/** The history of timelines, as the cluster publishes it. */
 final class Published {
     private Published() {}
 

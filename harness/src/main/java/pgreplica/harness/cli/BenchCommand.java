@@ -42,7 +42,7 @@ public final class BenchCommand {
         }
     }
 
-    /** Of servers with the extension and without it, which take turns. */
+    /** A comparison of servers with the extension and without it, which take turns. */
     abstract static class Comparison extends Measurement {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "8", description = "starts of all servers")
         int starts;

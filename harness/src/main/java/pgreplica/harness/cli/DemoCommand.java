@@ -105,7 +105,7 @@ public final class DemoCommand implements Callable<Integer> {
         return outage;
     }
 
-    /** In seconds. */
+    /** Starts the former primary, and returns the seconds until it has rejoined. */
     private double rejoin(Cluster cluster, Writer writer, Node former) {
         long started = System.nanoTime();
         former.start();

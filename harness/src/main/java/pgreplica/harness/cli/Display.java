@@ -7,7 +7,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.NodeStatus;
 import pgreplica.harness.Writer;
 
-/** What the demo shows: events with their time, and a line in between that says who is what and how fast it writes. */
+/** The demo's output: events with their time, and a line in between that says who is what and how fast it writes. */
 final class Display {
     private static final int BAR_WIDTH = 24;
     private static final long PLAIN_INTERVAL_NANOS = 1_000_000_000L;

@@ -30,7 +30,7 @@ public final class Browser implements AutoCloseable {
             "--no-sandbox", "--disable-dev-shm-usage");
 
     private final HttpClient client = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
-    /** What the browser leaves behind when it is killed. */
+    /** The directory for the files that the browser leaves behind when it is killed. */
     private final Path directory;
     private final Process driver;
     private String session = "";
@@ -83,18 +83,18 @@ public final class Browser implements AutoCloseable {
         ask("/url", Map.of("url", address));
     }
 
-    /** As on a telephone, or a desk, of this many CSS pixels. */
+    /** Shows pages as on a telephone or a desktop of this many CSS pixels. */
     public void resize(int width, int height) {
         command("Emulation.setDeviceMetricsOverride",
                 Map.of("width", width, "height", height, "deviceScaleFactor", 1, "mobile", true));
     }
 
-    /** What the body of a JavaScript function returns, also as a promise. */
+    /** Runs the body of a JavaScript function and returns its result, which may be a promise. */
     public Object run(String body) {
         return ask("/execute/sync", Map.of("script", body, "args", List.of()));
     }
 
-    /** What a reader sees of the element. */
+    /** The visible text of the element. */
     public String text(String selector) {
         return (String) run("return document.querySelector('" + selector + "').innerText");
     }
@@ -114,7 +114,7 @@ public final class Browser implements AutoCloseable {
         return Base64.getDecoder().decode((String) Json.object(picture).get("data"));
     }
 
-    /** Of the DevTools protocol, for what WebDriver has no words for. */
+    /** Sends a command of the DevTools protocol, for things that WebDriver cannot do. */
     private Object command(String name, Map<String, Object> parameters) {
         return ask("/goog/cdp/execute", Map.of("cmd", name, "params", parameters));
     }

@@ -17,7 +17,7 @@ public final class Exec {
 
     private Exec() {}
 
-    /** What a command said and how it ended. */
+    /** A command's output and exit code. */
     public record Result(List<String> command, int exitCode, String output) {
         public boolean ok() {
             return exitCode == 0;

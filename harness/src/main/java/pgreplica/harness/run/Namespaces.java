@@ -17,7 +17,7 @@ import pgreplica.harness.HarnessException;
 public record Namespaces(String id, int subnet) implements Network {
     private static final String NOBODY = "02:00:00:00:00:99";
     private static final int CLIENTS_ADDRESS = 254;
-    /** Nobody has this address: what is routed over it is lost. */
+    /** No interface has this address: packets that are routed over it are lost. */
     private static final int NOBODYS_ADDRESS = 253;
     private static final String NOWHERE_TABLE = "100";
 

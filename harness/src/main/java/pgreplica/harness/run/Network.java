@@ -9,7 +9,7 @@ public sealed interface Network permits Loopback, Namespaces {
     /** The network that clients and peers come from, for pg_hba.conf. */
     String range();
 
-    /** What to put before a command that is to run in this node's network. */
+    /** The words to put before a command that is to run in this node's network. */
     java.util.List<String> prefix(int node);
 
     void create(int nodes);
@@ -19,7 +19,7 @@ public sealed interface Network permits Loopback, Namespaces {
     /** Silently drops everything that {@code from} sends to {@code to}; number 0 is the clients' side. */
     void cut(int from, int to);
 
-    /** As cut, but only what belongs to connections to this TCP port of either node. */
+    /** Like {@link #cut}, but drops only the packets of connections to this TCP port of either node. */
     void cutPort(int from, int to, int port);
 
     /** Every packet arrives again. */

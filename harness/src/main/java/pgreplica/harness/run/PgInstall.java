@@ -40,7 +40,9 @@ public record PgInstall(String version, Path binaries, Optional<Path> system) {
                 + " to the directory of its programs.");
     }
 
-    /** What holds the same server with a later libc, which sorts text otherwise, if it could be fetched. */
+    /**
+     * The root of a system with the same server and a later libc, which sorts text otherwise, if it could be fetched.
+     */
     public static Optional<Path> systemWithLaterLibc(String version) {
         return Optional.of(unpacked(version + "-libc")).filter(root -> Files.isDirectory(root.resolve("usr")));
     }
@@ -77,7 +79,7 @@ public record PgInstall(String version, Path binaries, Optional<Path> system) {
         return full;
     }
 
-    /** What makes an extension for this server, on this machine. */
+    /** The variables with which make builds an extension for this server, on this machine. */
     public List<String> makeVariables() {
         return system.map(root -> List.of("PG_CONFIG=" + root.resolve("pg_config"), "CC=" + root.resolve("cc")))
                 .orElse(List.of("PG_CONFIG=" + program("pg_config")));

@@ -22,7 +22,7 @@ public final class ProcessTable {
     /**
      * One process.
      *
-     * @param program the file's name; one that executes itself anew has no command line for a moment, but this
+     * @param program the file's name; a process that executes itself anew keeps it while it has no command line
      * @param state   the kernel's letter: T is stopped, Z a zombie
      */
     public record Entry(long pid, long parent, String program, char state, String commandLine, String directory) {
@@ -121,8 +121,8 @@ public final class ProcessTable {
     }
 
     /**
-     * Memory in KiB, CPU time, how often it was scheduled after waiting for something, open file descriptors. What is
-     * proportional counts a page that n processes share as 1/n of a page.
+     * Memory in KiB, CPU time, how often it was scheduled after waiting for something, open file descriptors. The
+     * proportional size counts a page that n processes share as 1/n of a page.
      */
     public record Usage(long residentKib, long proportionalKib, long privateKib, long cpuNanos, long wakes,
             long descriptors) {}

@@ -30,7 +30,7 @@ public final class SharedMemory {
         try {
             var found = Files.exists(notes) ? new TreeSet<>(Files.readAllLines(notes)) : new TreeSet<String>();
             for (var pid : pids) found.addAll(mappedBy(pid));
-            // Of a cluster that was not made to its end there may be no directory for it.
+            // A cluster that was not made to its end may have no directory for the notes.
             if (!found.isEmpty()) Files.write(notes, found);
         } catch (IOException failure) {
             throw new HarnessException("cannot note the shared memory of " + pids + ": " + failure.getMessage(),
@@ -49,12 +49,12 @@ public final class SharedMemory {
                 if (fields[5].startsWith(POSIX + "/PostgreSQL.") && !fields[5].contains(" ")) found.add(fields[5]);
             }
         } catch (IOException gone) {
-            // It ends by itself, and what it shared is mapped by its postmaster too.
+            // The process is ending by itself, and its postmaster maps the same shared memory.
         }
         return found;
     }
 
-    /** Of what was noted, and of what is listed in it, what still exists. */
+    /** The shared memory that still exists of all that was noted, and of all that is listed in it. */
     public static List<String> left(Path notes) {
         if (!Files.exists(notes)) return List.of();
         try {

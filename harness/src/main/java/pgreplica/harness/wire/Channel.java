@@ -14,8 +14,8 @@ import java.nio.channels.SocketChannel;
 import java.time.Duration;
 
 /**
- * A connection to a server, TCP or Unix domain, where everything has a deadline. Deadlines are per operation group:
- * whoever uses the channel sets one before a round trip.
+ * A connection to a server, TCP or Unix domain, where everything has a deadline. Deadlines are per operation group: the
+ * caller sets one before a round trip.
  */
 final class Channel implements AutoCloseable {
     private final SocketChannel socket;
@@ -54,7 +54,7 @@ final class Channel implements AutoCloseable {
                 : new InetSocketAddress(host, port);
     }
 
-    /** What follows must be done within this time. */
+    /** All following operations must be done within this time. */
     void allow(Duration limit) {
         deadlineNanos = System.nanoTime() + limit.toNanos();
     }

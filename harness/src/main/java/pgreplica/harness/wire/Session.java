@@ -39,7 +39,7 @@ public final class Session implements AutoCloseable {
         }
     }
 
-    /** What libpq's target_session_attrs=read-write asks of a server of version 14 or later. */
+    /** The test that libpq's target_session_attrs=read-write makes on a server of version 14 or later. */
     public boolean acceptsWrites() {
         return "off".equals(parameters.get("in_hot_standby"))
                 && "off".equals(parameters.get("default_transaction_read_only"));

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class ProcessTableTest {
-    /** As a server does that pg_replica restarts in place: each look finds it, at whatever moment. */
+    /** A server that pg_replica restarts in place executes itself anew: each look finds it, at whatever moment. */
     @Test
     void aServerThatExecutesItselfAnewIsThere(@TempDir Path home) throws IOException {
         var program = home.resolve("postgres");
@@ -21,7 +21,7 @@ class ProcessTableTest {
         var again = "exec \"$0\" -c \"$1\" \"$0\" \"$1\"";
         var server = new ProcessBuilder(program.toString(), "-c", again, program.toString(), again)
                 .directory(data.toFile()).start();
-        // What else runs here costs time and cannot be it.
+        // Look only at this process: the others cost time and cannot be the server.
         var pids = List.of(server.pid());
         try {
             for (int look = 0; look < 3000; look++) {
@@ -32,7 +32,7 @@ class ProcessTableTest {
         }
     }
 
-    /** Its number is the highest where those of processes have begun anew since it was started. */
+    /** The postmaster's pid is the highest if pids have wrapped around since it was started. */
     @Test
     void thePostmasterIsKilledFirst(@TempDir Path home) throws IOException {
         var program = Files.copy(Path.of("/bin/sleep"), home.resolve("postgres"), StandardCopyOption.COPY_ATTRIBUTES);

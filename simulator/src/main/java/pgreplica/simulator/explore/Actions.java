@@ -13,7 +13,7 @@ import pgreplica.raft.Entry;
 import pgreplica.raft.Log;
 import pgreplica.raft.Message;
 
-/** What the host does about a step's actions, strictly in their order. */
+/** Carries out a step's actions as the host does, strictly in their order. */
 final class Actions {
     private Actions() {}
 
@@ -111,7 +111,7 @@ final class Actions {
         boolean timeless = draft.machine.clock == Clock.NONE && lease.untilMillis() != 0;
         var server = draft.server(index);
         boolean closes = lease.untilMillis() == 0 && server.leaseUntil() != 0;
-        // What was acknowledged by the old rule is in what is seen after it (A8), or before the fence was closed (A6).
+        // A fresh look includes all commits acknowledged by the old rule (A8), or before the fence was closed (A6).
         if (closes || lease.quorum() != server.sync().demanded()) draft.enqueueOnce(new Item.Look(index, true));
         draft.put(index, server.with(server.sync().demanding(lease.quorum()))
                 .leased(timeless ? Normal.NOW + 800 : lease.untilMillis(), server.orphansUntil()));

@@ -7,13 +7,13 @@ record Choice(Kind kind, int a, int b) {
     enum Kind {
         /** The next item happens. */
         NEXT,
-        /** It is lost. */
+        /** The next item is lost. */
         LOSE,
-        /** It is a WAL receiver's, which gets nothing now. */
+        /** The next item is a WAL receiver's, which gets nothing now. */
         STALL,
-        /** It is late. */
+        /** The next item is late. */
         DELAY,
-        /** It happens, and happens once more later. */
+        /** The next item happens, and happens once more later. */
         REPEAT,
         /** The power fails at node {@code a} after {@code b} actions of the step that the next item causes. */
         FAIL_WITHIN,

@@ -1,6 +1,6 @@
 package pgreplica.simulator.explore;
 
-/** What the search knows of time. */
+/** How the search models time. */
 enum Clock {
     /** All clocks run alike; time goes on to the next moment at which a node has asked to be woken. */
     SHARED,

@@ -140,7 +140,7 @@ final class Draft {
         queue.add(machine.items.of(item));
     }
 
-    /** One that waits already is enough. */
+    /** Enqueues the item unless an equal one waits already. */
     void enqueueOnce(Item item) {
         var unique = machine.items.of(item);
         if (!queue.contains(unique)) queue.add(unique);
@@ -219,7 +219,9 @@ final class Draft {
 
     // ---- time --------------------------------------------------------------------------------
 
-    /** To the next moment at which a node that can act wants to be woken. Node {@code first} is woken first. */
+    /**
+     * Advances to the next moment at which a node that can act wants to be woken. Node {@code first} is woken first.
+     */
     private void passTime(int first) {
         long next = Long.MAX_VALUE;
         for (var member : members) {
@@ -290,7 +292,7 @@ final class Draft {
         }
     }
 
-    /** What was for the ended process reaches nobody. What goes on in its server goes on. */
+    /** Drops the items for a process that has ended. Those for its server stay. */
     private static void forget(List<Unique<Item>> items, int index) {
         items.removeIf(item -> item.value.to() == index && switch (item.value) {
             case Item.Said _, Item.PeerCame _, Item.PeerWent _, Item.Timer _, Item.Look _, Item.Sealing _ -> true;
@@ -349,7 +351,7 @@ final class Draft {
         startServer(index);
     }
 
-    /** Its backends go on as orphans; their fence is the lease they know. */
+    /** The postmaster's backends go on as orphans; their fence is the lease they know. */
     private void killPostmaster(int index) {
         var server = server(index);
         long orphans = server.isPrimary() ? Math.max(server.orphansUntil(), server.leaseUntil())
@@ -405,7 +407,7 @@ final class Draft {
         }
     }
 
-    /** At once: a client that is told later is told the same, and may be told of less. */
+    /** Acknowledges commits at once: a client that is told later is told the same, or less. */
     private void acknowledge() {
         if (ledger.written().size() == ledger.acknowledged().size()) return;
         for (int i = 0; i < members.size(); i++) {

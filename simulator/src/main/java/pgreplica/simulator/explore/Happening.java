@@ -11,9 +11,9 @@ import pgreplica.node.Action;
 import pgreplica.node.Event;
 import pgreplica.node.Event.Task;
 
-/** What each item does when its time has come. */
+/** Carries out an item when its time has come. */
 final class Happening {
-    /** By then nobody takes a server that refuses connections for one that restarts. */
+    /** A server that refuses connections this long is not taken for one that restarts. */
     private static final long REFUSED_MILLIS = 1000;
 
     private Happening() {}
@@ -56,7 +56,7 @@ final class Happening {
         }
     }
 
-    /** What the core is told; nothing if nobody hears it or it is no news. */
+    /** The event that the core gets for an item; none if nobody hears it or it is no news. */
     static Optional<Event> event(Draft draft, Item item) {
         int index = item.to();
         if (!draft.member(index).isRunning()) return Optional.empty();

@@ -3,7 +3,7 @@ package pgreplica.simulator.explore;
 import pgreplica.base.Term;
 import pgreplica.node.Envelope;
 
-/** What is under way and has not happened yet. {@code to} is the number of the node that it happens to. */
+/** Something that is under way and has not happened yet. {@code to} is the number of the node that it happens to. */
 sealed interface Item {
     int to();
 

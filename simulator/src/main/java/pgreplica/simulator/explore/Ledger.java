@@ -12,7 +12,7 @@ import pgreplica.base.Term;
 import pgreplica.base.VoterId;
 
 /**
- * What the promises are about and no node remembers.
+ * The facts that the promises are about and that no node remembers.
  *
  * @param leaders      by term, as long as some node may still enter that term
  * @param committed    where each committed index of the log stands

@@ -22,7 +22,7 @@ final class Machine {
     static final int ELECTION_TIMEOUT_MILLIS = 600;
     static final int GRACE_MILLIS = 5000;
     private static final Collation COLLATION = new Collation("libc 2.36", false);
-    /** What an operator may change the sync mode to. */
+    /** The sync modes that an operator may change to. */
     static final List<SyncWish> WISHES = List.of(SyncWish.OFF, new SyncWish(SyncWish.Mode.QUORUM, 0),
             new SyncWish(SyncWish.Mode.QUORUM, 3), new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0));
 
@@ -93,7 +93,7 @@ final class Machine {
         return new Draft(this, cluster, Optional.empty());
     }
 
-    /** What happens is told line by line. */
+    /** A draft that tells what happens, line by line. */
     Draft draft(Cluster cluster, Consumer<String> said) {
         return new Draft(this, cluster, Optional.of(said));
     }

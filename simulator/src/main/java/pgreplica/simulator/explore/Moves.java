@@ -8,7 +8,7 @@ import pgreplica.node.PeerMessage;
 import pgreplica.raft.Message;
 import pgreplica.simulator.explore.Choice.Kind;
 
-/** What may happen next in a cluster, and which of it counts as a deviation. */
+/** The choices of what may happen next in a cluster, and which of them count as deviations. */
 final class Moves {
     private static final int MOST_LATE = 2;
 
@@ -78,12 +78,12 @@ final class Moves {
         failWithin(item);
     }
 
-    /** What Postgres may take its time for. */
+    /** Whether Postgres may take its time for this item. */
     private static boolean isSlow(Item item) {
         return item instanceof Item.Recovering || item instanceof Item.Promoting || item instanceof Item.Sealing;
     }
 
-    /** Those that ask for something, answer, or carry an entry; the rest is repeated all the time. */
+    /** Whether a message asks for something, answers, or carries an entry; the others are repeated all the time. */
     private boolean matters(Item.Said said) {
         if (!(said.envelope().message() instanceof PeerMessage.Raft(var message))) {
             return said.envelope().message() instanceof PeerMessage.StandbyInstruction(_, var directive)

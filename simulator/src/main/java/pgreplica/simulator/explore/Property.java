@@ -3,7 +3,7 @@ package pgreplica.simulator.explore;
 import java.util.Locale;
 import pgreplica.node.SyncWish;
 
-/** What is looked for, and what of the world it takes. */
+/** The property that a search checks, and the clock and settings that it needs. */
 enum Property {
     /** P2: no two open fences, and none of an older term after one of a newer. Time is what it hangs on. */
     SPLIT_BRAIN(Clock.SHARED, SyncWish.OFF, 0),

@@ -90,7 +90,7 @@ final class Seen {
         }
         for (var item : cluster.queue()) hash = mix(hash, item.number);
         hash = mix(hash, -2);
-        // What is late comes in any order.
+        // Late items come in any order.
         long late = 0;
         for (var item : cluster.held()) late += mix(seed, item.number);
         hash = mix(hash, late);

@@ -130,7 +130,7 @@ record Server(Phase phase, long systemIdentifier, boolean pristine, Wal wal, Dat
                 work, 0, Optional.empty(), false, admitted, sync, leaseUntil, orphansUntil);
     }
 
-    /** Rewound or cloned: all from the source but the identity, which was ordered. */
+    /** The server after a rewind or clone: all comes from the source, except the identity that the job gives it. */
     Server replacedBy(Server source, DataIdentity renewed) {
         return new Server(phase, source.systemIdentifier, source.pristine, source.wal, renewed, source.checkpointed,
                 Optional.empty(), 0, Optional.empty(), false, List.of(), new Sync(source.sync.setting(), false, false),

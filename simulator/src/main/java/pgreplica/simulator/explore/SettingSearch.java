@@ -204,7 +204,7 @@ final class SettingSearch {
         return false;
     }
 
-    /** Whatever can happen next. */
+    /** Explores every step that can happen next. */
     private void go(Server server) {
         if (server.look().isEmpty() && server.asked() == server.file()
                 && server.asked() + 1 < searched.texts().size()) {
@@ -225,7 +225,7 @@ final class SettingSearch {
         look(server);
     }
 
-    /** It notices a signal when it has signalled all its children of the reading before. */
+    /** The postmaster notices a signal only when it has signalled all its children of the reading before. */
     private void postmaster(Server server) {
         if (server.signals().isEmpty()) {
             if (!server.postmaster().signalled()) return;
@@ -257,7 +257,7 @@ final class SettingSearch {
         }
     }
 
-    /** It publishes what it has read, then acts on it, and only then notices the next signal. */
+    /** The checkpointer publishes what it has read, then acts on it, and only then notices the next signal. */
     private void checkpointer(Server server) {
         var now = server.checkpointer();
         switch (now.doing()) {
@@ -279,7 +279,7 @@ final class SettingSearch {
         }
     }
 
-    /** The postmaster forks nobody while it signals. Who is forked has what it had. */
+    /** The postmaster forks nobody while it signals. A new walsender has the postmaster's setting. */
     private void walsender(Server server, int number, Walsender now) {
         var name = searched.standbys().get(number);
         if (now.phase() != Phase.ABSENT) reach(server.with(number, Walsender.NONE), new Step(server, name + " goes"));
@@ -314,7 +314,7 @@ final class SettingSearch {
     /** Between any two things that it looks at anything may happen, but nothing is asked for. */
     private void look(Server server) {
         if (server.look().isEmpty()) {
-            // What is not written yet says nothing.
+            // No look begins while the text is not written yet.
             if (server.asked() != server.file()) return;
             reach(server.with(Optional.of(begun(server)), server.core()),
                     new Step(server, "a look begins: " + begun(server)));

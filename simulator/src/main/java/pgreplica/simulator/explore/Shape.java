@@ -22,7 +22,7 @@ import pgreplica.base.FrozenSet;
  * some hundred components, and new ones come with every feature. What does not change stays the same object.
  */
 final class Shape {
-    /** What becomes of one component of one kind of record; the value itself if it stays. */
+    /** Maps one component of one kind of record; returns the value itself if it stays. */
     interface Part {
         Object of(Object value, long elapsed);
     }

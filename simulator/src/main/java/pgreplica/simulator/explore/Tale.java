@@ -6,7 +6,7 @@ import pgreplica.node.Event;
 import pgreplica.node.PeerMessage;
 import pgreplica.simulator.Words;
 
-/** What happens, as lines that a person can read. */
+/** Tells what happens, as lines that a person can read. */
 final class Tale {
     private static final Set<Class<?>> QUIET = Set.of(Action.Publish.class, Action.EnsureSlots.class,
             Action.NoteFloor.class, Action.WakeAt.class, Action.AllowReplication.class, Action.Checkpoint.class,

@@ -13,7 +13,7 @@ record Wal(List<Piece> pieces) {
     private static final long START = 0x1000000;
     private static final long RECORD_BYTES = 0x200000;
 
-    /** What one promotion, or the initdb, has written from {@code start} on. */
+    /** The WAL that follows one promotion, or the initdb, from {@code start} on. */
     record Branch(int timeline, NodeId by, int parent, int start) implements Comparable<Branch> {
         @Override
         public int compareTo(Branch other) {
@@ -101,7 +101,7 @@ record Wal(List<Piece> pieces) {
         return true;
     }
 
-    /** With the next record of {@code source}; this is a prefix of it and not all of it. */
+    /** This WAL with the next record of {@code source}, of which it must be a proper prefix. */
     Wal receivedFrom(Wal source) {
         var theirs = source.pieces.get(pieces.size() - 1);
         return end() < theirs.end() ? written() : withMore(source.pieces.get(pieces.size()).branch());

@@ -14,7 +14,7 @@ import pgreplica.simulator.explore.Choice.Kind;
  * often than what is not.
  */
 final class Walks {
-    /** What a walk may use up before it ends. */
+    /** A walk ends after this many choices. */
     private static final int MOST_CHOICES = 4000;
 
     private final Machine machine;
@@ -65,8 +65,8 @@ final class Walks {
     private record Chosen(Choice choice, boolean deviates) {}
 
     /**
-     * What one walk is fond of. Walks that may do everything all the time rarely do the same thing twice in a row; so
-     * each has some kinds of deviations only, and does them at its own pace.
+     * The preferences of one walk. Walks that may do everything all the time rarely do the same thing twice in a row;
+     * so each has some kinds of deviations only, and does them at its own pace.
      */
     private record Temper(Set<Kind> deviations, double whenQuiet, double whenBusy, double patience) {}
 
@@ -95,7 +95,7 @@ final class Walks {
         return choices.get(random.nextInt(choices.size()));
     }
 
-    /** With a clock, time passes most of the time; or no timeout would ever come. */
+    /** With a clock, time passes most of the time; otherwise no timeout would ever come. */
     private Choice usual(List<Choice> choices, Temper temper) {
         var times = choices.stream().filter(choice -> choice.kind() == Kind.TIME).toList();
         return !times.isEmpty() && random.nextDouble() < temper.patience() ? any(times) : any(choices);

@@ -4,7 +4,7 @@ import java.util.Optional;
 import pgreplica.base.Term;
 import pgreplica.node.Action;
 
-/** What must hold, looked at after every choice. Each message names the promise. */
+/** Checks the promises after every choice. Each message names the promise. */
 final class Watch {
     private Watch() {}
 
@@ -102,7 +102,7 @@ final class Watch {
         }
     }
 
-    /** Who reads from a primary that has opened sees all it holds: that counts as told (A2b, B19). */
+    /** A reader on a primary that has opened sees all its commits: they count as acknowledged (A2b, B19). */
     private static void show(Draft draft, Server server) {
         if (!server.sync().demanded()) return;
         for (var commit : draft.ledger.written()) {

@@ -46,7 +46,7 @@ public final class MutantsMain implements Callable<Integer> {
     @Override
     public Integer call() throws IOException {
         long start = System.nanoTime();
-        // Whoever ends this ends the nets as well.
+        // The nets' processes end with this one.
         Runtime.getRuntime().addShutdownHook(new Thread(
                 () -> ProcessHandle.current().descendants().forEach(ProcessHandle::destroyForcibly)));
         Files.createDirectories(memory);

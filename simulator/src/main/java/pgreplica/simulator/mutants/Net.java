@@ -6,7 +6,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Set;
 
-/** What may catch a planted bug, and how it is run against one. */
+/** A kind of test that may catch a planted bug, and how it is run against one. */
 enum Net {
     /** The JUnit tests of the changed modules, but for those that take long because they count or measure. */
     UNIT {
@@ -68,7 +68,7 @@ enum Net {
     }
 
     /**
-     * What to give to java, the main class and its arguments included.
+     * The arguments for java, the main class and its arguments included.
      *
      * @param modules the changed ones
      * @param rule    the one that the mutant breaks, as directed searches name it

@@ -20,8 +20,9 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 /**
- * What the fuzz targets of extension/fuzz begin with: lives of simulated nodes up to a moment worth being disturbed,
- * and inputs that are as they should be. Made anew at each run, so that they speak the border of today.
+ * Writes the first inputs of the fuzz targets of extension/fuzz: the events of simulated nodes up to a moment worth
+ * being disturbed, and inputs that are as they should be. Made anew at each run, so that they speak the border of
+ * today.
  */
 @Command(name = "fuzz-inputs", mixinStandardHelpOptions = true,
         description = "Writes what the fuzz targets begin with.")

@@ -12,9 +12,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * What one core was told and what it answered: the bytes of the border, as extension/src/node/trace.c writes them. A
- * mark and a version, then records of {@code u8 kind, u32 length, bytes}. A crash of the host may cut the last one
- * short.
+ * A trace of one core's events and answers: the bytes of the border, as extension/src/node/trace.c writes them. A mark
+ * and a version, then records of {@code u8 kind, u32 length, bytes}. A crash of the host may cut the last one short.
  */
 public final class TraceFile {
     private static final byte[] MARK = "PGRTRACE".getBytes(StandardCharsets.US_ASCII);

@@ -23,7 +23,7 @@ final class Lane implements Runnable, AutoCloseable {
     private static final int INVARIANT_BROKEN = -2;
     private static final int MALFORMED_EVENT = -4;
 
-    /** What the C build must answer to the event, and in which life it came. */
+    /** The answer that the C build must give to an event, and the {@link Life} in which the event came. */
     private record Expected(int code, long hash, Life life, int indexInLife) {}
 
     private final Path program;
@@ -62,7 +62,7 @@ final class Lane implements Runnable, AutoCloseable {
         return clusters.broken();
     }
 
-    /** Of all that was answered, once the lane has ended. */
+    /** The hash of all answers, once the lane has ended. */
     long hash() {
         return all.value();
     }

@@ -9,7 +9,10 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.codec.Session;
 
-/** What a node was told since it started, and the JVM build of it. Kept so that a difference can be looked at. */
+/**
+ * The events that a node got since it started, and the JVM build that took them. Kept so that a difference can be
+ * looked at.
+ */
 final class Life {
     private static final int SHOWN = 1000;
 

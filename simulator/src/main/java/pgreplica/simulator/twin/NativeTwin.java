@@ -84,7 +84,7 @@ final class NativeTwin implements AutoCloseable {
         try {
             in.close();
         } catch (IOException gone) {
-            // It ended before it had read everything; its exit status says how.
+            // The process ended before it had read everything; its exit status says how.
         }
         if (!exitsSoon()) return "it still runs";
         int status = process.exitValue();

@@ -5,14 +5,14 @@ import java.util.Iterator;
 import java.util.SplittableRandom;
 
 /**
- * What nodes of simulated clusters are told, and now and then what they never should be: damaged messages, which the
- * core must drop, and damaged events, which it must refuse. After a refusal its process ends, so nothing comes until
- * the next start.
+ * The events that nodes of simulated clusters get, and now and then some that they never should: damaged messages,
+ * which the core must drop, and damaged events, which it must refuse. After a refusal its process ends, so nothing
+ * comes until the next start.
  */
 final class RoughEvents {
     private static final int START = 1;
     private static final int MESSAGE_RECEIVED = 3;
-    /** The tag and the time. Time only goes on, whoever damages what. */
+    /** The tag and the time, which are never damaged: time only goes on. */
     private static final int HEAD_BYTES = 9;
     private static final int MESSAGES_PER_DAMAGED_ONE = 500;
     private static final int EVENTS_PER_DAMAGED_ONE = 20_000;

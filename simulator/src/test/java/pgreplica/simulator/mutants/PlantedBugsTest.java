@@ -45,7 +45,7 @@ class PlantedBugsTest {
         var code = Files.readString(
                 ROOT.resolve("cluster-tests/src/test/java/pgreplica/clustertests").resolve(test[0] + ".java"));
         assertThat(code).contains("void " + test[1] + "(");
-        // What stands between it and the method before, and before the class: ./dev test has to run it.
+        // Neither the method nor its class has the tag "long": ./dev test has to run it.
         var before = code.substring(0, code.indexOf("void " + test[1] + "("));
         assertThat(before.substring(before.lastIndexOf("\n    }\n") + 1)).doesNotContain("@Tag(\"long\")");
         assertThat(before.substring(0, before.indexOf("\nclass "))).doesNotContain("@Tag(\"long\")");
