@@ -68,39 +68,35 @@ pgr_slots_to_copy(PgrSlotWish *out)
 bool
 pgr_slot_is_copied(const char *name)
 {
-	PgrAssistantShared *shared = pgr_assistant;
 	bool found = false;
 
-	if (shared == NULL)
+	if (pgr_assistant == NULL)
 		return false;
-	SpinLockAcquire(&shared->mutex);
-	for (uint32 i = 0; i < shared->n_copied; i++)
-		found = found || strcmp(shared->copied[i], name) == 0;
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	for (uint32 i = 0; i < pgr_assistant->n_copied; i++)
+		found = found || strcmp(pgr_assistant->copied[i], name) == 0;
+	SpinLockRelease(&pgr_assistant->mutex);
 	return found;
 }
 
 static void
 share_copied(const Names *names)
 {
-	PgrAssistantShared *shared = pgr_assistant;
-
-	SpinLockAcquire(&shared->mutex);
-	shared->n_copied = names->n;
-	memcpy(shared->copied, names->names, sizeof(shared->copied));
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	pgr_assistant->n_copied = names->n;
+	memcpy(pgr_assistant->copied, names->names, sizeof(pgr_assistant->copied));
+	SpinLockRelease(&pgr_assistant->mutex);
 }
 
 static Names
 shared_copied(void)
 {
-	PgrAssistantShared *shared = pgr_assistant;
 	Names names;
 
-	SpinLockAcquire(&shared->mutex);
-	names.n = shared->n_copied;
-	memcpy(names.names, shared->copied, sizeof(shared->copied));
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	names.n = pgr_assistant->n_copied;
+	memcpy(names.names, pgr_assistant->copied, sizeof(pgr_assistant->copied));
+	SpinLockRelease(&pgr_assistant->mutex);
 	return names;
 }
 
@@ -202,7 +198,6 @@ drop_others(const Names *before, Names *names)
 void
 pgr_slots_tend_copies(void)
 {
-	PgrAssistantShared *shared = pgr_assistant;
 	PgrSlotWish wishes[PGR_COPIED_SLOTS];
 	Names before = shared_copied();
 	Names names = {0};
@@ -212,11 +207,11 @@ pgr_slots_tend_copies(void)
 	/* Before recovery begins, the slots on disk are not read yet. */
 	if (standby && XLogRecPtrIsInvalid(GetXLogReplayRecPtr(NULL)))
 		return;
-	SpinLockAcquire(&shared->mutex);
-	n = shared->copies_asked ? (int) shared->n_copies : -1;
-	memcpy(wishes, shared->copies, sizeof(wishes));
-	shared->copies_asked = false;
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	n = pgr_assistant->copies_asked ? (int) pgr_assistant->n_copies : -1;
+	memcpy(wishes, pgr_assistant->copies, sizeof(wishes));
+	pgr_assistant->copies_asked = false;
+	SpinLockRelease(&pgr_assistant->mutex);
 	if (n < 0)
 		return;
 	for (int i = 0; i < n; i++)

@@ -58,7 +58,7 @@ probe_anew(const char *directory)
 
 	probe_path(path, sizeof(path), directory);
 	(void) unlink(path);
-	/* Who may read the data directory, for a backup, expects to read all of it. */
+	/* A backup tool that may read the data directory expects to read every file in it. */
 	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, pg_file_create_mode);
 	if (fd < 0)
 		return errno;
@@ -103,8 +103,8 @@ probe_in_place(const char *directory)
 }
 
 /*
- * Here the file keeps its size: it is the room that a vote takes where there is no
- * other.  It gets back what it lost when there is plenty, not what a vote just needs.
+ * Here the file keeps its size: it is the room that a vote takes where there is no other.  It grows
+ * back only when there is plenty of space, so it never takes what a vote needs.
  */
 static int
 probe_state(void)
@@ -139,21 +139,19 @@ are_on_one_disk(const char *a, const char *b)
 void
 pgr_probe_loop(void)
 {
-	PgrAssistantShared *shared = pgr_assistant;
-
 	for (uint32 round = 0;; round++)
 	{
 		struct timespec pause = {PROBE_INTERVAL_MS / 1000, (PROBE_INTERVAL_MS % 1000) * 1000000L};
 		bool anew = round % PROBE_ANEW_EVERY == 0;
 		int result;
 
-		pg_atomic_write_u64(&shared->probe_begun_ms, pgr_now_ms());
+		pg_atomic_write_u64(&pgr_assistant->probe_begun_ms, pgr_now_ms());
 		result = anew ? probe_anew(XLOGDIR) : probe_in_place(XLOGDIR);
 		if (result == 0 && (anew || !are_on_one_disk(XLOGDIR, pgr_state_dir)))
 			result = probe_state();
-		pg_atomic_write_u32(&shared->probe_errno, result);
-		pg_atomic_write_u64(&shared->probe_done_ms, pgr_now_ms());
-		pg_atomic_write_u64(&shared->probe_begun_ms, 0);
+		pg_atomic_write_u32(&pgr_assistant->probe_errno, result);
+		pg_atomic_write_u64(&pgr_assistant->probe_done_ms, pgr_now_ms());
+		pg_atomic_write_u64(&pgr_assistant->probe_begun_ms, 0);
 		pgr_sessions_probe();
 		(void) nanosleep(&pause, NULL);
 	}
@@ -162,9 +160,8 @@ pgr_probe_loop(void)
 bool
 pgr_assistant_disks_are_well(char *why, size_t why_size)
 {
-	PgrAssistantShared *shared = pgr_assistant;
-	int64 begun = pg_atomic_read_u64(&shared->probe_begun_ms);
-	uint32 failure = pg_atomic_read_u32(&shared->probe_errno);
+	int64 begun = pg_atomic_read_u64(&pgr_assistant->probe_begun_ms);
+	uint32 failure = pg_atomic_read_u32(&pgr_assistant->probe_errno);
 	int64 running = begun == 0 ? 0 : pgr_now_ms() - begun;
 
 	if (running > PROBE_LIMIT_MS)

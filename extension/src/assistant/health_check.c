@@ -37,7 +37,7 @@ passed(int64 now)
 	check.failing_ms = 0;
 }
 
-/* Counted from the beginning of a run that failed: a time in which none was made says nothing. */
+/* The failure counts from the beginning of the failed run. The time before it says nothing. */
 static void
 failed(const char *how)
 {
@@ -80,7 +80,7 @@ pgr_health_tend(void)
 {
 	int64 now = pgr_now_ms();
 	bool is_asked = pgr_health_check_command[0] != '\0' && !RecoveryInProgress();
-	/* What fails behind a closed fence may fail for that. */
+	/* A failure does not count while the fence is closed, since that may be its cause. */
 	bool counts = is_asked && pgr_fence_is_open();
 
 	if (pgr_health_check_command[0] != '\0')

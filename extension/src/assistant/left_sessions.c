@@ -2,9 +2,8 @@
  * assistant/left_sessions.c
  *		Ends the sessions that were made with the primary, when it has long been cut off.
  *
- * Who writes is told.  Who only reads, listens or holds a lock would never learn that
- * there is another primary by now.  Whoever comes later is told at once that this
- * server is read-only.
+ * A session that writes gets an error.  One that only reads, listens or holds a lock would never learn
+ * that there is another primary by now.  A new session is told at once that this server is read-only.
  */
 #include "postgres.h"
 

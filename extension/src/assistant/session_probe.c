@@ -52,8 +52,8 @@ static struct
 {
 	int64 due_ms;
 	uint64 tried_in;  /* a new primary is tried at once */
-	int refusals;	  /* of this user and the ones before */
-	bool has_passed;  /* one did, here */
+	int refusals;	  /* how often a trial session was refused; the two users take turns */
+	bool has_passed;  /* a trial session got in on this server */
 	uint64 passed_in; /* the last term in which one passed here as primary */
 	bool leaves;	  /* what is wrong is a reason to have another primary */
 } session;
@@ -135,8 +135,8 @@ field_of(const char *error, char field)
 }
 
 /*
- * Want of means, errors of the system, and damage meet every client; too many connections
- * are the clients' own.  An extension that keeps this user out may call it an internal error.
+ * A lack of resources, a system error or corruption hits every client.  Too many connections are the
+ * clients' fault.  An extension that keeps this user out may call it an internal error.
  */
 static bool
 is_the_servers_fault(const char *sqlstate)
@@ -211,7 +211,7 @@ try_session(int fd)
 	return what_refuses(verdict);
 }
 
-/* What is wrong, or NULL. */
+/* Returns the problem, or NULL. */
 static const char *
 ask(int fd)
 {

@@ -242,16 +242,15 @@ pgr_slot_is_ours(const ReplicationSlot *slot)
 uint32
 pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n)
 {
-	PgrAssistantShared *shared = pgr_assistant;
 	uint32 majority;
 
 	*n = 0;
-	SpinLockAcquire(&shared->mutex);
-	majority = shared->majority;
-	for (uint32 i = 0; i < shared->n_wishes; i++)
-		if (shared->wishes[i].votes)
-			memcpy(names[(*n)++], shared->wishes[i].name, PGR_NAME_SIZE);
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	majority = pgr_assistant->majority;
+	for (uint32 i = 0; i < pgr_assistant->n_wishes; i++)
+		if (pgr_assistant->wishes[i].votes)
+			memcpy(names[(*n)++], pgr_assistant->wishes[i].name, PGR_NAME_SIZE);
+	SpinLockRelease(&pgr_assistant->mutex);
 	return majority;
 }
 

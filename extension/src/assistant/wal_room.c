@@ -42,7 +42,6 @@ pgr_wal_room_init(void)
 {
 	room = pgr_shared_part(sizeof(*room));
 	pg_atomic_init_u32(&room->promotion_fits, 1);
-	pg_atomic_init_u64(&room->removed, 0);
 }
 
 /* Less is short: a tenth of a small disk, a gigabyte of a large one, and some segments of any. */

@@ -116,7 +116,7 @@ pgr_put_bytes(PgrWriter *to, const void *value, int32 length)
 		memcpy(room, value, length);
 }
 
-/* What is not printable ASCII arrives as a question mark. */
+/* A byte that is not printable ASCII arrives as a question mark. */
 static inline void
 pgr_put_str(PgrWriter *to, const char *value)
 {
@@ -213,7 +213,7 @@ pgr_take_str(PgrReader *from, char *out, size_t size)
 	out[length] = '\0';
 }
 
-/* A text cut to the space for it: for what only people read. */
+/* Cuts the text to the space for it, so it is only for texts that people read. */
 static inline void
 pgr_take_text(PgrReader *from, char *out, size_t size)
 {

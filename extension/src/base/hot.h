@@ -1,6 +1,6 @@
 /*
  * base/hot.h
- *		What every statement runs through, or looks at, lies together.
+ *		Keeps the code and data that every statement uses in few pages.
  *
  * Many processors forget where pages are each time a process enters the kernel,
  * and to find one page again costs more than what is done there.

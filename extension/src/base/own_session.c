@@ -31,7 +31,7 @@ pgr_session_begin(const char *name, Oid number)
 {
 	pqsignal(SIGTERM, die);
 	BackgroundWorkerUnblockSignals();
-	/* What is set so is not replaced by what the database or the role has. */
+	/* The settings of the database or the role do not replace a value with PGC_S_OVERRIDE. */
 	for (size_t i = 0; i < lengthof(settings); i++)
 		SetConfigOption(settings[i][0], settings[i][1], PGC_SUSET, PGC_S_OVERRIDE);
 	if (name != NULL)

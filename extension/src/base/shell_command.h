@@ -15,8 +15,8 @@ typedef struct PgrShell
 } PgrShell;
 
 /*
- * False, logged: it could not be started.  "as_client": PGHOST and PGPORT are
- * those of this server.  What it writes to standard error goes to the log.
+ * False, logged: it could not be started.  "as_client": PGHOST and PGPORT are those of
+ * this server.  Its standard error goes to the log.
  */
 extern bool pgr_shell_begin(PgrShell *shell, const char *command, bool as_client);
 

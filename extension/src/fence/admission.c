@@ -54,16 +54,15 @@ pgr_admission_allow(const char **names, int n)
 static bool
 is_admitted(const char *name)
 {
-	PgrFenceShared *fence = pgr_fence;
 	char admitted[PGR_MAX_ADMITTED][NAMEDATALEN];
 	uint32 version;
 	uint32 n;
 
 	/* the count and the names must be of one version */
-	version = pg_atomic_read_u32(&fence->admitted_version);
-	if (!pgr_shared_text_copy(&fence->admitted_version, &n, &fence->n_admitted, sizeof(n)) ||
-		!pgr_shared_text_copy(&fence->admitted_version, admitted, fence->admitted, sizeof(admitted)) ||
-		pg_atomic_read_u32(&fence->admitted_version) != version)
+	version = pg_atomic_read_u32(&pgr_fence->admitted_version);
+	if (!pgr_shared_text_copy(&pgr_fence->admitted_version, &n, &pgr_fence->n_admitted, sizeof(n)) ||
+		!pgr_shared_text_copy(&pgr_fence->admitted_version, admitted, pgr_fence->admitted, sizeof(admitted)) ||
+		pg_atomic_read_u32(&pgr_fence->admitted_version) != version)
 		return false; /* it is tried again in a moment */
 
 	/* On a standby, which gives copies, that name is the only one. */

@@ -2,12 +2,11 @@
  * fence/answer.c
  *		The last look before a client is told that its transaction is durable.
  *
- * Between the check in the commit (fence/fence.c) and the answer's way to the socket
- * lies the rest of the commit and of the query string, such as a pg_sleep()
- * behind the COMMIT.  A backend that was frozen there, while another node
- * became primary, would deliver its answer when it thaws.  So the function
- * that empties the send buffer looks once more.  What is left is the time
- * between two instructions.
+ * Between the check in the commit (fence/fence.c) and the answer's way to the socket lies the rest of
+ * the commit and of the query string, such as a pg_sleep() behind the COMMIT.  A backend that was
+ * frozen there, while another node became primary, would deliver its answer when it thaws.  So the
+ * function that empties the send buffer looks once more.  Only the time between two instructions
+ * remains unchecked.
  *
  * A message that does not fit into the buffer takes along what waits there.
  */

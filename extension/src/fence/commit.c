@@ -73,7 +73,7 @@ strengthen(GucAction action)
 
 /*
  * A commit keeps its session as long as it waits, also when its client has given up,
- * and tries again in another one.  Who only reads needs some, too.
+ * and tries again in another one.  Sessions that only read need some, too.
  */
 static void
 refuse_to_wait(void)
@@ -96,7 +96,7 @@ hold_on(bool writes)
 	pgr_wait_begins();
 }
 
-/* What is only prepared shows nothing to anybody, so that wait may be given up. */
+/* A prepared transaction is visible to nobody, so its wait may be given up. */
 PGR_HOT void
 pgr_commit_begins(bool prepare)
 {

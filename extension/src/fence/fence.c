@@ -11,8 +11,8 @@
  * server: a worker that is dead, stuck or cut off, a frozen machine, and a
  * backend whose postmaster was killed all end in a lease that has run out.
  *
- * What "at most one node writes" means is fixed at the moment of the last of
- * these looks, which fence/answer.c takes when the answer goes out.
+ * "At most one node writes" holds for the moment of the last of these looks, which fence/answer.c
+ * takes when the answer goes out.
  */
 #include "postgres.h"
 

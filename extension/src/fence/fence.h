@@ -1,6 +1,6 @@
 /*
  * fence/fence.h
- *		Who may write here, and until when.
+ *		The fence decides whether sessions may write here, and until when.
  */
 #ifndef PGR_FENCE_H
 #define PGR_FENCE_H
@@ -126,9 +126,8 @@ extern void pgr_admission_init(void);
 extern void pgr_admission_allow(const char **names, int n);
 
 /*
- * Does the name say it comes from a node, of this cluster or another: is it
- * <node>_i... or ..._i<letters and digits>_t<digits>?  Whoever receives WAL
- * by such a name was admitted by it.
+ * Does the name say it comes from a node, of this cluster or another: is it <node>_i... or
+ * ..._i<letters and digits>_t<digits>?  A WAL receiver with such a name was admitted under that name.
  */
 extern bool pgr_admission_is_of_a_node(const char *name);
 

@@ -8,9 +8,8 @@
  * they had been removed meanwhile.  So is lost+found, where a file system is
  * mounted: it is fsck's, and cannot be read.
  *
- * pg_rewind also copies all WAL, of which the other node mostly has a part, and
- * says so (rejoin/common_wal.c).  What is only room for later WAL is of no use to
- * it.
+ * pg_rewind also copies all WAL, of which the other node mostly has a part, and says so
+ * (rejoin/common_wal.c).  Files that are only prepared for future WAL are of no use to it.
  */
 #include "postgres.h"
 
@@ -65,7 +64,7 @@ add_unreadable(List *found, const char *directory, int depth)
 	return found;
 }
 
-/* Of which the other node has a part already, or which nothing was written to. */
+/* Adds the WAL files that the other node has already, and those that are not written yet. */
 static List *
 add_needless_wal(List *found)
 {

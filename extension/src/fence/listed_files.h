@@ -6,9 +6,9 @@
 #define PGR_LISTED_FILES_H
 
 /*
- * What the other node says of its WAL, as an option of the session: its first
- * segment that need not be copied, and how many there are.  Earlier releases
- * do not look at it.
+ * The session option in which the other node says which WAL it has: its first segment
+ * that need not be copied, and how many there are.  Earlier releases do not look at
+ * it.
  */
 #define PGR_HAS_WAL "pg_rewind.has_wal"
 

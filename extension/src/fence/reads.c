@@ -1,14 +1,14 @@
 /*
  * fence/reads.c
- *		Who may read before the cluster has confirmed what is here (rule B19).
+ *		Ordinary users may not read before the cluster has confirmed this node's data (rule B19).
  *
  * After a crash, or at a promotion, a server shows commits that no client was
  * told about and no quorum has: a reader could act on what is lost a moment
  * later.  So ordinary users wait a moment, and are then refused.  Catalogs and
  * our own functions stay usable, and a superuser may look at everything.
  *
- * What a relation's data can be had by without the executor (large objects,
- * statistics, an open cursor's snapshot) is not covered.
+ * Ways to read data without the executor (large objects, statistics, an open cursor's snapshot) are
+ * not covered.
  */
 #include "postgres.h"
 

@@ -1,6 +1,6 @@
 /*
  * fence/subscription.c
- *		What a subscription of this server applies, and what it reports.
+ *		Fences the changes that a subscription of this server applies, and the positions that it reports.
  *
  * Its worker is a client that writes, and its publisher sends nothing again
  * that was reported as flushed.  But the looks of fence/fence.c are not enough here:

@@ -1,6 +1,6 @@
 /*
  * fence/sync_readers.c
- *		What each process has read of synchronous_standby_names.
+ *		Each process notes which synchronous_standby_names it has read.
  *
  * A change of the setting reaches a process when it reads the file again, and
  * only walsenders and the checkpointer act on it.  So those, and the
@@ -229,9 +229,6 @@ pgr_sync_reader_of(pid_t pid)
 static void
 reader_init(PgrSyncReader *reader)
 {
-	pg_atomic_init_u32(&reader->pid, 0);
-	pg_atomic_init_u64(&reader->stamp, 0);
-	pg_atomic_init_u32(&reader->rounds, 0);
 }
 
 void
@@ -281,9 +278,6 @@ pgr_sync_init(void)
 
 	pgr_sync = pgr_shared_part(sizeof(PgrSyncShared));
 	SpinLockInit(&pgr_sync->mutex);
-	pg_atomic_init_u64(&pgr_sync->decided, 0);
-	pg_atomic_init_u32(&pgr_sync->overwritten, 0);
-	pg_atomic_init_u32(&pgr_sync->lets_pass, 0);
 	reader_init(&pgr_sync->postmaster);
 	reader_init(&pgr_sync->checkpointer);
 }

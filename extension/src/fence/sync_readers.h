@@ -14,7 +14,7 @@
 
 #define PGR_SYNC_TEXT_SIZE 1536
 
-/* What a process has read last.  Written by that process only. */
+/* The setting that a process has read last.  Written by that process only. */
 typedef struct PgrSyncReader
 {
 	pg_atomic_uint32 pid;	  /* of a walsender; 0: the place is free */

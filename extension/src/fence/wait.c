@@ -56,7 +56,7 @@ on_signal(int number)
 	int saved = errno;
 
 	/*
-	 * Whoever sends a NOTIFY queues for a lock first, perhaps behind a commit
+	 * A transaction that sends a NOTIFY queues for a lock first, perhaps behind a commit
 	 * that waits.  There it is still rolled back.
 	 */
 	if (!committing || MyProc->waitLock != NULL)
@@ -117,7 +117,7 @@ pgr_wait_has_hung_up(void)
 	return hung_up != 0;
 }
 
-/* What was deferred is served as if it arrived now. */
+/* A deferred signal is served as if it arrived now. */
 PGR_HOT void
 pgr_wait_ends(void)
 {
@@ -135,7 +135,7 @@ pgr_wait_ends(void)
 	}
 }
 
-/* Whoever has been confirmed nothing for so long waits for standbys that are away. */
+/* If no standby has confirmed anything for so long, the standbys count as away. */
 void
 pgr_wait_look(void)
 {

@@ -1,6 +1,6 @@
 /*
  * http/answer.c
- *		What the health port says of this server.
+ *		The answers of the health port.
  *
  * Each yes is one that a client can rely on at this moment, and each no says
  * why.  The paths are those that load balancers know from Patroni.
@@ -224,7 +224,8 @@ put_rule(StringInfo out, const PgrTable *rules)
 	appendStringInfoString(out, "null");
 }
 
-/* What an operator has to mend on this server.  Values stay away: paths and options are nobody's business. */
+/* The problems that an operator has to mend on this server.  Values stay away: paths and options are nobody's business.
+ */
 static void
 put_problems(StringInfo out, const PgrTable *findings)
 {

@@ -1,6 +1,6 @@
 /*
  * http/answer.h
- *		What the health port says of this server.
+ *		The answers of the health port, and the facts that they are made from.
  */
 #ifndef PGR_HTTP_ANSWER_H
 #define PGR_HTTP_ANSWER_H

@@ -40,13 +40,12 @@ is_stopping(void)
 static void
 look_at_worker(PgrHttpFacts *facts)
 {
-	PgrWorkerShared *worker = pgr_worker;
 	int64 limit = Max(HEARTBEAT_LIMIT_MS, 5 * (int64) pgr_election_timeout);
-	int64 age = pgr_now_ms() - (int64) pg_atomic_read_u64(&worker->heartbeat_ms);
+	int64 age = pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_worker->heartbeat_ms);
 
 	facts->heartbeat_age_ms = Max(age, 0);
 	facts->worker_alive = facts->heartbeat_age_ms <= limit;
-	facts->worker_starts = pg_atomic_read_u32(&worker->starts);
+	facts->worker_starts = pg_atomic_read_u32(&pgr_worker->starts);
 }
 
 static void

@@ -10,7 +10,7 @@
 
 #include "http/json.h"
 
-/* What is no UTF-8 is taken for Latin 1: the answer has to be UTF-8 whatever a server's messages are in. */
+/* Bytes that are no UTF-8 are taken for Latin 1: the answer has to be UTF-8 whatever a server's messages are in. */
 void
 pgr_json_text(StringInfo out, const char *text)
 {

@@ -11,7 +11,7 @@
 
 extern void pgr_json_text(StringInfo out, const char *text);
 
-/* Of the wall clock, in milliseconds since 1970. */
+/* Writes a moment of the wall clock, given in milliseconds since 1970. */
 extern void pgr_json_moment(StringInfo out, int64 millis);
 
 /* An array with an object for each row. */

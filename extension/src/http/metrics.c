@@ -61,7 +61,7 @@ put_members(StringInfo out, const char *name, const char *column, double unit, c
 	}
 }
 
-/* As docs/monitoring.md asks members(): who needs somebody, if it stays so. */
+/* Marks the nodes that need an operator if they stay as they are, like the query in docs/monitoring.md. */
 static void
 put_member_problems(StringInfo out, const PgrTable *members)
 {
@@ -95,7 +95,7 @@ put_info(StringInfo out, const PgrHttpFacts *facts)
 	appendStringInfoString(out, "} 1\n");
 }
 
-/* What the node worker said last, as long as it is there to take it back. */
+/* The published state of consensus counts only while the node worker is alive to update it. */
 static void
 put_consensus(StringInfo out, const PgrHttpFacts *facts)
 {
@@ -119,7 +119,7 @@ is_well(const PgrTable *findings, int row)
 	return strcmp(pgr_table_value(findings, row, "ok"), "true") == 0;
 }
 
-/* Of one name there may be several findings, and Prometheus wants one sample: the worst, at the first of them. */
+/* Several findings may have one name, and Prometheus wants one sample. The first of them reports the worst. */
 static void
 put_check(StringInfo out, const PgrTable *findings, int row)
 {

@@ -1,6 +1,6 @@
 /*
  * http/request.c
- *		What somebody asks of the health port.
+ *		Parses a request to the health port.
  *
  * Only the first line matters here.  Headers are waited for and not read: no
  * answer depends on them, and none of them can ask for anything.

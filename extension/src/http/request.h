@@ -1,6 +1,6 @@
 /*
  * http/request.h
- *		What somebody asks of the health port.
+ *		A request to the health port.
  *
  * Like http/answer.h it needs no server, so strangers' bytes are tried on it
  * by tests and a fuzzer.
@@ -32,7 +32,7 @@ typedef struct PgrHttpRequest
 
 /*
  * Looks at all that has come so far.  False: a request may still come of it.
- * Of PGR_HTTP_REQUEST_MAX bytes there is always one, or a refusal.
+ * PGR_HTTP_REQUEST_MAX bytes always give a request or a refusal.
  */
 extern bool pgr_http_request_read(const char *bytes, size_t length, PgrHttpRequest *request);
 

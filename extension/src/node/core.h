@@ -42,10 +42,10 @@
  * After a negative answer of any of them the core is never entered again in
  * this process: every later call gives the same answer.
  *
- * TeaVM ends the process with abort() when the heap is exhausted, and the
- * machine raises SIGSEGV on a stack overflow and SIGFPE on a division by zero.
- * Whoever catches these must not call the core again either; it may say so
- * with pgr_core_poison(), which only sets a flag.
+ * TeaVM ends the process with abort() when the heap is exhausted, and the machine
+ * raises SIGSEGV on a stack overflow and SIGFPE on a division by zero.  A caller that
+ * catches these must not call the core again either; it may say so with
+ * pgr_core_poison(), which only sets a flag.
  */
 extern int pgr_core_init(void);
 extern int pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity);

@@ -164,7 +164,7 @@ pgr_core_guard_start(char *problem, size_t size)
 	sigprocmask(SIG_SETMASK, NULL, &mask);
 	answer = enter(CALL_INIT, NULL, 0, NULL, 0, problem, size);
 
-	/* What the runtime's start may have touched is Postgres's. */
+	/* The start of the Java runtime may have changed the signal mask and the locale, which belong to Postgres. */
 	sigprocmask(SIG_SETMASK, &mask, NULL);
 	if (strcmp(setlocale(LC_ALL, NULL), locale) != 0)
 		setlocale(LC_ALL, locale);

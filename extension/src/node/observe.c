@@ -1,6 +1,6 @@
 /*
  * node/observe.c
- *		What this node's Postgres is and has.
+ *		Observes the state and the WAL of this node's Postgres.
  *
  * Everything that changes with each record comes from shared memory under
  * spinlocks.  Locks that somebody may hold while writing to disk are only

@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * node/observe.h
- *		What this node's Postgres is and has, read from shared memory.  The
- *		fields mirror the observation of docs/internals/border.md.
+ *		The state and the WAL of this node's Postgres, read from shared memory.  The fields
+ *		mirror the observation of docs/internals/border.md.
  *
  *-------------------------------------------------------------------------
  */

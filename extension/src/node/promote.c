@@ -161,7 +161,8 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	}
 	if (!place_placeholders(current, timeline, error, error_size))
 		return false;
-	/* What was there at the start is complete; a newer timeline is received from its segment's first byte. */
+	/* The segments that existed at the start are complete; a newer timeline is received from its segment's first byte.
+	 */
 	if (received != InvalidXLogRecPtr && received < replayed)
 		(void) pgr_segments_complete();
 	if (!make_signal_file())

@@ -46,8 +46,8 @@ pgr_sync_standbys_are_wrong(int n_nodes, bool witness, int standbys, char *why, 
 
 /*
  * rounds_with
- *		How often has it read what has this stamp?  More than the core asks for
- *		is no news.
+ *		How often the process has read the setting with this stamp, up to the number that the core waits
+ *		for.
  */
 static uint32
 rounds_with(PgrSyncReader *reader, uint64 stamp)
@@ -113,7 +113,7 @@ look_at_senders(PgrSyncReading *out, uint64 stamp)
 		if (out->n_senders < PGR_SYNC_SENDERS)
 			out->senders[out->n_senders++] = sender;
 		else
-			/* Who does not fit in has not read it. */
+			/* A sender that does not fit into the list counts as not having read the setting. */
 			out->postmaster = 0;
 	}
 }

@@ -37,7 +37,7 @@ typedef struct PgrSyncReading
 
 /* All of these are for the node worker, and wait for nothing. */
 
-/* What the setting must be; "again": it may have been lost, so write it even if the file should have it. */
+/* Sets the wanted value of the setting; "again": it may have been lost, so write it even if the file should have it. */
 extern void pgr_sync_want(const char *text, bool again);
 extern const char *pgr_sync_wanted(void);
 

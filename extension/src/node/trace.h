@@ -1,6 +1,6 @@
 /*
  * node/trace.h
- *		What the core is told and answers, on disk: pg_replica.trace_file.
+ *		Records the events and actions of the core in pg_replica.trace_file.
  */
 #ifndef PGR_TRACE_H
 #define PGR_TRACE_H

@@ -86,16 +86,15 @@ escalate(Watch *watch, int64 now, int64 period)
 static int64
 look(Watch *watch, int64 begun)
 {
-	PgrWorkerShared *worker = pgr_worker;
-	int64 heartbeat = (int64) pg_atomic_read_u64(&worker->heartbeat_ms);
+	int64 heartbeat = (int64) pg_atomic_read_u64(&pgr_worker->heartbeat_ms);
 	uint32 pid;
 	int64 now = pgr_now_ms();
 	int64 period = PGR_STUCK_AFTER_MS;
-	bool storing = pg_atomic_read_u32(&worker->storing) != 0;
+	bool storing = pg_atomic_read_u32(&pgr_worker->storing) != 0;
 	int64 limit = storing ? Max(PATIENCE_WITH_DISK_MS, period) : period;
 
 	pg_read_barrier();
-	pid = pg_atomic_read_u32(&worker->pid);
+	pid = pg_atomic_read_u32(&pgr_worker->pid);
 	/* Only one that has turned since then is judged: a number may be left over from before a crash. */
 	if (pid == 0 || heartbeat < begun || now - heartbeat < limit)
 	{

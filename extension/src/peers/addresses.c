@@ -19,7 +19,6 @@ pgr_addresses_init(void)
 {
 	pgr_addresses = pgr_shared_part(sizeof(PgrAddressesShared));
 	SpinLockInit(&pgr_addresses->mutex);
-	pg_atomic_init_u32(&pgr_addresses->resolve_asked, 0);
 }
 
 void
@@ -32,14 +31,13 @@ pgr_addresses_reset(void)
 void
 pgr_addresses_reached(int node, const PgrAddress *address)
 {
-	PgrAddressesShared *shared = pgr_addresses;
-
-	SpinLockAcquire(&shared->mutex);
-	shared->reached[node] = *address;
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_addresses->mutex);
+	pgr_addresses->reached[node] = *address;
+	SpinLockRelease(&pgr_addresses->mutex);
 }
 
-/* Of several addresses some may swallow whatever is sent there, and a name server lists them in any order. */
+/* The address that answered last comes first. Another one may drop all packets, and a name server lists them in any
+ * order. */
 static void
 put_first(PgrAddress *addresses, int n, const PgrAddress *first)
 {
@@ -62,44 +60,40 @@ is_of_now(int node)
 int
 pgr_addresses_of(int node, PgrAddress *out, int max)
 {
-	PgrAddressesShared *shared = pgr_addresses;
 	int n;
 
 	if (node < 0 || node >= PGR_MAX_NODES)
 		return 0;
-	SpinLockAcquire(&shared->mutex);
-	n = is_of_now(node) ? Min((int) shared->resolved[node].count, max) : 0;
-	memcpy(out, shared->resolved[node].addresses, n * sizeof(PgrAddress));
-	put_first(out, n, &shared->reached[node]);
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_addresses->mutex);
+	n = is_of_now(node) ? Min((int) pgr_addresses->resolved[node].count, max) : 0;
+	memcpy(out, pgr_addresses->resolved[node].addresses, n * sizeof(PgrAddress));
+	put_first(out, n, &pgr_addresses->reached[node]);
+	SpinLockRelease(&pgr_addresses->mutex);
 	return n;
 }
 
 int
 pgr_addresses_lookup_error(int node)
 {
-	PgrAddressesShared *shared = pgr_addresses;
 	int error;
 
-	SpinLockAcquire(&shared->mutex);
-	error = is_of_now(node) ? shared->resolved[node].error : 0;
-	SpinLockRelease(&shared->mutex);
+	SpinLockAcquire(&pgr_addresses->mutex);
+	error = is_of_now(node) ? pgr_addresses->resolved[node].error : 0;
+	SpinLockRelease(&pgr_addresses->mutex);
 	return error;
 }
 
 void
 pgr_addresses_remember(int node, const PgrResolved *found)
 {
-	PgrAddressesShared *shared = pgr_addresses;
-
-	SpinLockAcquire(&shared->mutex);
-	if (shared->resolved[node].count == 0)
+	SpinLockAcquire(&pgr_addresses->mutex);
+	if (pgr_addresses->resolved[node].count == 0)
 	{
-		shared->resolved[node].count = found->count;
-		strlcpy(shared->resolved[node].host, found->host, PGR_HOST_SIZE);
-		memcpy(shared->resolved[node].addresses, found->addresses, sizeof(found->addresses));
+		pgr_addresses->resolved[node].count = found->count;
+		strlcpy(pgr_addresses->resolved[node].host, found->host, PGR_HOST_SIZE);
+		memcpy(pgr_addresses->resolved[node].addresses, found->addresses, sizeof(found->addresses));
 	}
-	SpinLockRelease(&shared->mutex);
+	SpinLockRelease(&pgr_addresses->mutex);
 }
 
 void

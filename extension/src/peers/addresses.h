@@ -59,7 +59,7 @@ extern void pgr_addresses_reached(int node, const PgrAddress *address);
 /* Why they could not be looked up the last time, for gai_strerror(); 0: they were. */
 extern int pgr_addresses_lookup_error(int node);
 
-/* What an earlier start found, for as long as this one has found nothing. */
+/* Uses the addresses of an earlier start until this one has found some. */
 extern void pgr_addresses_remember(int node, const PgrResolved *found);
 
 /* A connection failed: look the names up again soon. */

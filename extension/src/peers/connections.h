@@ -39,7 +39,7 @@ extern void pgr_connections_init(int64 start_number);
 /* Where a node can be reached, numeric, best first. */
 extern void pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n);
 
-/* Whatever their ports. */
+/* Compares two addresses without their ports. */
 extern bool pgr_socket_same_host(const PgrAddress *a, const PgrAddress *b);
 
 /*
@@ -48,14 +48,14 @@ extern bool pgr_socket_same_host(const PgrAddress *a, const PgrAddress *b);
  */
 extern void pgr_newcomers_meet(void);
 
-/* What is due by the clock: dialling, time limits, probes, listening. */
+/* Does the work that is due by the clock: dialling, time limits, probes, listening. */
 extern void pgr_connections_tick(int64 now);
 
 /* When pgr_connections_tick() has something to do next. */
 extern int64 pgr_connections_next_tick(void);
 
 /*
- * Who is patient is woken by messages of the leader only (-1: of nobody).  The
+ * A "patient" loop is woken only by messages of the leader (-1: of nobody).  The
  * others are read whenever it wakes up.
  */
 extern int pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader);
@@ -63,14 +63,13 @@ extern void pgr_connections_handle(const struct pollfd *fds, int n, int64 now);
 extern bool pgr_connections_next(PgrNetEvent *event);
 
 /*
- * False: not connected, or too much is queued; the message is dropped.  What
- * was sent leaves with pgr_connections_flush_all(): several messages to one node wake
- * it once.
+ * False: not connected, or too much is queued; the message is dropped.  Queued messages leave with
+ * pgr_connections_flush_all(): several messages to one node wake it once.
  */
 extern bool pgr_connections_send(int node, const uint8 *payload, int32 length);
 extern void pgr_connections_flush_all(void);
 
-/* A secret is not accepted any longer: who is connected by it has to prove itself by another. */
+/* A secret is not accepted any longer: all connections end, and the nodes prove themselves anew. */
 extern void pgr_handshake_meet_anew(void);
 
 extern void pgr_connections_close(void);

@@ -8,10 +8,9 @@
 #include "peers/conninfo.h"
 
 /*
- * What was set for the role, the database or the server is meant for others, and
- * these come after it.  The planner takes pg_rewind's list of the source's files
- * for a huge query, and compiling that takes a hundred times longer than running
- * it; and it waits in between, while it reads its own files.
+ * These options override the settings of role, database and server, which are meant for clients.  The
+ * planner takes pg_rewind's list of the source's files for a huge query, and compiling that takes a
+ * hundred times longer than running it; and it waits in between, while it reads its own files.
  */
 #define COMMON_OPTIONS                                                                \
 	"-c jit=off -c search_path=pg_catalog -c role=none -c client_min_messages=error " \
@@ -145,7 +144,7 @@ append_host(char *out, size_t size, int node)
 	return append_setting(out, size, "host", n > 0 ? hosts : host) && append_setting(out, size, "hostaddr", numbers);
 }
 
-/* What is the same to all servers. */
+/* Appends the parameters that are the same for all servers. */
 static bool
 append_manners(char *out, size_t size, const char *dbname, const char *options)
 {
@@ -160,8 +159,8 @@ append_manners(char *out, size_t size, const char *dbname, const char *options)
 		   append_setting(out, size, "client_encoding", dbname != NULL ? "SQL_ASCII" : NULL);
 }
 
-/* User and password file may be others there.  What is read-only is told by the server, so the options say nothing of
- * it. */
+/* User and password file may be others there.  The options leave default_transaction_read_only alone, so that the
+ * server can tell it. */
 bool
 pgr_conninfo_elsewhere(char *out, size_t size, const char *where, const char *host, const char *port,
 					   const char *dbname, const char *application_name)
@@ -180,7 +179,7 @@ pgr_conninfo(char *out, size_t size, int node, const char *dbname, const char *a
 {
 	char port[16];
 
-	/* Of a parameter that is given twice libpq takes the last: ours. */
+	/* If a parameter is given twice, libpq takes the last one, which is ours. */
 	if (strlcpy(out, pgr_conninfo_options, size) >= size || node < 0 || node >= pgr_config.n_nodes)
 		return false;
 	snprintf(port, sizeof(port), "%d", pgr_config.nodes[node].port);

@@ -53,7 +53,7 @@ uint32 pgr_handshake_list = 0;
 StaticAssertDecl(HELLO_NONCE + PGR_NONCE_SIZE == PGR_NET_HELLO_SIZE, "hello");
 StaticAssertDecl(CHALLENGE_NONCE + PGR_NONCE_SIZE == PGR_NET_CHALLENGE_SIZE, "challenge");
 
-/* What a listener thinks of a hello; only good for a log line over there. */
+/* The listener's verdict on a hello. The dialler uses it only for a line in its log. */
 typedef enum Verdict
 {
 	VERDICT_WELCOME,
@@ -116,7 +116,7 @@ note_start_number(const PgrConnection *c, int64 number)
 	peer->start_number = number;
 }
 
-/* Who is older is the one to be upgraded, and is told so on both sides. */
+/* The node with the older release has to be upgraded, and both sides log that. */
 static const char *
 other_version(PgrConnection *c, uint16 theirs)
 {
@@ -299,7 +299,7 @@ on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 		return true;
 	note_start_number(c, (int64) pgr_load_u64(c->transcript + HELLO_START));
 
-	/* Whoever reaches us is there: no reason to wait before reaching back. */
+	/* A node that has reached us is up, so we dial it at once. */
 	pgr_peers[c->node].retry_ms = PGR_NET_RETRY_MIN_MS;
 	pgr_peers[c->node].dial_at_ms = 0;
 	return true;

@@ -1,6 +1,6 @@
 /*
  * peers/internal.h
- *		What the parts of the network code share.
+ *		Declarations that the parts of the network code share.
  */
 #ifndef PGR_NET_INTERNAL_H
 #define PGR_NET_INTERNAL_H
@@ -32,7 +32,7 @@ typedef enum PgrConnectionState
 	PGR_CONNECTION_ESTABLISHED
 } PgrConnectionState;
 
-/* Of the protocol between two nodes; a test lets them differ. */
+/* The versions of the protocol that a node speaks. A test gives two nodes different ones. */
 typedef struct PgrNetVersions
 {
 	uint16 oldest;
@@ -71,7 +71,7 @@ typedef struct PgrConnection
 	int32 out_length;
 } PgrConnection;
 
-/* What we know of a node that outlives a connection to it. */
+/* The facts about a node that outlive a connection to it. */
 typedef struct PgrPeer
 {
 	PgrAddress addresses[PGR_ADDRESSES_PER_NODE];

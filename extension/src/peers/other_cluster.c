@@ -39,7 +39,7 @@ typedef struct PgrOtherShared
 
 static PgrOtherShared *shared = NULL;
 
-/* Of the process that looks. */
+/* Only the child that asks the other cluster uses these. */
 static int64 patience_ends_ms = 0;
 static uint32 looks_at = 0;
 

@@ -12,10 +12,10 @@
 /* In the place of a node's name, which has no space: the other cluster's primary. */
 #define PGR_OTHER_CLUSTER "other cluster"
 
-/* What the slots and WAL receivers of nodes that follow begin with; the node's name follows. */
+/* The prefix of the slots and WAL receivers of nodes that follow another cluster; the node's name follows. */
 #define PGR_FOLLOWER_PREFIX "follower_"
 
-/* Of its primary's history, the latest. */
+/* So many of the latest timelines of its primary's history are kept. */
 #define PGR_OTHER_STEPS 200
 #define PGR_OTHER_WORDS_SIZE 512
 
@@ -57,7 +57,7 @@ extern void pgr_other_follow(bool follows);
 /* For the assistant: a process that asks again and again, until another cluster is named. */
 extern void pgr_other_loop(void) pg_attribute_noreturn();
 
-/* What is known of it stays as long as the setting does, also over a crash of the assistant or of the server. */
+/* The facts about it stay as long as the setting does, also over a crash of the assistant or of the server. */
 extern void pgr_other_named(const char *conninfo);
 
 /*

@@ -12,7 +12,7 @@
 /* From the secret that this process has loaded, or from the former one; false: there is none. */
 extern bool pgr_password_make(bool from_former, char password[PGR_PASSWORD_SIZE]);
 
-/* Does the password file have one that was made so?  What an operator chose is left alone. */
+/* Does the password file have one that was made so?  A password that an operator chose is left alone. */
 extern bool pgr_password_is_made(void);
 
 extern bool pgr_password_write(const char *password);

@@ -2,8 +2,8 @@
  * peers/query.h
  *		Questions to another node's Postgres.
  *
- * What it answers is data, and why it refuses is known by SQLSTATE: neither
- * depends on the language that it speaks, nor on what it says besides.
+ * Answers are rows, and refusals are known by their SQLSTATE. So nothing depends on the server's
+ * language or its notices.
  */
 #ifndef PGR_QUERY_H
 #define PGR_QUERY_H

@@ -53,7 +53,6 @@ take_addresses(PgrResolved *found, const struct addrinfo *list)
 static bool
 resolve(int node)
 {
-	PgrAddressesShared *shared = pgr_addresses;
 	struct addrinfo hints, *list = NULL;
 	PgrResolved found;
 
@@ -67,12 +66,12 @@ resolve(int node)
 		take_addresses(&found, list);
 		freeaddrinfo(list);
 	}
-	SpinLockAcquire(&shared->mutex);
-	if (found.count > 0 || strcmp(shared->resolved[node].host, found.host) != 0)
-		shared->resolved[node] = found;
+	SpinLockAcquire(&pgr_addresses->mutex);
+	if (found.count > 0 || strcmp(pgr_addresses->resolved[node].host, found.host) != 0)
+		pgr_addresses->resolved[node] = found;
 	else
-		shared->resolved[node].error = found.error;
-	SpinLockRelease(&shared->mutex);
+		pgr_addresses->resolved[node].error = found.error;
+	SpinLockRelease(&pgr_addresses->mutex);
 	return found.count > 0;
 }
 

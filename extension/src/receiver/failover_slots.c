@@ -218,8 +218,8 @@ forget_me(int code, Datum argument)
 }
 
 /*
- * Whoever closes the gate raises the epoch and then looks at slotsync_pid;
- * here it is set first.  With a full barrier in both, one sees the other.
+ * pgr_gate_close() raises the epoch and then looks at slotsync_pid; here it is set
+ * first.  With a full barrier in both, one sees the other.
  */
 bool
 pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
@@ -240,9 +240,8 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 
 /*
  * pgr_slotsync_connected
- *		A former primary has slots of its own under the names of those that are
- *		copied, and Postgres refuses to copy over them.  What they need is
- *		kept no longer than the new primary wants it, so they go.
+ *		A former primary has slots of its own under the names of those that are copied, and Postgres refuses
+ *		to copy over them.  They are dropped, since WAL and rows are kept only for the new primary's slots.
  */
 void
 pgr_slotsync_connected(void)

@@ -40,20 +40,8 @@ pgr_gate_reset(void)
 void
 pgr_gate_init(void)
 {
-	PgrGateShared *gate = pgr_gate = pgr_shared_part(sizeof(PgrGateShared));
-
-	SpinLockInit(&gate->mutex);
-	pg_atomic_init_u64(&gate->epoch, 0);
-	pg_atomic_init_u32(&gate->sender_pid, 0);
-	pg_atomic_init_u32(&gate->connecting_pid, 0);
-	pg_atomic_init_u64(&gate->connecting_ms, 0);
-	pg_atomic_init_u32(&gate->slotsync_pid, 0);
-	pg_atomic_init_u64(&gate->streaming_epoch, 0);
-	pg_atomic_init_u32(&gate->streaming_pid, 0);
-	pg_atomic_init_u32(&gate->waits_for_room, 0);
-	pg_atomic_init_u32(&gate->attempts, 0);
-	pg_atomic_init_u64(&gate->attempt_ms, 0);
-	pg_atomic_init_u64(&gate->last_log_ms, 0);
+	pgr_gate = pgr_shared_part(sizeof(PgrGateShared));
+	SpinLockInit(&pgr_gate->mutex);
 
 	pgr_wal_receiver_wrap();
 }
@@ -92,11 +80,9 @@ end_old_connection(void)
 void
 pgr_gate_close(void)
 {
-	PgrGateShared *gate = pgr_gate;
-
-	if (!pgr_gate_epoch_is_open(pg_atomic_read_u64(&gate->epoch)))
+	if (!pgr_gate_epoch_is_open(pg_atomic_read_u64(&pgr_gate->epoch)))
 		return;
-	pg_atomic_fetch_add_u64(&gate->epoch, 1);
+	pg_atomic_fetch_add_u64(&pgr_gate->epoch, 1);
 	pg_memory_barrier();
 	end_old_connection();
 	pgr_finding_set(PGR_FINDING_UPSTREAM, "");
@@ -150,12 +136,11 @@ pgr_gate_is_open(void)
 bool
 pgr_gate_is_streaming(void)
 {
-	PgrGateShared *gate = pgr_gate;
-	uint64 epoch = pg_atomic_read_u64(&gate->epoch);
+	uint64 epoch = pg_atomic_read_u64(&pgr_gate->epoch);
 
 	return pgr_gate_epoch_is_open(epoch) && !pgr_is_before_start && WalRcv != NULL &&
-		   pg_atomic_read_u64(&gate->streaming_epoch) == epoch &&
-		   pg_atomic_read_u32(&gate->streaming_pid) == (uint32) walreceiver_pid();
+		   pg_atomic_read_u64(&pgr_gate->streaming_epoch) == epoch &&
+		   pg_atomic_read_u32(&pgr_gate->streaming_pid) == (uint32) walreceiver_pid();
 }
 
 /*
@@ -170,32 +155,30 @@ pgr_gate_tend(void)
 {
 	static uint64 epoch = 0;
 	static int ended = 0;
-	PgrGateShared *gate = pgr_gate;
 
-	if (pgr_is_before_start || WalRcv == NULL || pg_atomic_read_u32(&gate->connecting_pid) == 0)
+	if (pgr_is_before_start || WalRcv == NULL || pg_atomic_read_u32(&pgr_gate->connecting_pid) == 0)
 		return;
-	if (epoch != pg_atomic_read_u64(&gate->epoch))
+	if (epoch != pg_atomic_read_u64(&pgr_gate->epoch))
 	{
-		epoch = pg_atomic_read_u64(&gate->epoch);
+		epoch = pg_atomic_read_u64(&pgr_gate->epoch);
 		ended = 0;
 	}
-	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&gate->connecting_ms) < (int64) pgr_connect_limit_ms() << (ended % 3))
+	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_gate->connecting_ms) < (int64) pgr_connect_limit_ms()
+																				  << (ended % 3))
 		return;
 	ended++;
-	pg_atomic_write_u64(&gate->connecting_ms, pgr_now_ms());
+	pg_atomic_write_u64(&pgr_gate->connecting_ms, pgr_now_ms());
 	end_connecting();
 }
 
 bool
 pgr_gate_upstream(PgrUpstream *out)
 {
-	PgrGateShared *gate = pgr_gate;
-
 	memset(out, 0, sizeof(*out));
 	if (!pgr_gate_is_open())
 		return false;
-	SpinLockAcquire(&gate->mutex);
-	*out = gate->upstream;
-	SpinLockRelease(&gate->mutex);
+	SpinLockAcquire(&pgr_gate->mutex);
+	*out = pgr_gate->upstream;
+	SpinLockRelease(&pgr_gate->mutex);
 	return true;
 }

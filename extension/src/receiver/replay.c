@@ -84,8 +84,6 @@ pgr_replay_init(void)
 	struct sigaction action;
 
 	pgr_replay = pgr_shared_part(sizeof(PgrReplayShared));
-	pg_atomic_init_u32(&pgr_replay->hurries, 0);
-	pg_atomic_init_u32(&pgr_replay->told_pid, 0);
 	memset(&action, 0, sizeof(action));
 	action.sa_handler = on_replay_signal;
 	action.sa_flags = SA_RESTART;
@@ -120,14 +118,13 @@ waits_for_query(const PGPROC *proc)
 void
 pgr_replay_tend(void)
 {
-	PgrReplayShared *replay = pgr_replay;
 	bool hurries = nothing_is_received();
-	uint32 told = pg_atomic_read_u32(&replay->told_pid);
+	uint32 told = pg_atomic_read_u32(&pgr_replay->told_pid);
 
 	if (pgr_is_before_start || ProcGlobal == NULL || !RecoveryInProgress() || (!hurries && told == 0))
 		return;
-	pg_atomic_write_u32(&replay->hurries, hurries ? 1 : 0);
-	pg_atomic_write_u32(&replay->told_pid, 0);
+	pg_atomic_write_u32(&pgr_replay->hurries, hurries ? 1 : 0);
+	pg_atomic_write_u32(&pgr_replay->told_pid, 0);
 	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
 	{
 		PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
@@ -139,7 +136,7 @@ pgr_replay_tend(void)
 			ereport(LOG, (errmsg("pg_replica lets replay cancel the queries that it conflicts with, until this node "
 								 "streams again")));
 		if (hurries)
-			pg_atomic_write_u32(&replay->told_pid, pid);
+			pg_atomic_write_u32(&pgr_replay->told_pid, pid);
 		if (!hurries || pid != told || waits_for_query(proc))
 			(void) kill((pid_t) pid, REPLAY_SIGNAL);
 	}

@@ -27,7 +27,8 @@ unreplayed_segments(void)
 	return received > replayed ? (received - replayed) / wal_segment_size : 0;
 }
 
-/* Who has stopped goes on with a little more room, or less to replay: not for each segment anew. */
+/* A receiver that has stopped goes on only with room for two more segments, or with nothing left to replay. Otherwise
+ * it would stop at each segment. */
 bool
 pgr_receiver_lacks_room(void)
 {

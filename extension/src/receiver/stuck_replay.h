@@ -1,7 +1,7 @@
 /*
  * receiver/stuck_replay.h
- *		What ends the startup process is remembered, and does not end the server
- *		again and again.
+ *		Remembers the error that ends the startup process, so that it does not end the server again and
+ *		again.
  */
 #ifndef PGR_STUCK_REPLAY_H
 #define PGR_STUCK_REPLAY_H

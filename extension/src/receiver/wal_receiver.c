@@ -43,7 +43,7 @@
 static WalReceiverFunctionsType original;
 static WalReceiverFunctionsType wrapped;
 
-/* Of this process's connection. */
+/* The gate's epoch and upstream for which this process has connected. */
 static uint64 my_epoch = 0;
 static PgrUpstream my_upstream;
 static TimeLineID upstream_timeline = 0;
@@ -73,18 +73,16 @@ pause_ms(long ms)
 static void
 wait_until_open(void)
 {
-	PgrGateShared *gate = pgr_gate;
-
 	for (;;)
 	{
-		uint64 epoch = pg_atomic_read_u64(&gate->epoch);
+		uint64 epoch = pg_atomic_read_u64(&pgr_gate->epoch);
 
 		if (pgr_gate_epoch_is_open(epoch))
 		{
-			SpinLockAcquire(&gate->mutex);
-			my_upstream = gate->upstream;
-			SpinLockRelease(&gate->mutex);
-			if (pg_atomic_read_u64(&gate->epoch) == epoch)
+			SpinLockAcquire(&pgr_gate->mutex);
+			my_upstream = pgr_gate->upstream;
+			SpinLockRelease(&pgr_gate->mutex);
+			if (pg_atomic_read_u64(&pgr_gate->epoch) == epoch)
 			{
 				my_epoch = epoch;
 				return;
@@ -131,19 +129,18 @@ leave_if_room_is_short(void)
 static bool
 pause_before_attempt(void)
 {
-	PgrGateShared *gate = pgr_gate;
-	uint32 attempts = pg_atomic_read_u32(&gate->attempts);
+	uint32 attempts = pg_atomic_read_u32(&pgr_gate->attempts);
 	int64 pause = attempts == 0 ? 0 : pgr_clock_backoff(attempts, PAUSE_MS, PAUSE_LIMIT_MS);
-	int64 due = (int64) pg_atomic_read_u64(&gate->attempt_ms) + pause;
+	int64 due = (int64) pg_atomic_read_u64(&pgr_gate->attempt_ms) + pause;
 
 	while (pgr_now_ms() < due)
 	{
-		if (pg_atomic_read_u64(&gate->epoch) != my_epoch)
+		if (pg_atomic_read_u64(&pgr_gate->epoch) != my_epoch)
 			return false;
 		pause_ms(Min(WAIT_STEP_MS, due - pgr_now_ms() + 1));
 	}
-	pg_atomic_write_u64(&gate->attempt_ms, pgr_now_ms());
-	pg_atomic_fetch_add_u32(&gate->attempts, 1);
+	pg_atomic_write_u64(&pgr_gate->attempt_ms, pgr_now_ms());
+	pg_atomic_fetch_add_u32(&pgr_gate->attempts, 1);
 	return true;
 }
 
@@ -163,13 +160,12 @@ note_failure(const char *error)
 static void
 report_failure(const char *error)
 {
-	PgrGateShared *gate = pgr_gate;
 	int64 now = pgr_now_ms();
 
 	note_failure(error ? error : "no reason given");
-	if (now - (int64) pg_atomic_read_u64(&gate->last_log_ms) < LOG_INTERVAL_MS)
+	if (now - (int64) pg_atomic_read_u64(&pgr_gate->last_log_ms) < LOG_INTERVAL_MS)
 		return;
-	pg_atomic_write_u64(&gate->last_log_ms, now);
+	pg_atomic_write_u64(&pgr_gate->last_log_ms, now);
 	ereport(LOG, (errmsg("could not connect to node \"%s\" for streaming: %s", my_upstream.node,
 						 error ? error : "no reason given"),
 				  errhint("The connection is tried again for as long as \"%s\" is the primary.", my_upstream.node)));
@@ -209,8 +205,6 @@ connect_to_upstream(PGR_WALRCV_CONNECT_ARGUMENTS)
 static WalReceiverConn *
 gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 {
-	PgrGateShared *gate = pgr_gate;
-
 	/* The slot sync worker's, or of a session that has called pg_sync_replication_slots(). */
 	if (PGR_WALRCV_IS_SQL && strcmp(conninfo, PrimaryConnInfo) == 0)
 		return slotsync_connect(PGR_WALRCV_CONNECT_VALUES(conninfo));
@@ -225,11 +219,11 @@ gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 		if (!wait_for_room() || !pause_before_attempt())
 			continue;
 
-		pg_atomic_write_u64(&gate->connecting_ms, pgr_now_ms());
-		pg_atomic_write_u32(&gate->connecting_pid, MyProcPid);
+		pg_atomic_write_u64(&pgr_gate->connecting_ms, pgr_now_ms());
+		pg_atomic_write_u32(&pgr_gate->connecting_pid, MyProcPid);
 		*err = NULL;
 		connection = connect_to_upstream(PGR_WALRCV_CONNECT_VALUES(conninfo));
-		pg_atomic_write_u32(&gate->connecting_pid, 0);
+		pg_atomic_write_u32(&pgr_gate->connecting_pid, 0);
 		if (connection != NULL)
 		{
 			pgr_finding_set(PGR_FINDING_UPSTREAM, "");
@@ -360,10 +354,10 @@ note_fork(TimeLineID timeline)
 }
 
 /*
- * What was received before the gate was closed is flushed, and replayed, also
- * after this node's position was reported and compared.  Where that leads past
- * the fork, the positions told from here are those of other WAL, which the
- * upstream would take for confirmations of its own (A1).
+ * WAL that was received before the gate was closed is flushed, and replayed, also
+ * after this node's position was reported and compared.  Where that leads past the
+ * fork, the positions told from here are those of other WAL, which the upstream would
+ * take for confirmations of its own (A1).
  */
 static void
 leave_if_past_fork(void)
@@ -388,7 +382,6 @@ static bool
 gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 {
 	WalRcvStreamOptions own = *options;
-	PgrGateShared *gate = pgr_gate;
 
 	if (!PgrAmWalReceiver() || options->logical)
 		return (original.walrcv_startstreaming)(conn, options);
@@ -399,8 +392,8 @@ gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 	if (!(original.walrcv_startstreaming)(conn, &own))
 		return false;
 	leave_if_past_fork();
-	pg_atomic_write_u32(&gate->streaming_pid, MyProcPid);
-	pg_atomic_write_u64(&gate->streaming_epoch, my_epoch);
+	pg_atomic_write_u32(&pgr_gate->streaming_pid, MyProcPid);
+	pg_atomic_write_u64(&pgr_gate->streaming_epoch, my_epoch);
 	return true;
 }
 
@@ -433,28 +426,26 @@ gate_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 }
 
 /*
- * Whoever closes raises the epoch and then looks at sender_pid; here
- * sender_pid is set first and the epoch looked at afterwards.  With a full
- * barrier in both, one of them sees the other.
+ * The node worker raises the epoch and then looks at sender_pid; here sender_pid is
+ * set first and the epoch looked at afterwards.  With a full barrier in both, one of
+ * them sees the other.
  */
 static void
 gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 {
-	PgrGateShared *gate = pgr_gate;
-
 	if (!PgrAmWalReceiver())
 	{
 		(original.walrcv_send)(conn, buffer, nbytes);
 		return;
 	}
 	leave_if_past_fork();
-	pg_atomic_exchange_u32(&gate->sender_pid, MyProcPid);
+	pg_atomic_exchange_u32(&pgr_gate->sender_pid, MyProcPid);
 	pg_memory_barrier();
-	if (pg_atomic_read_u64(&gate->epoch) != my_epoch)
-		pg_atomic_exchange_u32(&gate->sender_pid, 0);
+	if (pg_atomic_read_u64(&pgr_gate->epoch) != my_epoch)
+		pg_atomic_exchange_u32(&pgr_gate->sender_pid, 0);
 	leave_if_closed();
 	(original.walrcv_send)(conn, buffer, nbytes);
-	pg_atomic_exchange_u32(&gate->sender_pid, 0);
+	pg_atomic_exchange_u32(&pgr_gate->sender_pid, 0);
 }
 
 void

@@ -77,7 +77,7 @@ has_checkpoint(void)
 				 sscanf(first, "%8X", &timeline) == 1 && pgr_control_read(XLOG_CONTROL_FILE, &control);
 
 	free(text);
-	/* What is wrong with it is for PostgreSQL to say. */
+	/* PostgreSQL itself reports a label that cannot be understood. */
 	if (!known)
 		return true;
 	XLByteToSeg((uint64) high << 32 | low, segment, control.xlog_seg_size);
@@ -86,7 +86,7 @@ has_checkpoint(void)
 	return pgr_file_exists(path) && pgr_file_exists(last);
 }
 
-/* How far its data in a cluster has reached: the core notes it of no other data, and it outlives that data. */
+/* The core writes the file "floor" only for data that belongs to a cluster, and the file outlives that data. */
 static bool
 was_member(void)
 {
@@ -100,10 +100,10 @@ was_member(void)
 }
 
 /*
- * A restored backup has a label that is not of our own last work: its data
- * is older than what this node may have acknowledged (rule A9).  Of a member it is
- * replaced.  Elsewhere it is what somebody wants to go on with, and recovery with
- * pg_replica uses no archive, so it would end too early, or not begin.
+ * A restored backup has a label that is not of our own last work: its data is older than what this
+ * node may have acknowledged (rule A9).  A member of a cluster replaces such data.  Any other server
+ * is meant to go on with it, but recovery with pg_replica uses no archive, so it would end too early,
+ * or not begin.
  */
 void
 pgr_label_look(void)

@@ -2,10 +2,10 @@
  * rejoin/clone_command.c
  *		A copy of the data that an operator's command makes: pg_replica.clone_command.
  *
- * It often restores a backup, which is older than the WAL that the primary has.
- * The WAL between the two is fetched with the restore_command that backup tools
- * leave in the postgresql.auto.conf of what they restore.  What cannot follow the
- * cluster is refused here, while the old data is there (promise P8).
+ * It often restores a backup, which is older than the WAL that the primary has.  The WAL between the
+ * two is fetched with the restore_command that backup tools leave in the postgresql.auto.conf of what
+ * they restore.  A copy that cannot follow the cluster is refused here, while the old data is there
+ * (promise P8).
  */
 #include "postgres.h"
 
@@ -32,7 +32,7 @@
 #define CHECKPOINT_SIZE 256 /* at most, of the record */
 #define SEGMENT_DIGITS 16	/* of a WAL file's name, behind the timeline */
 
-/* What the primary says of itself. */
+/* The primary's answers about itself. */
 typedef struct Primary
 {
 	uint64 system_identifier;

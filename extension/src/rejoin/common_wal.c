@@ -27,7 +27,7 @@ name_segment(char *name, char *staged, char *aside, const PgrCommonWal *common, 
 	snprintf(aside, MAXPGPATH, XLOGDIR "/%s", name);
 }
 
-/* The last ones without a gap: a recovery needs those, and a slot perhaps the ones before. */
+/* Keeps the unbroken run of segments before the fork. Recovery needs the last of them, a slot perhaps more. */
 void
 pgr_common_wal_keep(PgrCommonWal *common, XLogRecPtr fork, char *told, size_t size)
 {
@@ -58,7 +58,7 @@ pgr_common_wal_return(const PgrCommonWal *common)
 	for (XLogSegNo segment = common->first; segment < common->end; segment++)
 	{
 		name_segment(name, staged, aside, common, segment);
-		/* Of two names of one file rename() leaves both. */
+		/* rename() leaves both names if they are links to the same file. */
 		if (rename(aside, staged) != 0 || (unlink(aside) != 0 && errno != ENOENT))
 			return pgr_progress_failed_to("move", aside);
 	}

@@ -1,6 +1,6 @@
 /*
  * rejoin/former_primary.c
- *		A server that ended as a primary, and what it needs no other server for.
+ *		Brings a server that ended as a primary back to the fork before it starts.
  */
 #include "postgres.h"
 
@@ -55,7 +55,7 @@ await_answer(void)
 	return true;
 }
 
-/* What is behind the fork goes, without another server. */
+/* Cuts off the WAL behind the fork, without help from another server. */
 static bool
 cut(TimeLineID timeline, XLogRecPtr fork)
 {
@@ -75,7 +75,6 @@ cut(TimeLineID timeline, XLogRecPtr fork)
 bool
 pgr_former_primary_needs_rewind(PgrJob *job)
 {
-	PgrWorkShared *work = pgr_work;
 	char problem[512];
 
 	while (await_answer())
@@ -90,9 +89,9 @@ pgr_former_primary_needs_rewind(PgrJob *job)
 		if (XLogRecPtrIsInvalid(job->fork) || cut(job->timeline, job->fork))
 			return false;
 		/* The voter gives another answer to that. */
-		pg_atomic_write_u32(&work->cannot_cut, 1);
+		pg_atomic_write_u32(&pgr_work->cannot_cut, 1);
 		pg_write_barrier();
-		pg_atomic_write_u32(&work->answered, 0);
+		pg_atomic_write_u32(&pgr_work->answered, 0);
 	}
 	ereport(LOG, (errmsg("pg_replica starts the server without knowing whether another one has taken over")));
 	return false;

@@ -198,7 +198,6 @@ finish(const PgrJob *job)
 void
 pgr_job_main(void)
 {
-	PgrWorkShared *work = pgr_work;
 	PgrJob job;
 	bool found;
 	char problem[512];
@@ -208,13 +207,13 @@ pgr_job_main(void)
 	if (!pgr_job_file_read(&job, &found, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
 	/* Ended after the job file was removed, and before this could be told; or there is none yet. */
-	if (!found && (pg_atomic_read_u32(&work->ended_on) == 0 || !pgr_former_primary_needs_rewind(&job)))
+	if (!found && (pg_atomic_read_u32(&pgr_work->ended_on) == 0 || !pgr_former_primary_needs_rewind(&job)))
 		_exit(0);
 	for (;;)
 	{
 		take_order(&job);
-		pg_atomic_write_u32(&work->work, job.work);
-		pg_atomic_write_u32(&work->attempt, job.failures + refusals + 1);
+		pg_atomic_write_u32(&pgr_work->work, job.work);
+		pg_atomic_write_u32(&pgr_work->attempt, job.failures + refusals + 1);
 		pgr_source_refusal = PGR_REFUSAL_NONE;
 		if (job.work == PGR_WORK_REWIND ? pgr_rewind_attempt(&job) : pgr_clone_attempt(&job))
 			break;

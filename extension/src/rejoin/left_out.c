@@ -1,6 +1,6 @@
 /*
  * rejoin/left_out.c
- *		What PostgreSQL leaves out of a copy of its own files, and only warns of: symbolic
+ *		Recognises files that PostgreSQL leaves out of a copy with only a warning: symbolic
  *		links that are no tablespaces, such as that of a database on another disk.
  *
  * The warning is in the server's language, so it is known by the path in it.  Other

@@ -1,6 +1,6 @@
 /*
  * rejoin/lost_wal.h
- *		What a crashed primary's WAL behind the fork did, and what of it replay restores.
+ *		The changes in a crashed primary's WAL behind the fork, and which of them replay undoes.
  */
 #ifndef PGR_LOST_WAL_H
 #define PGR_LOST_WAL_H

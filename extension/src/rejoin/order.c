@@ -127,11 +127,10 @@ pgr_order_note_pending(PgrWork work)
 bool
 pgr_order_is_new(void)
 {
-	PgrWorkShared *work = pgr_work;
 	uint32 number;
 
-	SpinLockAcquire(&work->mutex);
-	number = work->order_number;
-	SpinLockRelease(&work->mutex);
+	SpinLockAcquire(&pgr_work->mutex);
+	number = pgr_work->order_number;
+	SpinLockRelease(&pgr_work->mutex);
 	return number != order_taken;
 }

@@ -1,17 +1,17 @@
 /*
  * rejoin/own_files.h
- *		What lies in the data directory and is this node's, not the data's.
+ *		The files in the data directory that belong to this node and not to the data.
  */
 #ifndef PGR_OWN_FILES_H
 #define PGR_OWN_FILES_H
 
 /*
- * Looks at the settings and the configuration files, which may include others.
- * What is found is kept until the next call.
+ * Looks at the settings and the configuration files, which may include others.  The
+ * result is kept until the next call.
  */
 extern void pgr_own_files_find(void);
 
-/* Of an entry at the top of the data directory. */
+/* Whether an entry at the top of the data directory belongs to this node. */
 extern bool pgr_is_own_file(const char *name);
 
 /* Made and managed by Postgres: never a node's own. */

@@ -10,7 +10,6 @@
 bool
 pgr_progress_failed(const char *format, ...)
 {
-	PgrWorkShared *work = pgr_work;
 	char text[1024];
 	va_list arguments;
 
@@ -18,9 +17,9 @@ pgr_progress_failed(const char *format, ...)
 	(void) vsnprintf(text, sizeof(text), format, arguments);
 	va_end(arguments);
 	ereport(LOG, (errmsg("pg_replica: %s", text)));
-	SpinLockAcquire(&work->mutex);
-	strlcpy(work->failure, text, sizeof(work->failure));
-	SpinLockRelease(&work->mutex);
+	SpinLockAcquire(&pgr_work->mutex);
+	strlcpy(pgr_work->failure, text, sizeof(pgr_work->failure));
+	SpinLockRelease(&pgr_work->mutex);
 	return false;
 }
 
@@ -34,12 +33,11 @@ static const char *
 waiting_text(void)
 {
 	static char text[PGR_WHY_SIZE + 64];
-	PgrWorkShared *work = pgr_work;
 	char failure[PGR_WHY_SIZE];
 
-	SpinLockAcquire(&work->mutex);
-	strlcpy(failure, work->failure, sizeof(failure));
-	SpinLockRelease(&work->mutex);
+	SpinLockAcquire(&pgr_work->mutex);
+	strlcpy(failure, pgr_work->failure, sizeof(failure));
+	SpinLockRelease(&pgr_work->mutex);
 	snprintf(text, sizeof(text), "waiting for the next attempt%s%s", failure[0] != '\0' ? ": " : "", failure);
 	return text;
 }
@@ -58,9 +56,7 @@ pgr_progress_phase_name(PgrWorkPhase phase)
 void
 pgr_progress_phase(PgrWorkPhase phase)
 {
-	PgrWorkShared *work = pgr_work;
-
-	pg_atomic_write_u64(&work->done_bytes, 0);
-	pg_atomic_write_u64(&work->total_bytes, 0);
-	pg_atomic_write_u32(&work->phase, phase);
+	pg_atomic_write_u64(&pgr_work->done_bytes, 0);
+	pg_atomic_write_u64(&pgr_work->total_bytes, 0);
+	pg_atomic_write_u32(&pgr_work->phase, phase);
 }

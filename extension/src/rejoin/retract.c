@@ -32,7 +32,7 @@ take_control(const ControlFileData *control, PgrRetractFacts *facts)
 	facts->logs_hints = control->data_checksum_version != 0 || control->wal_log_hints;
 }
 
-/* What costs time is looked at only if nothing hinders before. */
+/* The expensive checks run only if the cheap ones find no hindrance. */
 static PgrHindrance
 look(const ControlFileData *control, PgrLostWal *lost, PgrRetractFacts *facts)
 {

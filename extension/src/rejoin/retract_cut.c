@@ -2,9 +2,9 @@
  * rejoin/retract_cut.c
  *		The WAL of a crashed primary ends at the fork.
  *
- * The first eight bytes decide it, for they are written at once or not at all:
- * with them gone no reader finds a record there.  Where the fork begins a segment,
- * the removal of that file decides it.  What follows is tidied up.
+ * The first eight bytes decide it, for they are written at once or not at all: with
+ * them gone no reader finds a record there.  Where the fork begins a segment, the
+ * removal of that file decides it.  The rest of the WAL is cleared afterwards.
  */
 #include "postgres.h"
 

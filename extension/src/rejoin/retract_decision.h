@@ -30,7 +30,7 @@ typedef enum PgrHindrance
 	PGR_HINDRANCES
 } PgrHindrance;
 
-/* What a lost record is, one that lies behind the fork. */
+/* The facts about a lost record, one that lies behind the fork. */
 typedef struct PgrLostRecord
 {
 	RmgrId manager;

@@ -183,10 +183,10 @@ run_pg_rewind(const char *directory, const char *source, const char *has_wal, Di
 }
 
 /*
- * pg_rewind leaves the source's pg_control here, and most pages are this node's own.
- * Without data checksums these pages have none, so checksums stay off, or nobody could
- * read a page.  Whatever else differs in pg_control is of the server's WAL or of its
- * settings, and PostgreSQL brings it in line while it replays.
+ * pg_rewind leaves the source's pg_control here, and most pages are this node's own.  Without data
+ * checksums these pages have none, so checksums stay off, or nobody could read a page.  All other
+ * differences in pg_control come from the server's WAL or its settings, and PostgreSQL brings them in
+ * line while it replays.
  *
  * pg_rewind also has the node replay the source's WAL up to where the next record will
  * begin.  An idle source may not write that for long, nor be there as long.
@@ -224,9 +224,9 @@ is_on_disk(void)
 }
 
 /*
- * Changes the data.  What is half rewound can be rewound no more: a second
- * pg_rewind, perhaps from another source, would not know what the first one
- * has brought, and the WAL that tells what to bring may be gone.
+ * Changes the data.  Data that is half rewound cannot be rewound again: a second
+ * pg_rewind, perhaps from another source, would not know what the first one has
+ * brought, and the WAL that tells what to bring may be gone.
  */
 static bool
 rewind_for_good(PgrJob *job, const char *directory, Divergence *divergence)
@@ -304,7 +304,7 @@ keep_lost_wal(const char *control_path, const char *wal, const Divergence *diver
 	kept_from = divergence->at;
 }
 
-/* Whatever fails from here on ends in a clone, which takes the WAL away. */
+/* Any failure from here on ends in a clone, which takes the WAL away. */
 static bool
 keep_before_rewind(const PgrJob *job)
 {

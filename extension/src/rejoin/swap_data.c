@@ -2,9 +2,9 @@
  * rejoin/swap_data.c
  *		Moving the data of a data directory out and in, and not the node's own files.
  *
- * For a rewind only what Postgres makes is moved out: pg_rewind brings
- * everything else from the source as a whole.  What comes in takes the place of
- * what has its name here.  What the source does not have stays.
+ * For a rewind only what Postgres makes is moved out: pg_rewind brings everything else from the source
+ * as a whole.  An entry that comes in replaces the one of the same name.  Entries that the source does
+ * not have stay.
  *
  * A directory is renamed as a whole, except "global": its pg_control must be
  * readable in the data directory at every moment, or the postmaster could
@@ -127,8 +127,8 @@ make_directory(const char *path)
 }
 
 /*
- * It may be a file system of its own, so the WAL moves into a directory inside of
- * it, to which the other directory gets a link.  What an operator keeps there stays:
+ * It may be a file system of its own, so the WAL moves into a directory inside of it,
+ * to which the other directory gets a link.  An operator's files stay in pg_wal:
  * pg_rewind would remove what the source does not have.
  */
 static bool

@@ -200,8 +200,8 @@ other_in_place(const PgrTablespace *tablespace, const PgrTablespaces *found, boo
 }
 
 /*
- * The source may have dropped a tablespace that is here, or never have had it,
- * and have a new one in its place.  What lies there is this node's all the same.
+ * The source may have dropped a tablespace that is here, or never have had it, and have
+ * a new one in its place.  The files there belong to this node all the same.
  */
 static bool
 choose_place(PgrTablespace *tablespace, const PgrTablespaces *found)

@@ -20,13 +20,12 @@ reason_to_end(void)
 static bool
 is_progress(const char *line)
 {
-	PgrWorkShared *work = pgr_work;
 	unsigned long long done, total;
 
 	if (sscanf(line, " %llu/%llu kB", &done, &total) != 2)
 		return false;
-	pg_atomic_write_u64(&work->done_bytes, done * 1024);
-	pg_atomic_write_u64(&work->total_bytes, Max(done, total) * 1024);
+	pg_atomic_write_u64(&pgr_work->done_bytes, done * 1024);
+	pg_atomic_write_u64(&pgr_work->total_bytes, Max(done, total) * 1024);
 	return true;
 }
 

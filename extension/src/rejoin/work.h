@@ -1,6 +1,6 @@
 /*
  * rejoin/work.h
- *		What the files of this folder share for the work before a start.
+ *		The work before a start: declarations that the files of this folder share.
  *
  * The data directory stays one that a postmaster can begin to start in,
  * whenever it is killed: settings, certificates and everything else that is

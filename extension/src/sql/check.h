@@ -7,7 +7,7 @@
 
 #include "funcapi.h"
 
-/* Who takes the rows: the columns are those of check(), and NULL is SQL's null. */
+/* The receiver of the rows: the columns are those of check(), and NULL is SQL's null. */
 typedef struct PgrReport
 {
 	void (*take)(struct PgrReport *to, char **values);

@@ -1,6 +1,6 @@
 /*
  * sql/configuration.h
- *		What is wrong with the configuration of this node.
+ *		Finds the mistakes in the configuration of this node.
  */
 #ifndef PGR_CONFIGURATION_H
 #define PGR_CONFIGURATION_H

@@ -1,7 +1,6 @@
 /*
  * sql/existing_files.c
- *		What is on this server already, and would keep the node out of its
- *		cluster after the restart.
+ *		Finds files on this server that would keep the node out of its cluster after the restart.
  */
 #include "postgres.h"
 
@@ -15,7 +14,7 @@
 #include "sql/installation.h"
 #include "state/identity.h"
 
-/* Of all that the core keeps, the log is what only a member of a cluster has. */
+/* The Raft log is the only file of the core that none but a member of a cluster has. */
 #define LOG_FILE "log"
 
 /* As the node will read it. */

@@ -1,7 +1,7 @@
 /*
  * sql/installed_files.c
- *		What a node needs beside its data: settings, secret, password file, and
- *		a line of pg_hba.conf.
+ *		Writes the files that a node needs beside its data: settings, secret, password file, and a
+ *		line of pg_hba.conf.
  */
 #include "postgres.h"
 
@@ -30,7 +30,7 @@
 #define TEXT_LIMIT (1024 * 1024)
 #define HBA_COMMENT "# pg_replica: the servers of the cluster connect to each other"
 
-/* What the configuration files say of $1; NULL: nothing. */
+/* Runs a query about the configuration files with this argument as $1; NULL: no value. */
 static char *
 ask_files(const char *sql, const char *argument)
 {
@@ -121,7 +121,7 @@ usual_directory(void)
 	return directory;
 }
 
-/* What is asked for, or what is set, or this file in the directory. */
+/* The path that the setting names, or else this file in the directory. */
 static char *
 place(const char *setting, const char *directory, const char *file)
 {

@@ -102,8 +102,8 @@ typedef struct Entry
 
 /*
  * read_entry
- *		[name=]host[:port[/raftport]].  What is wrong with host or ports is
- *		found where pg_replica.nodes is read.
+ *		[name=]host[:port[/raftport]].  The parser of pg_replica.nodes finds mistakes in host and ports
+ *		later.
  */
 static Entry
 read_entry(char *entry)

@@ -1,6 +1,6 @@
 /*
  * sql/server_files.c
- *		What the check worker tells the other nodes beside settings: who may
+ *		The check worker tells the other nodes two facts beside the settings: who may
  *		connect, and which extensions are installed.
  *
  * Extensions belong to a database, and a process can look into one alone.  So

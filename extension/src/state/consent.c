@@ -2,9 +2,8 @@
  * state/consent.c
  *		The file in the data directory by which join() gives the data up.
  *
- * It names the data and the directory, so that a copy of the directory has no
- * consent.  Whoever gave it may have thought better of it and gone on working
- * with the server: then it is void.
+ * It names the data and the directory, so that a copy of the directory has no consent.
+ * The consent is void if the operator has gone on working with the server.
  */
 #include "postgres.h"
 

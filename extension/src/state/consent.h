@@ -9,7 +9,7 @@
 /* False, with errno set: it could not be noted. */
 extern bool pgr_consent_write(uint64 system_identifier);
 
-/* Whoever uses the server later takes it back; 0: nobody has given it. */
+/* The moment after which any use of the server takes the consent back; 0: there is none. */
 extern pg_time_t pgr_consent_end(void);
 
 /* It holds for this data, and was given since the server was in use last. */

@@ -5,7 +5,7 @@
 #ifndef PGR_EXTENSION_FILES_H
 #define PGR_EXTENSION_FILES_H
 
-/* What is there instead of a version begins with it. */
+/* A result that names a missing file instead of a version begins with this. */
 #define PGR_MISSING "no "
 
 /*

@@ -1,6 +1,6 @@
 /*
  * state/findings.c
- *		What the processes of this node found wrong while running.
+ *		The problems that the processes of this node have found while running.
  */
 #include "postgres.h"
 

@@ -1,6 +1,6 @@
 /*
  * state/findings.h
- *		What the processes of this node found wrong while running, for check().
+ *		The problems that the processes of this node have found while running, for check().
  */
 #ifndef PGR_FINDINGS_H
 #define PGR_FINDINGS_H

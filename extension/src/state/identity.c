@@ -45,7 +45,7 @@ checksum(const char *text, size_t length)
 	return crc;
 }
 
-/* Of any format: these two lines are in all of them. */
+/* Whether the file names this node and this directory. Every format has these two lines. */
 static bool
 is_bound_here(const char *text)
 {
@@ -71,7 +71,7 @@ pgr_identity_read(uint8 *out, size_t capacity)
 
 	if (text == NULL)
 		return 0;
-	/* Whoever took it for no identity would have the data cloned away. */
+	/* A newer format must not count as no identity, or a clone would replace the data. */
 	if (pgr_text_format_of(text, "identity") > FORMAT && is_bound_here(text))
 		ereport(FATAL, (errmsg("the file \"%s/%s\" has format %d, this release of pg_replica reads %d", DataDir,
 							   PGR_IDENTITY_FILE, pgr_text_format_of(text, "identity"), FORMAT),

@@ -17,7 +17,7 @@
 #define OF_KERNEL "/proc/sys/kernel/random/boot_id"
 #define IDENTIFIER_SIZE 64
 
-/* What is in /proc has no size before it is read.  False if there is nothing. */
+/* A file in /proc has no size before it is read.  False if there is nothing. */
 static bool
 read_identifier(const char *path, char *out)
 {
@@ -30,7 +30,7 @@ read_identifier(const char *path, char *out)
 	return length > 0;
 }
 
-/* What cannot be told is taken for another one. */
+/* A boot that cannot be identified counts as another one. */
 static bool
 is_same_boot(char *current)
 {

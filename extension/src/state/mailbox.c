@@ -32,7 +32,6 @@ pgr_mailbox_init(void)
 	PgrMailbox *box = pgr_mailbox = pgr_shared_part(sizeof(PgrMailbox));
 
 	pg_atomic_init_u64(&box->next_id, 1);
-	pg_atomic_init_u64(&box->asked, 0);
 	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
 	{
 		pg_atomic_init_u32(&box->slots[i].state, PGR_REQUEST_FREE);

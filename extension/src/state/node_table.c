@@ -22,7 +22,7 @@ typedef struct NodeTable
 
 static NodeTable *table = NULL;
 
-/* What this process has. */
+/* The version of the table that this process has copied. */
 static uint32 seen = 0;
 
 static void
@@ -173,8 +173,8 @@ pgr_nodes_keep(void)
 }
 
 /*
- * An address that an operator has written since then counts.  What was in the
- * setting before may be older than what the node has said of itself.
+ * An address that an operator has written since then counts.  An unchanged setting may be older than
+ * the address that the node itself has told.
  */
 void
 pgr_nodes_recall(void)
@@ -183,7 +183,7 @@ pgr_nodes_recall(void)
 	char *content = read_file();
 	char *list;
 
-	/* Whoever is missed says where it is, so damage costs a moment. */
+	/* A lost file costs only a moment, since each node tells its address when it connects. */
 	if (content == NULL)
 		return;
 	list = strchr(content, '\n');

@@ -17,13 +17,13 @@ extern void pgr_nodes_init(void);
 /* Before the server starts: what the core said in an earlier start. */
 extern void pgr_nodes_recall(void);
 
-/* For who may wait for a disk: writes it down when it has changed. */
+/* For a process that may wait for a disk: writes it down when it has changed. */
 extern void pgr_nodes_keep(void);
 
 /* For the node worker: from now on these, and nobody else. */
 extern void pgr_nodes_set(const PgrNode *nodes, int n);
 
-/* Takes over what the node worker was told; who keeps a number from one moment to another calls it first. */
+/* Takes over what the node worker was told; call it before using a node's number from an earlier moment. */
 extern void pgr_nodes_refresh(void);
 
 /* In pgr_config.nodes, which is refreshed; -1: none of this name. */

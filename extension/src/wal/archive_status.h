@@ -1,6 +1,6 @@
 /*
  * wal/archive_status.h
- *		What others archive.
+ *		Marks WAL that another server archives.
  */
 #ifndef PGR_ARCHIVED_H
 #define PGR_ARCHIVED_H

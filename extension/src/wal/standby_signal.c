@@ -26,7 +26,7 @@
 #include "base/files.h"
 #include "wal/standby_signal.h"
 
-/* Where no socket can be made, and as former releases did it. */
+/* A primary's file has this content where no socket can be made, and in former releases. */
 #define OF_A_PRIMARY "This server was a primary.\n"
 
 static bool
