@@ -226,11 +226,6 @@ pgr_sync_reader_of(pid_t pid)
 
 /* ---- at the start of the server ---- */
 
-static void
-reader_init(PgrSyncReader *reader)
-{
-}
-
 void
 pgr_sync_reset(void)
 {
@@ -245,10 +240,10 @@ pgr_sync_reset(void)
 							errmsg("pg_replica could not map memory for %d walsenders: %m", max_wal_senders)));
 		n_readers = max_wal_senders;
 	}
-	for (int i = 0; i < n_readers; i++)
-		reader_init(&readers[i]);
-	reader_init(&sync->postmaster);
-	reader_init(&sync->checkpointer);
+	/* After a crash these still say what the former processes had read. */
+	memset(readers, 0, n_readers * sizeof(PgrSyncReader));
+	memset(&sync->postmaster, 0, sizeof(PgrSyncReader));
+	memset(&sync->checkpointer, 0, sizeof(PgrSyncReader));
 
 	/* The process that was ended may have held it. */
 	SpinLockInit(&sync->mutex);
@@ -278,6 +273,4 @@ pgr_sync_init(void)
 
 	pgr_sync = pgr_shared_part(sizeof(PgrSyncShared));
 	SpinLockInit(&pgr_sync->mutex);
-	reader_init(&pgr_sync->postmaster);
-	reader_init(&pgr_sync->checkpointer);
 }
