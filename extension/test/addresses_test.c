@@ -42,7 +42,7 @@ pgr_addresses_of(int node, PgrAddress *out, int max)
 	return n;
 }
 
-static int told = 0; /* so many addresses of that node has the network */
+static int told = 0; /* how many addresses of that node the network was told */
 
 void
 pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n)

@@ -25,7 +25,7 @@ pgr_address_text(const PgrAddress *address, char *out, size_t size)
 	return false;
 }
 
-/* All beginning with PG that are left, each followed by a space. */
+/* The names of the variables beginning with PG that are left, each followed by a space. */
 static const char *
 left_of_environment(void)
 {

@@ -24,7 +24,7 @@ int pgr_sync_standbys = 0;
 
 #define CHECK(condition) CHECK_OR_SAY(condition, "\n  it was said: %s", said)
 
-/* ---- what the rest of the host and the server would bring along ---- */
+/* ---- stand-ins for the rest of the host and for the server ---- */
 
 bool
 superuser(void)

@@ -81,7 +81,7 @@ static const struct
 	{"", 0, NULL},
 };
 
-/* After each round. */
+/* The probe sleeps after each round: check the round here. */
 int
 __wrap_nanosleep(const struct timespec *duration, struct timespec *rest)
 {

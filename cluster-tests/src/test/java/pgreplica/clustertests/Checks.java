@@ -45,8 +45,8 @@ final class Checks {
     }
 
     /**
-     * P4: what is missing from the new primary had not reached any survivor, which can only be true of the last moments
-     * before the old one was cut off from them.
+     * P4: the commits that the new primary lacks had not reached any survivor, which can only be true of the last
+     * moments before the old one was cut off from them.
      */
     static void lossIsConfinedTo(List<Acknowledgement> missing, Node former, long fromNanos) {
         assertThat(missing).allSatisfy(row -> {
@@ -98,7 +98,7 @@ final class Checks {
                 () -> primary.describe() + standby.describe());
     }
 
-    /** All nodes have a new segment of WAL with so many bytes. The commit flushes them. */
+    /** Gives all nodes a new segment of WAL with this many bytes. The commit flushes them. */
     static void beginSegment(Cluster cluster, int bytes) {
         var primary = cluster.awaitPrimary();
         primary.sql("select pg_switch_wal()");

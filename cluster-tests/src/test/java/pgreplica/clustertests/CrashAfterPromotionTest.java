@@ -31,7 +31,8 @@ class CrashAfterPromotionTest {
             cluster.prepareLedger();
             var standbys = cluster.others(first);
             for (var standby : standbys) standby.freezeTitled("checkpointer");
-            // WAL that it wrote after the handover would take a rewind, and that a checkpoint of the new primary.
+            // WAL that the former primary wrote after the handover would need a rewind, which needs a checkpoint of the
+            // new one.
             first.freezeTitled("background writer");
             long handover = first.logMark();
             Checks.switchOver(first, standbys.getFirst());

@@ -177,13 +177,15 @@ final class CrashedPair implements AutoCloseable {
         refuses(reason, NOTHING, lost, NOTHING);
     }
 
-    /** The primary crashes after what its standby did not get. Then it goes on, as if nobody had asked it. */
+    /**
+     * The primary crashes with WAL that its standby lacks, and must refuse to cut it. Then it goes on as the primary.
+     */
     void refuses(String reason, Story before, Story lost, Story afterCrash) throws Exception {
         refusesToCut(reason, before, lost, afterCrash);
         goOn();
     }
 
-    /** If it cuts its WAL in spite of the reason, the comparison must find the damage. */
+    /** If the primary cuts its WAL in spite of the reason, the comparison must find the damage. */
     void refusesToCut(String reason, Story before, Story lost, Story afterCrash) throws Exception {
         former.sql("checkpoint");
         before.tell();
@@ -192,7 +194,7 @@ final class CrashedPair implements AutoCloseable {
         refusesToCut(reason, fork, afterCrash);
     }
 
-    /** The same, if it crashes now and its standby got nothing from the fork on. */
+    /** Crashes the primary now, with a standby that got nothing from the fork on, and expects a refusal to cut. */
     void refusesToCut(String reason, Fork fork, Story afterCrash) throws Exception {
         former.kill();
         afterCrash.tell();
@@ -206,7 +208,7 @@ final class CrashedPair implements AutoCloseable {
         assertThat(hindrance).contains(reason);
     }
 
-    /** Loses power before this step of its work. False if it has finished before. */
+    /** Lets the machine lose power before this step of the cut. False if the cut has finished before. */
     boolean retractUntil(Fork fork, int step) throws IOException {
         PlainReplication.follow(successor, former);
         var log = former.logSince(start(fork, step));

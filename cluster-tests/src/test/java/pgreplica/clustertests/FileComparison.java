@@ -132,7 +132,7 @@ final class FileComparison {
         return found;
     }
 
-    /** The one that came back, promoted: its indexes lead to all rows, and old transactions can be forgotten. */
+    /** Checks the promoted server: its indexes lead to all rows, and old transactions can be forgotten. */
     static List<String> damagesAsPrimary(Node node, List<String> databases) {
         Await.condition(node + " accepts writes", LIMIT, node::isWritable, node::describe);
         var found = damages(node, databases, "bt_index_parent_check(c.oid, true, true)");

@@ -70,7 +70,10 @@ class FormerPrimaryTest {
         return Cluster.of(3).set("pg_replica.election_timeout", "3s").start();
     }
 
-    /** Under load, so that it mostly has WAL that nobody else got. Where its log ended when it was on its way back. */
+    /**
+     * Deposes the primary under load, so that it mostly has WAL that nobody else got. Returns where its log ended when
+     * it was on its way back.
+     */
     private static long depose(Cluster cluster, Node primary, Runnable fault) {
         var load = cluster.startWriter(Writer.Options.following(cluster.nodes()).connections(4).pace(Duration.ZERO))
                 .awaitRows(500);

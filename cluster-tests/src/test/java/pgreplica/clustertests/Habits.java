@@ -134,7 +134,7 @@ final class Habits {
         return new Target(node.files().socket().toString(), node.spec().port(), "app", "app", "");
     }
 
-    /** All that there is room for. */
+    /** Opens as many sessions as there is room for. */
     static List<Session> takeSessions(Node node, Target target) throws IOException {
         var sessions = new ArrayList<Session>();
         while (true) {

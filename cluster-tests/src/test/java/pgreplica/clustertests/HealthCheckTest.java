@@ -23,7 +23,7 @@ import pgreplica.harness.Node;
 class HealthCheckTest {
     private static final String COMMAND = "pg_replica.health_check_command";
     private static final int GRACE_SECONDS = 5;
-    /** The grace, what a run is behind, and a command that is waited for. */
+    /** Allows for the grace, the delay of one run, and a command that is waited for. */
     private static final Duration FOUND_WITHIN = Duration.ofSeconds(3 * GRACE_SECONDS);
 
     /** Passes on every node that the table does not name. */
@@ -62,7 +62,7 @@ class HealthCheckTest {
         }
     }
 
-    /** A check that asks for what is nowhere must not send the cluster round in circles. */
+    /** A check that passes on no node must not send the cluster round in circles. */
     @Test
     @Guards({P11, P13})
     void aCheckThatPassesNowhereCostsOneFailover() {

@@ -61,7 +61,7 @@ class HttpTest {
     private Cluster cluster;
     private List<Integer> ports;
 
-    /** Each test leaves it whole, with whatever primary. */
+    /** Each test leaves the cluster whole, with whatever primary. */
     @BeforeAll
     void start() {
         cluster = Cluster.of(3).syncMode("quorum").create();

@@ -37,7 +37,7 @@ class HungDiskTest {
         assumeTrue(Account.isRoot(), "mounting needs root");
     }
 
-    /** First the primary's, then, as it is a standby, the same disk again. */
+    /** The disk hangs twice: while its node is the primary, and again when it is a standby. */
     @Test
     @Guards({P2, P3, P11, P13})
     @Tag("long")
@@ -183,7 +183,7 @@ class HungDiskTest {
         return seenBy.sql("select reason from pg_replica.history() order by term desc limit 1").single();
     }
 
-    /** Another node says what is wrong, also while this one is not heard. */
+    /** Waits until another node shows the sick one's ailment, which it does even while that one is not heard. */
     private static void awaitAilment(Node seenBy, Node sick) {
         awaitReason(seenBy, sick, "reason like '%" + AILMENT + "'");
     }

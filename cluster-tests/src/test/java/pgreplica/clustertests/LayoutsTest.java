@@ -206,7 +206,7 @@ class LayoutsTest {
             assertThat(after.server().orElseThrow().timeline()).as("nothing happened").isEqualTo(timeline);
             assertThat(after.isWritable()).isTrue();
 
-            // Standbys as well; what is reserved for superusers is left for us to look.
+            // Fill the standbys as well; the sessions that are reserved for superusers are left for the test.
             var all = new ArrayList<Session>();
             for (var node : cluster.nodes()) {
                 all.addAll(Habits.takeSessions(node, Habits.ordinaryUser(node)));

@@ -27,7 +27,7 @@ class LongWorkTest {
     /** A killed primary is replaced in about a second; this machine has other things to do. */
     private static final Duration USUAL_FAILOVER = Duration.ofSeconds(15);
     private static final Duration LOOK = Duration.ofMillis(500);
-    /** Before the work is tried again; it is given up after three more attempts. */
+    /** The pause before the job is tried again; it is given up after three more attempts. */
     private static final Duration FIRST_PAUSE = Duration.ofSeconds(1);
 
     /** A node that lost its state directory does not know its data any more, and is cloned. */
@@ -143,7 +143,7 @@ class LongWorkTest {
     private static String loseSourceOf(Node working, String program, Node source, Node other, Cluster cluster) {
         var writer = cluster.startWriter().awaitRows(20);
         long mark = working.logMark();
-        // Without its source the work is given up after some seconds, and an election may take longer.
+        // Without its source the job is given up after some seconds, and an election may take longer.
         working.freezeTitled(program);
         long killed = source.kill();
         writer.awaitRowAfter(killed, node -> node.equals(other.name()), Cluster.PRIMARY_LIMIT);

@@ -19,8 +19,8 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 
 /**
- * A machine that loses power: of what its server had written and not synced, some never reached the disk, and some only
- * in part. extension/test/lost_writes notes what each write replaced.
+ * A machine that loses power: some of its server's unsynced writes never reached the disk, and some only in part.
+ * extension/test/lost_writes notes what each write replaced.
  */
 final class LostWrites {
     private static final int SECTOR = 512;

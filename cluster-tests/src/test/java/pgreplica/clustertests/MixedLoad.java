@@ -160,7 +160,7 @@ final class MixedLoad implements AutoCloseable {
         return node.files().home().resolve("load.log");
     }
 
-    /** Until there is so much more WAL. */
+    /** Waits until the clients have written this much more WAL. */
     void awaitWritten(int kilobytes) {
         try (var session = Session.open(node.superuser("postgres"), LIMIT)) {
             long begin = written(session);
@@ -179,7 +179,7 @@ final class MixedLoad implements AutoCloseable {
         }
     }
 
-    /** Their sessions end with them, if the server lives. */
+    /** Ends the clients. Their sessions end with them, if the server lives. */
     void end() {
         process.destroyForcibly();
         try {

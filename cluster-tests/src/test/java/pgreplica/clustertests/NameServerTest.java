@@ -38,8 +38,8 @@ class NameServerTest {
     @Guards({P2, P11})
     void aSilentNameServerIsNotMissed() throws IOException, SqlFailure {
         assumeTrue(Account.isRoot(), "mount namespaces need root");
-        // Servers that look up who connects would keep the nodes waiting.
-        // That all names are of this machine check() cannot know: it wants others to be let in.
+        // Servers that look up who connects would keep the nodes waiting. check() cannot know that all names are of
+        // this machine, so it wants the servers to listen for others.
         try (var cluster = Quorums.of(3).set("log_hostname", "on").set("listen_addresses", "*").create();
                 var names = new SilentNameServer(cluster, Launch.PLAIN)) {
             cluster.startAll();
@@ -111,7 +111,9 @@ class NameServerTest {
         }
     }
 
-    /** Where the kernel drops whatever comes to the nodes' ports, because the queue is full and nobody empties it. */
+    /**
+     * An address at which the kernel drops all that comes to the nodes' ports, because nobody empties the full queue.
+     */
     private static final class Silence implements AutoCloseable {
         private final List<Closeable> sockets = new ArrayList<>();
 

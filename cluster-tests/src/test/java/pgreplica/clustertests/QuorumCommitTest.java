@@ -160,7 +160,7 @@ class QuorumCommitTest {
         }
     }
 
-    /** If it waits, its client gives up. */
+    /** Whether a commit is refused. If it waits instead, its client gives up. */
     private static boolean isRefused(Node primary) {
         try {
             var commit = SentStatement.send(primary, "insert into t values (3)");

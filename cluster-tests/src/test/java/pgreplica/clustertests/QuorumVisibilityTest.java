@@ -30,7 +30,9 @@ class QuorumVisibilityTest {
     private static final Duration LIMIT = Duration.ofSeconds(5);
     private static final Duration WATCH = Duration.ofSeconds(4);
 
-    /** The primary alone has it, restarts, and is elected again: still nobody sees it until a standby has it. */
+    /**
+     * The primary alone has a commit, restarts, and is elected again: nobody sees the commit until a standby has it.
+     */
     @Test
     @Guards(P3)
     void aRestartedPrimaryShowsNothingUnconfirmed() throws Exception {

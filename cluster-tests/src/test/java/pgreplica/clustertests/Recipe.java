@@ -20,7 +20,7 @@ import pgreplica.harness.run.Exec;
 record Recipe(List<Step> steps) {
     private static final String UNTIL = "# until it says: ";
 
-    /** @param until what it must say in the end; it is repeated until then */
+    /** @param until the output that the command must give in the end; it is repeated until then */
     record Step(String command, Optional<String> until) {}
 
     /** The blocks of commands below this heading, in their order. */

@@ -46,7 +46,7 @@ class RejoinTest {
     /** The size of such a record when there are none. */
     private static final long RUNNING_TRANSACTIONS = 56;
 
-    /** Three failovers later, and what is taken away from it can be looked for. */
+    /** The former primary returns three failovers later, and the WAL that its rewind takes away is kept. */
     @Test
     @Guards({P4, P7, P10, P11})
     @Tag("essential")

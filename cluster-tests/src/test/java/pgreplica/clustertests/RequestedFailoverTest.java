@@ -176,7 +176,7 @@ class RequestedFailoverTest {
                 .equals("1");
     }
 
-    /** All WAL up to now, from where the last call ended. */
+    /** Receives all WAL up to now, from where the last call ended. */
     private static void receive(Node node, Path archive) {
         var end = node.sql("select pg_current_wal_lsn()").single();
         node.sql("select pg_logical_emit_message(false, '', 'behind it'), pg_switch_wal()");

@@ -38,7 +38,7 @@ class RetractRecordsTest {
                 create table wide as select i, repeat('w', 900) t from generate_series(1, 3000) i;""")) {
             pair.former.stop();
             var fork = pair.fork();
-            // Without them the standby gets nothing.
+            // Without WAL senders the standby gets nothing.
             configure(pair, Map.of("max_wal_senders", "0"));
             pair.former.start().awaitAccepting(LIMIT);
             pair.refusesToCut("a checkpoint or a change of settings is behind the fork", fork,

@@ -35,7 +35,7 @@ import pgreplica.harness.wire.Session;
 @Tag("cluster")
 class RetractRoundsTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
-    /** Then new servers, so that they do not grow. */
+    /** After this many rounds the servers are replaced by new ones, so that they do not grow. */
     private static final int ROUNDS_OF_A_PAIR = 25;
     private static final Path REPORT = Path.of("target/retracted.txt");
 
@@ -116,7 +116,7 @@ class RetractRoundsTest {
         return false;
     }
 
-    /** How the server that is down will run. */
+    /** Chooses the settings for the next start of the server that is down. */
     private void prepare(CrashedPair pair, SplittableRandom random) throws IOException {
         var chosen = settings(random);
         var machine = machines.get(pair.former);

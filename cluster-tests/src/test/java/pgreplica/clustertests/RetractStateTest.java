@@ -213,7 +213,7 @@ class RetractStateTest {
         primary.sql("checkpoint");
         primary.freezeTitled("background writer");
         try (var open = Session.open(primary.superuser("app"), LIMIT)) {
-            // Without a transaction that runs none is needed.
+            // Without a running transaction no snapshot is needed.
             open.query("begin; select txid_current()", LIMIT);
             while (distance(primary, position) > SEGMENT / 2) nextSegment(primary);
             primary.sql("select pg_logical_emit_message(false, '', repeat('x', "
@@ -221,7 +221,7 @@ class RetractStateTest {
             assertThat(distance(primary, position)).isZero();
             // Both tell which transactions run; since 17 a checkpoint says something else first.
             primary.sql(Integer.parseInt(primary.version()) < 16 ? "checkpoint" : "select pg_log_standby_snapshot()");
-            // Each time it moves on by one snapshot.
+            // Each decoding moves the slot on by one snapshot.
             Await.condition("the slot begins at " + position, LIMIT, () -> {
                 decode(primary);
                 return primary.sql("select restart_lsn from pg_replication_slots where slot_name = 'next'").single()

@@ -88,7 +88,7 @@ final class SilentNameServer implements AutoCloseable {
         write();
     }
 
-    /** All of them have this address, too. */
+    /** Gives all names this address, too. */
     void alsoAt(String address) throws IOException {
         shared = address;
         write();

@@ -90,7 +90,7 @@ final class SlowWork {
             awaitWaiting(1);
         }
 
-        /** Lets it go on to where it waits the next time. */
+        /** Lets the rewind go on to where it waits the next time. */
         void letGoOn() {
             var released = holding;
             var queued = CompletableFuture.runAsync(() -> query(next, LOCK));

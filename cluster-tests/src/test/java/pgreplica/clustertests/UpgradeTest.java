@@ -90,7 +90,7 @@ class UpgradeTest {
         }
     }
 
-    /** Until the other nodes can hear which extensions it has. */
+    /** Waits until the other nodes can hear which extensions this node has. */
     private static void awaitFacts(Node node, String password) {
         var peer = new Target(node.spec().host(), node.spec().port(), "postgres", Blueprint.REPLICATION, password);
         Await.condition(node + " tells of its extensions", LIMIT, () -> {
@@ -138,7 +138,7 @@ class UpgradeTest {
         return node.sql("select extversion from pg_extension where extname = 'pg_replica'").single();
     }
 
-    /** All but failover(), which the recipe calls. */
+    /** Calls all functions but failover(), which the recipe calls. */
     private static void functionsAnswer(Node node) {
         assertThat(node.sql("select node from pg_replica.status()").single()).isEqualTo(node.name());
         assertThat(node.sql("select count(*) from pg_replica.members() where role is not null").single())

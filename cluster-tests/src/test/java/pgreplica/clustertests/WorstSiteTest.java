@@ -57,7 +57,7 @@ class WorstSiteTest {
             Map.entry("quote_all_identifiers", "on"), Map.entry("transform_null_equals", "on"),
             Map.entry("array_nulls", "off"), Map.entry("default_transaction_deferrable", "on"));
 
-    /** Where the servers differ, because somebody tried something on one of them. */
+    /** The settings in which the servers differ, because somebody tried something on one of them. */
     private static final List<Map<String, String>> EACH = List.of(
             Map.of("wal_level", "logical", "max_connections", "60", "min_wal_size", "320MB"), // as its initdb wrote it
             Map.of("track_commit_timestamp", "on", "max_connections", "30"),

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.Test;
 
-/** B15: by its name a cluster tells those whom it gave up. */
+/** B15: a cluster's id says which clusters were given up for it. */
 class LineageTest {
     private static final String LOST = "8e4fffeabb110e59";
 

@@ -15,7 +15,7 @@ import pgreplica.cluster.SyncSet.Member;
 class SyncSetTest {
     private static final int NODES = 5;
 
-    /** A9: what replaced a member's data has promised nothing. */
+    /** A9: a copy that replaced a member's data has promised nothing. */
     @Test
     void aMemberIsOneIncarnationOfItsData() {
         var members = new TreeSet<SyncSet.Member>();

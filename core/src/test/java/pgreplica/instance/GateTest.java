@@ -17,7 +17,7 @@ class GateTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final Timeline TWO = new Timeline(2);
 
-    /** A7: from the question on it is open for nobody, and final in the term in which it was found closed. */
+    /** A7: from the Seal on the gate is open for nobody, and it is final in the term in which it was found closed. */
     @Test
     void theGateIsSealedOnceItWasFoundClosed() {
         var asked = Gate.CLOSED.openTo(N1, TWO, new Term(4)).closing(FIVE);

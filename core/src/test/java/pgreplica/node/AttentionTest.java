@@ -86,7 +86,7 @@ class AttentionTest {
         assertThat(all(wake -> !wake.routine())).as("two nodes hear that a third is not well").hasSize(2);
     }
 
-    /** Before the leader's word shows anywhere else. */
+    /** The step is not routine although the instruction has not changed anything yet. */
     @Test
     void anInstructionOfTheLeaderIsNotRoutine() {
         var order = new PeerMessage.StandbyInstruction(cluster.member("n2").state.raft().term(),

@@ -90,7 +90,7 @@ class DataRulesTest {
                 .as("positions are unsigned").isPositive();
     }
 
-    /** A7: who voted in this term and follows again in it is not sealed any more. */
+    /** A7: a node that voted in this term and follows again in it is not sealed any more. */
     @Test
     void aVoteAskedForAgainSealsAgain() {
         var n2 = cluster.member("n2");
@@ -302,7 +302,7 @@ class DataRulesTest {
     }
 
     /**
-     * A1: what its WAL receiver held when it reported was flushed, and replayed, when it had long been told to follow.
+     * A1: WAL that the receiver held during the report is flushed and replayed long after the node was told to follow.
      */
     @Test
     void aStandbyThatGetsPastTheForkAfterAllIsRewound() {

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import org.junit.jupiter.api.Test;
 import pgreplica.instance.Observation.Phase;
 
-/** While what was asked of a server should show soon, the host looks at it often, but never for ever. */
+/** The host looks at a server often while a change that was asked for should show soon, but never for ever. */
 class ExpectationTest {
     private final SmallCluster cluster = SmallCluster.founded(3);
 
@@ -42,7 +42,7 @@ class ExpectationTest {
         assertThat(until("n2")).isZero();
     }
 
-    /** Though it is asked for again and again. */
+    /** The promotion is asked for again and again meanwhile. */
     @Test
     void aPromotionThatNeverComesIsNotAwaitedForEver() {
         cluster.inside("n3", turn -> turn.settings = SmallCluster.like(turn.settings, 0, -1, false, 0));

@@ -36,7 +36,7 @@ class ForgottenStateTest {
         assertThat(cluster.log).noneMatch(line -> line.contains("founding cluster"));
     }
 
-    /** The disk was not there when it started, and is now. */
+    /** The state directory's disk was not there when the node started, and is now. */
     @Test
     void aNodeWhoseOldStateComesBackIsAdmittedAgain() {
         var before = cluster.member("n3").state;

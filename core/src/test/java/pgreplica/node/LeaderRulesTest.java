@@ -69,7 +69,7 @@ class LeaderRulesTest {
         assertThat(cluster.last("n1", Action.Restart.class)).isPresent();
     }
 
-    /** P7: it was a primary for a moment that nobody saw, and is promoted from there once more. */
+    /** P7: the node was a primary for a moment that nobody saw, and is promoted from there once more. */
     @Test
     void theBeginningOfATimelineIsKnownBeforeAnotherGrowsOutOfIt() {
         var cluster = founded(3);
@@ -93,7 +93,7 @@ class LeaderRulesTest {
         assertThat(appointment.parent()).isEqualTo(parent);
     }
 
-    /** B3: before anybody misses it. */
+    /** B3: the worker campaigns before any follower misses it. */
     @Test
     void aWorkerRestartedAboveARunningPrimaryStandsAtOnce() {
         var cluster = founded(3);
@@ -103,7 +103,7 @@ class LeaderRulesTest {
         assertThat(cluster.last("n1", Action.Promote.class)).isEmpty();
     }
 
-    /** P14: it starts with a snapshot that is older than the appointment of the server that it stands above. */
+    /** P14: the worker starts with a snapshot that is older than the appointment of its own server. */
     @Test
     void aRestartedWorkerKnowsThatItKnowsTooLittle() {
         var cluster = founded(3);
@@ -154,7 +154,7 @@ class LeaderRulesTest {
         assertThat(cluster.open()).as("nobody waits for ever").isPresent();
     }
 
-    /** P4, B8: it led, could not be primary for a moment, and handed leadership to a node with less. */
+    /** P4, B8: a standby led, could not be primary for a moment, and handed leadership to a node with less WAL. */
     @Test
     void aStandbyWithMoreGetsBackWhatItCouldNotKeep() {
         var cluster = founded(3);
@@ -194,7 +194,7 @@ class LeaderRulesTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N3);
     }
 
-    /** B8: what a primary wrote after it gave its place up is not worth another election. */
+    /** B8: WAL that a primary wrote after it gave its place up is not worth another election. */
     @Test
     void aPrimaryThatWasAskedToLeaveIsNotHandedLeadershipBack() {
         var cluster = founded(3);
@@ -232,7 +232,7 @@ class LeaderRulesTest {
         return sent.envelope().message() instanceof PeerMessage.Raft(Message.TimeoutNow _);
     }
 
-    /** B10: it alone may hold the newest commits, but not for ever. */
+    /** B10: a crashed primary alone may hold the newest commits, but it is not waited for for ever. */
     @Test
     void aCrashedPrimaryIsWaitedForOnce() {
         var cluster = founded(3);

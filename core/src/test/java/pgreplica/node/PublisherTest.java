@@ -45,7 +45,7 @@ class PublisherTest {
         }
     }
 
-    /** Nothing is said again while nothing changes, but that the node lives. */
+    /** While nothing changes, only the moving page is published again, which shows that the node lives. */
     @Test
     void theSettledPageIsPublishedOnce() {
         var cluster = new SmallCluster(3);

@@ -107,7 +107,7 @@ class QuorumChangesTest {
     }
 
     /**
-     * A9: what replaced a member's data has promised nothing. It is another member, and its turn comes when it follows.
+     * A9: a copy that replaced a member's data has promised nothing. It is another member, and joins when it follows.
      */
     @Test
     void dataThatWasReplacedLosesItsPlace() {

@@ -63,7 +63,7 @@ class ReliefTest {
         assertThat(appointments()).as(() -> String.join("\n", cluster.log)).isEqualTo(3);
     }
 
-    /** However long the primary was without it. */
+    /** That holds however long the primary was without standbys. */
     @Test
     void aReturningStandbyGetsAsLongToStreamAsAnyOther() {
         foundAndServeFor(0);
@@ -79,7 +79,7 @@ class ReliefTest {
         assertThat(cluster.log).anyMatch(line -> line.contains("rule 28"));
     }
 
-    /** A mistake in its files keeps it from reading for whom commits wait by now. */
+    /** A mistake in the primary's files keeps it from reading the new synchronous_standby_names. */
     @Test
     void aPrimaryThatNeverReadsTheSyncSettingIsReplaced() {
         foundAndServeFor(0);

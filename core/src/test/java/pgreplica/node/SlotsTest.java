@@ -25,7 +25,7 @@ class SlotsTest {
                 new Slot("pg_replica_n3", new Lsn(0x2000000), true));
     }
 
-    /** There Postgres itself moves them. */
+    /** On a primary Postgres itself moves the slots. */
     @Test
     void aPrimaryOnlySeesThatTheyAreThere() {
         cluster.run(11_000);
@@ -65,7 +65,10 @@ class SlotsTest {
         assertThat(slots("n1")).extracting(Slot::votes).as("n2 and n3").containsExactly(true, true);
     }
 
-    /** A backup tool's, for example: its copies go where it has confirmed, and with the slot. */
+    /**
+     * A backup tool's slot, for example: its copies move to where the tool has confirmed, and are dropped with the
+     * slot.
+     */
     @Test
     void everyStandbyCopiesWhatOthersHaveOnThePrimary() {
         var backup = new Slot("backup", new Lsn(0x1500000), false);

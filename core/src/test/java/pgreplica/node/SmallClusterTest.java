@@ -45,7 +45,7 @@ class SmallClusterTest {
         assertThat(cluster.log).anyMatch(line -> line.contains("rewinding to"));
     }
 
-    /** A late word of its former life made the leader take it for another while it was a learner. */
+    /** A late message from a learner's former voter number made the leader take it for another node. */
     @Test
     void aNodeWithoutAPlaceIsAdmittedAlsoIfItHasTheLog() {
         var cluster = new SmallCluster(3);
@@ -66,7 +66,7 @@ class SmallClusterTest {
                 .contains("0/5000000 that it reported earlier");
     }
 
-    /** Without a backup_label so little may be a record that a primary had flushed in part. */
+    /** Without a backup_label, so small a gap may be a record that a primary had flushed in part. */
     @Test
     void aRestoredBackupIsNotTrustedHoweverLittleItLacks() {
         assertThat(voidReasonOfDataThatEndsAt(0x4ffff00, Observation.Flags.NONE)).isEmpty();

@@ -216,7 +216,7 @@ class ElectionTest {
         assertThat(voter.state.deadlineMillis()).as("it did not lead").isEqualTo(before.deadlineMillis());
     }
 
-    /** P1: who could not win must not even ask for a term. */
+    /** P1: a node that could not win must not even begin a term. */
     @Test
     void aPreVoteIsRefusedToALogThatEndsEarlier() {
         var voter = Voter.following(3);

@@ -176,7 +176,7 @@ class MembershipTest {
         assertThat(voter.pass(100).sentTo(3)).isEmpty();
     }
 
-    /** A11: the vote of its former life must not count, nor its answers. */
+    /** A11: the vote of the node's former voter number must not count, nor its answers. */
     @Test
     void aNodeThatLostItsDiskComesBackAsSomebodyElse() {
         VoterId again = Sample.voter(3, 2);

@@ -19,7 +19,7 @@ final class Promisekeeper {
     private final TreeMap<Long, Committed> committed = new TreeMap<>();
     private final Map<LogPosition, Origin> entries = new HashMap<>();
 
-    /** How often what happened, so that a test can tell that it happened at all. */
+    /** How often each kind of event happened, so that a test can tell that it happened at all. */
     private final TreeMap<String, Integer> seen = new TreeMap<>();
 
     void count(String what) {
@@ -71,7 +71,7 @@ final class Promisekeeper {
         }
     }
 
-    /** P1: what is committed at an index is so everywhere and for ever. */
+    /** P1: an entry that is committed at an index is so everywhere and for ever. */
     void commits(RaftState state, Entry entry, Sample.Applied after) {
         var fact = new Committed(entry, state.term(), after.chain());
         var known = committed.putIfAbsent(entry.index(), fact);

@@ -23,7 +23,7 @@ final class Voter {
                 Sample.voter(1), Sample.foundersBallot(), log, Sample.SETTINGS, 10_000, 7));
     }
 
-    /** The same, past what it promised at its start. */
+    /** A voter that has started and is past what it promised at its start. */
     static Voter settled(int groupSize) {
         var voter = started(groupSize);
         voter.now += Sample.SETTINGS.promiseMillis();
@@ -50,7 +50,7 @@ final class Voter {
         return voter;
     }
 
-    /** The same, with its NoOp on all disks and a lease. */
+    /** An elected voter with its NoOp on all disks and a lease. */
     static Voter leading(int groupSize) {
         var voter = elected(groupSize);
         for (int i = 2; i <= groupSize; i++) voter.answer(i);

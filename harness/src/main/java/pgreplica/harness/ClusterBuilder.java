@@ -107,8 +107,8 @@ public final class ClusterBuilder {
     }
 
     /**
-     * Plain servers to compare with. They keep as much WAL as ours: who keeps less soon uses old segments again, where
-     * the other fills new ones with zeros until it has them all.
+     * Plain servers to compare with. They keep as much WAL as ours: a server that keeps less soon uses old segments
+     * again, where the other fills new ones with zeros until it has them all.
      */
     public ClusterBuilder plainForComparison() {
         return plain().set("wal_log_hints", "on").set("wal_keep_size", "512MB");

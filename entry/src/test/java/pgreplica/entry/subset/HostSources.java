@@ -46,7 +46,7 @@ record HostSources(Map<String, String> files) {
         return files.keySet().stream().map(HostSources::folderOf).collect(toCollection(TreeSet::new));
     }
 
-    /** Each as "who -> whom", where the folder of whom stands above that of who in the list. */
+    /** The uses of a file whose folder stands above the user's in the list, each as "user -> used". */
     List<String> thatPointUp(List<String> foldersFromTheTop) {
         return Stream.concat(includes(), calls())
                 .filter(use -> foldersFromTheTop.indexOf(folderOf(use.whom)) < foldersFromTheTop

@@ -4,7 +4,7 @@ import java.util.OptionalLong;
 
 /** One use of something, found in bytecode. {@code owner} and {@code name} use the spelling of the class file. */
 sealed interface Use {
-    /** The method that contains it; {@code declaring} in the spelling of the class file. */
+    /** The method that contains the use; {@code declaring} in the spelling of the class file. */
     Place place();
 
     record Place(String declaring, boolean inEnum, String method, int line) {
