@@ -144,9 +144,13 @@ final class LeaderView implements View {
     public int reportsMissing() {
         var sync = turn.cluster.sync();
         var own = OwnData.report(turn);
-        if (holdsWhatTheLastPrimaryHeld(turn, own)) return 0;
-        int valid = own.isValid() && sync.has(turn.self(), own.incarnation()) ? 1 : 0;
-        for (var report : Reports.of(turn).entrySet()) {
+        var reports = Reports.of(turn);
+        reports.put(turn.self(), own);
+        var setBack = Reports.primaryThatWasSetBack(turn, reports);
+        if (setBack.isPresent()) reports.remove(setBack.get());
+        else if (holdsWhatTheLastPrimaryHeld(turn, own)) return 0;
+        int valid = 0;
+        for (var report : reports.entrySet()) {
             boolean counts = report.getValue().isValid() && report.getValue().compareProgress(own) <= 0
                     && sync.has(report.getKey(), report.getValue().incarnation());
             if (counts) valid++;

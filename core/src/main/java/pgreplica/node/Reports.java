@@ -33,6 +33,22 @@ final class Reports {
         return reports;
     }
 
+    /**
+     * The last primary, if another node has WAL of its timeline that it lacks. A primary sends only what is on its
+     * disk, so that disk was set back, and acknowledged commits may be gone from it (B12).
+     */
+    static Optional<NodeId> primaryThatWasSetBack(Turn turn, SortedMap<NodeId, WalReport> reports) {
+        var latest = turn.cluster.latest();
+        var its = latest.isEmpty() ? null : reports.get(latest.get().node());
+        // A primary that still runs may have written more since its report.
+        if (its == null || its.primary()) return Optional.empty();
+        for (var other : reports.values()) {
+            boolean ofItsTimeline = other.isValid() && other.timeline().equals(latest.get().timeline());
+            if (ofItsTimeline && other.compareProgress(its) > 0) return Optional.of(latest.get().node());
+        }
+        return Optional.empty();
+    }
+
     /** Only a member is primary, so that what it acknowledges is on as many members as elections count with. */
     static boolean isOutside(Turn turn, NodeId node, WalReport report) {
         var sync = turn.cluster.sync();

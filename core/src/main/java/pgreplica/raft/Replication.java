@@ -110,8 +110,13 @@ final class Replication {
             long match = Math.max(known.matchIndex(), Math.min(reply.matchIndex(), last));
             setProgress(turn, from, new Progress(Math.max(known.nextIndex(), match + 1), match, answered));
         } else {
-            long next = Math.max(known.matchIndex(), Math.min(reply.matchIndex(), last)) + 1;
-            setProgress(turn, from, new Progress(next, known.matchIndex(), answered));
+            // A peer that was set back to a snapshot lacks what it has confirmed (B12). Within one round of messages
+            // a refusal may just have been overtaken.
+            long apart = reply.sentAtMillis() - known.answeredSentAtMillis();
+            boolean laterRound = 2 * apart >= turn.state.settings().heartbeatMillis();
+            long match = laterRound ? Math.min(known.matchIndex(), reply.matchIndex()) : known.matchIndex();
+            long next = Math.max(match, Math.min(reply.matchIndex(), last)) + 1;
+            setProgress(turn, from, new Progress(next, match, answered));
         }
         Lease.renew(turn);
         putOffHeartbeat(turn);

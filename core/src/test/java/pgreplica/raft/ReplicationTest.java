@@ -185,6 +185,16 @@ class ReplicationTest {
     }
 
     @Test
+    void aPeerThatWasSetBackGetsAgainWhatItHadConfirmed() {
+        var voter = Voter.leading(3);
+        for (int i = 3; i <= 5; i++) voter.feed(propose(i));
+        voter.answer(2).pass(100);
+        voter.hear(2, new Message.AppendReply(TWO, false, 3, voter.now));
+        assertThat(voter.sentTo(2)).singleElement().isInstanceOfSatisfying(Message.AppendRequest.class,
+                request -> assertThat(request.previous()).isEqualTo(Sample.at(2, 3)));
+    }
+
+    @Test
     void whatIsConfirmedIsNotSentAgain() {
         var voter = Voter.leading(3);
         for (int i = 3; i <= 5; i++) voter.feed(propose(i));

@@ -34,6 +34,21 @@ final class DataDirectory {
         return new DataDirectory(dice.any() >>> 1, world.nextBranch());
     }
 
+    DataDirectory copy() {
+        var copy = new DataDirectory(systemIdentifier, checkpointBranch);
+        copy.setTo(this);
+        return copy;
+    }
+
+    /** Bit by bit, with all that a clone leaves out. */
+    void setTo(DataDirectory other) {
+        becomeCopyOf(other, other.identity);
+        standby = other.standby;
+        inProduction = other.inProduction;
+        unfinishedWork = other.unfinishedWork;
+        slots = other.slots;
+    }
+
     void becomeCopyOf(DataDirectory source, DataIdentity as) {
         wal = source.wal.copy();
         systemIdentifier = source.systemIdentifier;

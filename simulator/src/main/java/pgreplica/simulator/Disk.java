@@ -43,6 +43,16 @@ final class Disk {
         files.clear();
     }
 
+    /** Returns what sets the directory back to now, as if the power had failed now. */
+    Runnable snapshot() {
+        var then = new TreeMap<>(files);
+        return () -> {
+            files.clear();
+            files.putAll(then);
+            losePower();
+        };
+    }
+
     void heal() {
         full = false;
         failing = 0;

@@ -96,6 +96,19 @@ final class Run {
         recoverWithin(RECOVERY_MILLIS, "after a fault that lasted");
         followAnother(new Dice(world.seed, "second site"));
         loseTheMajority(new Dice(world.seed, "majority"));
+        beClumsy(new Dice(world.seed, "clumsy operator"));
+    }
+
+    /** Where the data of one node may be lost: there are three copies, and all could be promoted. */
+    private void beClumsy(Dice dice) {
+        boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
+                && world.hosts.stream().filter(host -> !host.witness).count() > 2 && world.other.isEmpty();
+        if (!possible || !dice.chance(0.5)) return;
+        var operator = new ClumsyOperator(world, dice);
+        operator.takeSnapshot();
+        recoverWithin(RECOVERY_MILLIS, "after a snapshot", operator::unwell);
+        operator.makeMistake();
+        recoverWithin(RECOVERY_MILLIS, "after a mistake of an operator", operator::unwell);
     }
 
     private void followAnother(Dice dice) {

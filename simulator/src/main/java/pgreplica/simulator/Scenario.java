@@ -32,6 +32,7 @@ final class Scenario {
     private final Map<String, String> lastSaid = new TreeMap<>();
     private final Map<String, String> lastSetting = new TreeMap<>();
     private final Map<String, Boolean> open = new TreeMap<>();
+    private final Map<String, Runnable> snapshots = new TreeMap<>();
     private Optional<World> world = Optional.empty();
     private long seed = 1;
     private boolean quiet;
@@ -88,6 +89,8 @@ final class Scenario {
             case "health" -> host(words[1]).checkHealth(words[2].equals("passes"));
             case "disk" -> host(words[1]).postgres.failDisk(words[2].equals("full"));
             case "lose" -> lose(words[1], host(words[2]));
+            case "snapshot" -> snapshots.put(words[1], Snapshot.take(host(words[1])));
+            case "setback" -> snapshots.get(words[1]).run();
             case "other" -> other(words);
             case "roles" -> roles();
             default -> throw new IllegalArgumentException("no command \"" + words[0] + "\"");
