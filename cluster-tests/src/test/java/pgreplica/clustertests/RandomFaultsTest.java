@@ -7,6 +7,7 @@ import static pgreplica.clustertests.Guarantee.P3;
 import static pgreplica.clustertests.Guarantee.P4;
 import static pgreplica.clustertests.Guarantee.P5;
 import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.file.Path;
@@ -53,9 +54,33 @@ class RandomFaultsTest {
         run(5, "quorum", Duration.ofSeconds(50), directory);
     }
 
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P8})
+    @Timeout(200)
+    void aFewMistakesOfAnOperatorCostNothing(@TempDir Path directory) throws IOException {
+        var mistakes = List.of("start_without_library", "call", "set_back");
+        run(new Chaos.Options(3, "quorum", mistakes.size(), Duration.ofMinutes(3), 1, false, VERSION, directory,
+                mistakes, true));
+    }
+
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P8})
+    @Timeout(900)
+    @Tag("long")
+    void aClumsyOperatorLosesOnlyWhatHeGivesUp(@TempDir Path directory) throws IOException {
+        run(new Chaos.Options(3, "quorum", Integer.MAX_VALUE, Duration.ofMinutes(10), System.currentTimeMillis(), false,
+                VERSION, directory, List.of("operator"), false));
+    }
+
     private static void run(int nodes, String syncMode, Duration span, Path directory) throws IOException {
-        var done = Chaos.run(new Chaos.Options(nodes, syncMode, Integer.MAX_VALUE, span, System.currentTimeMillis(),
-                Account.isRoot(), VERSION, directory, List.of()));
+        run(new Chaos.Options(nodes, syncMode, Integer.MAX_VALUE, span, System.currentTimeMillis(), Account.isRoot(),
+                VERSION, directory, List.of("machine"), false));
+    }
+
+    private static void run(Chaos.Options options) throws IOException {
+        var done = Chaos.run(options);
         assertThat(done.wrong()).as("replay with: " + done.replay()).isEmpty();
     }
 }

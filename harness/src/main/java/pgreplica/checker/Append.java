@@ -16,7 +16,9 @@ public record Append(int list, int id, String node, int timeline, long lsn, long
         /** The server said that the transaction was rolled back: it is never there. */
         REFUSED,
         /** No answer: there or not. */
-        UNKNOWN
+        UNKNOWN,
+        /** It was acknowledged, and then an operator gave it up: there or not. */
+        GIVEN_UP
     }
 
     /** In the end it must be there. */
@@ -26,6 +28,17 @@ public record Append(int list, int id, String node, int timeline, long lsn, long
 
     boolean isAcknowledged() {
         return outcome == Outcome.ACKNOWLEDGED;
+    }
+
+    /** Its node took it for a primary's commit, whatever became of it. */
+    public boolean wasAcknowledged() {
+        return outcome == Outcome.ACKNOWLEDGED || outcome == Outcome.GIVEN_UP;
+    }
+
+    Append givenUp(boolean timelineToo) {
+        var now = isAcknowledged() ? Outcome.GIVEN_UP : isPromised() ? Outcome.UNKNOWN : outcome;
+        return new Append(list, id, node, timelineToo ? 0 : timeline, timelineToo ? 0 : lsn, sentNanos, endedNanos, now,
+                how);
     }
 
     /** Committed by COMMIT PREPARED. */

@@ -42,12 +42,12 @@ public final class Checker {
 
     /** Nothing may be lost. */
     public static Verdict check(History history, List<Contents> nodes) {
-        return new Checker(history, nodes, Optional.empty()).verdict();
+        return new Checker(history.judged(), nodes, Optional.empty()).verdict();
     }
 
     /** What had not reached the survivors may be lost. */
     public static Verdict checkAllowingLoss(History history, List<Contents> nodes, Forks forks) {
-        return new Checker(history, nodes, Optional.of(forks)).verdict();
+        return new Checker(history.judged(), nodes, Optional.of(forks)).verdict();
     }
 
     private Verdict verdict() {
@@ -200,11 +200,11 @@ public final class Checker {
     private void noLatePrimary() {
         var first = new TreeMap<Integer, Append>();
         for (var append : appends) {
-            if (!append.isAcknowledged() || append.timeline() == 0) continue;
+            if (!append.wasAcknowledged() || append.timeline() == 0) continue;
             first.merge(append.timeline(), append, (a, b) -> a.endedNanos() <= b.endedNanos() ? a : b);
         }
         for (var append : appends) {
-            if (!append.isAcknowledged() || append.timeline() == 0) continue;
+            if (!append.wasAcknowledged() || append.timeline() == 0) continue;
             first.tailMap(append.timeline(), false).values().stream()
                     .filter(newer -> newer.endedNanos() < append.sentNanos()).findFirst()
                     .ifPresent(newer -> broken(Rule.NO_LATE_PRIMARY, append + " after " + newer));
@@ -215,7 +215,7 @@ public final class Checker {
         var owners = new TreeMap<Integer, String>();
         for (var contents : nodes) contents.rows().forEach(row -> own(owners, row.timeline(), row.node()));
         for (var append : appends) {
-            if (append.isAcknowledged()) own(owners, append.timeline(), append.node());
+            if (append.wasAcknowledged()) own(owners, append.timeline(), append.node());
         }
     }
 

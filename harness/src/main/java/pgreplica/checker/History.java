@@ -6,12 +6,16 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.HashMap;
 import java.util.List;
+import java.util.TreeMap;
 
 /** Everything that clients were told, in the order in which they learned it. May be added to by many threads. */
 public final class History implements AutoCloseable {
     private final List<Append> appends = new ArrayList<>();
     private final List<Read> reads = new ArrayList<>();
+    private final List<Waiver> waivers = new ArrayList<>();
     private final BufferedWriter file;
 
     private History(BufferedWriter file) {
@@ -33,6 +37,7 @@ public final class History implements AutoCloseable {
             var fields = line.split(" ", -1);
             if (fields[0].equals("append")) history.add(Append.parse(fields));
             if (fields[0].equals("read")) history.add(Read.parse(fields));
+            if (fields[0].equals("waiver")) history.add(Waiver.parse(fields));
         }
         return history;
     }
@@ -45,6 +50,29 @@ public final class History implements AutoCloseable {
     public synchronized void add(Read read) {
         reads.add(read);
         write(read.line());
+    }
+
+    public synchronized void add(Waiver waiver) {
+        waivers.add(waiver);
+        write(waiver.line());
+    }
+
+    /** What the cluster answers for: an append that an operator gave up may be there or not, whoever saw it. */
+    public synchronized History judged() {
+        var judged = inMemory();
+        var givenUp = new HashMap<Integer, BitSet>();
+        for (var append : appends) {
+            var covering = waivers.stream().filter(waiver -> waiver.covers(append)).toList();
+            judged.add(covering.isEmpty() ? append : append.givenUp(covering.stream().anyMatch(Waiver::forgotten)));
+            if (!covering.isEmpty()) givenUp.computeIfAbsent(append.list(), _ -> new BitSet()).set(append.id());
+        }
+        for (var read : reads) {
+            var lists = new TreeMap<>(read.lists());
+            lists.replaceAll((list, ids) -> givenUp.containsKey(list) ? Ids.missing(ids, givenUp.get(list)) : ids);
+            judged.add(new Read(read.reader(), read.node(), read.ofPrimary(), read.beganNanos(), read.endedNanos(),
+                    lists));
+        }
+        return judged;
     }
 
     public synchronized List<Append> appends() {

@@ -74,6 +74,43 @@ class CheckerTest {
     }
 
     @Test
+    void anOperatorGivesUpOnlyTheAppendsOfHisTime() {
+        acknowledged(1);
+        append(2, "n1", 1, 20, 25, ACKNOWLEDGED);
+        read(26, 27, "1-2");
+        read(31, 32, "1");
+        history.add(new Waiver(18, 30, false));
+        assertThat(broken()).isEmpty();
+
+        append(3, "n1", 1, 33, 35, ACKNOWLEDGED);
+        assertThat(broken()).as("a later one").containsExactly(Rule.ACKNOWLEDGED_STAYS);
+        row(3, 1);
+        assertThat(broken()).isEmpty();
+        rows.removeFirst();
+        assertThat(broken()).as("an earlier one").contains(Rule.ACKNOWLEDGED_STAYS);
+    }
+
+    @Test
+    void anAllowedLossExcusesNoSecondPrimary() {
+        append(1, "n2", 2, 10, 15, ACKNOWLEDGED);
+        append(2, "n1", 1, 20, 25, ACKNOWLEDGED);
+        history.add(new Waiver(0, 30, false));
+        assertThat(broken()).containsExactly(Rule.NO_LATE_PRIMARY);
+    }
+
+    @Test
+    void aMajorityThatWasSetBackMayUseOnlyTheTimelinesAgainThatItForgot() {
+        append(1, "n2", 2, 10, 15, ACKNOWLEDGED);
+        history.add(new Waiver(5, 20, true));
+        append(2, "n3", 2, 30, 35, ACKNOWLEDGED);
+        rows.add(new Contents.Row(7, 2, 0, "n3", 2));
+        assertThat(broken()).isEmpty();
+        append(3, "n1", 2, 40, 45, ACKNOWLEDGED);
+        rows.add(new Contents.Row(7, 3, 2, "n1", 2));
+        assertThat(broken()).containsExactly(Rule.ONE_OWNER);
+    }
+
+    @Test
     void aPreparedAppendThatIsMissing() {
         append(1, "n1", 1, 10, 15, PREPARED);
         assertThat(broken()).containsExactly(Rule.ACKNOWLEDGED_STAYS);

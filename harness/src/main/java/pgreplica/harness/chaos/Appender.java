@@ -25,7 +25,9 @@ final class Appender implements Runnable {
         /** COMMIT inside of a DO block, the only place where a statement_timeout meets the wait of a commit. */
         TIMED,
         /** PREPARE TRANSACTION, COMMIT PREPARED, both cancelled and terminated. */
-        TWO_PHASE
+        TWO_PHASE,
+        /** Tries each server that is not in recovery, and asks not to wait: it finds a second primary. */
+        STRAY
     }
 
     static final int LISTS_EACH = 10_000;
@@ -33,6 +35,7 @@ final class Appender implements Runnable {
     private static final int LIST_LENGTH = 150;
     private static final long PACE_MILLIS = 12;
     private static final long RETRY_MILLIS = 20;
+    private static final long STRAY_MILLIS = 200;
 
     private final Board board;
     private final int number;
@@ -60,7 +63,7 @@ final class Appender implements Runnable {
                 int index = (preferred + i) % board.nodes().size();
                 if (appendOn(board.nodes().get(index))) preferred = index;
             }
-            board.pause(RETRY_MILLIS);
+            board.pause(style == Style.STRAY ? STRAY_MILLIS : RETRY_MILLIS);
         }
         pending.ifPresent(board::note);
     }
@@ -70,10 +73,11 @@ final class Appender implements Runnable {
         try {
             var session = Session.open(target.application(), Board.CONNECT_LIMIT);
             try {
-                if (!session.acceptsWrites()) return false;
+                if (style == Style.STRAY ? isStandby(session) : !session.acceptsWrites()) return false;
                 begin(target, session);
                 while (!board.isStopping()) {
                     appendNext(session);
+                    if (style == Style.STRAY) return false;
                     board.pause(PACE_MILLIS);
                 }
             } finally {
@@ -90,10 +94,15 @@ final class Appender implements Runnable {
         }
     }
 
+    private static boolean isStandby(Session session) throws IOException, SqlFailure {
+        return session.query("select pg_is_in_recovery()", Board.STATEMENT_LIMIT).single().equals("t");
+    }
+
     private void begin(Node target, Session session) throws IOException, SqlFailure {
         node = target;
         timeline = Integer.parseInt(session.query("select " + Lists.TIMELINE, Board.STATEMENT_LIMIT).single());
         if (style == Style.TIMED) session.query("set statement_timeout = '30ms'", Board.STATEMENT_LIMIT);
+        if (style == Style.STRAY) session.query("set synchronous_commit = local", Board.STATEMENT_LIMIT);
         if (style == Style.CANCELLED) board.mayBeDisturbed(session.backendPid(), false);
         if (style == Style.TERMINATED || style == Style.TWO_PHASE) board.mayBeDisturbed(session.backendPid(), true);
         if (pending.isPresent()) finishPrepared(session, pending.get());
@@ -109,7 +118,7 @@ final class Appender implements Runnable {
         var attempt = new Append(list, id, node.name(), timeline, 0, System.nanoTime(), 0, Outcome.UNKNOWN,
                 style.toString().toLowerCase(Locale.ROOT));
         switch (style) {
-            case PLAIN, CANCELLED -> appendInOneStatement(session, attempt);
+            case PLAIN, CANCELLED, STRAY -> appendInOneStatement(session, attempt);
             case BLOCK, TERMINATED -> appendInBlock(session, attempt);
             case TIMED -> appendTimed(session, attempt);
             case TWO_PHASE -> appendInTwoPhases(session, attempt);

@@ -23,24 +23,26 @@ import pgreplica.harness.Node;
 
 /** Random faults under load, one after the other, and in the end the question whether clients were told the truth. */
 public final class Chaos implements AutoCloseable {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
+    static final Duration LIMIT = Duration.ofSeconds(60);
     private static final List<Appender.Style> STYLES = List.of(Appender.Style.PLAIN, Appender.Style.PLAIN,
             Appender.Style.BLOCK, Appender.Style.BLOCK, Appender.Style.CANCELLED, Appender.Style.TERMINATED,
-            Appender.Style.TIMED, Appender.Style.TWO_PHASE);
+            Appender.Style.TIMED, Appender.Style.TWO_PHASE, Appender.Style.STRAY);
 
     /**
      * @param patience no new fault after this time
      * @param keep     where history, contents and logs are left
-     * @param only     the kinds of faults, in small letters; all if it is empty
+     * @param only     the kinds of faults, in small letters, or "operator" or "machine"; all if it is empty
+     * @param inOrder  these kinds take turns, instead of being drawn
      */
     public record Options(int nodes, String syncMode, int runs, Duration patience, long seed, boolean namespaces,
-            String version, Path keep, List<String> only) {}
+            String version, Path keep, List<String> only, boolean inOrder) {}
 
     private final Options options;
     private final Cluster cluster;
     private final History history;
     private final Board board;
     private final Disturber disturber;
+    private final Operator operator;
     private final Random random;
     private final List<Thread> clients = new ArrayList<>();
     private final ChaosReport report;
@@ -56,6 +58,7 @@ public final class Chaos implements AutoCloseable {
         this.cluster = (options.namespaces() ? builder.namespaces() : builder).start();
         this.board = new Board(cluster.nodes(), history, STYLES.size());
         this.disturber = new Disturber(board, options.seed() + 1);
+        this.operator = new Operator(cluster, history, board, options);
     }
 
     /** Runs to the end or to the first thing that is wrong; then everything needed to look into it is kept. */
@@ -63,6 +66,8 @@ public final class Chaos implements AutoCloseable {
         try (var chaos = new Chaos(options)) {
             try {
                 chaos.cluster.awaitPrimary().sql(Blueprint.APPLICATION, Lists.TABLE);
+                Calls.requireEveryFunction(chaos.cluster.awaitPrimary());
+                chaos.operator.awaitSound();
                 chaos.startClients();
                 chaos.strikeAgainAndAgain();
                 chaos.conclude();
@@ -112,21 +117,23 @@ public final class Chaos implements AutoCloseable {
     /** Returns up to where the history is known to be on the primary. */
     private int strikeOnce(int run, int from) {
         var primary = cluster.awaitPrimary();
-        var fault = Fault.choose(random, cluster, primary, options);
+        var fault = Fault.choose(random, cluster, primary, options, run);
         report.begins(run, fault);
-        long struck = fault.strike(cluster, disturber, random);
+        long struck = fault.strike(cluster, disturber, operator, random);
         fault.last();
         long healed = System.nanoTime();
+        operator.repair();
         Fault.heal(cluster);
-        cluster.awaitWhole();
+        operator.awaitSound();
         long whole = System.nanoTime();
         awaitAppendAfter(whole);
 
         var now = cluster.awaitPrimary();
-        var appends = history.appends();
+        var appends = history.judged().appends();
         var since = appends.subList(from, appends.size());
         var missing = missing(now, since);
-        report.ran(run, fault, primary, now, silenceAfter(struck, since), (whole - healed) / 1e6, missing.size());
+        double silence = silenceAfter(struck, since);
+        report.ran(run, fault, primary, now, silence, (whole - healed) / 1e6, missing.size());
         if (!mayLose() && !missing.isEmpty()) throw new HarnessException("lost after " + fault + ": " + missing);
         return appends.size();
     }
@@ -139,8 +146,7 @@ public final class Chaos implements AutoCloseable {
 
     /** The longest time in which nobody was acknowledged anything, among those that ended after the fault. */
     private static double silenceAfter(long struck, List<Append> appends) {
-        var ends = appends.stream().filter(append -> append.outcome() == Append.Outcome.ACKNOWLEDGED)
-                .mapToLong(Append::endedNanos).sorted().toArray();
+        var ends = appends.stream().filter(Append::wasAcknowledged).mapToLong(Append::endedNanos).sorted().toArray();
         long longest = 0;
         for (int i = 1; i < ends.length; i++) {
             if (ends[i] > struck) longest = Math.max(longest, ends[i] - ends[i - 1]);
@@ -178,7 +184,7 @@ public final class Chaos implements AutoCloseable {
         return Checker.checkAllowingLoss(history, contents, Published.forks(primary));
     }
 
-    private static void awaitReplayed(Node primary, Node standby) {
+    static void awaitReplayed(Node primary, Node standby) {
         var end = primary.sql("select pg_current_wal_flush_lsn()").single();
         Await.condition(standby + " has replayed " + end, LIMIT,
                 () -> standby.sql("select pg_last_wal_replay_lsn() >= '"

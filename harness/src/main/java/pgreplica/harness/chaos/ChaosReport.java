@@ -83,7 +83,8 @@ public final class ChaosReport {
     public String replay() {
         return "./dev chaos --nodes " + options.nodes() + " --sync " + options.syncMode() + " --runs " + options.runs()
                 + " --seed " + options.seed() + (options.namespaces() ? " --netns" : "")
-                + (options.only().isEmpty() ? "" : " --only " + String.join(",", options.only()));
+                + (options.only().isEmpty() ? "" : " --only " + String.join(",", options.only()))
+                + (options.inOrder() ? " --in-order" : "");
     }
 
     public Report report() {

@@ -31,15 +31,28 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         HOLD_COMMITS_AND_KILL,
         /** From everybody, clients included. */
         CUT_ALL,
-        CUT_FROM_NODES, CUT_OUTGOING, CUT_INCOMING, CUT_DATA, CUT_CONTROL;
+        CUT_FROM_NODES, CUT_OUTGOING, CUT_INCOMING, CUT_DATA, CUT_CONTROL,
+        /** This one and all that follow are mistakes of the {@link Operator}. */
+        EDIT_AND_RELOAD,
+        EDIT_AND_RESTART, START_WITHOUT_LIBRARY, START_AS_ANOTHER, CALL, CALL_ON_WRONG_SITE, REPLACE, SET_BACK,
+        SET_BACK_MAJORITY;
 
         @Override
         public String toString() {
             return name().toLowerCase(Locale.ROOT);
         }
 
-        boolean isCut() {
-            return name().startsWith("CUT_");
+        boolean isMistake() {
+            return compareTo(EDIT_AND_RELOAD) >= 0;
+        }
+
+        boolean isNamedBy(String word) {
+            return word.equals(toString()) || word.equals(isMistake() ? "operator" : "machine");
+        }
+
+        /** A second site is on the loopback interface, which no namespace reaches. */
+        boolean isPossible(boolean namespaces) {
+            return namespaces ? this != CALL_ON_WRONG_SITE : !name().startsWith("CUT_");
         }
 
         /** Whether a second node may suffer the same at once, if that leaves a majority. */
@@ -53,11 +66,12 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         }
     }
 
-    static Fault choose(Random random, Cluster cluster, Node primary, Chaos.Options options) {
-        var kinds = Stream.of(Kind.values()).filter(kind -> options.namespaces() || !kind.isCut())
-                .filter(kind -> options.only().isEmpty() || options.only().contains(kind.toString())).toList();
+    static Fault choose(Random random, Cluster cluster, Node primary, Chaos.Options options, int run) {
+        var only = options.inOrder() ? List.of(options.only().get((run - 1) % options.only().size())) : options.only();
+        var kinds = Stream.of(Kind.values()).filter(kind -> kind.isPossible(options.namespaces()))
+                .filter(kind -> only.isEmpty() || only.stream().anyMatch(kind::isNamedBy)).toList();
         if (kinds.isEmpty()) {
-            throw new HarnessException("no fault is of the kinds " + options.only() + "; those that cut need --netns");
+            throw new HarnessException("no fault is of the kinds " + only + "; those that cut need --netns");
         }
         // Every number is drawn in every case, so that the same seed tells the same story a little longer.
         var kind = kinds.get(random.nextInt(kinds.size()));
@@ -65,19 +79,19 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         var standby = standbys.get(random.nextInt(standbys.size()));
         boolean strikesPrimary = random.nextInt(4) > 0 || kind.isAboutThePrimary();
         boolean spreads = random.nextInt(3) == 0 && kind.maySpread() && cluster.nodes().size() >= 5;
-        long lasts = random.nextLong(200, 3500);
+        long lasts = random.nextLong(200, 3500) / (kind.isMistake() ? 4 : 1);
         if (!strikesPrimary) return new Fault(kind, List.of(standby), lasts);
         return new Fault(kind, spreads ? List.of(primary, standby) : List.of(primary), lasts);
     }
 
     /** @return System.nanoTime just before the first harm */
-    long strike(Cluster cluster, Disturber disturber, Random random) {
+    long strike(Cluster cluster, Disturber disturber, Operator operator, Random random) {
         long instant = System.nanoTime();
-        for (var victim : victims) strike(cluster, victim, disturber, random);
+        for (var victim : victims) strike(cluster, victim, disturber, operator, random);
         return instant;
     }
 
-    private void strike(Cluster cluster, Node victim, Disturber disturber, Random random) {
+    private void strike(Cluster cluster, Node victim, Disturber disturber, Operator operator, Random random) {
         switch (kind) {
             case KILL_ALL -> victim.kill();
             case KILL_POSTMASTER -> victim.killPostmaster();
@@ -103,6 +117,15 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
             case CUT_INCOMING -> cluster.others(victim).forEach(other -> cluster.cut(other, victim));
             case CUT_DATA -> cluster.cutData(victim);
             case CUT_CONTROL -> cluster.cutControl(victim);
+            case EDIT_AND_RELOAD -> operator.editAndReload(victim);
+            case EDIT_AND_RESTART -> operator.editAndRestart(victim);
+            case START_WITHOUT_LIBRARY -> operator.startWithoutLibrary(victim);
+            case START_AS_ANOTHER -> operator.startAsAnother(victim);
+            case CALL -> operator.call();
+            case CALL_ON_WRONG_SITE -> operator.callOnWrongSite(victim);
+            case REPLACE -> operator.replace(victim);
+            case SET_BACK -> operator.setBack(victim);
+            case SET_BACK_MAJORITY -> operator.setBackMajority();
         }
     }
 
@@ -125,7 +148,7 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         pause(lastsMillis);
     }
 
-    private static void pause(long millis) {
+    static void pause(long millis) {
         try {
             Thread.sleep(millis);
         } catch (InterruptedException interrupted) {

@@ -35,8 +35,11 @@ public final class ChaosCommand implements Callable<Integer> {
     private boolean namespaces;
 
     @Option(names = "--only", paramLabel = "KIND", split = ",",
-            description = "faults of these kinds, as a run prints them")
+            description = "faults of these kinds, as a run prints them; operator: all his mistakes; machine: the rest")
     private List<String> only = List.of();
+
+    @Option(names = "--in-order", description = "the kinds of --only take turns, instead of being drawn")
+    private boolean inOrder;
 
     @Option(names = "--pg", paramLabel = "VERSION", defaultValue = "${env:PGREPLICA_PG:-15}",
             description = "major version of PostgreSQL")
@@ -61,7 +64,7 @@ public final class ChaosCommand implements Callable<Integer> {
         }
         long chosen = seed != null ? seed : System.currentTimeMillis();
         var done = Chaos.run(new Chaos.Options(nodes, syncMode, runs, Duration.ofMinutes(minutes), chosen, namespaces,
-                version, keep, only));
+                version, keep, only, inOrder && !only.isEmpty()));
         var report = done.report();
         report.print();
         if (json != null) report.write(json);

@@ -1,0 +1,298 @@
+package pgreplica.harness.chaos;
+
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Deque;
+import java.util.List;
+import java.util.Random;
+
+import pgreplica.checker.History;
+import pgreplica.checker.Waiver;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.HarnessException;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.ProcessTable;
+
+/**
+ * A clumsy operator. He makes one mistake at a time, on a cluster that is whole, and later takes back just what he did.
+ * The rest is up to the cluster.
+ */
+final class Operator {
+    private static final int CALLS_AT_ONCE = 5;
+    private static final long HOLD_MILLIS = 250;
+    /** Longer than the gap between two steps of {@code restart()}. */
+    private static final Duration CALM = Duration.ofMillis(500);
+
+    private final Cluster cluster;
+    private final History history;
+    private final Board board;
+    private final boolean commitsMustWait;
+    private final Random random;
+    private final Deck calls;
+    private final Deck reloadedEdits;
+    private final Deck restartedEdits;
+    /** Last in, first out. */
+    private final Deque<Runnable> repairs = new ArrayDeque<>();
+    private boolean hasCalled;
+
+    Operator(Cluster cluster, History history, Board board, Chaos.Options options) {
+        this.cluster = cluster;
+        this.history = history;
+        this.board = board;
+        this.commitsMustWait = options.syncMode().equals("quorum");
+        this.random = new Random(options.seed() + 2);
+        this.calls = new Deck(random);
+        this.reloadedEdits = new Deck(random);
+        this.restartedEdits = new Deck(random);
+    }
+
+    // ---- files
+
+    void editAndReload(Node node) {
+        edit(node, reloadedEdits.draw(Edits.all(node)));
+        reloadWhileNobodyConfirms(node);
+        goOnWith(node);
+    }
+
+    void editAndRestart(Node node) {
+        restartWith(node, restartedEdits.draw(Edits.all(node)));
+    }
+
+    void startWithoutLibrary(Node node) {
+        restartWith(node, Edits.withoutLibrary(node));
+    }
+
+    void startAsAnother(Node node) {
+        restartWith(node, Edits.ofAnother(node, anyOf(cluster.others(node))));
+    }
+
+    private void restartWith(Node node, Edits.Edit edit) {
+        edit(node, edit);
+        stop(node);
+        node.start();
+        repairs.push(() -> stop(node));
+        Await.comesTrue(Duration.ofSeconds(2), cluster::isWhole);
+        goOnWith(node);
+    }
+
+    private void edit(Node node, Edits.Edit edit) {
+        Calls.tell(node, edit.words());
+        var putRight = edit.make();
+        repairs.push(() -> {
+            putRight.run();
+            reload(node);
+        });
+    }
+
+    /** A mistake in a file often shows only at the next change of roles. */
+    private void goOnWith(Node node) {
+        var other = anyOf(cluster.others(node));
+        switch (random.nextInt(5)) {
+            case 0 -> Calls.attempt(other, "select pg_replica.failover()");
+            case 1 -> Calls.attempt(other, "select pg_replica.switchover('" + node.name() + "')");
+            case 2 -> {
+                Calls.tell(node, "crashes");
+                ProcessTable.killAtOnce(node.processesTitled("checkpointer"));
+            }
+            case 3 -> {
+                Calls.tell(other, "is killed");
+                other.kill();
+            }
+            default -> {}
+        }
+        Await.comesTrue(Duration.ofSeconds(2), () -> cluster.primary().isPresent());
+        reloadWhileNobodyConfirms(node);
+    }
+
+    /** Judges, too: in quorum mode no commit may be acknowledged while all WAL receivers stand still. */
+    private void reloadWhileNobodyConfirms(Node node) {
+        var receivers = receivers();
+        ProcessTable.signal("STOP", receivers);
+        long held = System.nanoTime();
+        reload(node);
+        Fault.pause(HOLD_MILLIS);
+        var unconfirmed = board.newestAcknowledged().filter(append -> append.sentNanos() > held);
+        boolean nobodyElse = receivers().equals(receivers);
+        ProcessTable.signal("CONT", receivers);
+        if (commitsMustWait && nobodyElse && unconfirmed.isPresent()) {
+            throw new HarnessException("acknowledged while no standby received WAL: " + unconfirmed.get());
+        }
+    }
+
+    private List<Long> receivers() {
+        return cluster.nodes().stream().flatMap(node -> node.processesTitled("walreceiver").stream()).toList();
+    }
+
+    // ---- functions
+
+    void call() {
+        long everywhere = awaitEverywhere();
+        hasCalled = true;
+        for (int i = 0; i < CALLS_AT_ONCE; i++) {
+            var node = anyOf(cluster.nodes());
+            var sql = calls.draw(Calls.all(anyOf(cluster.nodes()), cluster.blueprint().nodeList()));
+            if (Calls.attempt(node, sql) && Calls.allowsLoss(sql)) {
+                history.add(new Waiver(everywhere, System.nanoTime(), false));
+            }
+            if (sql.startsWith("alter system")) reloadWhileNobodyConfirms(node);
+        }
+    }
+
+    void callOnWrongSite(Node node) {
+        var site = OtherSite.any(random, cluster);
+        repairs.push(site::close);
+        hasCalled = true;
+        for (var each : cluster.nodes()) {
+            edit(each, Edits.added(each, site.setting()));
+            reload(each);
+        }
+        site.getWrongCalls(node);
+    }
+
+    /** The steps of the manual for a machine that is replaced, in any order, and with any of its directories left. */
+    void replace(Node node) {
+        hasCalled = true;
+        // Without this the removal of one of three is refused in quorum mode.
+        for (var each : cluster.nodes()) {
+            edit(each, Edits.added(each, "pg_replica.sync_standbys = " + (cluster.nodes().size() - 1) / 2));
+            reload(each);
+        }
+        var other = anyOf(cluster.others(node));
+        var steps = new ArrayList<Runnable>(List.of(
+                () -> Calls.attempt(other, "select pg_replica.remove_node('" + node.name() + "')"),
+                () -> Calls.attempt(other, "select pg_replica.add_node('" + node.name() + "')"),
+                () -> startAfresh(node)));
+        Collections.shuffle(steps, random);
+        for (var step : steps) {
+            Await.comesTrue(Duration.ofSeconds(3), () -> cluster.primary().isPresent());
+            step.run();
+            Fault.pause(random.nextLong(600));
+        }
+    }
+
+    private void startAfresh(Node node) {
+        boolean data = random.nextBoolean();
+        boolean state = random.nextBoolean();
+        Calls.tell(node, "starts with " + (data ? "fresh" : "its") + " data and " + (state ? "no" : "its") + " state");
+        node.kill();
+        if (data) node.wipeData();
+        if (state) node.wipeState();
+        node.start();
+    }
+
+    // ---- snapshots
+
+    /** He forgets to empty the state directory. The snapshot may be from many faults ago. */
+    void setBack(Node node) {
+        if (random.nextBoolean() || !Snapshots.exists(node)) takeSnapshot(node);
+        if (random.nextInt(4) == 0) {
+            hasCalled = true;
+            Calls.attempt(node, "select pg_replica.pause()");
+        }
+        Calls.tell(node, "is set back");
+        node.kill();
+        Snapshots.restore(node);
+        node.start();
+    }
+
+    /** The snapshots are of different ages. He gives up what was written since the oldest one. */
+    void setBackMajority() {
+        var nodes = new ArrayList<>(cluster.nodes());
+        Collections.shuffle(nodes, random);
+        var chosen = nodes.subList(0, random.nextInt(nodes.size() / 2, nodes.size()) + 1);
+        long everywhere = awaitEverywhere();
+        chosen.forEach(this::takeSnapshot);
+        chosen.forEach(Node::kill);
+        for (var node : chosen) {
+            Calls.tell(node, "is set back");
+            Snapshots.restore(node);
+        }
+        history.add(new Waiver(everywhere, System.nanoTime(), true));
+        // Snapshots of a past that has been undone would be those of another cluster.
+        nodes.forEach(Snapshots::discard);
+        chosen.forEach(Node::start);
+    }
+
+    /** And the day goes on, perhaps with another primary. */
+    private void takeSnapshot(Node node) {
+        Calls.tell(node, "gets a snapshot");
+        Snapshots.take(node);
+        if (random.nextBoolean()) Calls.attempt(cluster.awaitPrimary(), "select pg_replica.failover()");
+        awaitSound();
+    }
+
+    // ---- afterwards
+
+    /** Files are as they were. Servers that he had restarted with wrong ones are stopped. */
+    void repair() {
+        while (!repairs.isEmpty()) repairs.pop().run();
+    }
+
+    /** Takes back what he called, and waits until the cluster could bear the next loss of a node. */
+    void awaitSound() {
+        Await.condition("all nodes vote and could take over", Chaos.LIMIT, () -> {
+            if (hasCalled) cluster.nodes().forEach(Operator::takeBackCalls);
+            return hasCalled ? !Await.comesTrue(CALM, () -> !isSound()) : isSound();
+        }, this::describeMembers);
+        hasCalled = false;
+    }
+
+    private String describeMembers() {
+        for (var node : cluster.nodes()) {
+            var sql = "select node, state, voter, reason, takeover_obstacle from pg_replica.members()";
+            try {
+                node.sql(sql).values().forEach(row -> Calls.tell(node, row.toString()));
+            } catch (HarnessException silent) {
+                Calls.tell(node, silent.getMessage());
+            }
+        }
+        return cluster.statuses().toString();
+    }
+
+    private static void takeBackCalls(Node node) {
+        try {
+            node.sql("select pg_wal_replay_resume() where pg_is_in_recovery()");
+            node.sql("select pg_replica.resume() from pg_replica.status() where paused");
+            node.sql("select pg_replica.add_node(node) from pg_replica.members() where not voter");
+            node.sql("select pg_replica.promote_cluster() from pg_replica.rules() where current and id = 22");
+        } catch (HarnessException notNow) {
+            // He tries again at his next look.
+        }
+    }
+
+    private boolean isSound() {
+        var sound = "select count(*) from pg_replica.members(), (select paused from pg_replica.status()) own "
+                + "where voter and not paused and (state = 'primary' or can_take_over)";
+        try {
+            return cluster.isWhole() && cluster.primary().stream()
+                    .anyMatch(primary -> Integer.parseInt(primary.sql(sound).single()) == cluster.nodes().size());
+        } catch (HarnessException notNow) {
+            return false;
+        }
+    }
+
+    /** Returns a moment: each append that ended before it is on all nodes now. */
+    private long awaitEverywhere() {
+        long moment = System.nanoTime();
+        var primary = cluster.awaitPrimary();
+        cluster.others(primary).forEach(standby -> Chaos.awaitReplayed(primary, standby));
+        return moment;
+    }
+
+    private static void reload(Node node) {
+        ProcessTable.signal("HUP", node.status().server().flatMap(_ -> node.postmaster()).stream().toList());
+    }
+
+    /** With a wrong file a server may be ending by itself at this moment. */
+    private static void stop(Node node) {
+        ProcessTable.signal("INT", node.postmaster().stream().toList());
+        Await.condition(node + " has stopped", Cluster.PRIMARY_LIMIT, () -> node.processes().isEmpty(), node::describe);
+    }
+
+    private Node anyOf(List<Node> nodes) {
+        return nodes.get(random.nextInt(nodes.size()));
+    }
+}

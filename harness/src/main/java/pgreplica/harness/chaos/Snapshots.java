@@ -1,0 +1,47 @@
+package pgreplica.harness.chaos;
+
+import java.nio.file.Path;
+import java.util.List;
+
+import pgreplica.harness.Node;
+import pgreplica.harness.Trees;
+import pgreplica.harness.run.Exec;
+
+/** Snapshots of a machine's disk: the data directory and the state directory at one moment. Each node has one. */
+final class Snapshots {
+    private Snapshots() {}
+
+    static boolean exists(Node node) {
+        return place(node).toFile().exists();
+    }
+
+    static void take(Node node) {
+        discard(node);
+        Exec.run(List.of("mkdir", place(node).toString()));
+        node.freeze();
+        try {
+            Exec.run(List.of("cp", "-a", node.files().data().toString(), node.files().state().toString(),
+                    place(node).toString()));
+        } finally {
+            node.thaw();
+        }
+    }
+
+    /** The two directories keep their inodes, as on a disk that is set back: the node cannot tell. */
+    static void restore(Node node) {
+        for (var directory : List.of(node.files().data(), node.files().state())) {
+            Exec.run(List.of("find", directory.toString(), "-mindepth", "1", "-delete"));
+            Exec.run(List.of("cp", "-a", place(node).resolve(directory.getFileName()) + "/.", directory.toString()));
+        }
+        // After a boot no process has the number that is in there.
+        Exec.run(List.of("rm", "-f", node.files().data().resolve("postmaster.pid").toString()));
+    }
+
+    static void discard(Node node) {
+        Trees.delete(place(node));
+    }
+
+    private static Path place(Node node) {
+        return node.files().home().resolve("snapshot");
+    }
+}
