@@ -118,7 +118,7 @@ class LostTimelineTest {
     @Test
     @Guards(P11)
     @Tag("essential")
-    void whoCannotReachItStartsOnItsOwnTimeline() throws IOException {
+    void aStandbyPastTheForkOfALostTimelineStartsOnItsOwn() throws IOException {
         cluster = Cluster.of(3).start();
         links = new Links(cluster);
         var primary = cluster.awaitWhole().awaitPrimary();

@@ -27,7 +27,7 @@ import pgreplica.harness.run.Account;
 class RandomFaultsTest {
     private static final String VERSION = System.getenv().getOrDefault("PGREPLICA_PG", "15");
 
-    /** What is lost had not reached the survivors, by the positions that history() shows; all else holds as ever. */
+    /** Lost commits had not reached the survivors, by the positions that history() shows; all other rules hold. */
     @Test
     @Guards({P2, P4, P5, P7, P11})
     @Timeout(300)

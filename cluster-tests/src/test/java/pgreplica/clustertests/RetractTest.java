@@ -129,7 +129,7 @@ class RetractTest {
     @Test
     @Guards({P7, P11})
     @Timeout(300)
-    void whatLostTransactionsDidIsTakenBack() throws Exception {
+    void theEffectsOfLostTransactionsAreTakenBack() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA);
                 var early = Session.open(pair.former.superuser("app"), LIMIT);
                 var writing = Session.open(pair.former.superuser("app"), LIMIT)) {

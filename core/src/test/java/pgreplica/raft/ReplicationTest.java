@@ -106,7 +106,7 @@ class ReplicationTest {
     }
 
     @Test
-    void whatIsNotKnownToMatchIsNotCommitted() {
+    void anEntryThatIsNotKnownToMatchIsNotCommitted() {
         var voter = Voter.settled(3).hear(2, append(2, Sample.FOUNDING, 1, Voter.command(2, 2), Voter.command(2, 3)));
         voter.hear(3, append(3, Sample.FOUNDING, 3));
         assertThat(voter.committed()).as("the leader of term 3 may have other entries there").isEmpty();
@@ -127,7 +127,7 @@ class ReplicationTest {
                 .isInstanceOf(InvariantViolation.class);
     }
 
-    /** P1. In its entries as in its image. */
+    /** P1. The contradiction may be in the leader's entries or in its image. */
     @Test
     void aLeaderThatContradictsWhatIsCommittedIsNotFollowed() {
         var voter = Voter.following(3);
@@ -195,7 +195,7 @@ class ReplicationTest {
     }
 
     @Test
-    void whatIsConfirmedIsNotSentAgain() {
+    void confirmedEntriesAreNotSentAgain() {
         var voter = Voter.leading(3);
         for (int i = 3; i <= 5; i++) voter.feed(propose(i));
         voter.hear(2, new Message.AppendReply(TWO, false, 0, voter.now));
@@ -223,7 +223,7 @@ class ReplicationTest {
     }
 
     @Test
-    void whoIsAMajorityAloneIsNotWaitedFor() {
+    void aSingleVoterNeedsNoEarlyHeartbeat() {
         var voter = Voter.leading(1).pass(100);
         assertThat(voter.state.deadlineMillis()).isEqualTo(voter.now + 100);
     }
@@ -315,7 +315,7 @@ class ReplicationTest {
     }
 
     @Test
-    void whoSendsAnImageIsFollowed() {
+    void aLeaderThatSendsAnImageIsFollowed() {
         var image = new SnapshotImage(Sample.at(2, 9), Sample.voters(3), new Sample.Applied(9, 4));
         var voter = Voter.settled(3).hear(2, Sample.install(TWO, image, 9, 77));
         assertThat(voter.state.leader()).contains(Sample.voter(2));
@@ -324,7 +324,7 @@ class ReplicationTest {
     }
 
     @Test
-    void whoLagsBehindTheLogGetsTheImage() {
+    void aPeerThatLagsBehindTheLogGetsTheImage() {
         var voter = Voter.leading(3);
         for (int i = 3; i <= 6; i++) voter.feed(propose(i)).answer(2);
         voter.feed(new Input.Compact(5, new Sample.Applied(5, 1)));

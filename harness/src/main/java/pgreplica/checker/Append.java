@@ -21,7 +21,7 @@ public record Append(int list, int id, String node, int timeline, long lsn, long
         GIVEN_UP
     }
 
-    /** In the end it must be there. */
+    /** Whether the append must be in the data in the end. */
     public boolean isPromised() {
         return outcome == Outcome.ACKNOWLEDGED || outcome == Outcome.PREPARED;
     }

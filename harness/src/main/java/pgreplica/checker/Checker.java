@@ -24,7 +24,7 @@ public final class Checker {
     /** Present where loss is allowed, within bounds. */
     private final Optional<Forks> forks;
     private final Map<Integer, Map<Integer, Append>> attempts = new HashMap<>();
-    /** What the first node holds; that the others hold the same is a rule of its own. */
+    /** The lists that the first node holds; that the others hold the same is a rule of its own. */
     private final SortedMap<Integer, BitSet> held;
     private final List<Verdict.Violation> violations = new ArrayList<>();
     private final List<Append> lost = new ArrayList<>();
@@ -45,7 +45,7 @@ public final class Checker {
         return new Checker(history.judged(), nodes, Optional.empty()).verdict();
     }
 
-    /** What had not reached the survivors may be lost. */
+    /** Checks a history in which commits that had not reached the survivors may be lost. */
     public static Verdict checkAllowingLoss(History history, List<Contents> nodes, Forks forks) {
         return new Checker(history.judged(), nodes, Optional.of(forks)).verdict();
     }

@@ -26,7 +26,7 @@ public final class History implements AutoCloseable {
         return new History(null);
     }
 
-    /** Also written to a new file, line by line. */
+    /** A history that is also written to a new file, line by line. */
     public static History to(Path path) throws IOException {
         return new History(Files.newBufferedWriter(path));
     }

@@ -97,7 +97,7 @@ final class FreshData {
         }
     }
 
-    /** How long it is depends on the version. Its checksum is behind it. */
+    /** Where the content of pg_control ends, which depends on the version. Its checksum is behind it. */
     private static int endOfControl(ByteBuffer content) {
         for (int end = 8; end < 512; end += 4) {
             if (content.getInt(end) == checksum(content, end)) return end;

@@ -50,7 +50,7 @@ class CheckerTest {
     }
 
     @Test
-    void whatHappensInGoodOrderIsFine() {
+    void aHistoryInGoodOrderBreaksNoRule() {
         for (int id = 1; id <= 5; id++) acknowledged(id);
         read(16, 18, "1");
         read(22, 36, "1-3");
@@ -206,7 +206,7 @@ class CheckerTest {
     }
 
     @Test
-    void whatAFencedServerShowsPromisesNothing() {
+    void aReadOnAFencedServerPromisesNothing() {
         acknowledged(1);
         history.add(new Read("r", "n2", false, 16, 18, new TreeMap<>(Map.of(7, Ids.parse("")))));
         assertThat(broken()).isEmpty();
@@ -221,7 +221,7 @@ class CheckerTest {
         assertThat(broken()).containsExactly(Rule.NO_LATE_PRIMARY);
     }
 
-    /** It was sent, and maybe answered, before the newer primary answered; the answer arrived late. */
+    /** The append was sent, and maybe answered, before the newer primary answered; the answer arrived late. */
     @Test
     void anAnswerThatWasOnTheWayIsNotLate() {
         append(1, "n1", 1, 10, 30, ACKNOWLEDGED);
@@ -262,20 +262,20 @@ class CheckerTest {
     }
 
     @Test
-    void whatLiesBeforeTheForkMustNotBeLost() {
+    void aCommitBeforeTheForkMustNotBeLost() {
         append(1, "n1", 1, 10, 15, ACKNOWLEDGED);
         acknowledged(2);
         assertThat(allowingLoss(LEFT_AT_1029).counts()).containsOnlyKeys(Rule.LOSS_IS_BOUNDED);
     }
 
     @Test
-    void whatTheTimelineInForceAcknowledgedMustNotBeLost() {
+    void aCommitOnTheCurrentTimelineMustNotBeLost() {
         append(1, "n2", 2, 40, 45, ACKNOWLEDGED);
         assertThat(allowingLoss(LEFT_AT_1029).counts()).containsOnlyKeys(Rule.LOSS_IS_BOUNDED);
     }
 
     @Test
-    void whatIsLostIsLostForReadersToo() {
+    void aLostCommitMayVanishForReadersToo() {
         acknowledged(1);
         append(2, "n1", 1, 30, 35, ACKNOWLEDGED);
         read(36, 38, "1-2");
@@ -288,7 +288,7 @@ class CheckerTest {
     // ---- files
 
     @Test
-    void whatIsWrittenIsReadBack(@TempDir Path directory) throws IOException {
+    void writtenValuesAreReadBack(@TempDir Path directory) throws IOException {
         try (var written = History.to(directory.resolve("history"))) {
             for (int id = 1; id <= 3; id++) acknowledged(id);
             append(4, "n2", 2, 40, 45, UNKNOWN);

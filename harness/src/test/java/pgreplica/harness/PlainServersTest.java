@@ -68,7 +68,9 @@ class PlainServersTest {
         assertThat(bystander.life()).isEqualTo(RUNNING);
     }
 
-    /** Identifiers of it are few (kernel.shmmni), and nothing but Postgres's next start would remove it. */
+    /**
+     * The kernel has few identifiers of shared memory (kernel.shmmni), and only Postgres's next start would free them.
+     */
     @Test
     void theSharedMemoryOfKilledServersIsRemovedWithTheCluster(@TempDir Path kept) throws IOException {
         var notes = kept.resolve("notes");

@@ -6,15 +6,15 @@ import java.util.TreeSet;
 import pgreplica.instance.DataIdentity;
 import pgreplica.node.Action;
 
-/** What a server has on disk, and so what survives a loss of power. */
+/** A server's data on disk, which survives a loss of power. */
 final class DataDirectory {
     private static final long WAL_START = 0x1000000;
 
     long systemIdentifier;
     boolean pristine = true;
-    /** Of another server, before either was a node. */
+    /** The data is a standby's of another server, from before either was a node. */
     boolean standby;
-    /** What pg_control says: a primary ran here, and was not shut down. */
+    /** pg_control says that a primary ran here, and was not shut down. */
     boolean inProduction;
     Wal wal;
     DataIdentity identity = DataIdentity.NONE;
@@ -29,7 +29,7 @@ final class DataDirectory {
         wal.write(1000);
     }
 
-    /** As initdb leaves it. */
+    /** A data directory as initdb leaves it. */
     static DataDirectory fresh(World world, Dice dice) {
         return new DataDirectory(dice.any() >>> 1, world.nextBranch());
     }

@@ -34,7 +34,7 @@ final class Disk {
         dice = new Dice(seed, "disk of " + owner);
     }
 
-    /** Whether what follows it waits until it is durable. */
+    /** Whether later actions wait until this one is durable. */
     static boolean isWrite(HostAction action) {
         return action instanceof HostAction.StoreReplace || action instanceof HostAction.StoreAppend;
     }
@@ -66,8 +66,8 @@ final class Disk {
     }
 
     /**
-     * What a process does before it reads: it writes its start number, which syncs the directory, and syncs what a
-     * killed one may have left unsynced. False if it cannot.
+     * Before a process reads, it writes its start number, which syncs the directory, and syncs what a killed one may
+     * have left unsynced. False if it cannot.
      */
     boolean open() {
         if (full || fails()) return false;
@@ -150,7 +150,7 @@ final class Disk {
         return failing > 0 && dice.chance(failing);
     }
 
-    /** What a disk may hold of an append that was not synced: a part of it, or its length with the bytes missing. */
+    /** An append that was not synced, as a disk may hold it: a part of it, or its length with the bytes missing. */
     private byte[] torn(byte[] old, byte[] longer) {
         int kept = old.length + dice.below(longer.length - old.length + 1);
         var torn = Arrays.copyOf(longer, kept);

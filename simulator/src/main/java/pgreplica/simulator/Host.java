@@ -73,7 +73,7 @@ final class Host {
     private int knownPriority = 100;
     int electionTimeoutMillis = 1000;
     int knownTimeoutMillis = 1000;
-    /** When it last read what the operators want. */
+    /** When the host last read the operators' settings. */
     long wishedMillis;
     boolean witness;
     String collation = "libc 2.36";

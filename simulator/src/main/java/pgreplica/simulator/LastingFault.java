@@ -24,7 +24,7 @@ final class LastingFault {
 
     void strike() {
         var primary = primary();
-        // Where commits wait, what it has more may have been acknowledged, and then nobody else may take over.
+        // If commits wait, that node's extra WAL may have been acknowledged, and then no other node may take over.
         boolean possible = world.present() > 2 && world.everyHostVotes() && primary.isPresent()
                 && world.sync.mode() == SyncWish.Mode.OFF
                 && world.hosts.stream().allMatch(host -> host.upgradesAtBoot == 0 && !host.witness);

@@ -41,7 +41,7 @@ final class LostMajority {
         host.lost = true;
     }
 
-    /** Until the others are silent for long enough. */
+    /** Repeats the request until the others have been silent for long enough. */
     private void ask(int times) {
         if (isAlone()) {
             for (var host : world.hosts) {

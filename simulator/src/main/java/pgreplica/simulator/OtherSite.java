@@ -35,7 +35,7 @@ final class OtherSite {
         return answers;
     }
 
-    /** How often it was another server, or another process. */
+    /** How often the other cluster's primary has become another server, or another process. */
     int startNumber() {
         return start;
     }

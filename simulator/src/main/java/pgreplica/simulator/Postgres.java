@@ -105,7 +105,7 @@ final class Postgres {
         return phase == Phase.STANDBY && receiver.isStreaming();
     }
 
-    /** How often it was started or stopped. */
+    /** How often the server was started or stopped. */
     int startNumber() {
         return start;
     }

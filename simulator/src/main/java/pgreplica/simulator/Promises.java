@@ -51,7 +51,7 @@ final class Promises {
     private final TreeMap<Long, Entry> committed = new TreeMap<>();
     private final TreeMap<VoterId, Long> checkedUpTo = new TreeMap<>();
     private final TreeSet<LogPosition> judged = new TreeSet<>();
-    /** Where leaders wrote, as an operator wished it then, that commits wait for nobody. */
+    /** The entries by which leaders let commits wait for nobody, as an operator wished it then. */
     private final TreeSet<LogPosition> waived = new TreeSet<>();
     private final TreeMap<Integer, NodeId> timelines = new TreeMap<>();
     private final List<Commit> acknowledged = new ArrayList<>();
@@ -109,7 +109,7 @@ final class Promises {
         waived.clear();
     }
 
-    /** P9: what is said before the first write of a step can only be what was on disk before the step. */
+    /** P9: a message before the first write of a step may only say what was on disk before the step. */
     void durableFirst(Host host, RaftState before, List<HostAction> actions) {
         int first = 0;
         while (first < actions.size() && !Disk.isWrite(actions.get(first))) first++;
@@ -141,7 +141,7 @@ final class Promises {
         };
     }
 
-    /** P15: what was sorted by one library is searched by the same, unless an operator has said otherwise. */
+    /** P15: text that one library has sorted is searched by the same one, unless an operator has allowed otherwise. */
     private boolean mayOpen(Collation collation) {
         return sortedBy.isEmpty() || sortedBy.equals(collation.versions()) || collation.mismatchAllowed();
     }
@@ -190,8 +190,8 @@ final class Promises {
     }
 
     /**
-     * P3: what others see of a primary stays, from when the log says that commits wait. An election asks |S| - k
-     * members of the sync set, so more than k of them must have it (A8).
+     * P3: a commit that readers see on a primary stays, from when the log says that commits wait. An election asks |S|
+     * - k members of the sync set, so more than k of them must have it (A8).
      */
     void shows(Host host, Wal.Branch branch, long lsn) {
         if (host.state().isEmpty() || !host.waitsByLog || !host.postgres.isOpen()) return;

@@ -9,7 +9,9 @@ import pgreplica.node.SyncWish;
 /** One seed from the founding of a cluster through its troubles to its recovery. */
 final class Run {
     private static final long FOUNDING_MILLIS = 60_000;
-    /** What P11 allows after the last fault: clones that fail and are tried again are the longest part of it. */
+    /**
+     * The time that P11 allows after the last fault: clones that fail and are tried again are the longest part of it.
+     */
     static final long RECOVERY_MILLIS = 60_000;
 
     private final World world;

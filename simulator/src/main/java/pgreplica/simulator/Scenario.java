@@ -160,7 +160,7 @@ final class Scenario {
         host.restartForSettings();
     }
 
-    /** As an operator does: it starts with the longer list, and the others go on with theirs. */
+    /** Adds a host as an operator does: it starts with the longer list, and the others go on with theirs. */
     private void add(Host host) {
         host.present = true;
         host.listed = List.copyOf(world().listed);
@@ -257,7 +257,7 @@ final class Scenario {
         else if (matters(node, text)) say(node, text);
     }
 
-    /** Whoever asks in vain asks again and again; once is enough to read. */
+    /** A node repeats a message that gets no answer; the story shows it only once. */
     private void say(String node, String text) {
         var to = ADDRESSED.matcher(text);
         var line = to.matches()

@@ -37,7 +37,7 @@ class HostLayersTest {
 
     /** The rules above are able to fail. */
     @Test
-    void whatPointsUpIsNoticed() {
+    void aCallIntoAHigherLayerIsNoticed() {
         var sources = new HostSources(Map.of(
                 "base/files.c", "#include \"node/loop.h\"\nvoid\npgr_read(void)\n{\n\tpgr_turn();\n}\n",
                 "node/loop.c", "void\npgr_turn(void)\n{\n\tpgr_read();\n}\n",

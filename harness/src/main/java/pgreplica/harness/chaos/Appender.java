@@ -12,7 +12,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** A client that appends one id after the other to lists of its own, on whichever node accepts writes. */
 final class Appender implements Runnable {
-    /** How it commits, and what is done to it meanwhile. */
+    /** How an appender commits, and what is done to it meanwhile. */
     enum Style {
         /** One statement, one transaction. */
         PLAIN,

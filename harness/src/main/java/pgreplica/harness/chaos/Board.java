@@ -15,7 +15,7 @@ import pgreplica.checker.History;
 import pgreplica.checker.Read;
 import pgreplica.harness.Node;
 
-/** What the clients of one cluster share: where they write down what they were told, and what each is doing. */
+/** The state that the clients of one cluster share: the history of their answers, and what each is doing. */
 final class Board {
     static final Duration CONNECT_LIMIT = Duration.ofMillis(500);
     static final Duration STATEMENT_LIMIT = Duration.ofSeconds(2);

@@ -167,7 +167,7 @@ public final class Chaos implements AutoCloseable {
         stopClients();
         cluster.awaitWhole();
         var primary = cluster.awaitPrimary();
-        // What a client could not finish is finished, as its transaction manager would.
+        // Prepared transactions that a client could not finish are committed, as its transaction manager would.
         for (var name : primary.sql(Blueprint.APPLICATION, "select gid from pg_prepared_xacts").column(0)) {
             primary.sql(Blueprint.APPLICATION, "commit prepared '" + name + "'");
         }

@@ -10,7 +10,7 @@ import pgreplica.harness.Node;
 import pgreplica.harness.bench.Report;
 import pgreplica.harness.bench.Statistics;
 
-/** What a chaos run did and found. */
+/** The report of a chaos run: its faults and its findings. */
 public final class ChaosReport {
     private final Chaos.Options options;
     private final Report report;
@@ -79,7 +79,7 @@ public final class ChaosReport {
         return wrong;
     }
 
-    /** The same faults again; what the machine does meanwhile is not the same. */
+    /** The command that repeats the same faults; the machine's timing is not repeated. */
     public String replay() {
         return "./dev chaos --nodes " + options.nodes() + " --sync " + options.syncMode() + " --runs " + options.runs()
                 + " --seed " + options.seed() + (options.namespaces() ? " --netns" : "")

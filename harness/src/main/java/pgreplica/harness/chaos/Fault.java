@@ -18,7 +18,7 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
     enum Kind {
         KILL_ALL, KILL_POSTMASTER, KILL_BACKEND, KILL_WORKER,
         FREEZE_ALL,
-        /** The watchdog continues it. */
+        /** The watchdog continues the worker. */
         FREEZE_WORKER,
         FREEZE_WORKER_AND_WATCHDOG,
         /** An operator restarts the server. */

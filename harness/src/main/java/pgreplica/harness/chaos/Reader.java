@@ -16,7 +16,9 @@ final class Reader implements Runnable {
 
     private final Board board;
     private final String name;
-    /** Otherwise it connects anew for each read, and so is among the first on a server that has just started. */
+    /**
+     * If false, the reader connects anew for each read, and so is among the first on a server that has just started.
+     */
     private final boolean staysConnected;
 
     Reader(Board board, String name, boolean staysConnected) {

@@ -85,7 +85,7 @@ public record PgInstall(String version, Path binaries, Optional<Path> system) {
                 .orElse(List.of("PG_CONFIG=" + program("pg_config")));
     }
 
-    /** Where a path that these programs see is for us. */
+    /** The path under which we find a file that these programs see. */
     Path seenFromOutside(Path path) {
         return system.map(root -> root.resolve(path.toString().substring(1))).orElse(path);
     }

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 
 class JsonTest {
     @Test
-    void whatIsWrittenIsReadBack() {
+    void writtenValuesAreReadBack() {
         var object = new LinkedHashMap<String, Object>();
         object.put("text", "quote \" and line\n");
         object.put("number", 4294967296L);

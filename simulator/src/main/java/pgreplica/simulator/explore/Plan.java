@@ -50,7 +50,7 @@ record Plan(List<Part> parts) {
         return parts.size();
     }
 
-    /** How often it loses data or a state directory. */
+    /** How often the plan loses data or a state directory. */
     int losses() {
         return (int) parts.stream().filter(part -> part.kinds().contains(Kind.LOSE_DATA)
                 || part.kinds().contains(Kind.LOSE_STATE)).count();

@@ -92,7 +92,7 @@ final class Watch {
         }
     }
 
-    /** P3: what was acknowledged on this timeline or an earlier one is on every primary that opens. */
+    /** P3: a commit that was acknowledged on this timeline or an earlier one is on every primary that opens. */
     private static void hasAllAcknowledged(Draft draft, int index, Wal wal) {
         for (var commit : draft.ledger.acknowledged()) {
             if (commit.branch().timeline() <= wal.branch().timeline() && !wal.contains(commit)) {
