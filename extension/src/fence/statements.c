@@ -26,6 +26,7 @@
 
 #include "base/hot.h"
 #include "fence/fence.h"
+#include "fence/former_signature.h"
 
 static ExecutorStart_hook_type previous_executor_start PGR_HOT_DATA = NULL;
 static ProcessUtility_hook_type previous_process_utility PGR_HOT_DATA = NULL;
@@ -174,6 +175,8 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 		pgr_commit_prepared_begins();
 	if (IsA(planned->utilityStmt, CopyStmt) && !pgr_reads_are_allowed())
 		pgr_reads_require_copy((CopyStmt *) planned->utilityStmt);
+	if (IsA(planned->utilityStmt, GrantStmt))
+		planned = pgr_former_signature_replace(planned);
 
 	if (previous_process_utility)
 		previous_process_utility(planned, query, read_only_tree, context, params, environment, destination, completion);

@@ -34,6 +34,16 @@ class DryRunTest {
                             + " and not has_function_privilege('public', oid, 'execute')")
                     .values()).containsExactly(List.of("2"));
 
+            var mayCall = "select has_function_privilege('takeover_reader', 'pg_replica.switchover'::regproc::oid,"
+                    + " 'execute')";
+            for (var signature : List.of("(text, boolean)", "(node text, allow_loss bool)", "(text, bool, bool)", "")) {
+                var privilege = " execute on function pg_replica.switchover" + signature;
+                primary.sql("takeover", "revoke" + privilege + " from takeover_reader");
+                assertThat(primary.sql("takeover", mayCall).single()).as(signature).isEqualTo("f");
+                primary.sql("takeover", "grant" + privilege + " to takeover_reader");
+                assertThat(primary.sql("takeover", mayCall).single()).as(signature).isEqualTo("t");
+            }
+
             var ready = "select node, takeover_obstacle from pg_replica.members() where can_take_over";
             Await.condition("both standbys can take over", Cluster.PRIMARY_LIMIT,
                     () -> primary.sql("takeover", ready).values().size() == 2, cluster::describe);
