@@ -9,6 +9,7 @@
 
 #include "base/compat.h"
 
+#include "common/string.h"
 #include "fmgr.h"
 #include "lib/stringinfo.h"
 #include "utils/builtins.h"
@@ -16,6 +17,7 @@
 #include "node/worker.h"
 #include "settings/settings.h"
 #include "sql/check.h"
+#include "sql/user_tables.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
 
@@ -31,6 +33,7 @@ PG_FUNCTION_INFO_V1(pgr_sql_remove_node);
 PG_FUNCTION_INFO_V1(pgr_sql_add_node);
 PG_FUNCTION_INFO_V1(pgr_sql_force_new_cluster);
 PG_FUNCTION_INFO_V1(pgr_sql_follow_cluster);
+PG_FUNCTION_INFO_V1(pgr_sql_discard_and_follow);
 PG_FUNCTION_INFO_V1(pgr_sql_promote_cluster);
 
 static Datum
@@ -92,9 +95,25 @@ pgr_sql_failover(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_follow_cluster(PG_FUNCTION_ARGS)
 {
-	const char *allow_loss = "allow_loss";
+	const char *options[2];
+	int n = 0;
 
-	return request("follow_cluster", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
+	if (is_true(fcinfo, 0))
+		options[n++] = "allow_loss";
+	if (!pgr_user_tables_exist())
+		options[n++] = "no_tables";
+	return request("follow_cluster", n, options);
+}
+
+Datum
+pgr_sql_discard_and_follow(PG_FUNCTION_ARGS)
+{
+	const char *option = psprintf("discard=%s", PG_ARGISNULL(0) ? "" : text_to_cstring(PG_GETARG_TEXT_PP(0)));
+
+	if (!pg_is_ascii(option) || strlen(option) >= PGR_ARGUMENTS_SIZE)
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+						errmsg("this is no cluster_id as pg_replica.status() shows it")));
+	return request("follow_cluster", 1, &option);
 }
 
 Datum

@@ -37,6 +37,11 @@ class SecondSiteTest {
             assertThatThrownBy(() -> second.nodes().getFirst().sql("select pg_replica.follow_cluster()"))
                     .hasMessageContaining("all data of this cluster would be replaced");
             insert(first, 1);
+            assertThatThrownBy(() -> follow("Let the second site follow", 0, first)).as("on the wrong site")
+                    .hasMessageContaining("there are tables here");
+            var discard = "select pg_replica.discard_and_follow('"
+                    + second.awaitPrimary().sql("select cluster_id from pg_replica.status()").single() + "')";
+            assertThatThrownBy(() -> first.awaitPrimary().sql(discard)).hasMessageContaining("not the cluster_id");
             follow("Let the second site follow", 0, second);
             awaitFollowing(second, first);
             insert(first, 2);

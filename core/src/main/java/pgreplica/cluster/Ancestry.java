@@ -48,6 +48,15 @@ public record Ancestry(List<Step> steps) {
         return Relation.ELSEWHERE;
     }
 
+    /** Whether this history has a timeline of that number which began elsewhere: the number was given twice. */
+    public boolean contradicts(Timeline timeline, Timeline parent, Lsn fork) {
+        for (int i = 1; i < steps.size() && parent.isAfter(Timeline.NONE); i++) {
+            if (steps.get(i).timeline().equals(timeline))
+                return !steps.get(i - 1).equals(new Step(parent, Optional.of(fork)));
+        }
+        return false;
+    }
+
     public SortedSet<Timeline> timelines() {
         var timelines = new TreeSet<Timeline>();
         for (var step : steps) timelines.add(step.timeline());

@@ -42,6 +42,12 @@ final class FollowedCluster {
             return "the cluster that pg_replica.other_cluster names has system identifier " + other.systemIdentifier()
                     + ", and this one follows " + followed;
         }
+        var own = turn.observed;
+        if (own.systemIdentifier() == followed
+                && other.ancestry().contradicts(own.timeline(), own.parentTimeline(), own.fork())) {
+            return "the other cluster has another timeline " + own.timeline() + ", as after a return to snapshots;"
+                    + " promote_cluster() goes on with the data here; to have it cloned, " + OwnData.START_ANEW;
+        }
         boolean ownData = turn.observed.identity().clusterId().equals(turn.clusterId());
         return switch (OwnData.condition(turn)) {
             case UNCLAIMED -> "it holds data that was in use before it joined the cluster; to have it cloned, "
@@ -51,6 +57,23 @@ final class FollowedCluster {
                 ownData ? "" : "it holds data of another cluster; to have it cloned, " + OwnData.START_ANEW;
             default -> "";
         };
+    }
+
+    /**
+     * Why what {@code pg_replica.other_cluster} names cannot be another site of this cluster; empty if it can. WAL is
+     * known by the number of its timeline, so the two must not both have given one.
+     */
+    static String confusion(Turn turn) {
+        var other = turn.other.cluster();
+        if (isFollowed(turn) || !isReached(turn) || other.systemIdentifier() != turn.observed.systemIdentifier())
+            return "";
+        var since = other.takeover();
+        for (var timeline : other.ancestry().timelines()) {
+            if (since.isAfter(timeline) || turn.cluster.appointmentOf(timeline).isEmpty()) continue;
+            return "pg_replica.other_cluster names this cluster itself, or one that was founded on a copy of its data:"
+                    + " the primary " + other.words() + " has timeline " + timeline + ", which was begun here";
+        }
+        return "";
     }
 
     /** Whether data that was just copied is on this timeline because the other cluster has gone on to it meanwhile. */

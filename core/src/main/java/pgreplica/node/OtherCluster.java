@@ -19,6 +19,8 @@ import pgreplica.cluster.Ancestry;
  */
 public record OtherCluster(boolean reached, String words, long systemIdentifier, Ancestry ancestry, Lsn end, Lsn oldest,
         boolean checkpointed) {
+    /** So many promotions may have happened unseen, and their numbers may be in an archive (B13). */
+    static final int UNSEEN_TIMELINES = 10;
     static final OtherCluster UNKNOWN = new OtherCluster(false, "was not looked at yet", 0, new Ancestry(List.of()),
             Lsn.ZERO, Lsn.ZERO, false);
 
@@ -30,6 +32,19 @@ public record OtherCluster(boolean reached, String words, long systemIdentifier,
     OtherCluster silent(String why) {
         var words = why.isEmpty() ? "is being looked for" : why;
         return new OtherCluster(false, words, systemIdentifier, ancestry, end, oldest, checkpointed);
+    }
+
+    /**
+     * The timeline on which it last took over from another cluster, and left out {@link #UNSEEN_TIMELINES} numbers;
+     * {@link Timeline#NONE} if it never did.
+     */
+    Timeline takeover() {
+        var steps = ancestry.steps();
+        for (int i = steps.size() - 1; i > 0; i--) {
+            var timeline = steps.get(i).timeline();
+            if (timeline.number() - steps.get(i - 1).timeline().number() > UNSEEN_TIMELINES) return timeline;
+        }
+        return Timeline.NONE;
     }
 
     Timeline timeline() {

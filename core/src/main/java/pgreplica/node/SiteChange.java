@@ -3,6 +3,7 @@ package pgreplica.node;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.Following;
@@ -12,14 +13,20 @@ import pgreplica.node.NodeState.Request;
 
 /** An operator decides which of two clusters has the primary: {@code follow_cluster()}, {@code promote_cluster()}. */
 final class SiteChange {
-    /** So many promotions may have happened unseen, and their numbers may be in an archive (B13). */
-    private static final int UNSEEN_TIMELINES = 10;
+    /** The argument by which the server that was asked says that none of its databases has a table. */
+    static final String NO_TABLES = "no_tables";
+    /** With a cluster's id behind it, the argument by which an operator gives up the data of that cluster. */
+    static final String DISCARD = "discard=";
     private static final String DOES_IT_ALL_THE_SAME = "(" + Verb.ALLOW_LOSS + " => true) does it all the same";
 
     private SiteChange() {}
 
     /** Why this cluster cannot begin to follow the other one now; empty if it has begun. */
     static String beginToFollow(Turn turn, Request request) {
+        for (var argument : request.arguments()) {
+            if (argument.startsWith(DISCARD) && !argument.equals(DISCARD + turn.clusterId()))
+                return "that is not the cluster_id of this cluster. Is this the right site?";
+        }
         if (FollowedCluster.isFollowed(turn)) return "";
         var leaving = turn.leadership.leaving;
         if (leaving.isPresent()) {
@@ -29,12 +36,42 @@ final class SiteChange {
         String obstacle = obstacle(turn);
         if (!obstacle.isEmpty()) return obstacle;
         if (!FollowedCluster.isReached(turn)) return beginToLeave(turn);
+        String confusion = FollowedCluster.confusion(turn);
+        if (!confusion.isEmpty()) return confusion;
         String loss = loss(turn);
-        if (!loss.isEmpty() && !request.lossAllowed()) return loss + "; follow_cluster" + DOES_IT_ALL_THE_SAME;
+        String missing = loss.isEmpty() ? "" : missingConsent(turn, request);
+        if (!missing.isEmpty()) return loss + "; " + missing;
         turn.log("follow_cluster() on request" + (loss.isEmpty() ? "" : ": " + loss));
         var other = turn.other.cluster();
         Consensus.propose(turn, new ClusterCommand.FollowAnother(other.systemIdentifier(), other.timeline()));
         return "";
+    }
+
+    /**
+     * What the operator has yet to say before data is given up; empty if nothing. The command with {@code allow_loss}
+     * reads the same on both sites. So it is enough only where it cannot be meant for the other one (P8).
+     */
+    private static String missingConsent(Turn turn, Request request) {
+        if (request.arguments().contains(DISCARD + turn.clusterId())) return "";
+        var other = turn.other.cluster();
+        boolean replaced = !FollowedCluster.replacedBy(turn).isEmpty()
+                && other.takeover().isAfter(turn.observed.timeline());
+        boolean noTables = request.arguments().contains(NO_TABLES);
+        if (replaced || noTables && hasAllOfThePrimary(turn, request.origin()))
+            return request.lossAllowed() ? "" : "follow_cluster" + DOES_IT_ALL_THE_SAME;
+        return (noTables ? "only the primary can tell whether there are tables here, so call the function there."
+                : "there are tables here. Is this the right site?")
+                + " To delete what only this site has, call pg_replica.discard_and_follow() with the cluster_id that"
+                + " pg_replica.status() shows here";
+    }
+
+    /** Of the node that was asked; empty: this one. A witness, or a standby that lags, may lack tables. */
+    private static boolean hasAllOfThePrimary(Turn turn, Optional<NodeId> asked) {
+        if (!Primary.servesHere(turn)) return false;
+        if (asked.isEmpty()) return true;
+        var status = turn.peer(asked.get()).status();
+        return status.isPresent() && status.get().data() == DataCondition.OURS && status.get().streaming()
+                && !turn.observed.flushed().isAfter(status.get().replayed());
     }
 
     private static String obstacle(Turn turn) {
@@ -152,7 +189,7 @@ final class SiteChange {
         for (var peer : turn.peers.values()) {
             if (peer.status().isPresent()) highest = later(highest, peer.status().get().timeline());
         }
-        return new Timeline(highest.number() + UNSEEN_TIMELINES);
+        return new Timeline(highest.number() + OtherCluster.UNSEEN_TIMELINES);
     }
 
     private static Timeline later(Timeline one, Timeline other) {

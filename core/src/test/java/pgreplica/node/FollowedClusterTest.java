@@ -48,7 +48,7 @@ class FollowedClusterTest {
     }
 
     private void follow() {
-        assertThat(ask("n2", "follow_cluster", "allow_loss"))
+        assertThat(ask("n2", "follow_cluster", "allow_loss", "no_tables"))
                 .isEqualTo(new Action.Reply(7, true, "this cluster follows the other one"));
         cluster.run(10_000);
         for (var member : cluster.members.values()) assertThat(member.upstream).contains(FollowedCluster.PRIMARY);
@@ -62,11 +62,64 @@ class FollowedClusterTest {
 
     @Test
     void dataIsNotReplacedWithoutAWord() {
-        assertThat(ask("n1", "follow_cluster"))
+        assertThat(ask("n1", "follow_cluster", "no_tables"))
                 .isEqualTo(new Action.Reply(7, false, "all data of this cluster would be replaced: its"
                         + " system identifier is 7000, that of the other one 99;"
                         + " follow_cluster(allow_loss => true) does it all the same"));
         assertThat(cluster.open()).contains(new NodeId("n1"));
+    }
+
+    /** P8: the manual's command for the new site, typed on the one that has the data. */
+    @Test
+    void tablesAreReplacedOnlyInTheClusterThatIsNamed() {
+        assertThat(ask("n2", "follow_cluster", "allow_loss").text()).contains("there are tables here");
+        assertThat(ask("n2", "follow_cluster", "discard=another").text()).startsWith("that is not the cluster_id");
+        assertThat(cluster.open()).contains(new NodeId("n1"));
+        String id = cluster.member("n1").identity.clusterId();
+        assertThat(ask("n2", "follow_cluster", "discard=" + id).ok()).isTrue();
+    }
+
+    @Test
+    void aStandbyThatLagsCannotTellThatThereAreNoTables() {
+        cluster.member("n2").stalled = true;
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 500);
+        cluster.run(500);
+        assertThat(ask("n2", "follow_cluster", "allow_loss", "no_tables").text()).contains("only the primary can tell");
+        assertThat(cluster.open()).contains(new NodeId("n1"));
+    }
+
+    /** P8: the other one is an old copy that somebody has started. */
+    @Test
+    void commitsAreGivenUpOnlyForAClusterThatHasTakenOver() {
+        var primary = cluster.member("n1");
+        other.systemIdentifier = primary.systemIdentifier;
+        other.parent = primary.parent;
+        other.fork = primary.fork;
+        primary.end = new Lsn(primary.end.value() + 500);
+        cluster.run(500);
+        assertThat(ask("n1", "follow_cluster", "allow_loss").text()).contains("there are tables here");
+        other.timeline = new Timeline(14);
+        assertThat(ask("n1", "follow_cluster", "allow_loss").ok()).isTrue();
+    }
+
+    @Test
+    void aClusterDoesNotFollowItself() {
+        cluster.abroad = Optional.of(cluster.member("n1"));
+        cluster.run(500);
+        assertThat(ask("n2", "follow_cluster").text()).startsWith("pg_replica.other_cluster names this cluster itself");
+        assertThat(cluster.open()).contains(new NodeId("n1"));
+    }
+
+    /** P7: its machines were set back to snapshots, and it has given the number of the timeline once more. */
+    @Test
+    void anotherTimelineOfTheSameNumberIsNotFollowed() {
+        follow();
+        cluster.members.values().forEach(member -> member.stalled = true);
+        other.fork = new Lsn(other.fork.value() - 100);
+        cluster.start("n2");
+        cluster.run(5000);
+        assertThat(cluster.member("n2").upstream).isEmpty();
+        assertThat(column("reason").get(1)).contains("the other cluster has another timeline 4");
     }
 
     @Test

@@ -4,6 +4,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import pgreplica.cluster.Following;
+import pgreplica.cluster.Founding;
 import pgreplica.node.NodeState;
 
 /** The cluster follows another one through troubles of its own, and takes over when that one is lost. */
@@ -75,8 +76,9 @@ final class SecondSite {
     /** Operators call again, and two of them at once. */
     private void ask(String verb) {
         for (int i = 0; i < 2; i++) {
-            world.hosts.get(dice.below(world.hosts.size())).ask(FIRST_REQUEST + requests++, verb,
-                    List.of("allow_loss"));
+            var host = world.hosts.get(dice.below(world.hosts.size()));
+            String id = host.state().flatMap(state -> state.cluster().founding()).map(Founding::clusterId).orElse("");
+            host.ask(FIRST_REQUEST + requests++, verb, List.of("allow_loss", "discard=" + id));
         }
     }
 
