@@ -23,7 +23,7 @@ install_packages() {
 
 jdk_25() {
     local release
-    for release in ${JAVA_HOME:+"$JAVA_HOME/release"} /usr/lib/jvm/*/release; do
+    for release in ${JAVA_HOME:+"$JAVA_HOME/release"} /usr/lib/jvm/*/release "$SERVERS"/jdk/home/release; do
         if grep -qs '^JAVA_VERSION="25' "$release" && [ -x "${release%/release}/bin/javac" ]; then
             echo "${release%/release}"
             return
@@ -31,13 +31,24 @@ jdk_25() {
     done
 }
 
+# The distribution's own. Debian 12 has none, and gets that of Debian 13, unpacked into $SERVERS.
+get_jdk_25() {
+    local package=openjdk-25-jdk-headless
+    command -v apt-get >/dev/null && [ "$(id -u)" = 0 ] && update_package_lists || return 1
+    if apt-cache show "$package" >/dev/null 2>&1; then
+        install_packages "$package"
+    else
+        tools/servers "$SERVERS" jdk
+    fi
+}
+
 need_java() {
     local home
     home=$(jdk_25)
     if [ -z "$home" ]; then
-        install_packages openjdk-25-jdk || true
+        get_jdk_25 || true
         home=$(jdk_25)
-        [ -n "$home" ] || die "there is no JDK 25 below /usr/lib/jvm, and JAVA_HOME names none: install one"
+        [ -n "$home" ] || die "there is no JDK 25 below /usr/lib/jvm or in JAVA_HOME: install one, or try as root"
     fi
     export JAVA_HOME=$home
     command -v mvn >/dev/null || install_packages maven
