@@ -15,6 +15,7 @@
 #include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/process.h"
+#include "state/mailbox.h"
 
 #define TURN_MS 60000
 
@@ -72,12 +73,19 @@ begin(bool thoroughly)
 void
 pgr_check_tend(void)
 {
+	static uint64 settled_ms = 0;
 	int64 now = pgr_now_ms();
 
 	if (RecoveryInProgress() && !HotStandbyActive())
 		return;
 	if (due_ms == 0)
 		pgr_check_reloaded();
+	/* The core's rows have changed, such as whether there is a primary. */
+	if (settled_ms != pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_SETTLED].at_ms))
+	{
+		settled_ms = pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_SETTLED].at_ms);
+		due_ms = Min(due_ms, now + SOON_MS);
+	}
 	if (is_running())
 		return;
 	if (now >= due_ms)

@@ -194,5 +194,5 @@ pgr_fence_require(void)
 
 	pgr_fence_reason(why, sizeof(why));
 	ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION), errmsg("cannot write: %s", why),
-					errhint("Connect to the primary; pg_replica.members() names it.")));
+					errhint("pg_replica.members() says which server takes writes, or why none does.")));
 }

@@ -243,6 +243,13 @@ pgr_event_slots_seen(PgrWriter *to, const PgrSlotWish *slots, int n)
 }
 
 static inline void
+pgr_event_stream_failed(PgrWriter *to, const char *why)
+{
+	pgr_event_begin(to, 19);
+	pgr_put_str(to, why);
+}
+
+static inline void
 pgr_event_other_seen(PgrWriter *to, const PgrOtherCluster *seen)
 {
 	pgr_event_begin(to, 18);

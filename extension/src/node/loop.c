@@ -397,6 +397,7 @@ turn(PgrLoop *loop)
 	tell_health(loop);
 	pgr_loop_tell_next_start(loop);
 	pgr_loop_tell_other_cluster(loop);
+	pgr_loop_tell_stream_failure(loop);
 	tell_observation(loop, now);
 	pgr_loop_tell_slots(loop, now);
 	tell_progress(loop, now);

@@ -1,15 +1,17 @@
 /*
  * node/loop_news.c
  *		What the core is told for other nodes: slots of others, what waits for a
- *		restart here, and how another cluster is.
+ *		restart here, why this standby does not stream, and how another cluster is.
  */
 #include "postgres.h"
 
+#include "access/xlogrecovery.h"
 #include "utils/timestamp.h"
 
 #include "node/border.h"
 #include "node/loop.h"
 #include "restart/restart.h"
+#include "state/findings.h"
 
 #define SLOTS_EVERY_MS 10000
 
@@ -33,6 +35,24 @@ pgr_loop_tell_other_cluster(PgrLoop *loop)
 	if (loop->child || loop->broken || !pgr_other_seen(&loop->other_cluster, &seen))
 		return;
 	pgr_event_other_seen(&loop->event, &seen);
+	pgr_loop_step(loop);
+}
+
+void
+pgr_loop_tell_stream_failure(PgrLoop *loop)
+{
+	static char told[PGR_FINDING_SIZE];
+	char why[PGR_FINDING_SIZE];
+
+	if (loop->child || loop->broken || loop->seen.phase != PGR_POSTGRES_STANDBY)
+		return;
+	pgr_finding_get(PGR_FINDING_UPSTREAM, why, sizeof(why));
+	if (!loop->seen.streaming && GetRecoveryPauseState() != RECOVERY_NOT_PAUSED)
+		strlcpy(why, "its replay is paused: SELECT pg_wal_replay_resume() there", sizeof(why));
+	if (strcmp(why, told) == 0)
+		return;
+	strlcpy(told, why, sizeof(told));
+	pgr_event_stream_failed(&loop->event, why);
 	pgr_loop_step(loop);
 }
 

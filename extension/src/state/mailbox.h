@@ -18,6 +18,7 @@
 #define PGR_PUBLISHED_SIZE (128 * 1024)
 #define PGR_PUBLISHED_PAGES 2	 /* what moves, what is settled */
 #define PGR_PUBLISHED_MOVING 0	 /* written once per election timeout at least */
+#define PGR_PUBLISHED_SETTLED 1	 /* written when it changes */
 #define PGR_PUBLISHED_FINDINGS 2 /* what check() found last, by its own worker */
 #define PGR_PUBLISHED_TABLES 3
 /* Texts, for the comparison of nodes (state/facts.h). */

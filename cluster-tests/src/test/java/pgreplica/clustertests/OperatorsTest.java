@@ -44,7 +44,7 @@ class OperatorsTest {
                 var former = cluster.awaitPrimary();
                 var third = cluster.others(target).stream().filter(other -> !other.name().equals(former.name()))
                         .findFirst().orElseThrow();
-                assertThat(ask(third, "switchover('" + target + "')")).isEqualTo("leadership is handed to " + target);
+                assertThat(ask(third, "switchover('" + target + "')")).isEqualTo("node " + target + " is primary");
                 assertThat(cluster.awaitPrimaryOtherThan(former)).isEqualTo(target);
                 writer.awaitRows(50);
                 cluster.awaitWhole();

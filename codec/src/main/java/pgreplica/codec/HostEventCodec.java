@@ -57,6 +57,7 @@ public final class HostEventCodec {
             case 16 -> new Event.ServerWaits(readServer(in));
             case 17 -> new Event.SlotsSeen(in.list(HostActionCodec.MOST_SLOTS, HostActionCodec::readSlot));
             case 18 -> new Event.OtherClusterSeen(readOther(in));
+            case 19 -> new Event.StreamFailed(in.str());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -314,6 +315,10 @@ public final class HostEventCodec {
             case Event.OtherClusterSeen(var cluster) -> {
                 begin(out, 18, now);
                 writeOther(out, cluster);
+            }
+            case Event.StreamFailed(var why) -> {
+                begin(out, 19, now);
+                out.str(why);
             }
             case Event.WaitsToStart(var timeline, var waitedMillis, var cannotCut) -> {
                 begin(out, 14, now);

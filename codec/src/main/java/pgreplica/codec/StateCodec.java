@@ -36,6 +36,7 @@ final class StateCodec {
         writeGate(out, state.gate());
         writeOperation(out, state.operation());
         out.str(state.hold());
+        out.str(state.streamFailure());
         out.map(state.peers(), Words::writeNode, StateCodec::writePeer);
         writeLeadership(out, state.leadership());
         writeLastSent(out, state.lastSent());
@@ -132,7 +133,7 @@ final class StateCodec {
         out.i64(peer.idleSinceMillis());
         out.i64(peer.levelAtMillis());
         out.i64(peer.confirmedAtMillis());
-        out.i64(peer.unreachedSinceMillis());
+        out.i64(peer.oneWaySinceMillis());
     }
 
     private static void writeLeadership(ByteWriter out, Leadership leadership) {

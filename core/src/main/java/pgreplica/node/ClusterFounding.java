@@ -66,7 +66,9 @@ final class ClusterFounding {
             if (listed.node().equals(turn.self())) continue;
             var peer = turn.peer(listed.node());
             if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis() * 2L)) {
-                return "founding waits for node " + listed.node() + " (" + listed.address() + "): not reachable";
+                String oneWay = Membership.oneWay(turn, listed.node());
+                return "founding waits for node " + listed.node() + " (" + listed.address() + "): "
+                        + (oneWay.isEmpty() ? "not reachable" : oneWay);
             }
             if (!peer.clusterId().isEmpty()) {
                 return "node " + listed.node() + " belongs to cluster " + peer.clusterId()

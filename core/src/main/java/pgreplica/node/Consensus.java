@@ -31,7 +31,7 @@ final class Consensus {
 
     /** Silence says nothing, nor does a port that accepts: the kernel accepts for a frozen process, too. */
     static void lost(Turn turn, NodeId node, long refusedMillis) {
-        turn.putPeer(node, turn.peer(node).withConnected(false));
+        turn.putPeer(node, turn.peer(node).withoutConnection());
         boolean gone = refusedMillis >= RESTARTED_WITHIN_MILLIS;
         if (gone && !turn.raft.gone().contains(node)) feed(turn, new Input.ProcessGone(node));
     }

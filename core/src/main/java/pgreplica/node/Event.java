@@ -75,6 +75,9 @@ public sealed interface Event {
     /** Again and again, while {@code pg_replica.other_cluster} names one. */
     record OtherClusterSeen(OtherCluster cluster) implements Event {}
 
+    /** Why the standby here receives nothing from the node that it was told to follow; empty: no reason is known. */
+    record StreamFailed(String why) implements Event {}
+
     enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC }
 
     /** Work on the data directory that needs Postgres down. */

@@ -131,7 +131,7 @@ final class FoundingData {
 
     private static String described(Turn turn, List<NodeId> nodes) {
         var each = new StringBuilder();
-        for (var node : nodes) each.append(each.isEmpty() ? "" : ", ").append(described(turn, node));
+        for (var node : nodes) each.append(each.isEmpty() ? "" : "; ").append(described(turn, node));
         return each.toString();
     }
 

@@ -7,7 +7,7 @@ final class Lease {
     static void tend(Turn turn) {
         String obstacle = Primary.obstacleToWrites(turn);
         if (obstacle.isEmpty()) set(turn, turn.raft.leaseUntilMillis(), "");
-        else close(turn, obstacle);
+        else close(turn, Membership.forPeople(turn, obstacle));
     }
 
     static void close(Turn turn, String why) {

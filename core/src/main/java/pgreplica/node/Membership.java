@@ -1,5 +1,6 @@
 package pgreplica.node;
 
+import java.util.ArrayList;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
@@ -7,6 +8,8 @@ import pgreplica.base.VoterId;
 /** Who votes. */
 @OnlyReads
 final class Membership {
+    static final String NO_LEADER = "no leader is known";
+
     private Membership() {}
 
     /** A node that nobody has admitted, and that has not founded anything. */
@@ -25,6 +28,53 @@ final class Membership {
             missing.append(node);
         }
         return missing.toString();
+    }
+
+    /** Whether the node is this one, or was heard lately and can be reached. */
+    static boolean answers(Turn turn, NodeId node) {
+        return node.equals(turn.self()) || turn.peer(node).isFresh(turn.now, turn.settings.electionTimeoutMillis());
+    }
+
+    /** For a node that knows no leader: names the voters that are missing if the others are no majority. */
+    static String whyNoLeader(Turn turn) {
+        var voters = turn.raft.configuration().voters();
+        var missing = new ArrayList<NodeId>();
+        for (var voter : voters) {
+            if (!answers(turn, voter.node())) missing.add(voter.node());
+        }
+        return missing.isEmpty() || missing.size() * 2 < voters.size() ? NO_LEADER
+                : "no majority of the cluster answers: " + Texts.list(missing)
+                        + (missing.size() == 1 ? " is" : " are") + " missing";
+    }
+
+    /**
+     * A reason of this node as people here read it. Who is missing changes often during an election, so the other nodes
+     * are not told.
+     */
+    static String forPeople(Turn turn, String reason) {
+        return reason.equals(NO_LEADER) ? whyNoLeader(turn) : reason;
+    }
+
+    /** Why messages pass only in one direction between here and the node; empty if they pass in both, or in none. */
+    static String oneWay(Turn turn, NodeId node) {
+        var peer = turn.peer(node);
+        long timeout = turn.settings.electionTimeoutMillis();
+        if (peer.oneWaySinceMillis() == 0 || turn.now - peer.oneWaySinceMillis() <= timeout) return "";
+        if (peer.connected()) {
+            // From join() to its restart a server answers on its node's port, and calls nobody.
+            return "it answers but sends nothing: it has joined and waits for its restart, or cannot reach port "
+                    + raftPort(turn, turn.self()) + " of " + turn.self();
+        }
+        return turn.now - peer.heardAtMillis() > timeout ? ""
+                : "it is heard, but " + turn.self() + " cannot reach its port " + raftPort(turn, node);
+    }
+
+    private static int raftPort(Turn turn, NodeId node) {
+        return turn.settings.listedNode(node).map(Settings.ListedNode::raftPort).orElse(0);
+    }
+
+    static String takenOut(NodeId node) {
+        return node + " was taken out of the cluster: SELECT pg_replica.add_node('" + node + "') takes it back";
     }
 
     static Optional<VoterId> voterOf(Turn turn, NodeId node) {

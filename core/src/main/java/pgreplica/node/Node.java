@@ -26,7 +26,7 @@ public final class Node {
         var cluster = (ClusterState) files.log().base().snapshot();
         var state = new NodeState(settings, random.next().next(), raft, cluster, files.log().base().last(),
                 files.instance(), Observation.NOTHING, false, false, SyncUse.NONE, Gate.CLOSED, PendingOperation.NONE,
-                "", new TreeMap<>(), new Draft.Leading(nowMillis).done(), new Draft.Sending().done(),
+                "", "", new TreeMap<>(), new Draft.Leading(nowMillis).done(), new Draft.Sending().done(),
                 new TreeMap<>(), 1, new TreeMap<>(), Health.UNKNOWN, Restarts.NONE, Other.UNKNOWN);
         var turn = new Turn(state, nowMillis);
         if (files.self().isEmpty()) turn.act(new Action.PersistBallot(files.ballot()));
@@ -44,7 +44,7 @@ public final class Node {
             case Event.TimePassed() -> {}
             case Event.MessageReceived(var from, var envelope) -> Inbox.receive(turn, from, envelope);
             case Event.PeerConnected(var node) -> {
-                turn.putPeer(node, turn.peer(node).withConnected(true));
+                turn.putPeer(node, turn.peer(node).withConnection(turn.now));
                 WalComparison.forget(turn, node);
                 Gossip.tellStatus(turn, node);
                 PendingRestarts.tell(turn, node);
@@ -63,6 +63,7 @@ public final class Node {
             case Event.SlotsSeen(var slots) -> SlotsOfOthers.tell(turn, slots);
             case Event.ServerWaits(var server) -> PendingRestarts.learn(turn, turn.self(), server);
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);
+            case Event.StreamFailed(var why) -> turn.streamFailure = why;
             case Event.WaitsToStart(var timeline, var waited, var cannotCut) ->
                 FormerPrimary.waitsToStart(turn, timeline, waited, cannotCut);
             case Event.Configured(var sync, var mismatchAllowed) ->

@@ -37,17 +37,18 @@ final class NodeList {
         var known = turn.settings.listedNode(node);
         if (known.isEmpty()) {
             // It would vote, and whoever has the older release could not talk to it.
-            if (!turn.cluster.removed().contains(node) && !hasOlderRelease(turn)) add(turn, said, "itself");
+            // A node that was taken out gets no vote, and is listed so that members() shows it.
+            if (!hasOlderRelease(turn)) add(turn, said, "itself");
             return;
         }
-        long since = turn.peer(node).unreachedSinceMillis();
+        long since = turn.peer(node).connected() ? 0 : turn.peer(node).oneWaySinceMillis();
         // Behind a translated address a server may not know where others reach it: what works stays.
         boolean missed = since > 0 && turn.now - since >= turn.settings.electionTimeoutMillis() * 3L;
         if (!missed || known.get().equals(said)) return;
         var moved = new ArrayList<ListedNode>();
         for (var listed : turn.settings.listed()) moved.add(listed.node().equals(node) ? said : listed);
         turn.settings = turn.settings.listing(moved);
-        turn.putPeer(node, turn.peer(node).withConnected(false));
+        turn.putPeer(node, turn.peer(node).withoutConnection());
         turn.log("node " + node + " is at " + said.address() + " now, and was at " + known.get().address());
     }
 

@@ -21,18 +21,19 @@ import pgreplica.raft.RaftState;
  * Everything a node knows. Immutable: between two events this is all that matters, so it can be compared, replayed and
  * explored.
  *
- * @param applied   the last entry whose effect {@code cluster} contains
- * @param seen      whether {@code observed} was ever filled since the start of the voting core
- * @param endSeen   the end of local WAL was proven once since the server started (B1)
- * @param questions about the WAL of servers that are to become nodes, by their numbers
- * @param sync      which {@code synchronous_standby_names} is in force here
- * @param hold      why the leader wants this node to stay as it is; empty if it does not
- * @param restarts  that operators want
- * @param other     the cluster that this one follows, or that may follow it
+ * @param applied       the last entry whose effect {@code cluster} contains
+ * @param seen          whether {@code observed} was ever filled since the start of the voting core
+ * @param endSeen       the end of local WAL was proven once since the server started (B1)
+ * @param questions     about the WAL of servers that are to become nodes, by their numbers
+ * @param sync          which {@code synchronous_standby_names} is in force here
+ * @param hold          why the leader wants this node to stay as it is; empty if it does not
+ * @param streamFailure why the standby here receives no WAL, as the host said last
+ * @param restarts      that operators want
+ * @param other         the cluster that this one follows, or that may follow it
  */
 public record NodeState(Settings settings, Xorshift random, RaftState raft, ClusterState cluster,
         LogPosition applied, InstanceRecord instance, Observation observed, boolean seen,
-        boolean endSeen, SyncUse sync, Gate gate, PendingOperation operation, String hold,
+        boolean endSeen, SyncUse sync, Gate gate, PendingOperation operation, String hold, String streamFailure,
         SortedMap<NodeId, Peer> peers,
         Leadership leadership, LastSent lastSent, SortedMap<Long, Request> requests, long nextRequestId,
         SortedMap<Long, WalQuestion> questions, Health health, Restarts restarts, Other other) {
@@ -167,6 +168,11 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         /** What is left of a restart of all servers when it comes to the primary. */
         Request handingOver(long nowMillis) {
             return new Request(id, origin, Verb.FAILOVER, List.of(), 0, "", nowMillis);
+        }
+
+        /** What is left of a handover that the leader has granted, on the node whose client asked for it. */
+        Request awaiting(String heir) {
+            return new Request(id, origin, Verb.AWAIT_PRIMARY, List.of(heir), 0, "", sinceMillis);
         }
 
         /** What it allows counts where it is carried out. */

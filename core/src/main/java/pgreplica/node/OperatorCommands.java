@@ -24,7 +24,7 @@ final class OperatorCommands {
             accept(turn, requestId, request(turn, requestId, Optional.empty(), verb, arguments));
         } else if (turn.leaderNode().isEmpty()) {
             Requests.reply(turn, requestId, false,
-                    "no leader is known, so nobody can " + verb + "; see pg_replica.status() for the reason");
+                    Membership.whyNoLeader(turn) + ", so nobody can " + verb + "; see pg_replica.check()");
         } else {
             turn.requests.put(requestId, request(turn, requestId, Optional.empty(), verb, arguments).passedOn());
             turn.send(turn.leaderNode().get(), new PeerMessage.ForwardedRequest(requestId, verb, arguments));
@@ -102,6 +102,7 @@ final class OperatorCommands {
             case PAUSE, RESUME -> request.refused(pause(turn, request.verb() == Verb.PAUSE));
             case REINIT -> Reinit.begun(turn, request);
             case REMOVE_NODE, ADD_NODE -> request.refused(NodeRemoval.begin(turn, request));
+            case AWAIT_PRIMARY -> request;
             case FORCE_NEW_CLUSTER -> request.refused("only the server that is asked can go on alone");
             case FOLLOW_CLUSTER -> request.refused(SiteChange.beginToFollow(turn, request));
             case PROMOTE_CLUSTER -> request.refused(SiteChange.beginToStandAlone(turn, request));
@@ -125,7 +126,7 @@ final class OperatorCommands {
         for (var key : new ArrayList<>(turn.requests.keySet())) {
             var request = turn.requests.get(key);
             // Whoever gives up acknowledged commits wants a primary, though it may take another leader.
-            boolean answers = request.verb() == Verb.PROMOTE_CLUSTER
+            boolean answers = request.verb() == Verb.PROMOTE_CLUSTER || request.verb() == Verb.AWAIT_PRIMARY
                     || turn.raft.isLeader() || request.verb() == Verb.FAILOVER && request.lossAllowed();
             String outcome = answers && request.refusal().isEmpty() ? outcome(turn, request) : "";
             if (!outcome.isEmpty()) Requests.answer(turn, key, true, outcome);
@@ -135,6 +136,9 @@ final class OperatorCommands {
     private static String outcome(Turn turn, Request request) {
         return switch (request.verb()) {
             case FORCE_NEW_CLUSTER -> "";
+            case AWAIT_PRIMARY -> Primary.takingWrites(turn).equals(request.target().get().name())
+                    ? "node " + request.target().get() + " is primary"
+                    : "";
             case FAILOVER -> {
                 boolean waits = request.lossAllowed() && turn.leadership.leaving.isEmpty();
                 String primary = !waits || turn.raft.isLeader() && !Primary.servesHere(turn) ? "" : Primary.name(turn);
@@ -165,12 +169,16 @@ final class OperatorCommands {
             boolean restarts = turn.requests.get(key).verb() == Verb.RESTART && turn.raft.leader().isPresent();
             if (old && restarts && !turn.raft.isLeader())
                 Requests.answer(turn, key, true, "servers are being restarted; see pg_replica.members()");
-            else if (old && !restarts) Requests.answer(turn, key, false, lateness(turn, turn.requests.get(key).verb()));
+            else if (old && !restarts) Requests.answer(turn, key, false, lateness(turn, turn.requests.get(key)));
         }
     }
 
-    private static String lateness(Turn turn, Verb verb) {
-        return turn.raft.isLeader() ? verb.word() + " has begun and takes longer; see pg_replica.members()"
+    private static String lateness(Turn turn, Request request) {
+        if (request.verb() == Verb.AWAIT_PRIMARY) {
+            return "leadership was handed to " + request.target().get()
+                    + ", but it takes no writes; see pg_replica.members()";
+        }
+        return turn.raft.isLeader() ? request.verb().word() + " has begun and takes longer; see pg_replica.members()"
                 : "no answer from the leader in time; see pg_replica.status()";
     }
 }

@@ -63,6 +63,7 @@ final class OwnStatus {
     }
 
     private static String ownReason(Turn turn) {
+        if (turn.cluster.removed().contains(turn.self())) return Membership.takenOut(turn.self());
         if (!turn.operation.progress().isEmpty()) return turn.operation.progress();
         if (!turn.hold.isEmpty()) return turn.hold;
         // Before what follows from it: others shall see why this node is no primary any more, or never will be.
@@ -76,9 +77,10 @@ final class OwnStatus {
             return left.isEmpty() ? "this node belongs to no cluster yet" : left;
         }
         if (turn.raft.isLeader()) return "rule " + turn.leadership.rule + ": " + turn.leadership.ruleText;
-        if (turn.raft.leader().isEmpty()) return "no leader is known";
+        if (turn.raft.leader().isEmpty()) return Membership.NO_LEADER;
         var condition = OwnData.condition(turn);
-        return condition == DataCondition.OURS ? "" : OwnData.report(turn).voidReason();
+        if (condition != DataCondition.OURS) return OwnData.report(turn).voidReason();
+        return turn.gate.following().number() > 0 ? turn.streamFailure : "";
     }
 
     /** Why a node whose data is of a cluster that was given up is of none now; empty if that is not the reason. */
@@ -100,7 +102,10 @@ final class OwnStatus {
         String here = reason(turn);
         if (turn.settings.isFounder()) return here;
         var founder = turn.settings.listed().getFirst().node();
-        String there = turn.peer(founder).status().map(NodeStatus::reason).orElse("it was not heard yet");
+        String oneWay = Membership.oneWay(turn, founder);
+        String there = oneWay.isEmpty()
+                ? turn.peer(founder).status().map(NodeStatus::reason).orElse("it was not heard yet")
+                : oneWay;
         return there.isEmpty() ? here : here + "; " + founder + ", which founds the cluster: " + there;
     }
 

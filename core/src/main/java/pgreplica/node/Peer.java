@@ -10,22 +10,22 @@ import pgreplica.node.PeerMessage.NodeStatus;
 /**
  * Another node as this one sees it.
  *
- * @param voter                which life of it spoke last
- * @param clusterId            of that life; empty while it belongs to no cluster
- * @param reached              how far it was seen to have WAL, which its silence, a crash or the loss of its data do
- *                             not change
- * @param idleSinceMillis      since when it has been told to stream but its position stands still without a stream
- * @param levelAtMillis        when its flushed position was last seen not to be behind the primary's, and of the
- *                             primary: when this node's was; 0: never
- * @param confirmedAtMillis    when it last confirmed more WAL of the primary here, or had nothing left to confirm; 0:
- *                             never
- * @param unreachedSinceMillis since when it has spoken here without being reached from here; 0: it is reached, or
- *                             silent
+ * @param voter             which life of it spoke last
+ * @param clusterId         of that life; empty while it belongs to no cluster
+ * @param reached           how far it was seen to have WAL, which its silence, a crash or the loss of its data do not
+ *                          change
+ * @param idleSinceMillis   since when it has been told to stream but its position stands still without a stream
+ * @param levelAtMillis     when its flushed position was last seen not to be behind the primary's, and of the primary:
+ *                          when this node's was; 0: never
+ * @param confirmedAtMillis when it last confirmed more WAL of the primary here, or had nothing left to confirm; 0:
+ *                          never
+ * @param oneWaySinceMillis since when it has spoken here without being reached from here, or has been reached without
+ *                          speaking; 0: both work, or neither
  */
 public record Peer(boolean connected, Optional<VoterId> voter, String clusterId, Optional<NodeStatus> status,
         Reach reached,
         long heardAtMillis, long idleSinceMillis, long levelAtMillis, long confirmedAtMillis,
-        long unreachedSinceMillis) {
+        long oneWaySinceMillis) {
     /** The furthest position on the latest timeline. */
     public record Reach(Timeline timeline, Lsn end) {
         static final Reach NONE = new Reach(Timeline.NONE, Lsn.ZERO);
@@ -43,13 +43,18 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
 
     static final Peer UNKNOWN = new Peer(false, Optional.empty(), "", Optional.empty(), Reach.NONE, 0, 0, 0, 0, 0);
 
-    Peer withConnected(boolean now) {
-        return new Peer(now, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
+    Peer withConnection(long nowMillis) {
+        return new Peer(true, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
+                confirmedAtMillis, nowMillis);
+    }
+
+    Peer withoutConnection() {
+        return new Peer(false, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
                 confirmedAtMillis, 0);
     }
 
     Peer heard(VoterId from, String cluster, NodeStatus said, long nowMillis) {
-        long unreached = connected ? 0 : unreachedSinceMillis == 0 ? nowMillis : unreachedSinceMillis;
+        long unreached = connected ? 0 : oneWaySinceMillis == 0 ? nowMillis : oneWaySinceMillis;
         return new Peer(connected, Optional.of(from), cluster, Optional.of(said), reached.with(said), nowMillis,
                 idleSinceMillis,
                 levelAtMillis, confirmedAtMillis, unreached);
@@ -57,18 +62,18 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
 
     Peer withIdleSince(long sinceMillis) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, sinceMillis, levelAtMillis,
-                confirmedAtMillis, unreachedSinceMillis);
+                confirmedAtMillis, oneWaySinceMillis);
     }
 
     Peer withLevelAt(long nowMillis) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, nowMillis,
-                confirmedAtMillis, unreachedSinceMillis);
+                confirmedAtMillis, oneWaySinceMillis);
     }
 
     Peer withConfirmedAt(long nowMillis) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
                 nowMillis,
-                unreachedSinceMillis);
+                oneWaySinceMillis);
     }
 
     /** Whether nothing is new but that it was heard again, before anybody could take it for lost. */

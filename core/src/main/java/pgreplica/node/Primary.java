@@ -54,7 +54,7 @@ final class Primary {
         if (FollowedCluster.isFollowed(turn)) return "the cluster follows another one";
         if (!turn.raft.isLeader()) {
             return turn.leaderNode().map(leader -> "this node is not the primary; the leader is " + leader)
-                    .orElse("this node is not the primary, and no leader is known");
+                    .orElse(Membership.NO_LEADER);
         }
         if (!servesHere(turn)) return "this node leads, but is not a primary appointed for its timeline";
         var appointment = turn.cluster.latest();
@@ -87,6 +87,23 @@ final class Primary {
                 && peer.status().get().phase() == Phase.PRIMARY
                 && peer.status().get().timeline().equals(latest.get().timeline());
         return there ? node.name() : "";
+    }
+
+    /** The node that accepts writes as far as this one knows; empty while none does. */
+    static String takingWrites(Turn turn) {
+        String name = name(turn);
+        if (name.isEmpty()) return "";
+        var node = turn.cluster.latest().get().node();
+        boolean open = node.equals(turn.self()) ? obstacleToWrites(turn).isEmpty()
+                : turn.peer(node).status().get().state().equals("primary");
+        return open ? name : "";
+    }
+
+    /** The node that has taken over from one whose last word was that it is primary; empty if none has. */
+    static String successorOf(Turn turn, NodeId node, NodeStatus status) {
+        if (status.phase() != Phase.PRIMARY && status.phase() != Phase.CRASH_RECOVERY) return "";
+        return last(turn).filter(last -> !last.node().equals(node) && last.timeline().isAfter(status.timeline()))
+                .map(last -> last.node().name()).orElse("");
     }
 
     /** Whether it was the last to be appointed primary. */

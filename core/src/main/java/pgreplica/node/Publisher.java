@@ -8,6 +8,7 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Appointment;
 import pgreplica.failover.Rule;
+import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.PeerMessage.NodeStatus;
 
@@ -19,8 +20,10 @@ final class Publisher {
     private Publisher() {}
 
     static void tend(Turn turn) {
+        // A node that falls silent causes no event, so the settled tables are also looked at by the clock.
+        boolean changed = turn.factsChanged() || turn.peersChanged() || turn.now >= turn.lastSent.publishAtMillis;
         tendMoving(turn);
-        tendSettled(turn);
+        if (changed || turn.lastSent.settledKey.isEmpty()) tendSettled(turn);
     }
 
     /**
@@ -42,16 +45,16 @@ final class Publisher {
     }
 
     private static void tendSettled(Turn turn) {
-        boolean changed = turn.factsChanged() || turn.peersChanged() && Membership.isBlank(turn);
-        if (!changed && !turn.lastSent.settledKey.isEmpty()) return;
         var latest = turn.cluster.latest();
-        String key = turn.raft.isLeader() + " " + turn.leadership.rule + " " + turn.leadership.ruleText + " "
-                + latest.map(Appointment::timeline).orElse(Timeline.NONE) + " "
-                + latest.flatMap(Appointment::fork).isPresent() + " "
-                + turn.settings.collation().mismatchAllowed() + " " + OwnStatus.foundingProblem(turn);
-        if (turn.lastSent.settledKey.equals(key)) return;
-        turn.lastSent.settledKey = key;
-        turn.act(new Action.Publish(Action.Page.SETTLED, List.of(history(turn), rules(turn), checks(turn))));
+        var checks = Checks.rows(turn);
+        var key = new StringBuilder(turn.raft.isLeader() + " " + turn.leadership.rule + " " + turn.leadership.ruleText
+                + " " + latest.map(Appointment::timeline).orElse(Timeline.NONE) + " "
+                + latest.flatMap(Appointment::fork).isPresent());
+        for (var row : checks) key.append(Texts.list(row));
+        if (turn.lastSent.settledKey.equals(key.toString())) return;
+        turn.lastSent.settledKey = key.toString();
+        turn.act(new Action.Publish(Action.Page.SETTLED, List.of(history(turn), rules(turn), removed(turn),
+                new Action.Table("checks", List.of("setting", "value", "ok", "problem", "fix"), checks))));
     }
 
     private static Action.Table status(Turn turn) {
@@ -64,31 +67,30 @@ final class Publisher {
                 List.of(List.of(turn.self().name(), role(observed.phase()), raftRole(turn), turn.term().toString(),
                         turn.leaderNode().map(NodeId::name).orElse(""), Primary.name(turn), number(observed.timeline()),
                         lsn(observed.flushed()), lsn(observed.replayed()), lsn(observed.flushed()),
-                        Boolean.toString(fenced || !observed.isPrimary()), Primary.obstacleToWrites(turn),
+                        Boolean.toString(fenced || !observed.isPrimary()),
+                        Membership.forPeople(turn, Primary.obstacleToWrites(turn)),
                         OwnStatus.state(turn),
-                        OwnStatus.reason(turn), turn.clusterId(), Long.toString(observed.systemIdentifier()),
+                        Membership.forPeople(turn, OwnStatus.reason(turn)), turn.clusterId(),
+                        Long.toString(observed.systemIdentifier()),
                         turn.settings.version(), Quorum.mode(turn), Quorum.state(turn),
                         Boolean.toString(turn.cluster.paused()))));
     }
 
     static Action.Table members(Turn turn) {
         var rows = new ArrayList<List<String>>();
-        var end = Primary.end(turn);
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
             String voter = Boolean.toString(Membership.voterOf(turn, node).isPresent());
             if (node.equals(turn.self())) {
-                rows.add(member(listed, OwnStatus.status(turn), end, 0, voter, true, ownLagSeconds(turn)));
+                rows.add(member(turn, listed, OwnStatus.status(turn), voter, ownLagSeconds(turn)));
                 continue;
             }
             var peer = turn.peer(node);
             if (peer.status().isEmpty()) {
                 rows.add(List.of(node.name(), "", "unreachable", listed.address(), "", "", "", "", "", "", "", voter,
-                        "", "it was not heard since this node started"));
+                        "", silence(turn, node)));
             } else {
-                rows.add(member(listed, peer.status().get(), end, turn.now - peer.heardAtMillis(), voter,
-                        peer.isFresh(turn.now, turn.settings.electionTimeoutMillis()),
-                        lagSeconds(turn, peer)));
+                rows.add(member(turn, listed, peer.status().get(), voter, lagSeconds(turn, peer)));
             }
         }
         for (var voter : turn.raft.configuration().voters()) {
@@ -118,17 +120,38 @@ final class Publisher {
         return peer.levelAtMillis() == 0 ? "" : seconds(turn.now - peer.levelAtMillis());
     }
 
-    private static List<String> member(Settings.ListedNode listed, NodeStatus status, Lsn end, long heardMillis,
-            String voter, boolean reachable, String lagSeconds) {
-        boolean behind = status.phase() == Phase.STANDBY && end.isAfter(status.flushed());
-        String lag = end.equals(Lsn.ZERO) ? "" : Long.toString(behind ? end.bytesAfter(status.flushed()) : 0);
-        return List.of(listed.node().name(), role(status.phase()), reachable ? status.state() : "unreachable",
-                listed.address(), number(status.timeline()), lsn(status.flushed()), lsn(status.replayed()), lag,
+    private static List<String> member(Turn turn, Settings.ListedNode listed, NodeStatus status, String voter,
+            String lagSeconds) {
+        var node = listed.node();
+        boolean reachable = Membership.answers(turn, node);
+        boolean removed = turn.cluster.removed().contains(node);
+        String successor = Primary.successorOf(turn, node, status);
+        var end = Primary.end(turn);
+        boolean standby = status.phase() == Phase.STANDBY && status.data() != DataCondition.WITNESS;
+        boolean behind = standby && end.isAfter(status.flushed());
+        // Of a node that is silent, or does not hold the primary's WAL, nobody can say that it lacks nothing.
+        boolean level = reachable && !end.equals(Lsn.ZERO) && (standby || Primary.isLatest(turn, node));
+        String lag = behind ? Long.toString(end.bytesAfter(status.flushed())) : level ? "0" : "";
+        String said = node.equals(turn.self()) ? Membership.forPeople(turn, status.reason()) : status.reason();
+        String reason = !reachable ? silence(turn, node) : removed ? Membership.takenOut(node) : said;
+        return List.of(node.name(), successor.isEmpty() ? role(status.phase()) : "",
+                !reachable ? "unreachable" : removed ? "removed" : status.state(), listed.address(),
+                number(status.timeline()), lsn(status.flushed()), lsn(status.replayed()), lag,
                 behind ? lagSeconds : lag,
-                Long.toString(heardMillis), status.version(), voter, Integer.toString(status.priority()),
-                reachable ? status.reason()
-                        : "not heard for " + heardMillis + " ms"
-                                + (status.reason().isEmpty() ? "" : "; before that: " + status.reason()));
+                Long.toString(node.equals(turn.self()) ? 0 : turn.now - turn.peer(node).heardAtMillis()),
+                status.version(), voter, Integer.toString(status.priority()),
+                successor.isEmpty() ? reason : reason + "; " + successor + " has replaced it as primary");
+    }
+
+    /** What is known of a node that does not answer. */
+    private static String silence(Turn turn, NodeId node) {
+        var peer = turn.peer(node);
+        String oneWay = Membership.oneWay(turn, node);
+        if (!oneWay.isEmpty()) return oneWay;
+        if (peer.status().isEmpty()) return "it was not heard since this node started";
+        String last = peer.status().get().reason();
+        return "not heard for " + (turn.now - peer.heardAtMillis()) + " ms"
+                + (last.isEmpty() ? "" : "; before that: " + last);
     }
 
     private static Action.Table history(Turn turn) {
@@ -152,19 +175,11 @@ final class Publisher {
         return new Action.Table("rules", List.of("id", "condition", "decision", "why", "current"), List.copyOf(rows));
     }
 
-    /** What the core has to say to {@code check()}. */
-    private static Action.Table checks(Turn turn) {
-        var collation = turn.settings.collation();
-        String difference = turn.settings.witness() ? "" : Collations.difference(turn, collation);
-        boolean ok = difference.isEmpty() || collation.mismatchAllowed();
-        String fix = difference.isEmpty() ? ""
-                : ok ? "REINDEX what is sorted by text once it was promoted."
-                        : "Install the same libraries on all servers; " + Collations.REMEDY + ".";
-        String unfounded = OwnStatus.foundingProblem(turn);
-        return new Action.Table("checks", List.of("setting", "value", "ok", "problem", "fix"),
-                List.of(List.of("collations", collation.versions(), Boolean.toString(ok), difference, fix),
-                        List.of("cluster", turn.clusterId(), Boolean.toString(unfounded.isEmpty()), unfounded,
-                                unfounded.isEmpty() ? "" : "Correct this; the node then goes on by itself.")));
+    /** For {@code join()}, which refuses these names. */
+    private static Action.Table removed(Turn turn) {
+        var rows = new ArrayList<List<String>>();
+        for (var node : turn.cluster.removed()) rows.add(List.of(node.name()));
+        return new Action.Table("removed", List.of("node"), List.copyOf(rows));
     }
 
     private static List<List<String>> rulesAtRest() {

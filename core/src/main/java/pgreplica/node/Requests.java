@@ -7,6 +7,8 @@ import java.util.function.Predicate;
 final class Requests {
     /** The number of the health check's request, which no client's reaches. */
     static final long OF_HEALTH_CHECK = Long.MAX_VALUE;
+    /** With a node's name behind it, the answer of a primary that has handed over. Older releases send the same. */
+    static final String HANDED = "leadership is handed to ";
 
     private Requests() {}
 
@@ -16,8 +18,15 @@ final class Requests {
         return turn.raft.mayPropose() ? "" : "leadership is being handed over";
     }
 
+    /** The leader's answer to a request that this node passed on. After a handover its client waits for the primary. */
     static void answered(Turn turn, long requestId, boolean ok, String text) {
-        if (turn.requests.remove(requestId) != null) reply(turn, requestId, ok, text);
+        var request = turn.requests.remove(requestId);
+        if (request == null) return;
+        if (ok && request.verb().handsOver() && text.startsWith(HANDED) && text.indexOf(',') < 0) {
+            turn.requests.put(requestId, request.awaiting(text.substring(HANDED.length())));
+        } else {
+            reply(turn, requestId, ok, text);
+        }
     }
 
     static void answerAll(Turn turn, Predicate<Verb> which, boolean ok, String text) {

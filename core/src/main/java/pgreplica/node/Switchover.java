@@ -135,17 +135,23 @@ final class Switchover {
             if (!request.verb().handsOver()) continue;
             if (request.target().isPresent() && !request.target().get().equals(target)) {
                 Requests.answer(turn, key, false,
-                        "leadership is handed to " + target + " already; ask again when it is primary");
+                        Requests.HANDED + target + " already; ask again when it is primary");
                 continue;
             }
             boolean heeded = request.refusal().isEmpty() && !keptBack;
             boolean ok = whole || heeded || request.lossAllowed();
-            Requests.answer(turn, key, ok, "leadership is handed to " + target
-                    + (turn.restarts.isTurnOf(turn.self()) ? ", and " + turn.self() + " restarts" : "")
+            Requests.answer(turn, key, ok, Requests.HANDED + target + (ok ? whatFollows(turn, request) : "")
                     + (ok ? ""
                             : ", which may lack acknowledged commits: "
                                     + "what ails this primary, or another request, wants that at once"));
         }
+    }
+
+    /** A client of this server cannot wait for the new primary, because the restart here ends its session. */
+    private static String whatFollows(Turn turn, Request request) {
+        if (turn.restarts.isTurnOf(turn.self())) return ", and " + turn.self() + " restarts";
+        return request.origin().isPresent() ? ""
+                : ", which becomes primary in a moment; " + turn.self() + " restarts as a standby";
     }
 
     private static void stay(Turn turn, String why, String otherwise) {

@@ -41,6 +41,7 @@ final class Turn {
     Gate gate;
     PendingOperation operation;
     String hold;
+    String streamFailure;
     SortedMap<NodeId, Peer> peers;
     private boolean peersChanged;
     final Draft.Leading leadership;
@@ -68,6 +69,7 @@ final class Turn {
         gate = before.gate();
         operation = before.operation();
         hold = before.hold();
+        streamFailure = before.streamFailure();
         peers = before.peers();
         leadership = new Draft.Leading(before.leadership());
         lastSent = new Draft.Sending(before.lastSent());
@@ -81,7 +83,7 @@ final class Turn {
 
     NodeStep done() {
         return new NodeStep(new NodeState(settings, random, raft, cluster, applied, instance, observed, seen, endSeen,
-                sync, gate, operation, hold, FrozenMap.of(peers), leadership.done(), lastSent.done(),
+                sync, gate, operation, hold, streamFailure, FrozenMap.of(peers), leadership.done(), lastSent.done(),
                 FrozenMap.of(requests), nextRequestId, FrozenMap.of(questions), health, restarts, other),
                 List.copyOf(actions));
     }
@@ -116,6 +118,7 @@ final class Turn {
         return settings != before.settings() || observed != before.observed() || gate != before.gate()
                 || operation != before.operation()
                 || cluster != before.cluster() || instance != before.instance() || !hold.equals(before.hold())
+                || !streamFailure.equals(before.streamFailure())
                 || !raft.term().equals(before.raft().term()) || !raft.leader().equals(before.raft().leader())
                 || leadership.rule != before.leadership().rule()
                 || !leadership.ruleText.equals(before.leadership().ruleText())

@@ -26,7 +26,9 @@ public enum Verb {
     /** Another cluster shall have the primary, and this one follow it. */
     FOLLOW_CLUSTER("follow_cluster", false),
     /** This cluster shall have the primary, and follow no other. */
-    PROMOTE_CLUSTER("promote_cluster", false);
+    PROMOTE_CLUSTER("promote_cluster", false),
+    /** Nobody asks for this: a granted handover becomes it, until the node that it names takes writes. */
+    AWAIT_PRIMARY("await_primary", true);
 
     /** The argument by which an operator accepts that acknowledged commits may be lost. */
     static final String ALLOW_LOSS = "allow_loss";

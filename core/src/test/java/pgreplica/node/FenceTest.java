@@ -60,7 +60,8 @@ class FenceTest {
         cluster.run(2000);
         assertThat(cluster.open()).isEmpty();
         assertThat(refusals(cluster, "n1")).contains("no majority of the cluster answers");
-        assertThat(refusals(cluster, "n1").getLast()).isEqualTo("this node is not the primary, and no leader is known");
+        assertThat(refusals(cluster, "n1").getLast())
+                .isEqualTo("no majority of the cluster answers: n2, n3 are missing");
         assertThat(cluster.log).filteredOn(line -> line.contains("n1] writes are refused here: ")).hasSize(1);
     }
 

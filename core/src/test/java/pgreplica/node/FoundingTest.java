@@ -76,7 +76,7 @@ class FoundingTest {
         used("n3", 9001, 1, 0x3000000);
         waits("more than one node holds data that was in use, and none is known to have all of it: "
                 + "n1 with system identifier 9000, timeline 1, WAL up to 0/1000000, last checkpoint "
-                + "2026-01-31T12:00:00Z, "
+                + "2026-01-31T12:00:00Z; "
                 + "n3 with system identifier 9001, timeline 1, WAL up to 0/3000000, last checkpoint "
                 + "2026-01-31T12:00:00Z "
                 + "(n1 is of another system than n3); decide whose data the cluster shall have, and for each other "
@@ -284,6 +284,7 @@ class FoundingTest {
     @Test
     void aNodeThatIsNotThereIsWaitedFor() {
         cluster.member("n2").up = false;
+        cluster.member("n1").inbox.add(new Event.PeerLost(new NodeId("n2"), 0));
         waits("founding waits for node n2 (127.0.0.1:5432): not reachable");
     }
 }

@@ -44,7 +44,7 @@ class NewsTest {
         long silent = known.heardAtMillis() + state.settings().livelyMillis();
         assertThat(isNews(heard(known, silent), silent)).isFalse();
         assertThat(isNews(heard(known, silent + 1), silent + 1)).isTrue();
-        assertThat(isNews(known.withConnected(false), cluster.now)).isTrue();
+        assertThat(isNews(known.withoutConnection(), cluster.now)).isTrue();
     }
 
     @Test
@@ -66,8 +66,8 @@ class NewsTest {
     @Test
     void newsStaysNewsUntilTheEndOfTheStep() {
         var turn = new Turn(state, cluster.now);
-        turn.putPeer(N2, known.withConnected(false));
-        turn.putPeer(N2, known.withConnected(false));
+        turn.putPeer(N2, known.withoutConnection());
+        turn.putPeer(N2, known.withoutConnection());
         assertThat(turn.peersChanged()).isTrue();
     }
 
@@ -76,7 +76,7 @@ class NewsTest {
         long heard = known.heardAtMillis();
         assertThat(known.isFresh(heard + 1000, 1000)).isTrue();
         assertThat(known.isFresh(heard + 1001, 1000)).isFalse();
-        assertThat(known.withConnected(false).isFresh(heard, 1000)).isFalse();
+        assertThat(known.withoutConnection().isFresh(heard, 1000)).isFalse();
     }
 
     /** What it had when it was lost decides how much would be given up with another one. */

@@ -127,11 +127,14 @@ class NodeListTest {
         cluster.run(8000);
         for (var node : List.of("n1", "n2", "n3")) assertThat(listOf(node)).containsExactly("n1", "n2", "n3");
         says("n4", "", "n4=b:1/2");
-        assertThat(listOf("n1")).as("it stays out (B14)").doesNotContain("n4");
+        assertThat(listOf("n1")).as("it is shown").contains("n4");
+        cluster.forget("n4");
+        cluster.run(3000);
+        assertThat(cluster.member("n1").state.raft().configuration().members()).extracting(VoterId::node)
+                .as("it stays out (B14)").doesNotContain(N4);
         cluster.give("n1", new Event.Requested(2, "add_node", List.of("n4")));
-        cluster.run(1000);
-        says("n4", "", "n4=b:1/2");
-        assertThat(listOf("n1")).contains("n4");
+        cluster.run(3000);
+        assertThat(cluster.member("n1").state.raft().configuration().voters()).extracting(VoterId::node).contains(N4);
     }
 
     @Test

@@ -38,8 +38,11 @@ class OperatorsTest {
     @Test
     void theNamedNodeBecomesPrimary() {
         for (var target : List.of("n3", "n2", "n1")) {
-            assertThat(ask("n2", "switchover", target))
-                    .isEqualTo(new Action.Reply(7, true, "leadership is handed to " + target));
+            // For the last one n2 is the primary itself, and cannot wait.
+            String answer = target.equals("n1")
+                    ? "leadership is handed to n1, which becomes primary in a moment; n2 restarts as a standby"
+                    : "node " + target + " is primary";
+            assertThat(ask("n2", "switchover", target)).isEqualTo(new Action.Reply(7, true, answer));
             assertThat(cluster.open()).contains(new NodeId(target));
         }
     }
@@ -70,7 +73,7 @@ class OperatorsTest {
         cluster.give("n1", new Event.Requested(2, "switchover", List.of("n3")));
         cluster.run(2000);
         assertThat(cluster.done).extracting(SmallCluster.Done::action).contains(
-                new Action.Reply(1, true, "leadership is handed to n2"),
+                new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS),
                 new Action.Reply(2, false, "leadership is handed to n2 already; ask again when it is primary"));
     }
 

@@ -218,7 +218,7 @@ class QuorumRulesTest {
         cluster.member("n1").end = more;
         cluster.run(3000);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
         assertThat(cluster.log).anyMatch(line -> line.contains("[term 2 node n2] rule 85"));
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n3"));
     }

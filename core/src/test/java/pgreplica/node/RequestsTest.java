@@ -37,7 +37,7 @@ class RequestsTest {
         allow("n2");
         cluster.run(1500);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
         assertThat(cluster.open()).contains(new NodeId("n2"));
         assertThat(cluster.log).anyMatch(line -> line.endsWith("failover on request: handing over to n2"));
     }
@@ -63,7 +63,7 @@ class RequestsTest {
         allow("n3");
         cluster.run(1500);
         assertThat(cluster.last("n2", Action.Reply.class))
-                .contains(new Action.Reply(5, true, "leadership is handed to n3"));
+                .contains(new Action.Reply(5, true, "node n3 is primary"));
     }
 
     @Test
@@ -127,7 +127,8 @@ class RequestsTest {
         cluster.loses = (from, send) -> true;
         cluster.run(2500);
         assertThat(ask("n2", "failover")).isEqualTo(new Action.Reply(7, false,
-                "no leader is known, so nobody can failover; see pg_replica.status() for the reason"));
+                "no majority of the cluster answers: n1, n3 are missing, so nobody can failover; "
+                        + "see pg_replica.check()"));
     }
 
     @Test
@@ -165,7 +166,7 @@ class RequestsTest {
         cluster.member("n2").confirms = flushed -> flushed;
         cluster.run(50);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
     /**
@@ -181,7 +182,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.give("n1", cluster.member("n1").look());
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
     /** P4: nor does a look at the fence that was closed for an earlier request. */
@@ -197,7 +198,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().requestId()).isEqualTo(1);
         cluster.run(10);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(2, true, "leadership is handed to n3"));
+                .contains(new Action.Reply(2, true, "leadership is handed to n3" + WordsTest.N1_RESTARTS));
     }
 
     /** P4: what no session waits for (synchronous_commit = off) was acknowledged before it is flushed. */
@@ -219,7 +220,7 @@ class RequestsTest {
         cluster.member("n2").confirms = flushed -> flushed;
         cluster.run(10);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
     /** Nobody was told of it, so it costs at most a rewind; but most of the time it is there in a moment. */
@@ -238,7 +239,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(20);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
     @Test
@@ -249,7 +250,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(10);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
     private void onAFailingDisk(long unflushedBytes) {
@@ -269,7 +270,7 @@ class RequestsTest {
     void aDiskThatTakesNoWritesIsNotAskedTo() {
         onAFailingDisk(0);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
     /** P4: what is not on it nobody will have, so nothing is waited for; but it may have been acknowledged. */
@@ -311,7 +312,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(200);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2"));
+                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
     /** P4: and another who asks meanwhile and does mind hears that it went without him. */

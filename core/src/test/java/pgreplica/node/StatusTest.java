@@ -102,9 +102,9 @@ class StatusTest {
         cluster.start("n2");
         cluster.run(100);
         assertThat(OwnStatus.state(turn("n2"))).isEqualTo("waiting");
-        assertThat(OwnStatus.reason(turn("n2"))).isEqualTo("no leader is known");
+        assertThat(shown("n2", "reason")).isEqualTo("no majority of the cluster answers: n1, n3 are missing");
         assertThat(OwnStatus.state(turn("n1"))).isEqualTo("fenced primary");
-        assertThat(OwnStatus.reason(turn("n1"))).startsWith("this node is not the primary");
+        assertThat(shown("n1", "reason")).isEqualTo("no majority of the cluster answers: n2, n3 are missing");
     }
 
     @Test

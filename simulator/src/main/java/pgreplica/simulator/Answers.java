@@ -44,7 +44,8 @@ final class Answers {
         boolean handedOver = ok && handsOver && text.startsWith(HANDED);
         // Who asks while a handover runs that may lose something is told of that one.
         if (handedOver && !answered.lossAllowed && host.world.nowMillis > lossAllowedMillis + LATEST_MILLIS) {
-            host.world.promises.hasEverything(host.world.host(new NodeId(text.substring(HANDED.length()))), host);
+            host.world.promises
+                    .hasEverything(host.world.host(new NodeId(text.substring(HANDED.length()).split(",")[0])), host);
         }
         if (handedOver && host.postgres.isOpen()) {
             throw new Promises.Broken("A6: " + host.id + " says \"" + text + "\" and takes writes");

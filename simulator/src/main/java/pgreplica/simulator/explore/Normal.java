@@ -80,6 +80,7 @@ final class Normal {
             Map.entry("LastSent.looksOftenUntilMillis", new Rule.Zero()),
             Map.entry("Peer.heardAtMillis", new Rule.Fixed(0)),
             Map.entry("Peer.idleSinceMillis", new Rule.Zero()),
+            Map.entry("Peer.oneWaySinceMillis", new Rule.Zero()),
             Map.entry("Peer.levelAtMillis", new Rule.Zero()),
             Map.entry("Peer.confirmedAtMillis", new Rule.Fixed(0)),
             Map.entry("PendingOperation.sinceMillis", new Rule.Fixed(0)),
