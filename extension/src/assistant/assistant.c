@@ -286,7 +286,7 @@ static const struct
 	{store_file},
 	{pgr_assistant_tend_wal_questions},
 	{pgr_health_tend},
-	{pgr_role_tend},
+	{pgr_role_tend, .after_reload = pgr_role_command_reloaded},
 	{pgr_role_password_tend, .after_reload = pgr_role_password_reloaded},
 	{pgr_left_sessions_tend},
 	{.at_start = pgr_settings_tell, .after_reload = pgr_settings_tell},

@@ -150,7 +150,8 @@ extern void pgr_slots_tend_copies(void);
 extern void pgr_assistant_tend_wal_questions(void); /* wal_questions.c */
 extern void pgr_health_tend(void);					/* health_check.c */
 extern void pgr_role_tend(void);					/* role_command.c */
-extern void pgr_role_password_tend(void);			/* role_password.c */
+extern void pgr_role_command_reloaded(void);
+extern void pgr_role_password_tend(void); /* role_password.c */
 extern void pgr_role_password_reloaded(void);
 extern void pgr_left_sessions_tend(void); /* left_sessions.c */
 extern void pgr_settings_tell(void);	  /* own_settings.c */

@@ -162,6 +162,16 @@ look_after_command(void)
 	}
 }
 
+/* A command that has failed runs again, because an operator may have mended it. */
+void
+pgr_role_command_reloaded(void)
+{
+	uint32 status = pg_atomic_read_u32(&pgr_assistant->role_status);
+
+	if (status != 0 && status != NOT_ENDED)
+		command.told = PGR_ROLE_UNKNOWN;
+}
+
 void
 pgr_role_tend(void)
 {

@@ -120,6 +120,6 @@ pgr_role_password_is_well(char *value, size_t value_size, char *why, size_t why_
 
 	strlcpy(value, follows ? "made from the secret" : "", value_size);
 	snprintf(why, why_size, "%s",
-			 well ? "" : "the role has another password, so who knows the former secret gets in, and new nodes do not");
+			 well ? "" : "the role has another password than the secret gives, or none, or an expired one");
 	return well;
 }

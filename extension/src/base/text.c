@@ -6,6 +6,8 @@
 
 #include "base/text.h"
 
+#define LONGEST_LINE 300
+
 bool
 pgr_text_first_of(const char *list, char *out, size_t size)
 {
@@ -68,4 +70,13 @@ pgr_text_from_hex(const char *in, size_t length, uint8 *out, size_t capacity)
 		out[i / 2] = (i % 2 == 0) ? value << 4 : out[i / 2] | value;
 	}
 	return length / 2;
+}
+
+char *
+pgr_text_in_lines(char *text)
+{
+	if (strlen(text) > LONGEST_LINE)
+		for (char *at = text; (at = strstr(at, "; ")) != NULL; at++)
+			at[1] = '\n';
+	return text;
 }

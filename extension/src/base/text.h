@@ -15,4 +15,7 @@ extern int pgr_text_format_of(const char *text, const char *what);
 extern int pgr_text_to_hex(const uint8 *in, size_t length, char *out);
 extern int pgr_text_from_hex(const char *in, size_t length, uint8 *out, size_t capacity);
 
+/* Gives each clause of a long text a line of its own, in place, and returns the text. */
+extern char *pgr_text_in_lines(char *text);
+
 #endif /* PGR_TEXT_H */

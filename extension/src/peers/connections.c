@@ -306,10 +306,13 @@ on_readable(PgrConnection *c, int64 now)
 	}
 	else if (c->ended && before == PGR_CONNECTION_PROVED)
 	{
+		char text[PGR_FINDING_SIZE];
+
 		pgr_peers[c->node].former_secret = !c->former_secret && pgr_auth_has_former();
 		if (pgr_peers[c->node].former_secret)
 			return;
-		pgr_finding_set(PGR_FINDING_SECRET, "another node does not accept this node's secret");
+		snprintf(text, sizeof(text), "node \"%s\" does not accept this node's secret", pgr_config.nodes[c->node].name);
+		pgr_finding_set(PGR_FINDING_SECRET, text);
 		complain(c, now,
 				 "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
 	}

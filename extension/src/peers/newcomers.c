@@ -4,6 +4,7 @@
  */
 #include "postgres.h"
 
+#include "peers/addresses.h"
 #include "peers/internal.h"
 #include "state/node_table.h"
 
@@ -25,6 +26,7 @@ pgr_newcomers_meet(void)
 			pgr_peers[node] = (PgrPeer){.retry_ms = PGR_NET_RETRY_MIN_MS};
 		}
 		met[node] = pgr_config.nodes[node];
+		pgr_addresses_resolve_soon();
 	}
 	/* Those that called before they were listed are nodes now. */
 	for (int i = PGR_MAX_NODES; i < pgr_connections_used; i++)

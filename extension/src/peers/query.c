@@ -127,13 +127,16 @@ what_to_do(const char *sqlstate)
 	{
 		const char *sqlstate;
 		const char *advice;
-	} known[] = {{"28P01", "put its password into pg_replica.passfile, and see that its VALID UNTIL is not over"},
-				 {"28000", "admit it in pg_hba.conf, and see that the role may log in"},
-				 {"42501", "GRANT CONNECT ON DATABASE " PGR_DATABASE " to it, and see that it has REPLICATION"},
-				 {"3D000", "CREATE DATABASE " PGR_DATABASE},
-				 {"55000", "ALTER DATABASE " PGR_DATABASE " ALLOW_CONNECTIONS true"},
-				 {"53300", "all connections are in use: end some, or raise the limit"}};
+	} known[] = {
+		{"28P01", "ALTER ROLE ... PASSWORD to the one in pg_replica.passfile, or correct that file, or VALID UNTIL"},
+		{"28000", "admit it in pg_hba.conf, and see that the role may log in"},
+		{"42501", "GRANT CONNECT ON DATABASE " PGR_DATABASE " to it, and see that it has REPLICATION"},
+		{"3D000", "CREATE DATABASE " PGR_DATABASE},
+		{"55000", "ALTER DATABASE " PGR_DATABASE " ALLOW_CONNECTIONS true"},
+		{"53300", "all connections are in use: end some, or raise the limit"}};
 
+	if (strcmp(sqlstate, "28P01") == 0 && pgr_password_is_made())
+		return "SELECT pg_reload_conf() on the primary gives the role its password again; see also its VALID UNTIL";
 	for (size_t i = 0; i < lengthof(known); i++)
 		if (strcmp(sqlstate, known[i].sqlstate) == 0)
 			return known[i].advice;

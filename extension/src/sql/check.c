@@ -18,6 +18,7 @@
 #include "assistant/archive_backlog.h"
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
+#include "base/text.h"
 #include "node/worker.h"
 #include "rejoin/abandoned_wal.h"
 #include "restart/loaded_files.h"
@@ -26,6 +27,8 @@
 #include "settings/settings.h"
 #include "sql/check.h"
 #include "sql/configuration.h"
+#include "sql/installation.h"
+#include "state/consent.h"
 #include "state/findings.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
@@ -57,13 +60,13 @@ static const struct
 	{PGR_FINDING_STORE, "pg_replica.state_dir",
 	 "Make the directory usable for the server's user, and for this server only."},
 	{PGR_FINDING_SECRET, "pg_replica.secret_file",
-	 "Put the same secret file on all nodes, readable for the server's user only."},
+	 "Put the same secret file on all nodes, readable for the server's user only, and reload."},
 	{PGR_FINDING_CORE, "node worker",
 	 "The worker starts anew from disk; if this stays, report it together with the server log."},
 	{PGR_FINDING_NAMES, "pg_replica.nodes",
 	 "Correct the name and restart the server, or mend the name service: getent ahosts shows what it says."},
 	{PGR_FINDING_UPSTREAM, "pg_replica.replication_user",
-	 "See that there pg_hba.conf admits this role from here, and that pg_replica.passfile has its password."},
+	 "Mend what it names. The other rows, here and on that node, may say how."},
 	{PGR_FINDING_VERSION, "protocol", "Install the same release of pg_replica on all nodes, one after the other."},
 	{PGR_FINDING_SESSIONS, "new sessions",
 	 "Mend what it names, and restart the server if that is not enough. A postmaster that does not answer may be "
@@ -138,7 +141,8 @@ report_findings(PgrReport *to)
 	}
 	if (missing != NULL)
 		pgr_check_report(to, "node worker", "", false, missing,
-						 "Look at the server log and at the other rows of this table.");
+						 "See the other rows of this table and the server log. After a mistake in the configuration, "
+						 "restart the server.");
 	else
 		pgr_check_report(to, "node worker", psprintf("PID %u", pg_atomic_read_u32(&pgr_worker->pid)), true, "", "");
 }
@@ -304,6 +308,16 @@ pgr_check_report_all(PgrReport *to)
 	PgrProblem *problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
 	int n = 0;
 
+	if (pgr_worker == NULL && pgr_reception_is_open())
+	{
+		pgr_check_report(to, "cluster", "", false,
+						 pgr_consent_given(GetSystemIdentifier(), 0) && !RecoveryInProgress()
+							 ? "this server has joined a cluster and waits for its restart; its data is replaced then, "
+							   "with all that is written here meanwhile"
+							 : "this server waits for the restart that makes it a node of a cluster",
+						 psprintf("Restart it, %s", pgr_restart_command()));
+		return;
+	}
 	/* Without preloading, the settings do not exist. */
 	if (pgr_node_name != NULL)
 		n = pgr_configuration_problems(problems, PGR_MAX_PROBLEMS);
@@ -335,14 +349,17 @@ pgr_check_report_all(PgrReport *to)
 		pgr_report_load(to);
 	}
 	if (pgr_worker != NULL)
-		report_judgement(to, "replication password", pgr_role_password_is_well,
-						 "Reload this server: then it gives the role its password, or the server log says why not.");
+		report_judgement(
+			to, "replication password", pgr_role_password_is_well,
+			"Reload this server: then it gives the role its password, or the server log says why not. If no standby "
+			"streams and commits wait for one, set pg_replica.sync_mode = off on all servers for that time.");
 	if (pgr_worker != NULL && pgr_health_check_command[0] != '\0')
 		report_judgement(to, "health check", pgr_assistant_health_is_well,
 						 "The server log says how the command ended.");
 	if (pgr_worker != NULL && pgr_role_change_command[0] != '\0')
-		report_judgement(to, "role change command", pgr_role_command_is_well,
-						 "The server log has what it wrote to standard error.");
+		report_judgement(
+			to, "role change command", pgr_role_command_is_well,
+			"The server log has what it wrote to standard error. Mend it, and reload: it then runs again.");
 	if (pgr_node_name != NULL)
 	{
 		report_rewound(to);
@@ -363,6 +380,8 @@ pgr_check_report_all(PgrReport *to)
 static void
 take_row(PgrReport *to, char **values)
 {
+	if (values[3] != NULL)
+		pgr_text_in_lines(values[3]);
 	tuplestore_puttuple(to->result->setResult, BuildTupleFromCStrings(to->types, values));
 }
 

@@ -188,7 +188,11 @@ refuse_if_running(const PgrInstallation *it)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this server runs as node \"%s\" of a cluster already, with other settings", pgr_node_name),
-				 errdetail("Its pg_replica.nodes is \"%s\", and \"%s\" is asked for.", pgr_nodes, it->nodes),
+				 it->n_settings > 0
+					 ? errdetail("This call would change %s to \"%s\".", it->settings[0].name, it->settings[0].value)
+					 : errdetail("The file \"%s\" is missing or has another content; each other server of "
+								 "the cluster has a copy.",
+								 it->secret_is_new ? it->secret_file : it->passfile),
 				 errhint("SELECT * FROM pg_replica.check() says what is wrong with its configuration.")));
 }
 
@@ -276,7 +280,8 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	else
 		appendStringInfo(&next,
 						 "The data of this server, %s, is the cluster's.\n\nOn %s, as the user postgres:\n\n%s\n"
-						 "Then, within a day, restart all of them; this one %s",
+						 "Then, within a day, restart the others. Restart this one last, because it takes no writes "
+						 "until all have restarted; %s",
 						 it->config.nodes[it->config.self].name, others(&it->config), join_line(it),
 						 pgr_restart_command());
 	return answer(next.data, &by_hand);
@@ -476,13 +481,15 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 		next = "Then call join() once more, without write => false: it notes that the data of this server may be "
 			   "replaced.";
 	else
-		next = psprintf("This server, %s, %s%s.\n\n%s %s", it->config.nodes[it->config.self].name,
-						it->witness	 ? "votes, and holds no data"
-						: keeps_data ? "is a standby, and keeps its data if the cluster has all of it"
-									 : "takes a copy of the cluster's data in place of its own if it restarts before ",
-						it->witness || keeps_data ? "" : until,
-						it->cluster_runs ? "The cluster runs already. Restart this server alone,"
-										 : "When all servers of the list are this far, restart them; this one",
-						pgr_restart_command());
+		next = psprintf(
+			"This server, %s, %s%s.\n\n%s %s", it->config.nodes[it->config.self].name,
+			it->witness	 ? "votes, and holds no data"
+			: keeps_data ? "is a standby, and keeps its data if the cluster has all of it"
+						 : "takes a copy of the cluster's data in place of its own if it restarts before ",
+			it->witness || keeps_data ? "" : psprintf("%s.\nWhat is written here until then is lost, too", until),
+			it->cluster_runs ? "The cluster runs already. Restart this server alone,"
+							 : "When all servers of the list are this far, restart them, the one that founds the "
+							   "cluster last; this one",
+			pgr_restart_command());
 	return answer(next, &by_hand);
 }

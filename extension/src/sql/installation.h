@@ -40,6 +40,7 @@ typedef struct PgrInstallation
 	/* sql/reach.c: whose node votes already */
 	bool runs[PGR_MAX_NODES];
 	bool cluster_runs; /* one of them */
+	bool one_waits;	   /* another server has called found() or join(), and has not restarted */
 
 	/* sql/running_cluster.c: nodes that run without one may have founded no cluster yet */
 	bool has_primary;
@@ -70,6 +71,9 @@ extern void pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *sys
 
 /* sql/reception.c: from now to the restart this server answers those who join; the founder demands its own list. */
 extern void pgr_reception_begin(const PgrInstallation *it, bool founds);
+
+/* Has found() or join() been called on this server since it started? */
+extern bool pgr_reception_is_open(void);
 
 /* A new secret, which says of which server it is. */
 extern char *pgr_secret_new(void);

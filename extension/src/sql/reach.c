@@ -238,6 +238,8 @@ prove_all(PgrInstallation *it, bool prove_secret)
 		prove(it, attempt);
 		if (pgr_peers[attempt->node].start_number > 0)
 			it->runs[attempt->node] = it->cluster_runs = true;
+		else
+			it->one_waits = true;
 	}
 	return answering;
 }

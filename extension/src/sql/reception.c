@@ -141,6 +141,15 @@ pgr_reception_main(Datum argument)
 	pgr_connections_close();
 }
 
+bool
+pgr_reception_is_open(void)
+{
+	bool was_told = take_shared()->config.n_nodes > 0;
+
+	LWLockRelease(AddinShmemInitLock);
+	return was_told;
+}
+
 /* True: there is a worker, and it has been told. */
 static bool
 tell(const PgrInstallation *it, bool founds)

@@ -13,8 +13,10 @@
 #include "base/compat.h"
 
 #include "access/htup_details.h"
+#include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_tablespace.h"
 #include "commands/dbcommands.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
@@ -28,6 +30,7 @@
 
 #include "peers/conninfo.h"
 #include "sql/configuration.h"
+#include "state/consent.h"
 
 #define SETTING "rejoin"
 
@@ -53,7 +56,7 @@
 	"AND database && ARRAY['all', 'replication', '" PGR_DATABASE "']), 2147483647) ORDER BY number LIMIT 1"
 
 static void
-check_functions(PgrProblems *problems, Oid role)
+check_privileges(PgrProblems *problems, Oid role)
 {
 	static const struct
 	{
@@ -62,7 +65,9 @@ check_functions(PgrProblems *problems, Oid role)
 	} functions[] = {{F_PG_LS_DIR_TEXT_BOOL_BOOL, "pg_ls_dir(text, boolean, boolean)"},
 					 {F_PG_STAT_FILE_TEXT_BOOL, "pg_stat_file(text, boolean)"},
 					 {F_PG_READ_BINARY_FILE_TEXT, "pg_read_binary_file(text)"},
-					 {F_PG_READ_BINARY_FILE_TEXT_INT8_INT8_BOOL, "pg_read_binary_file(text, bigint, bigint, boolean)"}};
+					 {F_PG_READ_BINARY_FILE_TEXT_INT8_INT8_BOOL, "pg_read_binary_file(text, bigint, bigint, boolean)"},
+					 {F_PG_TABLESPACE_LOCATION, "pg_tablespace_location(oid)"},
+					 {F_PG_CURRENT_WAL_INSERT_LSN, "pg_current_wal_insert_lsn()"}};
 
 	for (size_t i = 0; i < lengthof(functions); i++)
 		if (!DatumGetBool(DirectFunctionCall3(has_function_privilege_id_id, ObjectIdGetDatum(role),
@@ -72,19 +77,29 @@ check_functions(PgrProblems *problems, Oid role)
 									 quote_identifier(pgr_replication_user)),
 							"no node can be rewound from this server: the nodes' role may not execute %s",
 							functions[i].name);
+	if (pg_class_aclcheck(TableSpaceRelationId, role, ACL_SELECT) != ACLCHECK_OK)
+		pgr_problem_add(problems, false, SETTING, pgr_replication_user,
+						psprintf("GRANT SELECT ON pg_tablespace TO %s;", quote_identifier(pgr_replication_user)),
+						"no node can be rewound from this server: the nodes' role may not read pg_tablespace");
 }
 
 /* PostgreSQL says to a client only that the password is wrong. */
 static void
-check_password(PgrProblems *problems, Oid role)
+check_login(PgrProblems *problems, Oid role)
 {
 	HeapTuple tuple = SearchSysCache1(AUTHOID, ObjectIdGetDatum(role));
+	Form_pg_authid form;
 	bool has_no_password = true;
 	bool has_no_end = true;
 	TimestampTz end = 0;
 
 	if (!HeapTupleIsValid(tuple))
 		return;
+	form = (Form_pg_authid) GETSTRUCT(tuple);
+	if (!form->rolcanlogin || !(form->rolreplication || form->rolsuper))
+		pgr_problem_add(problems, false, SETTING, pgr_replication_user,
+						psprintf("ALTER ROLE %s LOGIN REPLICATION;", quote_identifier(pgr_replication_user)),
+						"no node can stream from this server: the nodes' role lacks LOGIN or REPLICATION");
 	(void) SysCacheGetAttr(AUTHOID, tuple, Anum_pg_authid_rolpassword, &has_no_password);
 	end = DatumGetTimestampTz(SysCacheGetAttr(AUTHOID, tuple, Anum_pg_authid_rolvaliduntil, &has_no_end));
 	ReleaseSysCache(tuple);
@@ -120,10 +135,10 @@ check_role(PgrProblems *problems)
 			"no node can be rewound from this server: the nodes' role may not connect to database \"%s\"",
 			PGR_DATABASE);
 	if (OidIsValid(role))
-		check_password(problems, role);
+		check_login(problems, role);
 	/* These privileges are the database's own. */
 	if (OidIsValid(role) && database == MyDatabaseId)
-		check_functions(problems, role);
+		check_privileges(problems, role);
 }
 
 /* Only superusers can read the rules, and the check worker is one. */
@@ -203,8 +218,9 @@ pgr_rejoin_problems(PgrProblem *out, int max)
 {
 	PgrProblems problems = {.out = out, .n = 0, .max = max};
 
-	/* it is the source of nobody's data */
-	if (pgr_witness)
+	/* A witness is the source of nobody's data, and neither is a server that waits for its first copy. */
+	if (pgr_witness ||
+		(pgr_consent_given(GetSystemIdentifier(), 0) && !OidIsValid(get_role_oid(pgr_replication_user, true))))
 		return 0;
 	check_role(&problems);
 	check_host_names(&problems);

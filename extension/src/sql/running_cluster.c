@@ -19,13 +19,15 @@
 #include "peers/conninfo.h"
 #include "peers/query.h"
 #include "sql/installation.h"
+#include "state/facts.h"
 
 #define APPLICATION "pg_replica join"
 
 /* A witness has the data of its own initdb. */
-#define FACTS                                                                                         \
-	"SELECT pg_catalog.current_setting('server_version_num'), system_identifier,"                     \
-	" CASE WHEN pg_catalog.pg_is_in_recovery() THEN 0 ELSE 1 END FROM pg_catalog.pg_control_system()" \
+#define FACTS                                                                                   \
+	"SELECT pg_catalog.current_setting('server_version_num'), system_identifier,"               \
+	" CASE WHEN pg_catalog.pg_is_in_recovery() THEN 0 ELSE 1 END,"                              \
+	" pg_catalog.current_setting('pg_replica.facts', true) FROM pg_catalog.pg_control_system()" \
 	" WHERE pg_catalog.current_setting('pg_replica.witness', true) IS DISTINCT FROM 'on'"
 
 typedef struct Facts
@@ -33,6 +35,7 @@ typedef struct Facts
 	int version; /* 0: it has said nothing */
 	uint64 system_identifier;
 	bool is_primary;
+	bool has_removed_this; /* remove_node() was called with the name of the server that asks */
 } Facts;
 
 static bool
@@ -44,7 +47,10 @@ is_over(void)
 static void
 take_facts(char *const *values, void *argument)
 {
-	*(Facts *) argument = (Facts){atoi(values[0]), strtou64(values[1], NULL, 10), values[2][0] == '1'};
+	char *removed = psprintf(PGR_FACT_REMOVED "%s", pgr_config.nodes[pgr_config.self].name);
+
+	*(Facts *) argument = (Facts){atoi(values[0]), strtou64(values[1], NULL, 10), values[2][0] == '1',
+								  pgr_fact_find(values[3], removed) != NULL};
 }
 
 /* False: "problem" says why it has not told. */
@@ -96,7 +102,8 @@ ask_all(const PgrInstallation *it)
 		appendStringInfo(&problems, "%s\"%s\" %.*s.", problems.len > 0 ? "\n" : "", it->config.nodes[node].name,
 						 (int) strcspn(problem, "\n"), problem);
 	}
-	if (told.version != 0)
+	/* Before the founding only the founder has the nodes' role, and it may be the one that waits. */
+	if (told.version != 0 || it->one_waits)
 		return told;
 	ereport(ERROR,
 			(errcode(ERRCODE_CONNECTION_FAILURE), errmsg("the cluster does not let this server in to copy the data"),
@@ -113,6 +120,7 @@ pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifi
 	char *user = pgr_replication_user;
 	char *passfile = pgr_passfile;
 	char *options = pgr_conninfo_options;
+	const char *name = it->config.nodes[it->config.self].name;
 	Facts facts;
 
 	if (WalReceiverFunctions == NULL)
@@ -135,7 +143,15 @@ pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifi
 		pgr_conninfo_options = options;
 	}
 	PG_END_TRY();
+	if (facts.has_removed_this)
+		ereport(
+			ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("\"%s\" was taken out of the cluster", name),
+			 errhint("On a server of the cluster: SELECT pg_replica.add_node('%s'). Then call join() again.", name)));
 	it->has_primary = facts.is_primary;
+	it->cluster_runs = facts.is_primary || !it->one_waits;
+	if (facts.version == 0)
+		return;
 	*major = facts.version / 10000;
 	*system_identifier = facts.system_identifier;
 }

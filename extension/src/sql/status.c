@@ -22,6 +22,7 @@
 #include "utils/tuplestore.h"
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "fence/fence.h"
 #include "node/border.h"
 #include "node/worker.h"
@@ -48,7 +49,7 @@ value_of(const PgrTable *table, int row, Form_pg_attribute attribute)
 
 		return pstrdup(timestamptz_to_str(moment));
 	}
-	return value;
+	return strcmp(NameStr(attribute->attname), "reason") == 0 ? pgr_text_in_lines(value) : value;
 }
 
 static char **

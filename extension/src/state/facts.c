@@ -18,6 +18,7 @@
 #include "state/extension_files.h"
 #include "state/facts.h"
 #include "state/mailbox.h"
+#include "state/published_tables.h"
 
 void
 pgr_fact_add(StringInfo to, const char *name, const char *value)
@@ -96,7 +97,16 @@ pgr_facts_here(void)
 static const char *
 show_facts(void)
 {
-	return MyProcPort != NULL && strcmp(MyProcPort->user_name, pgr_replication_user) == 0 ? pgr_facts_here() : "";
+	PgrTable removed;
+	char *facts;
+
+	if (MyProcPort == NULL || strcmp(MyProcPort->user_name, pgr_replication_user) != 0)
+		return "";
+	facts = pgr_facts_here();
+	(void) pgr_table_find("removed", &removed);
+	for (int i = 0; i < removed.n_rows; i++)
+		facts = psprintf("%s" PGR_FACT_REMOVED "%s\t\n", facts, pgr_table_value(&removed, i, "node"));
+	return facts;
 }
 
 void

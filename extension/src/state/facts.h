@@ -16,6 +16,9 @@
  */
 #define PGR_FACT_EXTENSION "extension "
 
+/* Begins the name of a fact about a node that was taken out with remove_node(), for join(). */
+#define PGR_FACT_REMOVED "removed "
+
 extern void pgr_fact_add(StringInfo to, const char *name, const char *value);
 
 /* Palloc'd; NULL: there is no such line. */

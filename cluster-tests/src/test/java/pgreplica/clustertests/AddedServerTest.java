@@ -6,6 +6,7 @@ import static pgreplica.clustertests.Guarantee.P2;
 
 import java.io.IOException;
 import java.net.ServerSocket;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
@@ -36,7 +37,13 @@ class AddedServerTest {
             var writer = cluster.startWriter().awaitRows(50);
             var processes = others.stream().map(Node::postmaster).toList();
 
+            // It calls itself by a host name. The others look names up every 30 s, unless they have a reason.
+            var byName = added.spec().listed().replace(added.spec().host(), "localhost");
+            added.reconfigure(Map.of("pg_replica.nodes", list + "," + byName));
             added.start();
+            Await.condition("the new one is reached", Duration.ofSeconds(15),
+                    () -> primary.sql(NAMES + " where state <> 'unreachable'").single().contains(added.name()),
+                    cluster::describe);
             Await.condition("the new one votes", Cluster.WHOLE_LIMIT,
                     () -> primary.sql(NAMES + " where voter").single().contains(added.name()),
                     cluster::describe);

@@ -30,9 +30,29 @@ class ConnectionCheckTest {
             var passwords = Files.readString(asking.files().passfile());
             Files.writeString(asking.files().passfile(), "*:*:*:*:forgotten\n");
             assertThat(connection(asking, other)).startsWith(other + " refuses ").contains("pg_replica.passfile")
-                    .contains("28P01");
+                    .contains("28P01").contains("ALTER ROLE");
+            cluster.awaitPrimary().sql("select pg_terminate_backend(pid) from pg_stat_replication"
+                    + " where application_name like '" + asking + "\\_%'");
+            var reason = "select reason from pg_replica.members() where node = '" + asking + "' and reason is not null";
+            Await.condition(other + " says why " + asking + " does not stream", Cluster.PRIMARY_LIMIT,
+                    () -> other.sql(reason).column(0).toString().contains("password authentication failed"),
+                    cluster::describe);
             Files.writeString(asking.files().passfile(), passwords);
             assertThat(connection(asking, other)).isEqualTo("not encrypted");
+            cluster.awaitWhole();
+        });
+    }
+
+    @Test
+    @Guards(P11)
+    void whatTheNodesRoleLacksIsNamed() throws Exception {
+        SharedCluster.use(cluster -> {
+            var primary = cluster.awaitPrimary();
+            primary.sql("revoke select on pg_tablespace from public; alter role replicator noreplication");
+            var fixes = primary.sql("select fix from pg_replica.check() where setting = 'rejoin'").column(0);
+            primary.sql("grant select on pg_tablespace to public; alter role replicator replication");
+            assertThat(fixes).containsExactly("ALTER ROLE replicator LOGIN REPLICATION;",
+                    "GRANT SELECT ON pg_tablespace TO replicator;");
         });
     }
 

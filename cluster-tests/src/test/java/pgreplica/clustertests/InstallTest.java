@@ -78,7 +78,7 @@ class InstallTest extends OnMachines {
         var files = filesOf(machines.get(2));
         asPostgres(machines.get(2), join.replaceAll("-c \"CREATE[^\"]*\"", ""));
         assertThat(filesOf(machines.get(2))).as("after the second call").isEqualTo(files);
-        for (var machine : machines) asRoot(machine, section.get(3));
+        for (var machine : machines.reversed()) asRoot(machine, section.get(3));
 
         Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
         for (var machine : machines) {

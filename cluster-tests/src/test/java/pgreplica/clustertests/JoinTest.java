@@ -54,7 +54,13 @@ class JoinTest {
             refuses(founding.get(1), "join('" + list.replaceAll("[0-9]+$", "1") + asOne + ")",
                     "found() was called there with another list of servers");
             install(founding.get(1), "join('" + list + asOne + ")");
-            install(founding.get(2), "join('" + list + asOne + ", witness => true)");
+            assertThat(founding.get(1).sql("select problem from pg_replica.check() where not ok").single())
+                    .startsWith("this server has joined a cluster and waits for its restart");
+            // The only server that runs as a node now does not have the nodes' role.
+            founding.get(1).restart();
+            founding.get(1).awaitAccepting(Cluster.WHOLE_LIMIT);
+            assertThat(install(founding.get(2), "join('" + list + asOne + ", witness => true)"))
+                    .contains("When all servers of the list are this far");
             for (var node : founding) {
                 Files.writeString(node.files().hba(), Files.readString(node.files().hba()).replaceFirst(
                         "(?m)^host replication,postgres (.*)$",
@@ -70,7 +76,16 @@ class JoinTest {
                     .isEqualTo(answer);
             assertThat(install(founding.get(1), "join('" + list + asOne + ")")).contains("is a node of the cluster");
 
+            var secretOfSecond = directoryOf(founding.get(1)).resolve("secret");
+            var aside = Files.move(secretOfSecond, secretOfSecond.resolveSibling("aside"));
+            refuses(founding.get(1), "join('" + list + asOne + ")", "\"" + secretOfSecond + "\" is missing");
+            Files.move(aside, secretOfSecond);
+
             var last = cluster.nodes().getLast();
+            founding.getFirst().sql("select pg_replica.remove_node('n3')");
+            var asThird = listOf(founding.subList(0, 2)) + ", " + last.spec().listed().replace("n4=", "n3=");
+            refuses(last, "join('" + asThird + asOne + ")", "\"n3\" was taken out of the cluster");
+            founding.getFirst().sql("select pg_replica.add_node('n3')");
             assertThat(install(last, "join('" + listOf(cluster.nodes()) + asOne + ")"))
                     .contains("The cluster runs already. Restart this server alone");
             last.restart();

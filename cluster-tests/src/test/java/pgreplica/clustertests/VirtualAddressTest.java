@@ -72,9 +72,13 @@ class VirtualAddressTest {
             Await.condition("somebody is notified", LIMIT, () -> readable(programs.resolve("letters/first"))
                     .contains(third + " is the primary now: "), third::describe);
 
-            third.reconfigure(Map.of("pg_replica.role_change_command", "exit 3"));
+            third.reconfigure(Map.of("pg_replica.role_change_command", "test -e " + programs + "/mended"));
             third.sql("select pg_reload_conf()");
             Await.condition("check() has the failure", LIMIT, () -> told(third).getLast().equals("f"), third::describe);
+            Files.createFile(programs.resolve("mended"));
+            third.sql("select pg_reload_conf()");
+            Await.condition("it has run again", LIMIT, () -> told(third).equals(List.of("primary", "t")),
+                    third::describe);
         } finally {
             Trees.delete(programs);
         }
