@@ -21,7 +21,8 @@ public record OtherCluster(boolean reached, String words, long systemIdentifier,
         boolean checkpointed) {
     /** So many promotions may have happened unseen, and their numbers may be in an archive (B13). */
     static final int UNSEEN_TIMELINES = 10;
-    static final OtherCluster UNKNOWN = new OtherCluster(false, "was not looked at yet", 0, new Ancestry(List.of()),
+    static final OtherCluster UNKNOWN = new OtherCluster(false,
+            "was not looked for yet: see that pg_replica.other_cluster names it", 0, new Ancestry(List.of()),
             Lsn.ZERO, Lsn.ZERO, false);
 
     boolean isSought() {

@@ -158,6 +158,13 @@ class WordsTest {
     }
 
     @Test
+    void followClusterNamesTheSettingThatItNeeds() {
+        ask("n1", "follow_cluster");
+        cluster.run(5000);
+        assertThat(reply("n1").orElseThrow().text()).contains("pg_replica.other_cluster");
+    }
+
+    @Test
     void aStandbyAnswersASwitchoverWhenTheNewPrimaryTakesWrites() {
         ask("n3", "switchover", "n2");
         for (int i = 0; i < 1000 && reply("n3").isEmpty(); i++) cluster.run(5);
