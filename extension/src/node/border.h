@@ -16,7 +16,7 @@
 #include "state/mailbox.h"
 
 /* The same as in pg_replica.control and META.json. */
-#define PGR_VERSION "1.1.0"
+#define PGR_VERSION "1.2.0"
 
 /* What SetLease, Restart, Reply and Log say in words is cut to this. */
 #define PGR_ACTION_TEXT_SIZE 2048
