@@ -129,7 +129,7 @@ fetch_managers() {
         mv "$into.new" "$into"
 }
 
-# For the health port's page.
+# Installs a browser for the tests of the health port's page.
 need_browser() {
     { command -v chromium && command -v chromedriver; } >/dev/null ||
         install_packages --no-install-recommends chromium chromium-driver
@@ -154,10 +154,10 @@ need_promtool() {
     rm -rf "$BUILD/prometheus" && mv "$BUILD/prometheus.new" "$BUILD/prometheus"
 }
 
-# What looks into servers that run, for the measurements that say where time goes.
+# Installs perf, for the measurements that say where a server's time goes.
 need_perf() { command -v perf >/dev/null || install_packages linux-perf; }
 
-# With libFuzzer and the sanitizers.
+# Finds or installs a clang with libFuzzer and the sanitizers.
 need_clang() {
     CLANG=${CLANG:-$(compgen -c clang | grep -E '^clang(-[0-9]+)?$' | sort -V | tail -1 || true)}
     if [ -z "$CLANG" ] || ! echo 'int LLVMFuzzerTestOneInput(const char *d, long s) { return 0; }' |

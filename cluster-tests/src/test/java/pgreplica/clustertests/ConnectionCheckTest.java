@@ -12,7 +12,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 
-/** What would keep a standby from following the next primary is known before. */
+/** check() names the mistakes that would keep a standby from following the next primary, before a failover. */
 @Tag("cluster")
 @Timeout(180)
 class ConnectionCheckTest {

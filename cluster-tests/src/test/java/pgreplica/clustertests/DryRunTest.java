@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 
-/** Who could be primary now, also for those who knew the functions of the first release. */
+/** Operators see which nodes could be primary now, also with the SQL functions of the first release. */
 @Tag("cluster")
 @Timeout(180)
 class DryRunTest {

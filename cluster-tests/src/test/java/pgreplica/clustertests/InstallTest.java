@@ -47,7 +47,7 @@ class InstallTest extends OnMachines {
     }
 
     /**
-     * README's commands, with a package of what is built and a stand-in for systemd. What goes wrong on the way changes
+     * Runs README's commands, with a package of this build and a stand-in for systemd. Mistakes on the way change
      * nothing.
      */
     @Test
@@ -164,7 +164,7 @@ class InstallTest extends OnMachines {
                 this::logs);
     }
 
-    /** As operations.md says it: nothing is done on the others. */
+    /** Adds a server as operations.md says: nothing is done on the others. */
     private void aServerIsAdded(String install, String join) throws IOException {
         var section = Recipe.blocksIn("operations.md", "Add and remove servers").stream().map(List::getFirst).toList();
         var secret = join.replaceAll(".*, '([^']*)'.*", "$1");
@@ -200,7 +200,7 @@ class InstallTest extends OnMachines {
         assertThat(filesOf(machine)).isEqualTo(before);
         assertThat(asPostgres(machine, "psql -XAtc \"select count(*) from pg_roles where rolname = 'replicator'\""))
                 .isEqualTo("0");
-        // As it comes out of a table of another system.
+        // The list as it looks when it is copied out of a table on another system.
         var copied = found.replace("'db1, db2, db3'", "E'\\uFEFFDB1\\r\\nDB2 ;  db3\\r\\n', write => false");
         assertThat(asPostgres(machine, copied)).contains("'db1=db1:5432/7432,db2=db2:5432/7432,db3=db3:5432/7432'");
         assertThat(filesOf(machine)).isEqualTo(before);
@@ -226,7 +226,7 @@ class InstallTest extends OnMachines {
                 + " ls /var/lib/postgresql/15");
     }
 
-    /** The client finds whoever is primary, and the server that was killed comes back as a standby. */
+    /** The client finds the new primary, and the server that was killed comes back as a standby. */
     private void theOldPrimaryComesBack(String restart, String client) {
         for (var machine : machines) {
             append(machine, "pg_hba.conf", List.of("host app client 10.0.0.0/24 scram-sha-256"));
@@ -245,7 +245,9 @@ class InstallTest extends OnMachines {
         assertThat(asPostgres(db1, "psql -XAtc 'select role from pg_replica.status()'")).isEqualTo("standby");
     }
 
-    /** First with the settings of its old data, then as if its disk was lost, too. */
+    /**
+     * The server starts with fresh data: first with the settings of its old data, then as if its disk was lost, too.
+     */
     private void itStartsWithFreshData(String restart, String join) throws IOException {
         var db1 = machines.getFirst();
         asRoot(db1, "pg_ctlcluster 15 main stop");
@@ -261,7 +263,7 @@ class InstallTest extends OnMachines {
         Await.condition("it is a standby again", LIMIT, () -> isWhole(db1), this::logs);
     }
 
-    /** A client on db3 gets to whoever is primary, and the old data has come along. */
+    /** A client on db3 reaches the current primary, which has the old data. */
     private void aClientGoesOn(String command) {
         for (var machine : machines)
             append(machine, "pg_hba.conf", List.of("host app client 10.0.0.0/24 scram-sha-256"));

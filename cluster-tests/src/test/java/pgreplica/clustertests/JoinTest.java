@@ -34,7 +34,10 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 @Timeout(180)
 class JoinTest {
-    /** Whom the new server asks about the cluster's data demands certificates, admits no backups, or is a witness. */
+    /**
+     * The node that a new server asks about the cluster's data demands certificates, admits no backups, or is a
+     * witness.
+     */
     @Test
     @Guards(P11)
     void aServerJoinsAClusterThatRuns() throws IOException {
@@ -93,7 +96,7 @@ class JoinTest {
         }
     }
 
-    /** Where another program writes the files, found() and join() say what into which. */
+    /** If another program writes the configuration, found() and join() say which lines go into which file. */
     @Test
     @Guards(P11)
     void othersWriteTheConfiguration() throws IOException {
@@ -200,7 +203,7 @@ class JoinTest {
                 FileTime.from(Instant.now().minus(Duration.ofDays(2))));
     }
 
-    /** Without its last parenthesis. */
+    /** The call of join() in an answer, without its last parenthesis. */
     private static String joinIn(String answer) {
         return answer.replaceAll("(?s).*pg_replica\\.(join\\(.*?)\\)\".*", "$1");
     }
@@ -229,7 +232,7 @@ class JoinTest {
         node.sql("select pg_reload_conf()");
     }
 
-    /** They have the extension's files, and do not load it. */
+    /** Creates servers that have the extension's files, and do not load it. */
     private static Cluster ordinaryServers(int count) {
         var cluster = Cluster.of(count).plain().set("shared_preload_libraries", "pg_replica").create();
         for (var node : cluster.nodes()) node.reconfigure(Map.of("shared_preload_libraries", ""));
@@ -266,7 +269,10 @@ class JoinTest {
         return node.sql("select pg_replica." + call).single();
     }
 
-    /** One of those that stream is the primary: on a busy machine that may be another one than the founder by now. */
+    /**
+     * The primary counts as one of the nodes that stream: on a busy machine that may be another one than the founder by
+     * now.
+     */
     private static void awaitStates(Cluster cluster, String states) {
         var founder = cluster.node("n1");
         Await.condition("the cluster has " + states, Cluster.WHOLE_LIMIT, () -> {

@@ -26,9 +26,7 @@ import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/**
- * What operators ask for beside failover(): a primary of their choice, a pause for their work, a new copy of the data.
- */
+/** Operators' requests beside failover(): a primary of their choice, a pause for their work, a new copy of the data. */
 @Tag("cluster")
 @Timeout(240)
 class OperatorsTest {
@@ -199,7 +197,7 @@ class OperatorsTest {
         }
     }
 
-    /** It was taken off the lists first, and counts for every majority until it is taken out. */
+    /** The server was taken off the lists first, and counts for every majority until it is taken out. */
     @Test
     @Guards(P11)
     @Tag("long")
@@ -222,8 +220,7 @@ class OperatorsTest {
     }
 
     /**
-     * As docs/troubleshooting.md says it: one of three is left, and the other two come back although they were given
-     * up.
+     * Follows docs/troubleshooting.md: one node of three is left, and the other two come back after they were given up.
      */
     @Test
     @Guards({P2, P3, P8})

@@ -20,7 +20,7 @@ import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 import pgreplica.harness.wire.Target;
 
-/** Who may see and who may act. */
+/** Which roles may call the functions that read, and which those that act. */
 @Tag("cluster")
 class PrivilegesTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
@@ -48,7 +48,7 @@ class PrivilegesTest {
         }
     }
 
-    /** Of a fresh extension: to whoever is nobody in particular. */
+    /** Checks that a fresh extension refuses every function to an ordinary role. */
     static void asInstalled(Node node) {
         for (var function : READING) refused(node, "app", function);
         for (var function : ACTING) refused(node, "app", function);

@@ -171,7 +171,7 @@ class SecondSiteTest {
                 () -> cluster.describe() + other.describe());
     }
 
-    /** Of all nodes together; a server that is just being copied says nothing. */
+    /** The sum of the query over all nodes; 0 if one does not answer, as while it is being copied. */
     private static int count(List<Node> nodes, String query) {
         int count = 0;
         for (var node : nodes) {
@@ -184,7 +184,7 @@ class SecondSiteTest {
         return count;
     }
 
-    /** Nobody shall be woken for it. */
+    /** Waits until the metrics show no problem, so that no alert would fire. */
     private static void awaitMetricsWithoutProblem(Cluster cluster) {
         var node = cluster.nodes().getFirst();
         int port = Ports.reserve(1, cluster.blueprint().home()).getFirst();

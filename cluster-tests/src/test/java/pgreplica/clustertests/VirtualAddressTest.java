@@ -84,7 +84,7 @@ class VirtualAddressTest {
         }
     }
 
-    /** The page's script. What sudo allows on a real server, a copy of the program may here. */
+    /** Installs the manual's script. Setuid copies of the programs stand in for the sudo rules of a real server. */
     private static String install(Path directory, String address) throws IOException {
         Exec.run(List.of("chmod", "755", directory.toString()));
         for (var program : List.of("ip", "arping")) {

@@ -26,7 +26,7 @@ public final class HostEventCodec {
             in.finish();
             return new HostEvent.Timed(nowMillis, event);
         } catch (InvariantViolation impossible) {
-            // The records refuse what cannot be, whoever makes them; here that says that the bytes are wrong.
+            // The constructors of the records refuse impossible values. Here that means that the bytes are wrong.
             throw new Malformed(impossible.getMessage());
         }
     }
@@ -184,7 +184,7 @@ public final class HostEventCodec {
         };
     }
 
-    /** What the host would have sent: for the simulator and the tests. */
+    /** Encodes an event as the host does, for the simulator and the tests. */
     public static byte[] encode(HostEvent.Timed timed) {
         var out = new ByteWriter();
         long now = timed.nowMillis();

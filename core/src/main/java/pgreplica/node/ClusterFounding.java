@@ -15,7 +15,7 @@ import pgreplica.raft.Log;
 import pgreplica.raft.Raft;
 import pgreplica.raft.SnapshotImage;
 
-/** The first listed node founds the cluster alone, once it has seen that all listed nodes are there and of one mind. */
+/** The first listed node founds the cluster alone, once all listed nodes are there and have the same list. */
 final class ClusterFounding {
     private ClusterFounding() {}
 
@@ -43,8 +43,8 @@ final class ClusterFounding {
     static void foundAlone(Turn turn, Founding founding) {
         var alone = new TreeSet<VoterId>();
         alone.add(turn.raft.self());
-        // The founding is part of the first snapshot, so whoever has any of the log knows its cluster.
-        // Who followed another cluster, and goes on alone, follows nobody any more, whatever timeline that one is on.
+        // The founding is part of the first snapshot, so a node that has any of the log knows its cluster. A survivor
+        // of a cluster that followed another one stops following, whatever timeline the other one is on.
         boolean followed = FollowedCluster.isFollowed(turn);
         turn.cluster = ClusterState.founded(founding);
         turn.applied = new LogPosition(Term.ZERO, 1);

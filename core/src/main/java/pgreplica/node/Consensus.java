@@ -29,7 +29,10 @@ final class Consensus {
         for (var output : step.outputs()) carryOut(turn, output);
     }
 
-    /** Silence says nothing, nor does a port that accepts: the kernel accepts for a frozen process, too. */
+    /**
+     * A node is gone only when its ports have refused connections for a while. Silence proves nothing, nor does a port
+     * that accepts: the kernel accepts for a frozen process, too.
+     */
     static void lost(Turn turn, NodeId node, long refusedMillis) {
         turn.putPeer(node, turn.peer(node).withoutConnection());
         boolean gone = refusedMillis >= RESTARTED_WITHIN_MILLIS;
@@ -79,7 +82,7 @@ final class Consensus {
         if (!(entry.payload() instanceof Payload.Application(var command))) return;
         if (!(command instanceof ClusterCommand decision)) return;
         turn.cluster = turn.cluster.apply(entry.position(), decision);
-        // A node that starts applies old entries again; they were told when they were new.
+        // A node that starts applies old entries again; they were logged when they were new.
         if (!entry.position().term().equals(turn.term())) return;
         switch (decision) {
             case ClusterCommand.CompleteFounding() -> turn.log("all founding nodes have joined");

@@ -17,14 +17,14 @@ public sealed interface Event {
     record PeerConnected(NodeId node) implements Event {}
 
     /**
-     * Told when a connection ends, and while its host refuses others after that.
+     * The connection to a node has ended. Repeated while the node's machine refuses new ones.
      *
      * @param refusedMillis for how long its Raft port and its Postgres port have both refused connections; 0: not both
      *                      do
      */
     record PeerLost(NodeId node, long refusedMillis) implements Event {}
 
-    /** @param sync looked at before all else; empty if it is as it was told last */
+    /** @param sync was read before the observation; empty if it has not changed since the last event */
     record Observed(Observation observation, Optional<SyncReading> sync) implements Event {}
 
     record Sealed(Term term, boolean closed, Observation observation) implements Event {}
@@ -32,8 +32,8 @@ public sealed interface Event {
     record TaskDone(Task task, boolean ok, String detail) implements Event {}
 
     /**
-     * The answer to {@link Action.CompareWal}: a summary of the WAL here, or whether all that was summed up is here;
-     * else why not.
+     * The answer to {@link Action.CompareWal}. {@code words} has the summary of the WAL here, if that was asked for, or
+     * says why the answer is no.
      */
     record WalCompared(long questionId, boolean yes, String words) implements Event {}
 
@@ -44,15 +44,17 @@ public sealed interface Event {
     /** The operator changed settings that may change while the server runs. */
     record Configured(SyncWish sync, boolean collationMismatchAllowed) implements Event {}
 
-    /** The same, of those that say who takes over from whom, and when. */
+    /** The operator changed the settings that say which node takes over, and when. */
     record FailoverConfigured(int priority, int crashRestartGraceMillis, long maxFailoverLagBytes) implements Event {}
 
-    /** The physical slots here that are not the nodes': told by a primary when they are others, and again and again. */
+    /**
+     * The physical slots here that do not belong to nodes. A primary's host tells them when they change, and regularly.
+     */
     record SlotsSeen(List<Slot> slots) implements Event {}
 
     /**
-     * When the server started, and what waits for its next start: told by a worker that begins, and whenever it is
-     * another.
+     * When the server started, and which settings wait for its next start. Told when a worker begins, and at each
+     * change.
      */
     record ServerWaits(Restarts.Server server) implements Event {}
 
@@ -60,19 +62,19 @@ public sealed interface Event {
      * Only in the voter child: the server here ended as a primary on this timeline, and is to start. Repeated until it
      * is answered by {@link Action.StartAfter}.
      *
-     * @param cannotCut that answer named a fork, and its WAL cannot be cut off there
+     * @param cannotCut an earlier answer named a fork, and the WAL cannot be cut off there
      */
     record WaitsToStart(Timeline timeline, long waitedMillis, boolean cannotCut) implements Event {}
 
     /**
-     * What the operator's own check says of the primary here.
+     * The result of {@code pg_replica.health_check_command} on the primary here.
      *
      * @param passedAtMillis     when it last passed since this server is primary; 0: never
      * @param failingSinceMillis 0: it passes, or is not run
      */
     record HealthChecked(long passedAtMillis, long failingSinceMillis, int graceMillis) implements Event {}
 
-    /** Again and again, while {@code pg_replica.other_cluster} names one. */
+    /** The state of the cluster that {@code pg_replica.other_cluster} names. Repeated as long as it names one. */
     record OtherClusterSeen(OtherCluster cluster) implements Event {}
 
     /** Why the standby here receives nothing from the node that it was told to follow; empty: no reason is known. */
@@ -80,6 +82,6 @@ public sealed interface Event {
 
     enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC }
 
-    /** Work on the data directory that needs Postgres down. */
+    /** The kind of a job: a change of the data directory that needs Postgres down. */
     enum Work { NONE, REWIND, CLONE }
 }

@@ -8,15 +8,15 @@ import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.PeerMessage.NodeStatus;
 
-/** Whether this cluster follows another one, and how that is. */
+/** Answers whether this cluster follows another one, and what state the other one is in. */
 @OnlyReads
 final class FollowedCluster {
-    /** In the place of a node; none can have this name. */
+    /** Stands for the other cluster's primary where a node is expected. No node can have this name. */
     static final NodeId PRIMARY = new NodeId("other cluster");
 
     private FollowedCluster() {}
 
-    /** Whether it has a primary that answers the server here. */
+    /** Whether the other cluster has a primary that answers the server here. */
     static boolean isReached(Turn turn) {
         return turn.other.cluster().reached()
                 && turn.now - turn.other.seenAtMillis() <= turn.settings.syncPatienceMillis();
@@ -26,12 +26,14 @@ final class FollowedCluster {
         return turn.cluster.following() == Following.YES;
     }
 
-    /** The gate is open to a node of this cluster while it follows, or to the other cluster when it does no more. */
+    /**
+     * Whether the gate is open to a node of this cluster while it follows, or to the other cluster while it does not.
+     */
     static boolean hasWrongUpstream(Turn turn) {
         return turn.gate.upstream().isPresent() && isFollowed(turn) != turn.gate.upstream().get().equals(PRIMARY);
     }
 
-    /** Why this node does not follow the other cluster, or will not go on to; empty if it can. */
+    /** Why this node cannot follow the other cluster; empty if it can. */
     static String obstacle(Turn turn) {
         var other = turn.other.cluster();
         if (!isReached(turn)) {
@@ -52,7 +54,7 @@ final class FollowedCluster {
         return switch (OwnData.condition(turn)) {
             case UNCLAIMED -> "it holds data that was in use before it joined the cluster; to have it cloned, "
                     + OwnData.START_ANEW;
-            // An operator has given up what this cluster had of its own, and nothing else.
+            // follow_cluster() has given up this cluster's own data, and no other.
             case STRANGER ->
                 ownData ? "" : "it holds data of another cluster; to have it cloned, " + OwnData.START_ANEW;
             default -> "";
@@ -81,7 +83,7 @@ final class FollowedCluster {
         return isFollowed(turn) && turn.other.cluster().ancestry().timelines().contains(turn.observed.timeline());
     }
 
-    /** Which node still receives WAL from there after the cluster was told to stand alone: its report can change. */
+    /** Names a node that still receives WAL from the other cluster after promote_cluster(): its report can change. */
     static String receiver(Turn turn) {
         if (turn.cluster.following() != Following.ENDS) return "";
         if (!turn.gate.isSealedIn(turn.term()) || turn.gate.upstream().isPresent()) return turn.self().name();
@@ -99,9 +101,9 @@ final class FollowedCluster {
     }
 
     /**
-     * Why nobody here may accept writes although this cluster follows nobody: the other one was promoted from the same
-     * data, with a number above all that this one can have used. An operator has decided that. So it holds, whether the
-     * other one answers or not, until an operator decides otherwise.
+     * Why no node here may accept writes although this cluster follows none; empty if one may. An operator has promoted
+     * the other cluster from the same data, to a timeline above all that this one can have used. That holds whether the
+     * other cluster answers or not, until an operator decides otherwise.
      */
     static String replacedBy(Turn turn) {
         if (turn.cluster.following() != Following.NO) return "";
@@ -114,10 +116,12 @@ final class FollowedCluster {
                 + "; pg_replica.follow_cluster() makes this one follow it" : "";
     }
 
-    /** The host looks for it for the first time. A new leader waits for the result; a primary that writes goes on. */
+    /**
+     * Whether a new leader still waits for the host's first look at the other cluster. A primary that writes goes on.
+     */
     static boolean isSought(Turn turn) {
         boolean looks = turn.other.seenAtMillis() == 0 && !turn.other.equals(NodeState.Other.UNKNOWN);
-        // Two servers that say nothing are given up in this time, and a third one has answered.
+        // In this time the host gives up two silent servers, and a third one answers.
         long patience = Math.max(12_000, turn.settings.electionTimeoutMillis() * 5L);
         return looks && turn.lastSent.leaseUntilMillis == 0 && turn.now - turn.leadership.sinceMillis < patience;
     }
@@ -131,7 +135,9 @@ final class FollowedCluster {
         return furthest;
     }
 
-    /** What a primary that begins at {@code end} may lack, as far as it is known here. */
+    /**
+     * Says how much of the other cluster's WAL a primary that begins at {@code end} may lack, as far as is known here.
+     */
     static String gap(Turn turn, Lsn end) {
         var other = turn.other.cluster();
         if (other.end().equals(Lsn.ZERO)) return "how much WAL the other cluster had more is not known";

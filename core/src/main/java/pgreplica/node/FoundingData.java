@@ -7,12 +7,12 @@ import pgreplica.base.Timeline;
 import pgreplica.instance.DataCondition;
 
 /**
- * With whose data a cluster begins. All other nodes get it, so where several hold data that was in use, one must have
- * all that the others have. Otherwise it is an operator's choice: neither a position nor a timeline tells which of two
- * copies is the one that people work with (P8).
+ * Chooses the node whose data a cluster begins with. All other nodes get that data, so if several hold data that was in
+ * use, one must have all that the others have. Otherwise it is an operator's choice: neither a position nor a timeline
+ * tells which of two copies is the one that people work with (P8).
  *
- * <p>The operator's word that a node's data may go, by {@code join()} or an initdb, makes it
- * {@link DataCondition#PRISTINE}. Without it, data that was in use stays as it is after the founding, too
+ * <p>An operator allows that a node's data is replaced by {@code join()} or an initdb, which makes it
+ * {@link DataCondition#PRISTINE}. Otherwise data that was in use stays as it is after the founding, too
  * ({@link Standbys}).
  */
 final class FoundingData {
@@ -57,7 +57,10 @@ final class FoundingData {
         return OwnStatus.of(turn, one).systemIdentifier() == OwnStatus.of(turn, other).systemIdentifier();
     }
 
-    /** If any has all that the others have, it is this one. Of equal ones the former primary, or the first listed. */
+    /**
+     * The only node that can have all the WAL of the others. Among equals, a former primary wins, then the first
+     * listed.
+     */
     private static NodeId furthest(Turn turn, List<NodeId> used) {
         var furthest = used.getFirst();
         for (var node : used) {
@@ -108,7 +111,7 @@ final class FoundingData {
                 + whichIsNewest(turn);
     }
 
-    /** Said when it is known of every node, so that the log has it once. */
+    /** Describes each node's data, but only when all of them are known, so that the server log gets the text once. */
     private static String whichIsNewest(Turn turn) {
         var found = new ArrayList<NodeId>();
         for (var listed : turn.settings.listed()) {

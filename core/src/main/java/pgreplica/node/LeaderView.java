@@ -70,7 +70,7 @@ final class LeaderView implements View {
 
     @Override
     public String ailment() {
-        // What fills every disk at once fills the heir's as well, and it needs a moment to find out.
+        // If all disks fill up at once, the heir's does as well, and the heir needs a moment to find that out.
         boolean lasts = turn.now - turn.leadership.ailingSinceMillis >= turn.settings.electionTimeoutMillis() * 2L;
         return lasts ? turn.observed.flags().ailment() : "";
     }
@@ -112,7 +112,7 @@ final class LeaderView implements View {
         return turn.cluster.paused();
     }
 
-    /** Who was told to take over, or asked to at any price, was so by an operator. */
+    /** While failover is paused, only an operator can have had this node told to take over, or have allowed a loss. */
     @Override
     public boolean standsIn() {
         if (!turn.cluster.paused() || turn.leadership.toldToLead || turn.leadership.lossAllowed) return false;
@@ -128,7 +128,7 @@ final class LeaderView implements View {
         var report = reports.get(last.get());
         if (report == null || !mayLead(turn, last.get(), report)) return Optional.empty();
         reports.put(turn.self(), OwnData.report(turn));
-        // What another node has more may have been acknowledged: then a person decides.
+        // If another node has more WAL, that may have been acknowledged: then an operator decides.
         for (var other : reports.values()) {
             if (other.isValid() && other.compareProgress(report) > 0) return Optional.empty();
         }
@@ -136,9 +136,9 @@ final class LeaderView implements View {
     }
 
     /**
-     * Reports of the sync set that are needed and not there, the own one counted; whoever votes (A8, B20). A member
-     * that is ahead of this node does not count: what it has more may have been acknowledged by it and one that is
-     * silent.
+     * How many reports of sync set members are still needed; this node's own counts, and it does not matter which nodes
+     * vote (A8, B20). A member that is ahead of this node does not count: its extra WAL may have been acknowledged
+     * through it and a silent member.
      */
     @Override
     public int reportsMissing() {
@@ -164,8 +164,8 @@ final class LeaderView implements View {
     }
 
     /**
-     * Whatever was acknowledged is on the primary that acknowledged it, and was on the one before when that was
-     * replaced. So the last primary's report does for all others, if its data is still what it was then (A9).
+     * Every acknowledged commit is on the last primary: it acknowledged the commit itself, or had it when it took over.
+     * So its report replaces all others, if its data is still the same incarnation (A9).
      */
     private static boolean holdsWhatTheLastPrimaryHeld(Turn turn, WalReport own) {
         var latest = turn.cluster.latest();
@@ -181,7 +181,9 @@ final class LeaderView implements View {
         return best(turn, Reports.of(turn), OwnData.report(turn), true);
     }
 
-    /** One that is better, if there is one: who was told to take over passes it on to a standby rather than back. */
+    /**
+     * Prefers a better node, so that a node that was told to take over passes leadership to a standby rather than back.
+     */
     @Override
     public Optional<NodeId> successor() {
         var better = better();
@@ -203,7 +205,7 @@ final class LeaderView implements View {
         return Collations.heldBack(turn);
     }
 
-    /** With the node that would be promoted. */
+    /** Measured against the report of the node that would be promoted. */
     @Override
     public long lossBytes() {
         var primary = Primary.last(turn);
@@ -214,8 +216,8 @@ final class LeaderView implements View {
     }
 
     /**
-     * Who was told to take over was told so by a leader that has looked, or by a primary that still ran; but for one
-     * whose own promotion did not end.
+     * A node that was told to take over does not check the loss again: the leader before it has, or was a primary that
+     * still ran. The exception is a leader that handed over because its own promotion did not end.
      */
     @Override
     public boolean lossAllowed() {
@@ -225,7 +227,9 @@ final class LeaderView implements View {
         return most < 0 || turn.cluster.sync().waits() || judged || isLossKnown() && lossBytes() <= most;
     }
 
-    /** A node that has just started does not know how far a primary was that it has not heard of. */
+    /**
+     * A node that has not heard the last primary since its own start does not know how far that primary's WAL reached.
+     */
     private boolean isLossKnown() {
         var primary = Primary.last(turn);
         if (primary.isEmpty()) return true;
@@ -239,7 +243,9 @@ final class LeaderView implements View {
         return missing.isEmpty() ? "the end of the founding is not committed" : missing;
     }
 
-    /** Twice the tenure before, so that primaries that all starve take turns more and more slowly. */
+    /**
+     * Twice as long as the primary before lasted: if all primaries lack standbys, they take turns more and more slowly.
+     */
     private static long reliefPatience(Turn turn) {
         long least = turn.settings.electionTimeoutMillis() * 10L;
         var appointments = turn.cluster.appointments();
@@ -252,7 +258,7 @@ final class LeaderView implements View {
         var latest = turn.cluster.latest();
         if (latest.isEmpty() || !latest.get().node().equals(turn.self())) return false;
         if (turn.observed.isPrimaryOrRecoveringPrimary()) return false;
-        // What was asked for in a former term may still come about. If it does not, it takes another appointment.
+        // A promotion from a former term may still end. If it is overdue, another appointment is needed.
         return turn.leadership.appointing && latest.get().term().equals(turn.term())
                 || turn.operation.promotingTo().equals(latest.get().timeline()) && !OwnStatus.isOperationOverdue(turn);
     }
@@ -277,20 +283,20 @@ final class LeaderView implements View {
 
     /** The last primary, while its Postgres is coming back and its node answers; counted once per vacancy (B10). */
     private static Optional<NodeId> recovering(Turn turn) {
-        // With synchronous standbys nothing that was acknowledged is on the last primary alone. Who was told to take
-        // over was told so by a leader that has waited.
+        // With synchronous standbys no acknowledged commit is on the last primary alone. And if this node was told to
+        // take over, the leader before it has waited already.
         if (turn.cluster.sync().waits() || cameBackBefore(turn) || turn.leadership.toldToLead) return Optional.empty();
         var appointments = turn.cluster.appointments();
         for (int i = appointments.size() - 1; i >= 0; i--) {
             var appointment = appointments.get(i);
             if (isRecovering(turn, appointment.node())) return graceFor(turn, appointment.node());
-            // Whoever was appointed later may never have been promoted, and then this one is the last that served.
+            // A node without a recorded fork may never have been promoted: look at the appointment before it, too.
             if (appointment.fork().isPresent()) return Optional.empty();
         }
         return Optional.empty();
     }
 
-    /** Its server is starting, or takes sessions already and has not replayed to the end what it wrote as a primary. */
+    /** Whether the node's server is starting, or takes sessions but has not replayed all that it wrote as a primary. */
     private static boolean isRecovering(Turn turn, NodeId node) {
         if (node.equals(turn.self())) {
             return !turn.instance.working() && isRecovering(turn.observed.phase(), turn.endSeen);
@@ -298,7 +304,7 @@ final class LeaderView implements View {
         var peer = turn.peer(node);
         if (peer.status().isEmpty()) return false;
         var status = peer.status().get();
-        // Its last word counts through the silence after it: a server ends its processes and starts anew before it
+        // The last status counts through a silence: a crashed server ends its processes and starts anew before it
         // speaks.
         if (turn.now - peer.heardAtMillis() > turn.settings.crashRestartGraceMillis()) return false;
         boolean endKnown = status.report().isEmpty() || status.report().get().isValid()
@@ -307,8 +313,8 @@ final class LeaderView implements View {
     }
 
     /**
-     * It has more and has just spoken. It reaches the others a moment before they reach it, and hears only then of the
-     * term in which it has to report.
+     * Whether the node has just come back, seems better than this one, and has not reported yet. It reaches the others
+     * a moment before they reach it, and only then learns the term in which it has to report.
      */
     private static boolean isReturning(Turn turn, NodeId node, Peer peer, NodeStatus said) {
         boolean reported = peer.connected() && said.sealedTerm().equals(Optional.of(turn.term()));
@@ -363,7 +369,7 @@ final class LeaderView implements View {
         return status.isEmpty() || status.get().priority() > 0;
     }
 
-    /** Who would lead if this node did not, whether or not it has less. */
+    /** The node that would lead if this one did not, even if it has less WAL. */
     static Optional<NodeId> bestOther(Turn turn) {
         return best(turn, Reports.of(turn), OwnData.report(turn), false);
     }
@@ -383,16 +389,17 @@ final class LeaderView implements View {
     }
 
     /**
-     * Only a strictly better node is worth another election, or it would go round in circles; one that was told to take
-     * over keeps what it was given, but for a standby with more WAL (B8, P4).
+     * Only a strictly better node is worth another election, or leadership would go round in circles. A node that was
+     * told to take over keeps leadership, unless a standby has more WAL (B8, P4).
      */
     private static boolean isBetter(Turn turn, NodeId node, WalReport report, WalReport own) {
         if (!own.isValid()) return false;
         int progress = report.compareProgress(own);
-        // Who gave leadership away keeps what it wrote to the end; a standby with more could not lead for a moment.
+        // A primary that handed over may have more, written behind its closed fence. A standby with more WAL was passed
+        // over only because it could not lead for a moment.
         if (turn.leadership.toldToLead) return progress > 0 && !report.primary();
         if (progress != 0) return progress > 0;
-        if (turn.cluster.paused()) return false; // What is as good as the last primary does not take its place.
+        if (turn.cluster.paused()) return false; // A node with the same WAL as the last primary does not take its place.
         if (report.primary() != own.primary()) return report.primary();
         // A server whose promotion hangs would be asked again for its priority at each election.
         if (Primary.isPromotedInVain(turn, node)) return false;

@@ -5,7 +5,7 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 
-/** Who votes. */
+/** Answers which nodes are voters and learners, and whether a message comes from this cluster. */
 @OnlyReads
 final class Membership {
     static final String NO_LEADER = "no leader is known";
@@ -96,8 +96,7 @@ final class Membership {
     }
 
     /**
-     * What the others may learn from here: from a member of a cluster where its members are, before that the whole
-     * list.
+     * The list that this node tells the others: the members' addresses in a cluster, and its whole list before that.
      */
     static String listText(Turn turn) {
         var text = new StringBuilder();
@@ -111,10 +110,12 @@ final class Membership {
         return text.toString();
     }
 
-    /** A node that belongs to no cluster yet is told by the leader that admits it. */
+    /**
+     * Whether the sender is of this cluster. A node without one accepts any cluster that its data does not contradict.
+     */
     static boolean isOfMyCluster(Turn turn, Envelope envelope) {
         if (turn.isMember()) {
-            // A learner does not know the cluster's name before it has the first snapshot, but its number is known.
+            // A learner does not know the cluster's id before its first snapshot, but the others know its voter number.
             boolean admitted = envelope.clusterId().isEmpty()
                     && turn.raft.configuration().hasMember(envelope.from());
             return admitted || turn.clusterId().equals(envelope.clusterId());

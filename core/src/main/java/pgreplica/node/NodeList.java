@@ -9,15 +9,17 @@ import pgreplica.node.Settings.ListedNode;
 
 /**
  * Which nodes there are, and where. {@code pg_replica.nodes} says it before there is a cluster. Later the Raft log says
- * who belongs to it, and each node says itself where it is: only who can be answered can be sent the log.
+ * which nodes belong to it, and each node tells its own address: a node has to be reached before it gets the log.
  */
 final class NodeList {
-    /** The host has room for no more. */
+    /** The host has room for this many nodes. */
     static final int MOST = 16;
 
     private NodeList() {}
 
-    /** Servers of a cluster take in whoever knows the secret; those that found one have agreed on a list (B13). */
+    /**
+     * A member accepts any node that knows the secret. Nodes that are still founding keep to their common list (B13).
+     */
     static void learn(Turn turn, Envelope envelope, NodeStatus status) {
         var from = envelope.from().node();
         boolean ofMine = Membership.isOfMyCluster(turn, envelope);
@@ -42,7 +44,7 @@ final class NodeList {
             return;
         }
         long since = turn.peer(node).connected() ? 0 : turn.peer(node).oneWaySinceMillis();
-        // Behind a translated address a server may not know where others reach it: what works stays.
+        // Behind address translation a server may not know where others reach it, so an address that works is kept.
         boolean missed = since > 0 && turn.now - since >= turn.settings.electionTimeoutMillis() * 3L;
         if (!missed || known.get().equals(said)) return;
         var moved = new ArrayList<ListedNode>();
@@ -60,7 +62,9 @@ final class NodeList {
         turn.log("node " + node.node() + " is at " + node.address() + ", says " + source);
     }
 
-    /** Only a release that does not tell its list has to be told of new servers by its settings. */
+    /**
+     * Whether a voter runs a release that sends no list. Such a release learns of new servers only from its settings.
+     */
     private static boolean hasOlderRelease(Turn turn) {
         for (var voter : turn.raft.configuration().voters()) {
             var status = turn.peer(voter.node()).status();
@@ -74,7 +78,7 @@ final class NodeList {
         if (turn.listChanged()) turn.act(new Action.ListNodes(turn.settings.listed()));
     }
 
-    /** Who was taken out and is gone is looked for no longer, whatever list it stands in. */
+    /** Stops looking for nodes that were taken out and are gone, even if a list still names them. */
     private static void forget(Turn turn) {
         if (turn.cluster.removed().isEmpty()) return;
         var rest = new ArrayList<ListedNode>();
@@ -89,7 +93,7 @@ final class NodeList {
         if (rest.size() < turn.settings.listed().size()) turn.settings = turn.settings.listing(rest);
     }
 
-    /** What cannot be understood is left out. */
+    /** Parses a list of nodes, and leaves out malformed entries. */
     static List<ListedNode> read(String text) {
         var nodes = new ArrayList<ListedNode>();
         int begin = 0;
@@ -115,7 +119,7 @@ final class NodeList {
                 port, raftPort));
     }
 
-    /** 0: there is none. */
+    /** The port number in this part of the text; 0 if there is none. */
     private static int port(String text, int begin, int end) {
         int port = 0;
         for (int i = begin; i < end; i++) {

@@ -47,7 +47,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     }
 
     /**
-     * What the operator's own check says of the primary here, and what came of it.
+     * The results of the operator's check of the primary here, and the failovers that it has requested.
      *
      * @param passedAtMillis     when it last passed on this primary; 0: never
      * @param failingSinceMillis 0: it passes, or is not run
@@ -60,7 +60,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     }
 
     /**
-     * What only a leader needs, and the memory that keeps handing over from going round in circles.
+     * The state that only a leader needs, including the memory that keeps handovers from going round in circles.
      *
      * @param term              the term it belongs to
      * @param sinceMillis       since when this node leads in it; 0 while it does not
@@ -84,8 +84,8 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
      * A primary that gives its place up.
      *
      * @param sinceMillis since when writes have been refused for it
-     * @param written     where its WAL ended when the fence was seen to be closed: all that was acknowledged is before;
-     *                    {@link Lsn#ZERO} until then
+     * @param written     where its WAL ended when the fence was seen to be closed: all acknowledged commits are before
+     *                    it; {@link Lsn#ZERO} until then
      */
     public record Leaving(NodeId target, long sinceMillis, Lsn written) {}
 
@@ -93,11 +93,11 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
      * A serving leader's work on the sync set.
      *
      * @param target             the set that is being changed to
-     * @param demanded           Postgres uses it, so backends may be asked to acknowledge nothing that it does not
-     *                           confirm
-     * @param proposed           it is in the log, committed or not
-     * @param appliedAt          Postgres's position when both were seen to be so; {@link Lsn#ZERO} before, and where
-     *                           the log comes first
+     * @param demanded           Postgres uses the target, so backends may be asked to acknowledge nothing that it does
+     *                           not confirm
+     * @param proposed           the target is in the log, committed or not
+     * @param appliedAt          Postgres's position when it used the target and the backends knew of it;
+     *                           {@link Lsn#ZERO} before, and if the log changes first
      * @param mustReach          the position that a quorum must have before this primary serves
      * @param starvedSinceMillis since when fewer members stream than a commit needs; 0 if enough do
      * @param reliefSinceMillis  since when another node could take over meanwhile; 0 if none can
@@ -135,10 +135,10 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     }
 
     /**
-     * What was last told to the host and to the other nodes, so that nothing is said twice without need.
+     * The values last sent to the host and to the other nodes, so that nothing is sent twice without need.
      *
-     * @param closedSeen the fence is closed, and what {@code observed} shows was looked at since: nothing is
-     *                   acknowledged that is not in it
+     * @param closedSeen the fence is closed, and {@code observed} was taken after that, so its position includes every
+     *                   acknowledged commit
      */
     public record LastSent(long leaseUntilMillis, String leaseWhy, boolean leaseQuorum, boolean closedSeen,
             long statusAtMillis,
@@ -151,7 +151,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     /**
      * A request that waits for its answer: from a client of this node, or forwarded by another one.
      *
-     * @param incarnation the life of a standby's data that is to end; 0 where none is
+     * @param incarnation the incarnation that a {@code reinit()} replaces; otherwise 0
      * @param refusal     why the leader could not begin it yet; empty if it has begun, or another node leads
      */
     public record Request(long id, Optional<NodeId> origin, Verb verb, List<String> arguments, long incarnation,
@@ -165,7 +165,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
             return new Request(id, origin, verb, arguments, former, "", sinceMillis);
         }
 
-        /** What is left of a restart of all servers when it comes to the primary. */
+        /** A rolling restart becomes this failover request when it is the primary's turn. */
         Request handingOver(long nowMillis) {
             return new Request(id, origin, Verb.FAILOVER, List.of(), 0, "", nowMillis);
         }
@@ -175,13 +175,15 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
             return new Request(id, origin, Verb.AWAIT_PRIMARY, List.of(heir), 0, "", sinceMillis);
         }
 
-        /** What it allows counts where it is carried out. */
+        /**
+         * The copy that waits here while the leader has the request. It has no options: they count only on the leader.
+         */
         Request passedOn() {
             return new Request(id, origin, verb, verb.namesNode() ? List.of(arguments.getFirst()) : List.of(), 0, "",
                     sinceMillis);
         }
 
-        /** The node that it names. */
+        /** The node that the request names. */
         Optional<NodeId> target() {
             return verb.namesNode() ? Optional.of(new NodeId(arguments.getFirst())) : Optional.empty();
         }
@@ -194,7 +196,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
             return has(Verb.AUTOMATIC);
         }
 
-        /** A node may have the name of an option. */
+        /** Skips a first argument that is a node, because a node may have the name of an option. */
         private boolean has(String option) {
             return arguments.lastIndexOf(option) >= (verb.namesNode() ? 1 : 0);
         }

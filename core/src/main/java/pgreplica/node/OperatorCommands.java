@@ -7,7 +7,7 @@ import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.node.NodeState.Request;
 
-/** What operators ask for. Callable on every node: the leader answers, the others pass it on. */
+/** Operators' requests. Every node accepts them: the leader answers, the others forward them to it. */
 final class OperatorCommands {
     /** Requests that may wait at the same time; more are refused (P10). */
     private static final int MOST = 16;
@@ -37,7 +37,7 @@ final class OperatorCommands {
             turn.send(from, new PeerMessage.RequestReply(requestId, false, refusal));
             return;
         }
-        // Negative numbers are this node's own, so they never meet a client's.
+        // Forwarded requests get negative keys, so they never collide with those of clients here.
         turn.nextRequestId = turn.nextRequestId + 1;
         accept(turn, -turn.nextRequestId, request(turn, requestId, Optional.of(from), verb, arguments));
     }
@@ -72,12 +72,15 @@ final class OperatorCommands {
         turn.requests.put(key, begun(turn, request));
     }
 
-    /** What stands against a request may be gone in a moment: a standby connects, a new leader looks around. */
+    /**
+     * Tries refused requests again. An obstacle may be gone in a moment: a standby connects, or a new leader commits.
+     */
     private static void retry(Turn turn) {
         for (var key : new ArrayList<>(turn.requests.keySet())) {
             var request = turn.requests.get(key);
             if (request.refusal().isEmpty()) continue;
-            // How another cluster is, is looked at once a second, and its servers may just be restarting.
+            // The host looks at the other cluster only once a second, and that cluster's servers may just be
+            // restarting.
             long patience = turn.settings.electionTimeoutMillis() * (request.verb().concernsOther() ? 4L : 1L);
             boolean waited = turn.now - request.sinceMillis() >= patience;
             var next = turn.raft.isLeader() ? begun(turn, request) : request.refused(doesNotLead(turn));
@@ -121,11 +124,11 @@ final class OperatorCommands {
         return obstacle;
     }
 
-    /** Answers whoever asked for what is so now. */
+    /** Answers the requests whose goal is reached. */
     private static void settle(Turn turn) {
         for (var key : new ArrayList<>(turn.requests.keySet())) {
             var request = turn.requests.get(key);
-            // Whoever gives up acknowledged commits wants a primary, though it may take another leader.
+            // A failover that allows a loss only wants a primary, so it is answered even if another node leads by now.
             boolean answers = request.verb() == Verb.PROMOTE_CLUSTER || request.verb() == Verb.AWAIT_PRIMARY
                     || turn.raft.isLeader() || request.verb() == Verb.FAILOVER && request.lossAllowed();
             String outcome = answers && request.refusal().isEmpty() ? outcome(turn, request) : "";
@@ -165,7 +168,7 @@ final class OperatorCommands {
     private static void expire(Turn turn) {
         for (var key : new ArrayList<>(turn.requests.keySet())) {
             boolean old = turn.now - turn.requests.get(key).sinceMillis() > turn.settings.electionTimeoutMillis() * 8L;
-            // The leader has one answered when it ends; elsewhere one that was not refused by now goes on.
+            // The leader answers a restart when it ends. Other nodes take one that was not refused by now as running.
             boolean restarts = turn.requests.get(key).verb() == Verb.RESTART && turn.raft.leader().isPresent();
             if (old && restarts && !turn.raft.isLeader())
                 Requests.answer(turn, key, true, "servers are being restarted; see pg_replica.members()");

@@ -6,8 +6,8 @@ import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
 
 /**
- * The cluster that {@code pg_replica.other_cluster} names, as the host saw it last. What is known of its primary stays
- * when that is gone.
+ * The cluster that {@code pg_replica.other_cluster} names, as the host saw it last. The facts about its primary stay
+ * when the primary is gone.
  *
  * @param reached      it has a primary that accepts writes, and that answers
  * @param words        where that primary is; if there is none, why: to be read behind "the other cluster"; empty while
@@ -29,7 +29,7 @@ public record OtherCluster(boolean reached, String words, long systemIdentifier,
         return words.isEmpty();
     }
 
-    /** The same, now that it does not answer. */
+    /** This state after the cluster has stopped answering. */
     OtherCluster silent(String why) {
         var words = why.isEmpty() ? "is being looked for" : why;
         return new OtherCluster(false, words, systemIdentifier, ancestry, end, oldest, checkpointed);

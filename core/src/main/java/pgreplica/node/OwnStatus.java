@@ -10,7 +10,7 @@ import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
 import pgreplica.node.PeerMessage.NodeStatus;
 
-/** How this node is, as it tells the other nodes and its operators. */
+/** This node's status, as other nodes and operators see it. */
 @OnlyReads
 final class OwnStatus {
     private OwnStatus() {}
@@ -32,7 +32,7 @@ final class OwnStatus {
         return turn.settings.listedNode(turn.self()).map(Settings.ListedNode::address).orElse("");
     }
 
-    /** One word for people. */
+    /** The node's state in a word or two, for people. */
     static String state(Turn turn) {
         if (turn.operation.work() == Event.Work.REWIND) return "rewinding";
         if (turn.operation.work() == Event.Work.CLONE) return "cloning";
@@ -55,7 +55,7 @@ final class OwnStatus {
         return turn.gate.following().number() > 0 ? "connecting" : "waiting";
     }
 
-    /** Why it is not what one would wish; empty if it is. */
+    /** Why this node is not a healthy primary or standby; empty if it is. */
     static String reason(Turn turn) {
         String reason = ownReason(turn);
         String collation = reason.isEmpty() ? Collations.obstacle(turn) : "";
@@ -66,7 +66,7 @@ final class OwnStatus {
         if (turn.cluster.removed().contains(turn.self())) return Membership.takenOut(turn.self());
         if (!turn.operation.progress().isEmpty()) return turn.operation.progress();
         if (!turn.hold.isEmpty()) return turn.hold;
-        // Before what follows from it: others shall see why this node is no primary any more, or never will be.
+        // A failure comes before its consequences: it explains why this node is no primary any more, or never will be.
         if (!turn.observed.failure().isEmpty()) return turn.observed.failure();
         if (!turn.observed.flags().ailment().isEmpty()) return turn.observed.flags().ailment();
         if (turn.observed.phase() == Phase.PRIMARY) return Primary.obstacleToWrites(turn);
@@ -83,7 +83,9 @@ final class OwnStatus {
         return turn.gate.following().number() > 0 ? turn.streamFailure : "";
     }
 
-    /** Why a node whose data is of a cluster that was given up is of none now; empty if that is not the reason. */
+    /**
+     * The reason to show if this node's data belongs to a cluster that force_new_cluster() gave up; otherwise empty.
+     */
     static String leftBehind(Turn turn) {
         for (var peer : turn.peers.entrySet()) {
             boolean successor = Lineage.isGivenUpFor(turn.observed.identity().clusterId(), peer.getValue().clusterId());
@@ -96,7 +98,7 @@ final class OwnStatus {
         return survivor + " went on without this node; to have it join again, " + OwnData.START_ANEW;
     }
 
-    /** Why this node belongs to no cluster yet; empty if it does. Whoever founds it knows, and tells the others. */
+    /** Why this node belongs to no cluster yet; empty if it does. The founding node knows why, and tells the others. */
     static String foundingProblem(Turn turn) {
         if (!Membership.isBlank(turn)) return "";
         String here = reason(turn);
@@ -110,8 +112,8 @@ final class OwnStatus {
     }
 
     /**
-     * What was asked of Postgres and never came about. A standby has to replay all that it received before its
-     * promotion ends: while it gets on, and nobody was appointed since, it is waited for.
+     * Whether Postgres has failed to do in time what it was asked to. A standby has to replay all that it received
+     * before its promotion ends, so it is waited for while its replay advances and no other node was appointed.
      */
     static boolean isOperationOverdue(Turn turn) {
         long patience = turn.settings.electionTimeoutMillis() * (turn.operation.isPromotion() ? 5L : 60L);
@@ -120,7 +122,7 @@ final class OwnStatus {
         return turn.now - since > patience || turn.operation.isPromotion() && !turn.observed.failure().isEmpty();
     }
 
-    /** Nobody was appointed since. */
+    /** Whether the promotion under way belongs to the latest appointment. */
     static boolean isPromotionWanted(Turn turn) {
         return turn.cluster.latest().map(Appointment::timeline).equals(Optional.of(turn.operation.promotingTo()));
     }

@@ -23,7 +23,7 @@ final class Primary {
                 && latest.get().timeline().equals(turn.observed.timeline());
     }
 
-    /** It was appointed after the last node that became primary, and its promotion has not ended. */
+    /** Whether the node was appointed after the last one that became primary, and its promotion has not ended. */
     static boolean isPromotedInVain(Turn turn, NodeId node) {
         var appointments = turn.cluster.appointments();
         for (int i = appointments.size() - 1; i >= 0 && appointments.get(i).fork().isEmpty(); i--) {
@@ -34,7 +34,10 @@ final class Primary {
         return false;
     }
 
-    /** The last that can have accepted writes. Later appointments whose promotion was never seen are skipped. */
+    /**
+     * The last appointment whose node can have accepted writes. Later appointments whose promotion was never seen are
+     * skipped.
+     */
     static Optional<Appointment> last(Turn turn) {
         var appointments = turn.cluster.appointments();
         for (int i = appointments.size() - 1; i >= 0; i--) {
@@ -106,7 +109,7 @@ final class Primary {
                 .map(last -> last.node().name()).orElse("");
     }
 
-    /** Whether it was the last to be appointed primary. */
+    /** Whether the node was the last to be appointed primary. */
     static boolean isLatest(Turn turn, NodeId node) {
         if (FollowedCluster.isFollowed(turn)) return false;
         return turn.cluster.latest().filter(appointment -> appointment.node().equals(node)).isPresent();

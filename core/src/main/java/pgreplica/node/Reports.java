@@ -6,14 +6,15 @@ import java.util.TreeMap;
 import pgreplica.base.NodeId;
 import pgreplica.instance.WalReport;
 
-/** What the other nodes have told the leader about their WAL. */
+/** The reports that the other nodes have given the leader about their WAL. */
 @OnlyReads
 final class Reports {
     private Reports() {}
 
     /**
      * The reports that count: given in this term after sealing, so nobody can acknowledge anything more to an earlier
-     * primary behind the leader's back (B20). A node's latest word in the term replaces the one beside its vote.
+     * primary behind the leader's back (B20). A report in a node's latest status replaces the one that came with its
+     * vote.
      */
     static SortedMap<NodeId, WalReport> of(Turn turn) {
         var reports = new TreeMap<NodeId, WalReport>();
@@ -49,7 +50,9 @@ final class Reports {
         return Optional.empty();
     }
 
-    /** Only a member is primary, so that what it acknowledges is on as many members as elections count with. */
+    /**
+     * Whether the data is outside of the sync set. Only a member may be primary: elections count the primary as one.
+     */
     static boolean isOutside(Turn turn, NodeId node, WalReport report) {
         var sync = turn.cluster.sync();
         return !sync.members().isEmpty() && !sync.has(node, report.incarnation());

@@ -12,7 +12,7 @@ final class Requests {
 
     private Requests() {}
 
-    /** Why an operator's wish cannot be written into the log now; empty if it can. */
+    /** Why an operator's request cannot be written into the Raft log now; empty if it can. */
     static String obstacleToLog(Turn turn) {
         if (!turn.raft.committedOwnTerm()) return "this leader has just been elected";
         return turn.raft.mayPropose() ? "" : "leadership is being handed over";

@@ -85,7 +85,7 @@ final class SiteChange {
         return Requests.obstacleToLog(turn);
     }
 
-    /** What only this cluster has; empty if the other one has all of it. */
+    /** Describes the data that only this cluster has; empty if the other one has all of it. */
     private static String loss(Turn turn) {
         var other = turn.other.cluster();
         if (other.systemIdentifier() != turn.observed.systemIdentifier()) {
@@ -102,7 +102,7 @@ final class SiteChange {
         return bytes == 0 ? "" : bytes + " bytes of WAL that the other cluster does not have would be given up";
     }
 
-    /** Behind what this WAL has in common with the other cluster's, as far as the last two timelines here tell. */
+    /** How many bytes of this WAL the other cluster lacks, as far as the last two timelines here tell. */
     private static long bytesOnlyHere(Turn turn, Timeline timeline, Lsn end) {
         var steps = turn.other.cluster().ancestry().steps();
         for (var step : steps) {
@@ -117,7 +117,7 @@ final class SiteChange {
         return Math.max(0, end.value());
     }
 
-    /** The other cluster has no primary yet: it gets everything first, as the target of a switchover does. */
+    /** The other cluster has no primary yet: it first gets all WAL, as the target of a switchover does. */
     private static String beginToLeave(Turn turn) {
         if (!Primary.servesHere(turn))
             return "neither cluster has a primary; the other one " + turn.other.cluster().words();
@@ -134,7 +134,7 @@ final class SiteChange {
      */
     static void leave(Turn turn, Leaving leaving) {
         boolean settled = turn.raft.lastPosition().index() == turn.raft.commitIndex();
-        if (!settled) return; // What may still be decided cannot be taken back.
+        if (!settled) return; // An uncommitted entry may still take effect.
         long missing = leaving.written().bytesAfter(FollowedCluster.confirmed(turn));
         boolean whole = leaving.written().isAfter(Lsn.ZERO) && missing <= 0;
         if (whole) {
@@ -181,7 +181,7 @@ final class SiteChange {
         Consensus.propose(turn, new ClusterCommand.StandAlone(highestTimeline(turn)));
     }
 
-    /** No promotion that was seen or went unseen, here or in the other cluster, has a number above it. */
+    /** An upper bound for the timelines of all promotions, seen or unseen, here and in the other cluster. */
     static Timeline highestTimeline(Turn turn) {
         var highest = turn.observed.timeline();
         for (var seen : List.of(turn.other.cluster().timeline(), turn.cluster.nextTimeline()))

@@ -11,9 +11,9 @@ import pgreplica.node.NodeState.Leaving;
 import pgreplica.node.NodeState.Request;
 import pgreplica.raft.Input;
 
-/** A primary that runs gives its place up: because an operator wants that, or because it is ill (rule 27). */
+/** A primary that runs hands over: because an operator requests it, or because it is not healthy (rule 27). */
 final class Switchover {
-    /** So long a target that has all that was acknowledged gets for what is written after that. */
+    /** A target that has all acknowledged commits gets this long for the WAL that was written after them. */
     private static final long CLEAN_WITHIN_MILLIS = 200;
 
     private Switchover() {}
@@ -24,7 +24,7 @@ final class Switchover {
         turn.leadership.lossAllowed = turn.leadership.lossAllowed && isLossAskedFor(turn);
     }
 
-    /** Why it cannot begin now; empty if it has begun. */
+    /** Begins a handover. Returns why it cannot begin now; empty if it has begun. */
     static String begin(Turn turn, Request request) {
         boolean anybody = request.verb() == Verb.FAILOVER;
         if (!Primary.servesHere(turn) && anybody && request.lossAllowed()) return allowLoss(turn);
@@ -36,7 +36,7 @@ final class Switchover {
         return "";
     }
 
-    /** Why it could not begin now; empty if it could. */
+    /** Why a handover could not begin now; empty if it could. */
     static String obstacle(Turn turn, Request request) {
         if (turn.leadership.leaving.isPresent())
             return "a handover to " + turn.leadership.leaving.get().target() + " runs";
@@ -65,7 +65,10 @@ final class Switchover {
         return "";
     }
 
-    /** In the log, because another node may be the one that is promoted; and only if it stands against that. */
+    /**
+     * Empties the sync set if missing reports block a promotion and an operator allows the loss. This goes into the
+     * Raft log, because another node may be the one that is promoted.
+     */
     private static void giveUpReports(Turn turn) {
         boolean settled = turn.raft.lastPosition().index() == turn.raft.commitIndex();
         if (!turn.leadership.lossAllowed || !turn.raft.isLeader() || turn.leadership.rule != Rule.REPORTS_MISSING
@@ -74,7 +77,7 @@ final class Switchover {
         Consensus.propose(turn, new ClusterCommand.SetSync(SyncSet.NONE));
     }
 
-    /** The word counts for one vacancy, as long as its operator waits for an answer. */
+    /** A loss is allowed only as long as the request that allows it waits for its answer. */
     private static boolean isLossAskedFor(Turn turn) {
         for (var request : turn.requests.values()) {
             if (request.lossAllowed()) return true;
@@ -84,7 +87,7 @@ final class Switchover {
 
     /**
      * Writes are refused from the request on; the target gets what is missing, for a bounded moment. Then the lease is
-     * given up for good in this term (A6): what was held back may be undone, a release may not.
+     * given up for good in this term (A6): a refusal of writes can be taken back, a release cannot.
      */
     private static void leave(Turn turn) {
         if (turn.leadership.leaving.isEmpty() || !turn.raft.isLeader()) return;
@@ -101,8 +104,7 @@ final class Switchover {
         var confirmed = confirmed(turn, target);
         var missing = confirmed.map(position -> missingBytes(leaving.written(), position));
         boolean whole = missing.equals(Optional.of(0L));
-        // What is written after the fence was closed nobody was told of, but what of it is flushed has to be rewound
-        // here.
+        // WAL written after the fence closed was never acknowledged, but if the target lacks it, this node is rewound.
         boolean clean = whole && missingBytes(turn.observed.replayed(), confirmed.get()) == 0;
         boolean allThereWillBe = isAllThereWillBe(turn, confirmed);
         boolean enough = clean || allThereWillBe || whole && since >= CLEAN_WITHIN_MILLIS
@@ -126,8 +128,9 @@ final class Switchover {
     }
 
     /**
-     * Who minds is told when the target may lack something (P4): whoever asked while one was under way that does not
-     * wait for everything, and, where nobody will have it, also who began it.
+     * Answers the requests for a handover. If the target may lack commits, a request that does not allow a loss fails
+     * (P4): one that came while another handover was under way, and, if the disk keeps WAL back, also the one that
+     * began it.
      */
     private static void tellOfHandover(Turn turn, NodeId target, boolean whole, boolean keptBack) {
         for (var key : new ArrayList<>(turn.requests.keySet())) {
@@ -161,8 +164,8 @@ final class Switchover {
     }
 
     /**
-     * An operator who wants a handover at any price says so (P4). For what ails it a primary leaves if that costs no
-     * more than may be given up: whoever takes over from a primary that runs asks no more what it had.
+     * Whether the handover may go on although the target lacks WAL. On request it may only if every request allows a
+     * loss (P4). An unhealthy primary checks {@code max_failover_lag} itself, because its successor does not.
      */
     private static boolean mayLose(Turn turn, Optional<Long> missing) {
         boolean atAnyPrice = false;
@@ -176,7 +179,7 @@ final class Switchover {
         return atAnyPrice || little;
     }
 
-    /** When the next patience of {@link #leave} ends: writes are refused until then. */
+    /** When the next time limit of {@link #leave} ends: writes are refused until then. */
     static long dueMillis(Turn turn) {
         if (turn.leadership.leaving.isEmpty()) return Long.MAX_VALUE;
         long timeout = turn.settings.electionTimeoutMillis();
@@ -188,8 +191,8 @@ final class Switchover {
     }
 
     /**
-     * By a look that came after the fence was closed: what was acknowledged until then is in no earlier one. With what
-     * no session waits for ({@code synchronous_commit = off}).
+     * Notes where the written WAL ends, from an observation taken after the fence closed: an earlier one may lack
+     * acknowledged commits. WAL that no session waits for ({@code synchronous_commit = off}) is included.
      */
     private static Leaving noteWritten(Turn turn, Leaving leaving) {
         if (!turn.lastSent.closedSeen || leaving.written().isAfter(Lsn.ZERO)) return leaving;
@@ -199,15 +202,15 @@ final class Switchover {
     }
 
     /**
-     * A disk that takes no writes keeps from everybody what is written and not flushed, also what was acknowledged all
-     * the same ({@code synchronous_commit = off}).
+     * Whether the target has all WAL that it can get. A disk that takes no writes keeps back what is written and not
+     * flushed, even if that was acknowledged ({@code synchronous_commit = off}).
      */
     private static boolean isAllThereWillBe(Turn turn, Optional<Lsn> confirmed) {
         return turn.observed.flags().probeFailed() && confirmed.isPresent()
                 && missingBytes(turn.observed.flushed(), confirmed.get()) == 0;
     }
 
-    /** Up to where the target has everything; empty while nobody can say. */
+    /** The position that the target has flushed; empty if it does not stream, or the fence was not seen closed yet. */
     private static Optional<Lsn> confirmed(Turn turn, NodeId target) {
         var status = turn.peer(target).status();
         if (!turn.lastSent.closedSeen || status.isEmpty()) return Optional.empty();

@@ -2,11 +2,11 @@ package pgreplica.node;
 
 import java.util.List;
 
-/** Words that nodes and people read. */
+/** Helpers for the texts in notices and messages. */
 final class Texts {
     private Texts() {}
 
-    /** What was sent as a number, and is none below zero. */
+    /** Whether the text is a number that is not negative and fits into a long. */
     static boolean isNumber(String text) {
         for (int i = 0; i < text.length(); i++) {
             if (text.charAt(i) < '0' || text.charAt(i) > '9') return false;
@@ -14,7 +14,7 @@ final class Texts {
         return !text.isEmpty() && text.length() <= 18;
     }
 
-    /** For people. */
+    /** The items with commas between them. */
     static String list(List<?> items) {
         var text = new StringBuilder();
         for (var item : items) {

@@ -103,7 +103,7 @@ final class Turn {
         return before.operation().isPromotion();
     }
 
-    /** What the node had said before this step. */
+    /** The node's status before this step. */
     Optional<NodeStatus> statusBefore(NodeId node) {
         return before.peers().getOrDefault(node, Peer.UNKNOWN).status();
     }
@@ -113,7 +113,7 @@ final class Turn {
         return peersChanged;
     }
 
-    /** Whether what is told of this node may have become another: everything but the passing of time. */
+    /** Whether a fact about this node may have changed in this step; the passing of time does not count. */
     boolean factsChanged() {
         return settings != before.settings() || observed != before.observed() || gate != before.gate()
                 || operation != before.operation()
@@ -126,7 +126,7 @@ final class Turn {
     }
 
     /**
-     * Whether the host has to be told where the nodes are: there is another list, or this node is one of a cluster now.
+     * Whether the host has to be told where the nodes are: the list has changed, or this node has just become a member.
      */
     boolean listChanged() {
         return settings.listed() != before.settings().listed() || isMember() && before.cluster().founding().isEmpty();

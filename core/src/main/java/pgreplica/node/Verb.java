@@ -3,22 +3,22 @@ package pgreplica.node;
 import java.util.List;
 import java.util.Optional;
 
-/** What an operator can ask for, by the name of its SQL function. */
+/** The kinds of an operator's request, by the names of their SQL functions. */
 public enum Verb {
     /** Another node shall be primary, whichever is best. */
     FAILOVER("failover", false),
-    /** This node shall be primary. */
+    /** The named node shall be primary. */
     SWITCHOVER("switchover", true),
-    /** Nothing shall change: could this node be primary now? */
+    /** Only asks whether the named node could take over now. */
     CAN_TAKE_OVER("can_take_over", true),
-    /** The servers that wait for it shall restart, one after the other. */
+    /** The servers whose settings wait for a restart shall restart, one after the other. */
     RESTART("restart", false),
-    /** Nobody takes over from the primary by itself. */
+    /** Automatic failover shall stop. */
     PAUSE("pause", false),
     RESUME("resume", false),
-    /** This standby shall take a new copy of the data. */
+    /** The named standby shall take a new copy of the data. */
     REINIT("reinit", true),
-    /** This node shall not be of the cluster any more. */
+    /** The named node shall leave the cluster. */
     REMOVE_NODE("remove_node", true),
     ADD_NODE("add_node", true),
     /** This server shall go on without the others, which are lost. */
@@ -32,7 +32,7 @@ public enum Verb {
 
     /** The argument by which an operator accepts that acknowledged commits may be lost. */
     static final String ALLOW_LOSS = "allow_loss";
-    /** The argument of whoever asks on an operator's standing order: a health check. */
+    /** The argument that marks a request of the health check, not of a person. */
     static final String AUTOMATIC = "automatic";
 
     private static final List<Verb> ALL = List.of(FAILOVER, SWITCHOVER, CAN_TAKE_OVER, RESTART, PAUSE, RESUME, REINIT,
@@ -58,17 +58,17 @@ public enum Verb {
         return word;
     }
 
-    /** Its first argument is a node. */
+    /** Whether the request's first argument is a node. */
     boolean namesNode() {
         return namesNode;
     }
 
-    /** It is about the primary of this cluster, or its standbys. */
+    /** Whether the request is about the primary of this cluster, or its standbys. */
     boolean needsPrimary() {
         return handsOver() || this == CAN_TAKE_OVER || this == PAUSE || this == REINIT || this == RESTART;
     }
 
-    /** It depends on how another cluster is. */
+    /** Whether the request depends on the state of the other cluster. */
     boolean concernsOther() {
         return this == FOLLOW_CLUSTER || this == PROMOTE_CLUSTER;
     }

@@ -12,7 +12,7 @@ import pgreplica.base.VoterId;
 
 /** The log from the leader to everybody: entries, heartbeats, images, and what is committed. */
 final class Replication {
-    /** A message stays small; whoever lags further behind gets the rest as it answers. */
+    /** A message stays small; a peer that lags further behind gets the rest as it answers. */
     private static final int ENTRIES_PER_MESSAGE = 32;
 
     private Replication() {}
@@ -50,7 +50,7 @@ final class Replication {
         advanceCommit(turn);
     }
 
-    /** To each peer what it lacks, or nothing but the heartbeat. */
+    /** Sends each peer the entries that it lacks, or only the heartbeat. */
     static void sendToAll(Turn turn) {
         long soon = Math.max(1, Division.quotient(turn.state.settings().heartbeatMillis(), 2));
         turn.state = turn.state.withDeadline(turn.nowMillis + soon);
@@ -58,16 +58,15 @@ final class Replication {
         for (var peer : leaderIn(turn).progress().keySet()) sendTo(turn, peer);
     }
 
-    /** An interval lies between two heartbeats only if a majority has answered the first: else it is soon repeated. */
+    /**
+     * The next heartbeat waits a whole interval only if a majority has answered the last one; otherwise it comes soon.
+     */
     private static void putOffHeartbeat(Turn turn) {
         long due = Lease.majoritySentAt(turn, leaderIn(turn)) + turn.state.settings().heartbeatMillis();
         if (due > turn.state.nextDeadlineMillis()) turn.state = turn.state.withDeadline(due);
     }
 
-    /**
-     * A leader that lacks answers has none to lose: it asks a node that is back at once, not when the next round is
-     * due.
-     */
+    /** Sends to a node that is back at once, not when the next round is due: the leader may need its answer. */
     static void onReached(Turn turn, NodeId node) {
         if (!turn.state.isLeader()) return;
         for (var peer : leaderIn(turn).progress().keySet()) {
@@ -75,7 +74,7 @@ final class Replication {
         }
     }
 
-    /** Takes it that the message arrives: the next one continues after it. A peer that missed it says so. */
+    /** Assumes that the message arrives, so the next one continues after it. A peer that missed it says so. */
     private static void sendTo(Turn turn, VoterId peer) {
         var progress = leaderIn(turn).progress().get(peer);
         long promise = turn.state.settings().promiseMillis();
@@ -99,7 +98,7 @@ final class Replication {
     }
 
     static void onAppendReply(Turn turn, VoterId from, Message.AppendReply reply) {
-        if (!(turn.state.role() instanceof Role.Leader leader)) return; // answers its former self
+        if (!(turn.state.role() instanceof Role.Leader leader)) return; // a reply to the time when this node led
         var known = leader.progress().get(from);
         boolean possible = reply.sentAtMillis() <= turn.nowMillis && reply.matchIndex() >= 0;
         if (known == null || !possible || !reply.term().equals(turn.state.term())) return;
@@ -129,8 +128,8 @@ final class Replication {
     private static void sendRest(Turn turn, VoterId peer, Message.AppendReply reply) {
         var progress = leaderIn(turn).progress().get(peer);
         if (progress == null) return;
-        // Saying that it lacks what it has confirmed before, a peer may have lost its disk. It is not asked
-        // again at once, or the two would talk as fast as the network can.
+        // A peer that lacks entries which it has confirmed before may have lost its disk. It is not asked again at
+        // once, or the two would talk as fast as the network can.
         boolean forgetful = !reply.success() && reply.matchIndex() < progress.matchIndex();
         boolean more = progress.nextIndex() <= turn.state.lastPosition().index();
         if (!forgetful && (more || !reply.success())) sendTo(turn, peer);

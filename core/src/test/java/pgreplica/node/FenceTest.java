@@ -21,7 +21,7 @@ class FenceTest {
                 .distinct().toList();
     }
 
-    /** Every word on the way to the first write, in order. */
+    /** Checks each reason that the fence gives on the way to the first write, in order. */
     @Test
     void aNewPrimarySaysWhatIsStillMissing() {
         var cluster = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 1));
@@ -65,7 +65,7 @@ class FenceTest {
         assertThat(cluster.log).filteredOn(line -> line.contains("n1] writes are refused here: ")).hasSize(1);
     }
 
-    /** A5: it is elected long before, and its own Postgres is ready. */
+    /** A5: the next leader is elected long before the lease ends, and its own Postgres is ready. */
     @Test
     void anEarlierLeaseIsSatOut() {
         var cluster = SmallCluster.founded(3);

@@ -11,7 +11,7 @@ import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
 
-/** With whose data a cluster begins, and what is said while it cannot (B13). Guards P8. */
+/** Which node's data a cluster begins with, and the messages while it cannot begin (B13). Guards P8. */
 class FoundingTest {
     private final SmallCluster cluster = new SmallCluster(3);
 
@@ -97,7 +97,7 @@ class FoundingTest {
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.Restart);
     }
 
-    /** Three stopped in order are equal; one that was stopped before the others has less. */
+    /** Two copies have all WAL; the third, which was stopped before the others, has less. */
     @Test
     void standbysFromBeforeKeepTheirDataAndCanTakeOver() {
         used("n1", 9000, 3, 0x3000000);
@@ -115,7 +115,7 @@ class FoundingTest {
         assertThat(cluster.open()).isNotEmpty().isNotEqualTo(Optional.of(new NodeId("n1")));
     }
 
-    /** It gives its data up with join(), and yet need not be copied; a server with other data is. */
+    /** A standby gives its data up with join(), and yet need not be cloned; a server with other data is. */
     @Test
     void aStandbyThatWasToldToJoinIsKept() {
         used("n1", 9000, 1, 0x3000000);

@@ -9,7 +9,7 @@ import pgreplica.base.Timeline;
 import pgreplica.base.VoterId;
 import pgreplica.node.PeerMessage.NodeStatus;
 
-/** What another node says counts as news only if somebody could conclude something else from it. */
+/** Another node's status counts as news only if some decision could change because of it. */
 class NewsTest {
     private static final NodeId N2 = new NodeId("n2");
     private static final Lsn FAR = new Lsn(1L << 40);
@@ -62,7 +62,7 @@ class NewsTest {
         assertThat(isNews(homeless, cluster.now)).isTrue();
     }
 
-    /** Of two words in one step the first counts, too. */
+    /** If a peer is updated twice in one step, the first update counts, too. */
     @Test
     void newsStaysNewsUntilTheEndOfTheStep() {
         var turn = new Turn(state, cluster.now);
@@ -79,7 +79,7 @@ class NewsTest {
         assertThat(known.withoutConnection().isFresh(heard, 1000)).isFalse();
     }
 
-    /** What it had when it was lost decides how much would be given up with another one. */
+    /** The position that a primary had when it was lost decides how much WAL a failover would give up. */
     @Test
     void howFarItWasIsRememberedWhenItsServerIsDown() {
         var reached = known.reached();

@@ -72,7 +72,7 @@ class NodeListTest {
         assertThat(listOf("n1")).doesNotContain("n4");
     }
 
-    /** Its node would not be let in there, and a majority may need both. */
+    /** The older release would not let the new node in, and a majority may need both. */
     @Test
     void whileAnOlderReleaseVotesItsSettingsCount() {
         found();
@@ -96,7 +96,7 @@ class NodeListTest {
                 .as("nobody hears here of who is no member").doesNotContain("n9");
     }
 
-    /** What works stays: a server need not know by which address others reach it. */
+    /** An address that works stays: a server need not know by which address others reach it. */
     @Test
     void whoIsNotReachedAnyMoreIsLookedForWhereItSays() {
         found();

@@ -11,7 +11,7 @@ import pgreplica.base.Timeline;
 import pgreplica.instance.Observation;
 import pgreplica.raft.Message;
 
-/** What an operator asks for beside failover(): a primary of his choice, a pause, a new copy of the data. */
+/** Operators' requests beside failover(): a primary of their choice, a pause, a new copy of the data. */
 class OperatorsTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N2 = new NodeId("n2");
@@ -162,7 +162,7 @@ class OperatorsTest {
                 .as("each node tells it once").hasSize(3);
     }
 
-    /** With more than the last primary another node may hold what was acknowledged: a person decides. */
+    /** A node with more WAL than the last primary may hold acknowledged commits: an operator decides. */
     @Test
     void whilePausedALastPrimaryThatLacksWalIsNotPromoted() {
         pause();
@@ -204,7 +204,7 @@ class OperatorsTest {
         assertThat(cluster.last("n1", Action.Restart.class)).isEmpty();
     }
 
-    /** P3: of what was acknowledged a copy stays on as many standbys as commits wait for. */
+    /** P3: acknowledged commits stay on as many standbys as commits wait for. */
     @Test
     void aStandbyThatCommitsWaitForIsSpared() {
         cluster = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 0));
@@ -265,7 +265,7 @@ class OperatorsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).as("nobody else knows").isEmpty();
     }
 
-    /** Who is taken out leaves when it knows, and this one is never told. */
+    /** A removed node leaves when it knows of its removal, and n3 is never told. */
     @Test
     void whatTakesLongIsSaidToHaveBegun() {
         cluster.loses = (from, sent) -> sent.to().equals(new NodeId("n3"));
@@ -289,8 +289,8 @@ class OperatorsTest {
     }
 
     /**
-     * Who is only taken off the lists counts for every majority, which everybody is told, and can be taken out all the
-     * same.
+     * A node that is only taken off the lists counts for every majority. members() says so, and it can still be
+     * removed.
      */
     @Test
     void whoIsOnNoListAnyMoreIsNamedAndCanBeTakenOut() {

@@ -17,7 +17,10 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.raft.Payload;
 
-/** What commits wait for, and what an election waits for: the rules A1, A2, A8, A13, B7, B19. Guards P3. */
+/**
+ * The standbys that commits wait for, and the reports that an election waits for: the rules A1, A2, A8, A13, B7, B19.
+ * Guards P3.
+ */
 class QuorumRulesTest {
     private static final NodeId N1 = new NodeId("n1");
     private final SmallCluster cluster = founded(new SyncWish(SyncWish.Mode.QUORUM, 1));
@@ -66,7 +69,9 @@ class QuorumRulesTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent();
     }
 
-    /** P11: nobody can write before, so it is looked for at once, and what follows from it is done in the same step. */
+    /**
+     * P11: no client can write before a standby has confirmed, so the primary looks at once and acts in the same step.
+     */
     @Test
     void aNewPrimaryLooksForThatStandbyAndWritesTheForkDownAtOnce() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
@@ -97,10 +102,10 @@ class QuorumRulesTest {
         assertThat(cluster.open()).isEmpty();
     }
 
-    /** A8: what one standby confirmed is not forgotten when commits begin to wait for two. */
+    /** A8: commits that one standby confirmed are not forgotten when commits begin to wait for two. */
     @Test
     void moreStandbysAreCommittedToWhenTheyHaveEverything() {
-        // It goes on confirming, but is far behind.
+        // n3 goes on confirming, but is far behind.
         var confirmed = new AtomicLong(cluster.member("n1").end.value());
         cluster.member("n3").confirms = flushed -> new Lsn(confirmed.incrementAndGet());
         cluster.member("n1").end = new Lsn(confirmed.get() + 1_000_000);
@@ -133,16 +138,14 @@ class QuorumRulesTest {
         assertThat(committed(available).members()).noneMatch(member -> member.node().name().equals("n2"));
     }
 
-    /**
-     * A8: what it acknowledged is on the primary too, so its own report does when the data of all others was replaced.
-     */
+    /** A8: acknowledged commits are on the primary too, so its report is enough when all other data was replaced. */
     @Test
     void theLastPrimaryMissesNothing() {
         primaryComesBackToASetOf(incarnationOf("n1"), 9);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
     }
 
-    /** It was promoted with everything, and served nobody: its data says so, whether or not that was recorded. */
+    /** The node was promoted with all WAL, and served nobody: its data says so, whether or not that was recorded. */
     @Test
     void norDoesOneThatHasNotServedYet() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
@@ -166,7 +169,7 @@ class QuorumRulesTest {
         return cluster.member("n2").state.cluster().latest().orElseThrow();
     }
 
-    /** B7: what need not be given up is kept. */
+    /** B7: commits that need not be given up are kept. */
     @Test
     void whileAPromotionRunsNothingIsGivenUp() {
         everyStandby(member -> member.ignores = action -> action instanceof Action.Promote);
@@ -258,7 +261,7 @@ class QuorumRulesTest {
         assertThat(cluster.member("n2").state.leadership().lossAllowed()).isFalse();
     }
 
-    /** Who is asked need not be the one that is promoted in the end. */
+    /** The node that gets the request need not be the one that is promoted in the end. */
     @Test
     void whoeverGaveItUpHearsOfAPrimaryElsewhere() {
         cluster.member("n3").flags = new Observation.Flags(false, false, true, false, false, false);
@@ -274,7 +277,7 @@ class QuorumRulesTest {
                 .contains(new Action.Reply(2, true, "node n3 is primary; acknowledged commits may be lost"));
     }
 
-    /** B19: what a server shows is what a quorum has. */
+    /** B19: a server shows only commits that a quorum has. */
     @Test
     void nobodyReadsBeforeTheQuorumHasWhatIsShown() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
@@ -286,7 +289,7 @@ class QuorumRulesTest {
                 .contains(new Action.AllowReads(false));
     }
 
-    /** B19: what recovery brought back may be on no other node. */
+    /** B19: commits that recovery brought back may be on no other node. */
     @Test
     void aRestartedPrimaryIsReadWhenAQuorumHasWhatItHolds() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
@@ -305,7 +308,7 @@ class QuorumRulesTest {
         assertThat(cluster.last("n1", Action.AllowReads.class).orElseThrow().allowed()).isTrue();
     }
 
-    /** What a node cannot tell of itself is no report either. */
+    /** A leader whose own position cannot be trusted does not count its own report. */
     @Test
     void whoCannotTrustItsOwnDataMissesReportsAsAnyOther() {
         cluster.member("n1").phase = Observation.Phase.CRASH_RECOVERY;

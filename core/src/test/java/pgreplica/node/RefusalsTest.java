@@ -17,13 +17,13 @@ import pgreplica.node.PeerMessage.NodeStatus;
 import pgreplica.raft.Input;
 import pgreplica.raft.Message;
 
-/** What stands against a request of an operator is named, at the moment at which it stands there. */
+/** A refused request names the obstacle that exists at that moment. */
 class RefusalsTest {
     private static final NodeId N2 = new NodeId("n2");
 
     private final SmallCluster cluster = SmallCluster.founded(3);
 
-    /** As the node is now, but for one thing. */
+    /** The refusal that the node gives in its present state, changed by {@code but}. */
     private String refusal(String node, Consumer<Turn> but, String verb, String... arguments) {
         var turn = new Turn(cluster.member(node).state, cluster.now);
         but.accept(turn);

@@ -11,7 +11,7 @@ import pgreplica.base.NodeId;
 import pgreplica.instance.Observation;
 import pgreplica.raft.Input;
 
-/** What stands against an operator's request may be gone in a moment, so the leader waits that long. */
+/** An obstacle to an operator's request may be gone in a moment, so the leader waits that long. */
 class RequestsTest {
     private final SmallCluster cluster = new SmallCluster(3);
 
@@ -201,7 +201,7 @@ class RequestsTest {
                 .contains(new Action.Reply(2, true, "leadership is handed to n3" + WordsTest.N1_RESTARTS));
     }
 
-    /** P4: what no session waits for (synchronous_commit = off) was acknowledged before it is flushed. */
+    /** P4: a commit that no session waits for (synchronous_commit = off) was acknowledged before it is flushed. */
     @Test
     void whatNobodyWaitsForIsFlushedFirst() {
         allow("n2");
@@ -223,7 +223,7 @@ class RequestsTest {
                 .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
-    /** Nobody was told of it, so it costs at most a rewind; but most of the time it is there in a moment. */
+    /** Later WAL was acknowledged to nobody, so it costs at most a rewind; but mostly the target has it in a moment. */
     @Test
     void whatIsWrittenLaterIsWaitedForAMoment() {
         allow("n2");
@@ -265,7 +265,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.FlushWal.class)).isEmpty();
     }
 
-    /** It is not asked for more (that ends the server). */
+    /** The disk is not asked to flush WAL, which would end the server. */
     @Test
     void aDiskThatTakesNoWritesIsNotAskedTo() {
         onAFailingDisk(0);
@@ -273,7 +273,7 @@ class RequestsTest {
                 .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
-    /** P4: what is not on it nobody will have, so nothing is waited for; but it may have been acknowledged. */
+    /** P4: no node will get WAL that is not on the disk, so it is not waited for; but it may have been acknowledged. */
     @Test
     void whatAFailingDiskKeepsBackIsTold() {
         onAFailingDisk(700);
@@ -315,7 +315,7 @@ class RequestsTest {
                 .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
     }
 
-    /** P4: and another who asks meanwhile and does mind hears that it went without him. */
+    /** P4: a second request without allow_loss is told that the handover went on without waiting for all WAL. */
     @Test
     void whoMindsIsToldWhatTheTargetMayLack() {
         n2NeverConfirmsTheLast16Bytes();
@@ -341,7 +341,10 @@ class RequestsTest {
                 .startsWith("n2 does not stream any more; the primary goes on");
     }
 
-    /** P11: it has all WAL and its state directory hangs, so it never has the log. Writes are not refused for ever. */
+    /**
+     * P11: the target has all WAL, but its state directory hangs, so it never has the Raft log. Writes are not refused
+     * for ever.
+     */
     @Test
     void whoDoesNotTakeLeadershipIsNotWaitedForAgainAndAgain() {
         allow("n2");
@@ -357,7 +360,7 @@ class RequestsTest {
         assertThat(cluster.log).anyMatch(line -> line.endsWith("handing over given up: n2 does not take leadership"));
     }
 
-    /** It would not get into the log, and nobody would say so. */
+    /** The request's entry would not get into the log, and nobody would say so. */
     @Test
     void whatIsToBeLoggedIsRefusedDuringAHandover() {
         allow("n2");
@@ -372,7 +375,7 @@ class RequestsTest {
                 .contains(new Action.Reply(1, false, "leadership is being handed over"));
     }
 
-    /** Whom it was to be handed to is no voter any more: it came back without its state directory, say. */
+    /** The target is no voter any more: it came back without its state directory, say. */
     @Test
     void whenTheTargetIsGoneThePrimaryGoesOn() {
         allow("n2");
@@ -402,7 +405,7 @@ class RequestsTest {
         assertThat(cluster.member("n1").state.requests().get(2L).refusal()).isEqualTo("a handover to n2 runs");
     }
 
-    /** Each gets its own answer: what was passed on is counted apart from what clients ask here. */
+    /** Each request gets its own answer: forwarded ones are numbered apart from those of clients here. */
     @Test
     void requestsFromHereAndFromElsewhereDoNotMeet() {
         for (long id = 1; id <= 4; id++) cluster.give("n1", new Event.Requested(id, "failover", List.of()));

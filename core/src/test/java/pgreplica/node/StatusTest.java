@@ -12,7 +12,7 @@ import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Flags;
 import pgreplica.instance.Observation.Phase;
 
-/** What status() and members() say of a node in each of its conditions, and why it is not what one would wish. */
+/** The state and reason that status() and members() show for a node in each of its conditions. */
 class StatusTest {
     private final SmallCluster cluster = SmallCluster.founded(3);
 
@@ -131,7 +131,7 @@ class StatusTest {
                 .isEqualTo("it holds a fresh data directory that has not been cloned yet");
     }
 
-    /** P8: it is told what to do, and nothing is done to it. */
+    /** P8: the operator is told what to do, and nothing is done to the data. */
     @Test
     void aStrangersDataIsLeftAlone() {
         cluster.member("n2").identity = new DataIdentity("another", 5);
@@ -222,7 +222,7 @@ class StatusTest {
         assertThat(OwnStatus.reason(turn)).isEmpty();
     }
 
-    /** Others judge and route by what it says of itself, so they hear of a change before the next regular word. */
+    /** Other nodes judge and route by a node's status, so they hear of a change before the next regular one. */
     @Test
     void aChangeIsToldAtOnce() {
         assertThat(OwnStatus.status(turn("n2")).address()).isEqualTo("127.0.0.1:5432");

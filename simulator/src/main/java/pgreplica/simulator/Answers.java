@@ -4,7 +4,10 @@ import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.NodeId;
 
-/** What operators were told: each request is answered once, in time, and what the answer says is so (P11, P4, A6). */
+/**
+ * Checks the answers to operators: each request is answered once, in time, and what the answer says is so (P11, P4,
+ * A6).
+ */
 final class Answers {
     /** After eight election timeouts the node itself gives up; it looks at least twice in one. */
     private static final long LATEST_MILLIS = 9000;
@@ -42,7 +45,7 @@ final class Answers {
         // Passed on by another node the answer may come late, when this one is primary again.
         boolean handsOver = host.state().map(state -> state.raft().handover().isPresent()).orElse(false);
         boolean handedOver = ok && handsOver && text.startsWith(HANDED);
-        // Who asks while a handover runs that may lose something is told of that one.
+        // A request that comes while a handover with allowed loss runs gets the answer of that handover.
         if (handedOver && !answered.lossAllowed && host.world.nowMillis > lossAllowedMillis + LATEST_MILLIS) {
             host.world.promises
                     .hasEverything(host.world.host(new NodeId(text.substring(HANDED.length()).split(",")[0])), host);

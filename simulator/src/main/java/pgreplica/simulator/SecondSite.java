@@ -25,7 +25,9 @@ final class SecondSite {
         other = world.withOther();
     }
 
-    /** With data that nobody here has, or with that of this cluster, as after a change of sites. */
+    /**
+     * Follows the other cluster, which has data that nobody here has, or this cluster's, as after a change of sites.
+     */
     void follow() {
         if (dice.chance(0.5)) other
                 .takeOverFrom(world.hosts.stream().filter(host -> host.postgres.isPrimary()).findFirst().orElseThrow());

@@ -58,7 +58,7 @@ final class Normal {
         /** Always as if it were this many milliseconds from now; 0, never and for ever stay what they are. */
         record Fixed(long fromNow) implements Rule {}
 
-        /** Of no use to any decision. */
+        /** A time that no decision uses. */
         record Zero() implements Rule {}
 
         /** A length of time, no moment. */
@@ -69,7 +69,10 @@ final class Normal {
         return new Rule.Since(most, NOW - most);
     }
 
-    /** What is no matter of clocks: who answers is fresh, and what is due is repeated until it is known. */
+    /**
+     * The rules that hold with and without clocks: a node that answers is fresh, and a due message is repeated until it
+     * is known.
+     */
     private static final Map<String, Rule> ALWAYS = Map.ofEntries(
             Map.entry("LastSent.statusAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
             Map.entry("LastSent.instructedAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
@@ -145,7 +148,7 @@ final class Normal {
             Map.entry("InstallSnapshot.sentAtMillis", new Rule.Fixed(0)),
             Map.entry("VoteReply.promisedToOthersMillis", new Rule.Zero()));
 
-    /** What has no time in it that is told differently later: once it is normal, it stays so. */
+    /** These records hold no time that is told differently later: once one is normal, it stays so. */
     private static final Set<Class<?>> LASTING = Set.of(Log.class, ClusterState.class, InstanceRecord.class,
             Observation.class, NodeStatus.class, Configuration.class);
 
@@ -153,7 +156,7 @@ final class Normal {
     private static final Set<Class<?>> PLAIN = Set.of(NodeId.class, VoterId.class, Term.class, LogPosition.class,
             Lsn.class, Timeline.class, DataIdentity.class, Ballot.class, Ancestry.class);
 
-    /** Whose name says that it ends or is to be done; all that is not named above. */
+    /** Whether a name says that its time is an end or a deadline; asked for all names without a rule above. */
     private static boolean lies(String name) {
         return name.contains("ntil") || name.contains("eadline") || name.contains("Over");
     }
@@ -197,8 +200,8 @@ final class Normal {
     }
 
     /**
-     * What a node draws next, always: an election timeout that is its own, and short steps of time that meet those of
-     * the other nodes again and again. Of three nodes the second listed one is the quickest.
+     * The generator that a node always draws from next. It gives an election timeout that is its own, and short steps
+     * of time that meet those of the other nodes again and again. Of three nodes the second listed one is the quickest.
      */
     private static Xorshift chance(Settings settings) {
         int index = 0;
