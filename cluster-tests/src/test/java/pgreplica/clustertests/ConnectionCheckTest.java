@@ -45,7 +45,7 @@ class ConnectionCheckTest {
 
     @Test
     @Guards(P11)
-    void whatTheNodesRoleLacksIsNamed() throws Exception {
+    void aMissingPrivilegeOfTheNodesRoleIsNamed() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
             primary.sql("revoke select on pg_tablespace from public; alter role replicator noreplication");

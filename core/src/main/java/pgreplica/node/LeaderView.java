@@ -399,7 +399,7 @@ final class LeaderView implements View {
         // over only because it could not lead for a moment.
         if (turn.leadership.toldToLead) return progress > 0 && !report.primary();
         if (progress != 0) return progress > 0;
-        if (turn.cluster.paused()) return false; // A node with the same WAL as the last primary does not take its place.
+        if (turn.cluster.paused()) return false; // With equal WAL the primary keeps its place.
         if (report.primary() != own.primary()) return report.primary();
         // A server whose promotion hangs would be asked again for its priority at each election.
         if (Primary.isPromotedInVain(turn, node)) return false;

@@ -48,7 +48,7 @@ class FenceTest {
     }
 
     @Test
-    void whoCannotReachAMajorityOpensNothingNew() {
+    void aPrimaryWithoutAMajorityDoesNotRenewItsLease() {
         var cluster = SmallCluster.founded(3);
         cluster.loses = (from, sent) -> true;
         long left = cluster.member("n1").lease - cluster.now;

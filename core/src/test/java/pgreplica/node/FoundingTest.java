@@ -62,7 +62,7 @@ class FoundingTest {
     }
 
     @Test
-    void whoHasDataGivesItToTheOthers() {
+    void theNodeWithDataGivesItToTheOthers() {
         cluster.member("n1").pristine = true;
         used("n2", 9000, 1, 0x1000000);
         foundedWith("n2");
@@ -155,7 +155,7 @@ class FoundingTest {
     }
 
     @Test
-    void ofEqualOnesTheFormerPrimaryGoesOn() {
+    void theFormerPrimaryIsChosenAmongEqualCopies() {
         for (var name : List.of("n1", "n2", "n3")) used(name, 9000, 1, 0x3000000);
         writtenBy("n3", "n1", "n2");
         cluster.member("n3").wasPrimary = true;
@@ -213,7 +213,7 @@ class FoundingTest {
 
     /** P8: a node of an older release cannot show what it has. */
     @Test
-    void whoDoesNotAnswerIsNotReplaced() {
+    void aNodeThatCannotCompareItsWalKeepsItsData() {
         used("n1", 9000, 1, 0x3000000);
         used("n2", 9000, 1, 0x1000000);
         writtenBy("n1", "n2");

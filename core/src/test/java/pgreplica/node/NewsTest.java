@@ -35,12 +35,12 @@ class NewsTest {
     }
 
     @Test
-    void thatItIsStillThereIsNoNews() {
+    void aPeerThatIsStillThereIsNoNews() {
         assertThat(isNews(heard(known, cluster.now), cluster.now)).isFalse();
     }
 
     @Test
-    void thatItIsBackIsNews() {
+    void aPeerThatIsBackIsNews() {
         long silent = known.heardAtMillis() + state.settings().livelyMillis();
         assertThat(isNews(heard(known, silent), silent)).isFalse();
         assertThat(isNews(heard(known, silent + 1), silent + 1)).isTrue();
@@ -55,7 +55,7 @@ class NewsTest {
     }
 
     @Test
-    void anotherLifeOfItIsNews() {
+    void anotherVoterNumberOrClusterIsNews() {
         var reborn = known.heard(new VoterId(N2, 7), known.clusterId(), known.status().orElseThrow(), cluster.now);
         var homeless = known.heard(known.voter().orElseThrow(), "", known.status().orElseThrow(), cluster.now);
         assertThat(isNews(reborn, cluster.now)).isTrue();
@@ -72,7 +72,7 @@ class NewsTest {
     }
 
     @Test
-    void whatWasSaidHoldsForAsLongAsStated() {
+    void aStatusIsFreshForAsLongAsStated() {
         long heard = known.heardAtMillis();
         assertThat(known.isFresh(heard + 1000, 1000)).isTrue();
         assertThat(known.isFresh(heard + 1001, 1000)).isFalse();

@@ -49,7 +49,7 @@ class NodeListTest {
     }
 
     @Test
-    void whoListsTheOthersJoinsAndVotes() {
+    void aServerThatListsTheOthersJoinsAndVotes() {
         found();
         cluster.member("n4").up = true;
         cluster.run(8000);
@@ -66,7 +66,7 @@ class NodeListTest {
     }
 
     @Test
-    void whoBelongsToAnotherClusterIsNotTakenIn() {
+    void aNodeOfAnotherClusterIsNotListed() {
         found();
         says("n4", "another", "n4=b:1/2");
         assertThat(listOf("n1")).doesNotContain("n4");
@@ -98,7 +98,7 @@ class NodeListTest {
 
     /** An address that works stays: a server need not know by which address others reach it. */
     @Test
-    void whoIsNotReachedAnyMoreIsLookedForWhereItSays() {
+    void anUnreachableNodeIsLookedForAtTheAddressItSends() {
         found();
         var before = known("n2");
         says("n2", clusterId(), "n2=moved:1/2");
@@ -116,7 +116,7 @@ class NodeListTest {
     }
 
     @Test
-    void whoWasTakenOutAndIsGoneIsForgotten() {
+    void aRemovedNodeThatIsGoneIsForgotten() {
         found();
         cluster.member("n4").up = true;
         cluster.run(8000);
@@ -138,7 +138,7 @@ class NodeListTest {
     }
 
     @Test
-    void whatCannotBeUnderstoodIsLeftOut() {
+    void malformedEntriesAreLeftOut() {
         assertThat(NodeList.read("n1=a:1/2,=a:1/2,n2=a:/2,n2=:1/2,n2=a:1/x,n2=a:70000/2,n2,,n3=b:65535/1"))
                 .extracting(listed -> listed.node().name()).containsExactly("n1", "n3");
         assertThat(NodeList.read("")).isEmpty();

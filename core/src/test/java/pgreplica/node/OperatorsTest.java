@@ -48,13 +48,13 @@ class OperatorsTest {
     }
 
     @Test
-    void whoIsPrimaryAlreadyStaysSo() {
+    void aSwitchoverToThePrimaryChangesNothing() {
         assertThat(ask("n3", "switchover", "n1")).isEqualTo(new Action.Reply(7, true, "n1 is the primary"));
         assertThat(cluster.last("n1", Action.SetLease.class, lease -> lease.untilMillis() == 0)).isEmpty();
     }
 
     @Test
-    void whoCannotTakeOverIsNamedWithTheReason() {
+    void aRefusedSwitchoverNamesTheReason() {
         assertThat(ask("n1", "switchover"))
                 .isEqualTo(new Action.Reply(7, false, "switchover needs the name of a node"));
         assertThat(ask("n1", "switchover", "n9"))
@@ -67,7 +67,7 @@ class OperatorsTest {
     }
 
     @Test
-    void whoNamesAnotherNodeWhileAHandoverRunsIsToldSo() {
+    void aSwitchoverToAnotherNodeDuringAHandoverIsRefused() {
         cluster.member("n1").unflushedBytes = 100;
         cluster.give("n1", new Event.Requested(1, "switchover", List.of("n2")));
         cluster.give("n1", new Event.Requested(2, "switchover", List.of("n3")));
@@ -192,7 +192,7 @@ class OperatorsTest {
     }
 
     @Test
-    void whatCannotBeReplacedIsNamedWithTheReason() {
+    void aRefusedReinitNamesTheReason() {
         String refused = " is not replaced: ";
         assertThat(ask("n1", "reinit", "n9").text())
                 .isEqualTo("the data of n9" + refused + "it is not in pg_replica.nodes");
@@ -231,7 +231,7 @@ class OperatorsTest {
 
     /** B14. */
     @Test
-    void whoIsTakenOutNeitherVotesNorStreamsAndCanComeBack() {
+    void aRemovedNodeNeitherVotesNorStreamsAndCanComeBack() {
         assertThat(ask("n2", "remove_node", "n3"))
                 .isEqualTo(new Action.Reply(7, true, "n3 is not of the cluster any more"));
         assertThat(voters("n1")).containsExactly("n1", "n2");
@@ -267,7 +267,7 @@ class OperatorsTest {
 
     /** A removed node leaves when it knows of its removal, and n3 is never told. */
     @Test
-    void whatTakesLongIsSaidToHaveBegun() {
+    void aSlowRequestIsAnsweredAsBegun() {
         cluster.loses = (from, sent) -> sent.to().equals(new NodeId("n3"));
         cluster.give("n1", new Event.Requested(7, "remove_node", List.of("n3")));
         cluster.run(8100);
@@ -279,7 +279,7 @@ class OperatorsTest {
     }
 
     @Test
-    void whoIsTakenBackNeedNotBeThereYet() {
+    void aNodeCanBeAddedWhileItIsDown() {
         assertThat(ask("n1", "remove_node", "n3").ok()).isTrue();
         cluster.kill("n3");
         assertThat(ask("n1", "add_node", "n3").ok()).isTrue();
@@ -293,7 +293,7 @@ class OperatorsTest {
      * removed.
      */
     @Test
-    void whoIsOnNoListAnyMoreIsNamedAndCanBeTakenOut() {
+    void anUnlistedVoterIsShownAndCanBeRemoved() {
         cluster.kill("n3");
         for (var node : List.of("n1", "n2"))
             cluster.inside(node, turn -> turn.settings = SmallCluster.listing(turn.settings, 2));
@@ -316,7 +316,7 @@ class OperatorsTest {
 
     /** With two of five gone for good a third loss would be one too many; not when the two do not count. */
     @Test
-    void whoIsGoneForGoodNeedNotCount() {
+    void removedNodesDoNotCountForTheMajority() {
         cluster = SmallCluster.founded(5);
         for (var gone : List.of("n4", "n5")) {
             cluster.kill(gone);
@@ -329,7 +329,7 @@ class OperatorsTest {
     }
 
     @Test
-    void whoeverIsNeededStays() {
+    void theLeaderAndANodeThatTheMajorityNeedsAreNotRemoved() {
         assertThat(ask("n2", "remove_node", "n1").text())
                 .isEqualTo("n1 stays in the cluster: it leads; switchover() to another node first");
         cluster.kill("n2");
@@ -341,7 +341,7 @@ class OperatorsTest {
 
     /** P3: as many standbys as nodes may fail are none of two, and that nobody loses by the way. */
     @Test
-    void whoeverMakesCommitsWaitStays() {
+    void aNodeIsNotRemovedIfCommitsWouldStopWaiting() {
         cluster = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 0));
         cluster.run(10_000);
         assertThat(ask("n1", "remove_node", "n3").text()).contains("commits would wait for no standby any more");
@@ -355,7 +355,7 @@ class OperatorsTest {
 
     /** A8: a member that commits waited for leaves the sync set before it stops voting. */
     @Test
-    void commitsWaitForWhoStays() {
+    void aRemovedNodeLeavesTheSyncSetBeforeItLosesItsVote() {
         cluster = new SmallCluster(5, node -> 5, new SyncWish(SyncWish.Mode.QUORUM, 0));
         cluster.run(15_000);
         assertThat(cluster.member("n1").state.cluster().sync().members()).hasSize(5);

@@ -147,7 +147,7 @@ class QuorumRulesTest {
 
     /** The node was promoted with all WAL, and served nobody: its data says so, whether or not that was recorded. */
     @Test
-    void norDoesOneThatHasNotServedYet() {
+    void aLastPrimaryThatHasNotServedYetMissesNothing() {
         everyStandby(member -> member.confirms = flushed -> new Lsn(1));
         cluster.kill("n1");
         cluster.run(5000);
@@ -185,7 +185,7 @@ class QuorumRulesTest {
 
     /** A9: a later copy in its place has promised nothing, so the other member has to hear one more. */
     @Test
-    void whatReplacedTheLastPrimarysDataDoesForNobody() {
+    void aNewCopyOnTheLastPrimaryReplacesNoReport() {
         primaryComesBackToASetOf(9, incarnationOf("n2"));
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isEmpty();
     }
@@ -228,7 +228,7 @@ class QuorumRulesTest {
 
     /** B7: with k = 0 nobody else is asked to be primary, for nobody else has everything. */
     @Test
-    void whoServesAloneIsWaitedFor() {
+    void aPrimaryThatServedAloneIsWaitedFor() {
         var alone = founded(new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 1));
         alone.members.forEach((id, member) -> member.upstream = Optional.empty());
         alone.members.forEach((id, member) -> member.confirms = flushed -> Lsn.ZERO);
@@ -263,7 +263,7 @@ class QuorumRulesTest {
 
     /** The node that gets the request need not be the one that is promoted in the end. */
     @Test
-    void whoeverGaveItUpHearsOfAPrimaryElsewhere() {
+    void aRequestThatAllowsLossIsAnsweredWhenAnotherNodeIsPromoted() {
         cluster.member("n3").flags = new Observation.Flags(false, false, true, false, false, false);
         cluster.run(600);
         cluster.kill("n1");
@@ -310,7 +310,7 @@ class QuorumRulesTest {
 
     /** A leader whose own position cannot be trusted does not count its own report. */
     @Test
-    void whoCannotTrustItsOwnDataMissesReportsAsAnyOther() {
+    void aLeadersOwnVoidReportDoesNotCount() {
         cluster.member("n1").phase = Observation.Phase.CRASH_RECOVERY;
         var turn = new Turn(cluster.member("n1").state, cluster.now);
         turn.observed = cluster.member("n1").observation();

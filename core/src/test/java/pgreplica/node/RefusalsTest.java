@@ -98,7 +98,7 @@ class RefusalsTest {
     }
 
     @Test
-    void whoCannotTakeOverIsNamedWithTheReason() {
+    void aRefusedSwitchoverNamesTheReason() {
         String refused = "n2 cannot take over: ";
         assertThat(refusalIf(said -> like(said, DataCondition.WITNESS, true, said.report()), "switchover"))
                 .isEqualTo(refused + "it is a witness and holds no data");
@@ -113,7 +113,7 @@ class RefusalsTest {
     }
 
     @Test
-    void whoIsNotInTheSyncSetCannotTakeOver() {
+    void aStandbyOutsideTheSyncSetCannotTakeOver() {
         var waiting = new SmallCluster(3, node -> 3, new SyncWish(SyncWish.Mode.QUORUM, 0));
         waiting.run(10_000);
         var turn = new Turn(waiting.member("n1").state, waiting.now);
@@ -127,7 +127,7 @@ class RefusalsTest {
     }
 
     @Test
-    void whoseDataIsNotWholeNeedsNoOther() {
+    void reinitIsRefusedWhileAJobRuns() {
         assertThat(refusalIf(said -> like(said, DataCondition.WORKING, false, said.report()), "reinit"))
                 .isEqualTo("the data of n2 is not replaced: it is connecting");
     }
@@ -135,7 +135,7 @@ class RefusalsTest {
     // ---- who hears what ------------------------------------------------------------------------
 
     @Test
-    void whoAsksForSomethingElseIsNotToldOfTheHandover() {
+    void aHandoverDoesNotAnswerOtherRequests() {
         cluster.give("n1", new Event.Requested(8, "reinit", List.of("n9")));
         cluster.give("n1", new Event.Requested(7, "failover", List.of()));
         cluster.run(2000);
@@ -144,7 +144,7 @@ class RefusalsTest {
     }
 
     @Test
-    void norOfAPromotionThatMayLoseSomething() {
+    void aPromotionWithAllowedLossDoesNotAnswerOtherRequests() {
         for (var node : List.of("n2", "n3")) {
             cluster.inside(node, turn -> turn.settings = SmallCluster.like(turn.settings, 100, 0, false, 0));
             cluster.member(node).stalled = true;

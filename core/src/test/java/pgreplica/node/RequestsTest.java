@@ -30,7 +30,7 @@ class RequestsTest {
     }
 
     @Test
-    void itBeginsAsSoonAsAStandbyCanTakeOver() {
+    void aFailoverBeginsAsSoonAsAStandbyCanTakeOver() {
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.run(400);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
@@ -43,7 +43,7 @@ class RequestsTest {
     }
 
     @Test
-    void itIsRefusedWithTheReasonAfterAnElectionTimeout() {
+    void aFailoverIsRefusedWithTheReasonAfterAnElectionTimeout() {
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.run(900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
@@ -57,7 +57,7 @@ class RequestsTest {
     }
 
     @Test
-    void itIsPassedOnAndWaitsThere() {
+    void aForwardedRequestWaitsOnTheLeader() {
         cluster.give("n2", new Event.Requested(5, "failover", List.of()));
         cluster.run(400);
         allow("n3");
@@ -81,7 +81,7 @@ class RequestsTest {
     }
 
     @Test
-    void whatNobodyKnowsIsRefused() {
+    void anUnknownRequestIsRefused() {
         assertThat(ask("n2", "dance")).isEqualTo(new Action.Reply(7, false, "unknown request \"dance\""));
         cluster.give("n1", new Event.MessageReceived(new NodeId("n2"), forwarded("dance")));
         assertThat(forwardReplyOf("n1"))
@@ -132,7 +132,7 @@ class RequestsTest {
     }
 
     @Test
-    void whatIsPassedOnAndNeverAnsweredIsGivenUp() {
+    void aForwardedRequestWithoutAnAnswerIsGivenUp() {
         cluster.loses = (from, send) -> send.envelope().message() instanceof PeerMessage.ForwardedRequest;
         cluster.give("n2", new Event.Requested(7, "failover", List.of()));
         cluster.run(7900);
@@ -144,7 +144,7 @@ class RequestsTest {
     }
 
     @Test
-    void whoDoesNotLeadPassesNothingOn() {
+    void aForwardedRequestIsNotForwardedAgain() {
         cluster.give("n3", new Event.MessageReceived(new NodeId("n2"), forwarded("failover")));
         assertThat(forwardReplyOf("n3"))
                 .isEqualTo(new PeerMessage.RequestReply(3, false, "node n3 does not lead any more; try again"));
@@ -203,7 +203,7 @@ class RequestsTest {
 
     /** P4: a commit that no session waits for (synchronous_commit = off) was acknowledged before it is flushed. */
     @Test
-    void whatNobodyWaitsForIsFlushedFirst() {
+    void asynchronousCommitsAreFlushedBeforeAHandover() {
         allow("n2");
         cluster.run(600);
         var n1 = cluster.member("n1");
@@ -225,7 +225,7 @@ class RequestsTest {
 
     /** Later WAL was acknowledged to nobody, so it costs at most a rewind; but mostly the target has it in a moment. */
     @Test
-    void whatIsWrittenLaterIsWaitedForAMoment() {
+    void walWrittenAfterTheFenceClosedIsWaitedForAMoment() {
         allow("n2");
         cluster.run(600);
         var n1 = cluster.member("n1");
@@ -243,7 +243,7 @@ class RequestsTest {
     }
 
     @Test
-    void whoHasEverythingTakesOverAtOnce() {
+    void aTargetWithAllWalTakesOverAtOnce() {
         allow("n2");
         cluster.run(600);
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
@@ -275,7 +275,7 @@ class RequestsTest {
 
     /** P4: no node will get WAL that is not on the disk, so it is not waited for; but it may have been acknowledged. */
     @Test
-    void whatAFailingDiskKeepsBackIsTold() {
+    void theAnswerWarnsOfWalThatAFailingDiskKeepsBack() {
         onAFailingDisk(700);
         assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, false,
                 "leadership is handed to n2, which may lack acknowledged commits: what ails this primary, or another "
@@ -291,7 +291,7 @@ class RequestsTest {
 
     /** P4: a server that works is not given up for one that has less. */
     @Test
-    void whoDoesNotGetEverythingInTimeDoesNotTakeOver() {
+    void aTargetThatDoesNotGetAllWalInTimeDoesNotTakeOver() {
         n2NeverConfirmsTheLast16Bytes();
         cluster.give("n1", new Event.Requested(1, "failover", List.of()));
         cluster.run(2900);
@@ -317,7 +317,7 @@ class RequestsTest {
 
     /** P4: a second request without allow_loss is told that the handover went on without waiting for all WAL. */
     @Test
-    void whoMindsIsToldWhatTheTargetMayLack() {
+    void aRequestWithoutAllowLossIsToldWhatTheTargetMayLack() {
         n2NeverConfirmsTheLast16Bytes();
         cluster.give("n1", new Event.Requested(1, "failover", List.of("allow_loss")));
         cluster.run(600);
@@ -329,7 +329,7 @@ class RequestsTest {
     }
 
     @Test
-    void whoIsNotSeenStreamingDoesNotHaveEverything() {
+    void aTargetThatIsNotSeenStreamingDoesNotTakeOver() {
         allow("n2");
         cluster.run(600);
         cluster.member("n2").showsAs = name -> "somebody else";
@@ -346,7 +346,7 @@ class RequestsTest {
      * for ever.
      */
     @Test
-    void whoDoesNotTakeLeadershipIsNotWaitedForAgainAndAgain() {
+    void aTargetThatDoesNotTakeLeadershipIsGivenUp() {
         allow("n2");
         cluster.run(600);
         cluster.loses = (from, sent) -> from.equals(new NodeId("n2"))
@@ -362,7 +362,7 @@ class RequestsTest {
 
     /** The request's entry would not get into the log, and nobody would say so. */
     @Test
-    void whatIsToBeLoggedIsRefusedDuringAHandover() {
+    void aRequestThatNeedsTheRaftLogIsRefusedDuringAHandover() {
         allow("n2");
         cluster.run(600);
         cluster.loses = (from, sent) -> from.equals(new NodeId("n2"))
@@ -441,7 +441,7 @@ class RequestsTest {
     }
 
     @Test
-    void itsPlaceInTheListDoesNotMatter() {
+    void thePreferredStandbysPlaceInTheListDoesNotMatter() {
         assertThat(chosenWhenThisIsPreferredAndLagsBy("n2", 16 * 1024 * 1024)).isEqualTo("n2");
     }
 
@@ -451,7 +451,7 @@ class RequestsTest {
     }
 
     @Test
-    void whoIsNeverPrimaryIsNotAsked() {
+    void aStandbyOfPriorityZeroIsNoTarget() {
         for (var node : List.of("n2", "n3")) {
             allow(node);
             cluster.inside(node, turn -> turn.settings = SmallCluster.like(turn.settings, 0, -1, false, 0));

@@ -108,7 +108,7 @@ class StatusTest {
     }
 
     @Test
-    void whatIsWrongWithTheDataIsSaid() {
+    void aVoidReportSaysWhatIsWrongWithTheData() {
         var n2 = cluster.member("n2");
         var flags = Map.of(
                 "a rewind or clone is not complete", new Flags(false, false, false, true, false, false),
@@ -182,7 +182,7 @@ class StatusTest {
     }
 
     @Test
-    void whoBelongsToNoClusterSaysSo() {
+    void aNodeWithoutAClusterSaysSo() {
         var young = new SmallCluster(3);
         young.member("n2").up = false;
         young.run(1500);
@@ -200,7 +200,7 @@ class StatusTest {
     }
 
     @Test
-    void whatIsUnderWayHasAWord() {
+    void eachPendingOperationHasItsState() {
         var turn = turn("n2");
         turn.operation = PendingOperation.restart(Event.Work.REWIND, cluster.now);
         assertThat(OwnStatus.state(turn)).isEqualTo("rewinding");
@@ -246,7 +246,7 @@ class StatusTest {
     }
 
     @Test
-    void whatWasNotLookedAtIsNotTrusted() {
+    void theReportIsVoidBeforeTheFirstObservation() {
         var turn = turn("n2");
         turn.seen = false;
         assertThat(OwnData.report(turn).voidReason()).isEqualTo("Postgres was not looked at yet");
