@@ -271,6 +271,24 @@ containers() {
     packaging/docker/test-entrypoint "$BUILD" "$("$PG_CONFIG" --bindir)"
 }
 
+# The C tests, the twin test and a failover on arm64, by emulation. The command calls itself where gcc is for arm64.
+arm64() {
+    local out=$BUILD/arm64
+    if [[ $(gcc -dumpmachine 2>/dev/null) != aarch64-* ]]; then
+        build
+        command -v aarch64-linux-gnu-gcc >/dev/null || install_packages gcc-aarch64-linux-gnu
+        tools/servers "$SERVERS" "$OWN-arm64"
+        exec tools/on-arm64 "$SERVERS/$OWN-arm64" ./dev arm64
+    fi
+    [ "$(uname -m)" != aarch64 ] || die "this machine needs no emulation: run ./dev test"
+    need_c
+    build_extension "$out" "$PG_CONFIG"
+    wire
+    link_twin gcc "$out/extension/generated.o" "$out/twin"
+    run_twin arm64/twin 100000
+    packaging/docker/test-entrypoint "$out" "$("$PG_CONFIG" --bindir)"
+}
+
 # The example names a version of PostgreSQL that need not be the one that is here.
 check_unit() {
     local work said

@@ -126,6 +126,14 @@ on_others() {
     done
 }
 
+on_arm64() {
+    if [ "$(uname -m)" = x86_64 ] && tools/servers "$SERVERS" "$OWN-arm64"; then
+        stage arm64
+    elif [ "$(uname -m)" != aarch64 ]; then
+        say "NOT TESTED on arm64, whose server cannot be fetched here"
+    fi
+}
+
 # Builds the former release for FormerReleaseTest, if this clone has its sources.
 former_release() {
     local sources=$BUILD/former
@@ -160,6 +168,7 @@ prove() {
     JAVA_TOOL_OPTIONS="-Djqwik.tries.default=1000" stage unit
     stage wire
     stage containers
+    on_arm64
     stage alerts
     stage dist
     deb_of_all
@@ -233,6 +242,7 @@ test_changed() {
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
+    [[ ! " ${files[*]} " =~ \ (tools/on-arm64|tools/GeneratedCode.java|extension/Makefile)\  ]] || on_arm64
     joined
     say "all of it took $((SECONDS - start)) s"
     report
