@@ -37,7 +37,7 @@ pgr_addresses_of(int node, PgrAddress *out, int max)
 {
 	int n = 0;
 
-	while (node == MOVED && n < max && listed[n] != NULL && parse_numeric(listed[n], &out[n]))
+	while (node == MOVED && n < max && listed[n] != NULL && pgr_socket_numeric(listed[n], &out[n]))
 		n++;
 	return n;
 }

@@ -94,7 +94,7 @@ pgr_conninfo_forget_environment(void)
 }
 
 void
-pgr_password_check(const char *conninfo)
+pgr_query_mend_password(const char *conninfo)
 {
 }
 

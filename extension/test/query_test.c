@@ -45,6 +45,12 @@ pgr_connect_limit_was_short(void)
 	silences++;
 }
 
+bool
+pgr_password_is_made(void)
+{
+	return false;
+}
+
 /* There is no other one. */
 bool
 pgr_password_exchange(void)

@@ -27,14 +27,14 @@ build() {
 through() { echo "-Wl$(printf ',--wrap=%s' "$@")"; }
 
 build wire_test wire_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
-    "$(through fsync read renameat)"
+    ../src/base/files.c "$(through fsync read renameat)"
 "$work/wire_test" "$work"
 build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ../src/peers/auth.c "$(through errstart)"
 "$work/handshake_test" "$work" "$PWD/goldens"
 build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
 "$work/golden_test" "$work" "$PWD/goldens"
-build sync_test sync_test.c ../src/node/sync_setting.c
+build sync_test sync_test.c ../src/node/sync_setting.c ../src/base/text.c
 "$work/sync_test"
 sed -f ../src/http/page.sed ../src/http/page.html >"$work/page.c"
 build http_test http_test.c ../src/http/{request,answer,json,metrics,page}.c "$work/page.c"
@@ -67,7 +67,7 @@ build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/re
 "$work/promote_test" "$work"
 build gate_test gate_test.c ../fuzz/host.c "$(through pfree)"
 "$work/gate_test"
-build addresses_test addresses_test.c ../fuzz/host.c
+build addresses_test addresses_test.c ../fuzz/host.c ../src/peers/socket.c
 "$work/addresses_test"
 build receivers_test receivers_test.c ../fuzz/host.c ../src/fence/admission.c
 "$work/receivers_test"
@@ -75,7 +75,7 @@ build fence_test fence_test.c ../fuzz/host.c ../src/base/shared_text.c
 "$work/fence_test"
 build archived_test archived_test.c ../fuzz/host.c ../src/wal/archive_status.c ../src/base/files.c
 "$work/archived_test" "$work"
-build options_test options_test.c ../src/base/command_line.c
+build options_test options_test.c ../src/base/command_line.c ../src/base/files.c
 "$work/options_test"
 build install_test install_test.c ../src/sql/{node_list,secret,restart_command,installed_files}.c \
     ../src/settings/nodes.c ../src/base/text.c

@@ -1,7 +1,6 @@
 /*
  * assistant/check_turns.c
- *		What check() says is looked at now and then, and after each reload, by a
- *		worker that ends with it (sql/check_worker.c).
+ *		Starts the worker that runs check() (sql/check_worker.c) now and then, and after each reload.
  */
 #include "postgres.h"
 

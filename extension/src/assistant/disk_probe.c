@@ -19,6 +19,7 @@
 #include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/disk_space.h"
+#include "base/text.h"
 #include "state/state_directory.h"
 
 #define PROBE_INTERVAL_MS 1500
@@ -165,17 +166,12 @@ pgr_assistant_disks_are_well(char *why, size_t why_size)
 	int64 running = begun == 0 ? 0 : pgr_now_ms() - begun;
 
 	if (running > PROBE_LIMIT_MS)
-	{
-		snprintf(why, why_size, "a write to the disk of pg_wal or of the state directory has not ended for %lld ms",
-				 (long long) running);
-		return false;
-	}
+		return pgr_fail(why, why_size,
+						"a write to the disk of pg_wal or of the state directory has not ended for %lld ms",
+						(long long) running);
 	if (failure != 0)
-	{
-		snprintf(why, why_size, "a write to the disk of pg_wal or of the state directory failed: %s",
-				 strerror(failure));
-		return false;
-	}
+		return pgr_fail(why, why_size, "a write to the disk of pg_wal or of the state directory failed: %s",
+						strerror(failure));
 	return true;
 }
 

@@ -26,7 +26,7 @@
 
 extern PGDLLEXPORT void pgr_role_password_main(Datum argument);
 
-/* Whatever keeps the role from being changed is no reason to fill the log. */
+/* A failed change of the role is repeated only this often, so that it does not fill the log. */
 #define AGAIN_MS 60000
 
 /* Loads the secret, too.  False: an operator chose the password, or nodes may still have the former secret. */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/command_line.h"
+#include "base/files.h"
 
 #define STRINGS_MAX (1024 * 1024)
 
@@ -22,23 +23,17 @@ pgr_command_line_strings(const char *path, int spare, int *count)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	char *text = malloc(STRINGS_MAX + 1);
-	size_t length = 0;
+	ssize_t length;
 	char **strings;
 	int n = 0;
 
 	if (fd < 0 || text == NULL)
 		return NULL;
-	for (;;)
-	{
-		ssize_t got = read(fd, text + length, STRINGS_MAX - length);
-
-		if (got <= 0)
-			break;
-		length += got;
-	}
+	length = pgr_file_read_from(fd, text, STRINGS_MAX);
 	close(fd);
+	length = Max(length, 0);
 	text[length] = '\0';
-	for (size_t i = 0; i < length; i++)
+	for (ssize_t i = 0; i < length; i++)
 		n += text[i] == '\0';
 	strings = malloc((n + spare + 1) * sizeof(char *));
 	if (strings == NULL)

@@ -5,9 +5,11 @@
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "postmaster/bgworker.h"
 #include "tcop/tcopprot.h"
+#include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
@@ -54,4 +56,21 @@ pgr_session_transaction_end(void)
 	SPI_finish();
 	PopActiveSnapshot();
 	CommitTransactionCommand();
+}
+
+char *
+pgr_session_value(const char *sql, const char *argument)
+{
+	Oid type = TEXTOID;
+	Datum text = CStringGetTextDatum(argument != NULL ? argument : "");
+	MemoryContext caller = CurrentMemoryContext;
+	char *value = NULL;
+
+	SPI_connect();
+	if (SPI_execute_with_args(sql, 1, &type, &text, NULL, true, 1) != SPI_OK_SELECT)
+		elog(ERROR, "expected a query");
+	if (SPI_processed > 0 && (value = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) != NULL)
+		value = MemoryContextStrdup(caller, value);
+	SPI_finish();
+	return value;
 }

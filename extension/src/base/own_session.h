@@ -16,4 +16,7 @@ extern void pgr_session_begin(const char *name, Oid number);
 extern void pgr_session_transaction_begin(void);
 extern void pgr_session_transaction_end(void);
 
+/* In any transaction: the first value that a query gives, palloc'd, or NULL.  "argument" is its $1, if it has one. */
+extern char *pgr_session_value(const char *sql, const char *argument);
+
 #endif /* PGR_OWN_SESSION_H */

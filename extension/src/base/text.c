@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include "port/pg_crc32c.h"
+
 #include "base/text.h"
 
 #define LONGEST_LINE 300
@@ -26,7 +28,6 @@ pgr_text_first_of(const char *list, char *out, size_t size)
 	return true;
 }
 
-/* Files of text begin with "pg_replica", what they are, and their format; 0: this one does not. */
 int
 pgr_text_format_of(const char *text, const char *what)
 {
@@ -79,4 +80,32 @@ pgr_text_in_lines(char *text)
 		for (char *at = text; (at = strstr(at, "; ")) != NULL; at++)
 			at[1] = '\n';
 	return text;
+}
+
+uint32
+pgr_text_checksum(const char *text, size_t length)
+{
+	pg_crc32c crc;
+
+	INIT_CRC32C(crc);
+	COMP_CRC32C(crc, text, length);
+	FIN_CRC32C(crc);
+	return crc;
+}
+
+void
+pgr_text_make_ascii(char *text)
+{
+	for (; *text != '\0'; text++)
+		if (*text < ' ' || *text > '~')
+			*text = *text == '\n' || *text == '\t' ? ' ' : '?';
+}
+
+bool
+pgr_text_is_among(const char *text, const char *const *list, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (strcmp(text, list[i]) == 0)
+			return true;
+	return false;
 }

@@ -8,7 +8,7 @@
 /* The first entry of a list like "a, b", without blanks and quotes; false if there is none. */
 extern bool pgr_text_first_of(const char *list, char *out, size_t size);
 
-/* The format of one of the host's files of text, which its first line names; 0: no such file. */
+/* The format number in the first line of a text file of the host, "pg_replica WHAT NUMBER"; 0: there is none. */
 extern int pgr_text_format_of(const char *text, const char *what);
 
 /* Lower-case hexadecimal; decoding answers -1 for anything else. */
@@ -17,5 +17,17 @@ extern int pgr_text_from_hex(const char *in, size_t length, uint8 *out, size_t c
 
 /* Gives each clause of a long text a line of its own, in place, and returns the text. */
 extern char *pgr_text_in_lines(char *text);
+
+/* For "return pgr_fail(...)": formats the problem for the caller, and is false. */
+#define pgr_fail(problem, size, ...) (snprintf((problem), (size), __VA_ARGS__), false)
+
+/* CRC-32C, as the host's files and secrets have it. */
+extern uint32 pgr_text_checksum(const char *text, size_t length);
+
+/* In place: line ends and tabs become blanks, and all else that is not printable ASCII becomes '?'. */
+extern void pgr_text_make_ascii(char *text);
+
+/* Whether the list has this text. */
+extern bool pgr_text_is_among(const char *text, const char *const *list, size_t n);
 
 #endif /* PGR_TEXT_H */

@@ -66,9 +66,6 @@ extern bool pgr_fence_is_open(void);
 /* It is closed, and not only for a moment in which the lease is late. */
 extern bool pgr_fence_stays_closed(void);
 
-/* For the node worker: does its lease run for so long at least? */
-extern bool pgr_fence_lasts(int64 ms);
-
 /* Why writes are refused, as the clients are told; always a text. */
 extern void pgr_fence_reason(char *out, size_t size);
 

@@ -24,18 +24,7 @@ PgrFenceShared *pgr_fence PGR_HOT_DATA = NULL;
 void
 pgr_lease_init(void)
 {
-	PgrFenceShared *fence = pgr_fence = pgr_shared_part(sizeof(PgrFenceShared));
-
-	pg_atomic_init_u64(&fence->deadline, 0);
-	pg_atomic_init_u64(&fence->term, 0);
-	pg_atomic_init_u32(&fence->changes, 0);
-	pg_atomic_init_u32(&fence->quorum, 0);
-	pg_atomic_init_u64(&fence->weaker_commits, 0);
-	pg_atomic_init_u32(&fence->commits, 0);
-	pg_atomic_init_u32(&fence->crowded, 0);
-	pg_atomic_init_u32(&fence->reads, 0);
-	pg_atomic_init_u32(&fence->why_version, 0);
-	pg_atomic_init_u32(&fence->admitted_version, 0);
+	pgr_fence = pgr_shared_part(sizeof(PgrFenceShared));
 }
 
 static PGR_HOT bool
@@ -61,14 +50,6 @@ pgr_fence_stays_closed(void)
 	return deadline == 0 || (int64) deadline + (int64) pgr_election_timeout * 1000000 < pgr_now_ns();
 }
 
-bool
-pgr_fence_lasts(int64 ms)
-{
-	uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
-
-	return deadline != 0 && (int64) deadline > pgr_now_ns() + ms * 1000000;
-}
-
 void
 pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, bool quorum)
 {
@@ -91,9 +72,9 @@ pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, bool quorum)
 	pg_atomic_write_u64(&fence->term, (uint64) term);
 
 	/*
-	 * Whoever sees the fence open sees by what rule.  While it is closed the
-	 * rule may only become stricter: a worker that has just started does not
-	 * know yet what is in the log, and a commit may be on its way.
+	 * A backend that sees the fence open must also see the quorum rule.  While it is closed the
+	 * rule may only become stricter: a worker that has just started does not know yet what is in
+	 * the log, and a commit may be on its way.
 	 */
 	if (quorum || after != 0)
 		pg_atomic_write_u32(&fence->quorum, quorum ? 1 : 0);
@@ -113,8 +94,7 @@ pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, bool quorum)
 void
 pgr_fence_reason(char *out, size_t size)
 {
-	PgrFenceShared *fence = pgr_fence;
-	uint64 deadline = pg_atomic_read_u64(&fence->deadline);
+	uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
 	char why[PGR_REASON_SIZE] = "";
 
 	if (!pgr_config.valid)
@@ -134,7 +114,7 @@ pgr_fence_reason(char *out, size_t size)
 		return;
 	}
 
-	if (!pgr_shared_text_copy(&fence->why_version, why, fence->why, sizeof(why)) || why[0] == '\0')
+	if (!pgr_shared_text_copy(&pgr_fence->why_version, why, pgr_fence->why, sizeof(why)) || why[0] == '\0')
 		strlcpy(why, "this node is not the primary of the cluster", sizeof(why));
 	why[sizeof(why) - 1] = '\0';
 	strlcpy(out, why, size);
@@ -151,6 +131,8 @@ wait_for_renewal(void)
 {
 	static uint32 wait_event = 0;
 	int64 patience = (int64) pgr_election_timeout * 1000000;
+	/* After a long stall the lease is far past, and the worker needs a moment to renew it all the same. */
+	int64 least_wait = patience / 5;
 	int64 begin = pgr_now_ns();
 
 	if (wait_event == 0)
@@ -165,7 +147,7 @@ wait_for_renewal(void)
 			return true;
 		if (deadline == 0)
 			return false;
-		if (now > (int64) deadline + patience && now > begin + patience / 5)
+		if (now > (int64) deadline + patience && now > begin + least_wait)
 			return false;
 
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, wait_event);

@@ -1,8 +1,7 @@
 /*
  * fence/statements.c
- *		What sessions see of the fence: an early error for statements that
- *		write, settings that say "read only" to drivers that look for a primary,
- *		and no promotion by hand.
+ *		The fence as sessions see it: an early error for statements that write, settings
+ *		that say "read only" to drivers that look for a primary, and no promotion by hand.
  *
  * None of this is needed for safety (fence/fence.c is), only for clear answers.
  */

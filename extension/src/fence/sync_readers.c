@@ -14,11 +14,11 @@
 #include "base/compat.h"
 
 #include "miscadmin.h"
-#include "port/pg_crc32c.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "storage/ipc.h"
 
+#include "base/text.h"
 #include "fence/sync_readers.h"
 #include "state/shared_memory.h"
 
@@ -64,14 +64,7 @@ pgr_sync_lets_pass(void)
 uint64
 pgr_sync_stamp(uint32 generation, const char *text)
 {
-	pg_crc32c crc;
-
-	if (!names_a_receiver(text))
-		text = "";
-	INIT_CRC32C(crc);
-	COMP_CRC32C(crc, text, strlen(text));
-	FIN_CRC32C(crc);
-	return (uint64) generation << 32 | crc;
+	return (uint64) generation << 32 | pgr_text_checksum(text, names_a_receiver(text) ? strlen(text) : 0);
 }
 
 static PgrSyncReader *

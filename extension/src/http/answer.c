@@ -7,6 +7,8 @@
  */
 #include "postgres.h"
 
+#include "access/xlogdefs.h"
+
 #include "http/answer.h"
 #include "http/json.h"
 #include "http/page.h"
@@ -197,8 +199,7 @@ put_health(StringInfo out, const PgrHttpFacts *facts, const char *why)
 	appendStringInfo(out, ", \"role\": \"%s\", \"state\": \"%s\", \"timeline\": %u",
 					 facts->recovering ? "standby" : "primary", state_of(facts), facts->timeline);
 	appendStringInfo(out, ", \"flushed_lsn\": \"%X/%X\", \"replayed_lsn\": \"%X/%X\"",
-					 (uint32) (facts->flushed_lsn >> 32), (uint32) facts->flushed_lsn,
-					 (uint32) (facts->replayed_lsn >> 32), (uint32) facts->replayed_lsn);
+					 LSN_FORMAT_ARGS(facts->flushed_lsn), LSN_FORMAT_ARGS(facts->replayed_lsn));
 	if (facts->recovering && facts->lag_bytes >= 0)
 		appendStringInfo(out, ", \"lag_bytes\": " INT64_FORMAT, facts->lag_bytes);
 	if (!facts->recovering)

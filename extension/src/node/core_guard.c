@@ -24,6 +24,7 @@
  */
 #define IDLE_GARBAGE (4 * PGR_CORE_GARBAGE)
 #define BUSY_GARBAGE (2 * IDLE_GARBAGE)
+#define SIGNAL_STACK_SIZE (64 * 1024)
 
 static const int deadly[] = {SIGFPE, SIGSEGV, SIGBUS, SIGABRT, SIGILL};
 
@@ -54,20 +55,12 @@ on_death(int signal_number, siginfo_t *info, void *context)
 static bool
 arm(void)
 {
-	struct sigaction action;
-	stack_t stack;
+	/* The mask stays as it is in the handler, so jumping out restores nothing. */
+	struct sigaction action = {.sa_sigaction = on_death, .sa_flags = SA_ONSTACK | SA_NODEFER | SA_SIGINFO};
+	stack_t stack = {.ss_sp = malloc(SIGNAL_STACK_SIZE), .ss_size = SIGNAL_STACK_SIZE};
 
-	memset(&stack, 0, sizeof(stack));
-	stack.ss_size = 64 * 1024;
-	stack.ss_sp = malloc(stack.ss_size);
 	if (stack.ss_sp == NULL || sigaltstack(&stack, NULL) != 0)
 		return false;
-
-	/* The mask stays as it is in the handler, so jumping out restores nothing. */
-	memset(&action, 0, sizeof(action));
-	action.sa_sigaction = on_death;
-	action.sa_flags = SA_ONSTACK | SA_NODEFER | SA_SIGINFO;
-	sigemptyset(&action.sa_mask);
 	for (int i = 0; i < lengthof(deadly); i++)
 		sigaction(deadly[i], &action, &before[i]);
 	return true;
@@ -178,17 +171,13 @@ pgr_core_guard_start(char *problem, size_t size)
 int32
 pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity, char *problem, size_t size)
 {
-	int answer = enter(CALL_STEP, event, length, actions, capacity, problem, size);
-
-	return answer < 0 ? -1 : answer;
+	return enter(CALL_STEP, event, length, actions, capacity, problem, size);
 }
 
 int32
 pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size)
 {
-	int answer = enter(CALL_STATE, NULL, 0, out, capacity, problem, size);
-
-	return answer < 0 ? -1 : answer;
+	return enter(CALL_STATE, NULL, 0, out, capacity, problem, size);
 }
 
 bool

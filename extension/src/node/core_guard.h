@@ -2,7 +2,7 @@
  * node/core_guard.h
  *		The Java core, kept from taking the server down with it.
  *
- * Each function answers false, or -1, when the core broke an invariant or died
+ * Each function answers false, or a negative number, when the core broke an invariant or died
  * (arithmetic fault, stack overflow, abort); "problem" then says how.  The
  * caller must leave the process: the core is never entered again.
  */
@@ -11,11 +11,11 @@
 
 extern bool pgr_core_guard_start(char *problem, size_t size);
 
-/* The length of the actions, or -1. */
+/* The length of the actions, or a negative number. */
 extern int32 pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity, char *problem,
 								 size_t size);
 
-/* The length of the state's encoding, or -1. */
+/* The length of the state's encoding, or a negative number. */
 extern int32 pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size);
 
 /*

@@ -70,7 +70,7 @@ pgr_loop_step(PgrLoop *loop)
 	pgr_actions_run(loop, loop->actions, length);
 	if (!loop->broken && pgr_trace_wants_state())
 	{
-		/* What was asked for is done, so the bytes may be used again. */
+		/* The actions are carried out, so their buffer is free again. */
 		length = pgr_core_guard_state(loop->actions, PGR_CORE_MAX_ACTIONS, problem, sizeof(problem));
 		if (length < 0)
 			pgr_loop_fail(loop, problem);
@@ -82,8 +82,8 @@ pgr_loop_step(PgrLoop *loop)
 }
 
 /*
- * What is due at every tick is done when the loop is awake anyway, a
- * little early or a little late: a wake-up costs more than most turns.
+ * The observation of each tick is made when the loop is awake anyway, a little early
+ * or a little late: a wake-up costs more than most turns.
  */
 static int64
 next_observation(const PgrLoop *loop, int64 slack)
@@ -204,18 +204,17 @@ static void
 tell_progress(PgrLoop *loop, int64 now)
 {
 	static uint64 told[5] = {PG_UINT64_MAX};
-	PgrWorkShared *work = pgr_work;
 	uint64 seen[5];
 
 	if (!loop->child || now < loop->progress_ms + PROGRESS_EVERY_MS)
 		return;
 	loop->progress_ms = now;
-	seen[0] = pg_atomic_read_u32(&work->work);
-	seen[1] = pg_atomic_read_u32(&work->phase);
-	seen[2] = pg_atomic_read_u64(&work->done_bytes);
-	seen[3] = pg_atomic_read_u64(&work->total_bytes);
-	/* What it waits for may have changed with an attempt that was too short to be seen. */
-	seen[4] = pg_atomic_read_u32(&work->attempt);
+	seen[0] = pg_atomic_read_u32(&pgr_work->work);
+	seen[1] = pg_atomic_read_u32(&pgr_work->phase);
+	seen[2] = pg_atomic_read_u64(&pgr_work->done_bytes);
+	seen[3] = pg_atomic_read_u64(&pgr_work->total_bytes);
+	/* An attempt that was too short to be seen may have changed the reason for waiting. */
+	seen[4] = pg_atomic_read_u32(&pgr_work->attempt);
 	if (seen[0] == PGR_WORK_NONE || memcmp(seen, told, sizeof(told)) == 0)
 		return;
 	memcpy(told, seen, sizeof(told));
@@ -224,17 +223,17 @@ tell_progress(PgrLoop *loop, int64 now)
 	pgr_loop_step(loop);
 }
 
-/* At each turn: what came in may be the answer. */
+/* The core is asked at each turn, since any message may have brought the answer. */
 static void
 tell_who_waits_to_start(PgrLoop *loop)
 {
-	PgrWorkShared *work = pgr_work;
-	uint32 ended_on = pg_atomic_read_u32(&work->ended_on);
+	uint32 ended_on = pg_atomic_read_u32(&pgr_work->ended_on);
 
-	if (!loop->child || loop->broken || ended_on == 0 || pg_atomic_read_u32(&work->answered) != 0)
+	if (!loop->child || loop->broken || ended_on == 0 || pg_atomic_read_u32(&pgr_work->answered) != 0)
 		return;
-	pgr_event_waits_to_start(&loop->event, ended_on, pgr_now_ms() - (int64) pg_atomic_read_u64(&work->waits_since_ms),
-							 pg_atomic_read_u32(&work->cannot_cut) != 0);
+	pgr_event_waits_to_start(&loop->event, ended_on,
+							 pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_work->waits_since_ms),
+							 pg_atomic_read_u32(&pgr_work->cannot_cut) != 0);
 	pgr_loop_step(loop);
 }
 

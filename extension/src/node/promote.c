@@ -26,6 +26,7 @@
 #include "replication/walreceiver.h"
 
 #include "base/files.h"
+#include "base/text.h"
 #include "node/promote.h"
 #include "wal/fork_segment.h"
 #include "wal/timeline_history.h"
@@ -38,10 +39,7 @@ number_is_free(TimeLineID wanted, char *error, size_t error_size)
 	int n = pgr_histories(&number);
 
 	if (n < 0)
-	{
-		snprintf(error, error_size, "could not read directory \"%s\": %s", XLOGDIR, strerror(errno));
-		return false;
-	}
+		return pgr_fail(error, error_size, "could not read directory \"%s\": %s", XLOGDIR, strerror(errno));
 	for (int i = 0; i < n; i++)
 	{
 		TimeLineID parent;
@@ -51,11 +49,8 @@ number_is_free(TimeLineID wanted, char *error, size_t error_size)
 		if (number[i] < wanted)
 			continue;
 		if (pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_REAL)
-		{
-			snprintf(error, error_size, "timeline %u cannot be used: a history of timeline %u exists in \"%s\"", wanted,
-					 number[i], XLOGDIR);
-			return false;
-		}
+			return pgr_fail(error, error_size, "timeline %u cannot be used: a history of timeline %u exists in \"%s\"",
+							wanted, number[i], XLOGDIR);
 		TLHistoryFilePath(path, number[i]);
 		(void) unlink(path);
 	}
@@ -75,10 +70,7 @@ place_placeholders(TimeLineID current, TimeLineID wanted, char *error, size_t er
 			continue;
 		pgr_history_placeholder_text(text, sizeof(text), number);
 		if (!pgr_file_write(path, text, strlen(text)))
-		{
-			snprintf(error, error_size, "could not write file \"%s\": %s", path, strerror(errno));
-			return false;
-		}
+			return pgr_fail(error, error_size, "could not write file \"%s\": %s", path, strerror(errno));
 	}
 	return true;
 }
@@ -133,22 +125,14 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	XLogRecPtr replayed, received = GetWalRcvFlushRecPtr(NULL, NULL);
 
 	if (!RecoveryInProgress())
-	{
-		snprintf(error, error_size, "this server is not a standby, so it cannot be promoted to timeline %u", timeline);
-		return false;
-	}
+		return pgr_fail(error, error_size, "this server is not a standby, so it cannot be promoted to timeline %u",
+						timeline);
 	replayed = GetXLogReplayRecPtr(&current);
 	if (current == 0 || timeline <= current)
-	{
-		snprintf(error, error_size, "timeline %u is not above this server's timeline %u", timeline, current);
-		return false;
-	}
+		return pgr_fail(error, error_size, "timeline %u is not above this server's timeline %u", timeline, current);
 	if (timeline - current > PGR_HISTORIES_MAX)
-	{
-		snprintf(error, error_size, "timeline %u is more than %d above this server's timeline %u", timeline,
-				 PGR_HISTORIES_MAX, current);
-		return false;
-	}
+		return pgr_fail(error, error_size, "timeline %u is more than %d above this server's timeline %u", timeline,
+						PGR_HISTORIES_MAX, current);
 	pgr_promotion_withdraw();
 	if (!number_is_free(timeline, error, error_size))
 		return false;
@@ -156,8 +140,8 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	if (lost != 0)
 	{
 		*anew = all_replayed && pgr_strange_histories_remove(current, NULL, 0) > 0;
-		snprintf(error, error_size, "this server waits for timeline %u, which began behind the end of its WAL", lost);
-		return false;
+		return pgr_fail(error, error_size, "this server waits for timeline %u, which began behind the end of its WAL",
+						lost);
 	}
 	if (!place_placeholders(current, timeline, error, error_size))
 		return false;
@@ -166,10 +150,7 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	if (received != InvalidXLogRecPtr && received < replayed)
 		(void) pgr_segments_complete();
 	if (!make_signal_file())
-	{
-		snprintf(error, error_size, "could not write file \"%s\": %s", PROMOTE_SIGNAL_FILE, strerror(errno));
-		return false;
-	}
+		return pgr_fail(error, error_size, "could not write file \"%s\": %s", PROMOTE_SIGNAL_FILE, strerror(errno));
 	if (kill(PostmasterPid, SIGUSR1) != 0)
 	{
 		snprintf(error, error_size, "could not signal the postmaster: %s", strerror(errno));

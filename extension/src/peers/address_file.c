@@ -2,7 +2,7 @@
  * peers/address_file.c
  *		Where the nodes can be reached, without asking a name server.
  *
- * A child of the assistant resolves names.  What it found last it keeps in
+ * A child of the assistant resolves names.  It keeps its last findings in
  * the state directory, so that a node that starts while the name server is
  * down still finds the others: name resolution never decides who is primary.
  */
@@ -29,26 +29,8 @@ typedef struct Known
 	bool numeric;			  /* the host is an address, so there is nothing to refresh */
 } Known;
 
-/* To this process. */
+/* This process's copy of the addresses. */
 static Known known[PGR_MAX_NODES];
-
-static bool
-parse_numeric(const char *text, PgrAddress *address)
-{
-	struct addrinfo hints;
-	struct addrinfo *found = NULL;
-
-	memset(&hints, 0, sizeof(hints));
-	hints.ai_flags = AI_NUMERICHOST;
-	hints.ai_socktype = SOCK_STREAM;
-	memset(address, 0, sizeof(*address));
-	if (getaddrinfo(text, NULL, &hints, &found) != 0 || found == NULL)
-		return false;
-	address->length = found->ai_addrlen;
-	memcpy(&address->address, found->ai_addr, found->ai_addrlen);
-	freeaddrinfo(found);
-	return true;
-}
 
 bool
 pgr_address_text(const PgrAddress *address, char *text, size_t size)
@@ -66,7 +48,7 @@ is_numeric(int node)
 	{
 		memset(&known[node], 0, sizeof(known[node]));
 		strlcpy(known[node].host, pgr_config.nodes[node].host, PGR_HOST_SIZE);
-		known[node].numeric = parse_numeric(pgr_config.nodes[node].host, &address);
+		known[node].numeric = pgr_socket_numeric(pgr_config.nodes[node].host, &address);
 		if (known[node].numeric)
 		{
 			known[node].addresses[0] = address;
@@ -91,7 +73,7 @@ recall_line(const char *line, PgrResolved *found)
 		if (strcmp(pgr_config.nodes[i].name, name) != 0 || strcmp(pgr_config.nodes[i].host, host) != 0 ||
 			found[i].count == PGR_ADDRESSES_PER_NODE)
 			continue;
-		if (parse_numeric(text, &found[i].addresses[found[i].count]))
+		if (pgr_socket_numeric(text, &found[i].addresses[found[i].count]))
 			found[i].count++;
 	}
 }
@@ -187,7 +169,7 @@ save(void)
 	return pgr_state_directory_replace(PGR_STORE_ADDRESSES, content, (int32) length, problem, sizeof(problem));
 }
 
-/* What could not be written is written the next time: losing it costs a look-up. */
+/* A failed write is repeated at the next call.  Losing the file costs only a look-up. */
 void
 pgr_addresses_keep(void)
 {

@@ -119,15 +119,10 @@ pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n)
 	peer->n_addresses = n;
 }
 
-/* The outgoing connection's socket says connected or failed. */
+/* connect() has ended with this errno, or with 0. */
 static void
-dialled(PgrConnection *c, int64 now)
+dialled(PgrConnection *c, int error, int64 now)
 {
-	int error = 0;
-	socklen_t length = sizeof(error);
-
-	if (getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &length) != 0)
-		error = errno;
 	if (error != 0)
 	{
 		complain(c, now, strerror(error));
@@ -145,12 +140,13 @@ dial(int node, int64 now)
 {
 	PgrPeer *peer = &pgr_peers[node];
 	PgrConnection *c = &pgr_connections[node];
+	int error;
 
 	if (c->state != PGR_CONNECTION_UNUSED || peer->n_addresses == 0 || now < peer->dial_at_ms)
 		return;
 	c->remote = peer->addresses[peer->next_address % peer->n_addresses];
 	pgr_socket_with_port(&c->remote, pgr_config.nodes[node].raft_port);
-	c->fd = socket(c->remote.address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	error = pgr_socket_connect(&c->remote, &c->fd);
 	if (c->fd < 0)
 	{
 		peer->dial_at_ms = now + PGR_NET_RETRY_MAX_MS;
@@ -162,13 +158,8 @@ dial(int node, int64 now)
 	c->state = PGR_CONNECTION_DIALLING;
 	c->since_ms = now;
 	c->deadline_ms = now + PGR_NET_DIAL_MS;
-	if (connect(c->fd, (struct sockaddr *) &c->remote.address, c->remote.length) == 0)
-		dialled(c, now);
-	else if (errno != EINPROGRESS)
-	{
-		complain(c, now, strerror(errno));
-		lose(c, now);
-	}
+	if (error != EINPROGRESS)
+		dialled(c, error, now);
 }
 
 void
@@ -237,9 +228,7 @@ pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader)
 
 		if (c->state == PGR_CONNECTION_UNUSED || c->ended)
 			continue;
-		fds[n].fd = c->fd;
-		fds[n].revents = 0;
-		fds[n].events = 0;
+		fds[n] = (struct pollfd){.fd = c->fd};
 		if (c->state == PGR_CONNECTION_DIALLING)
 			fds[n].events = POLLOUT;
 		else if (patient && c->state == PGR_CONNECTION_ESTABLISHED && !c->outgoing && c->node != leader)
@@ -323,7 +312,7 @@ handle_connection(PgrConnection *c, short revents, int64 now)
 {
 	if (c->state == PGR_CONNECTION_DIALLING)
 	{
-		dialled(c, now);
+		dialled(c, pgr_socket_error(c->fd), now);
 		return;
 	}
 	if ((revents & POLLOUT) != 0)
@@ -347,7 +336,7 @@ pgr_connections_handle(const struct pollfd *fds, int n, int64 now)
 	give_back();
 	for (int i = 0; i < n; i++)
 	{
-		/* Nobody said whether those that can wait have something. */
+		/* poll() was not asked whether a connection that can wait has data, so it is read in any case. */
 		short revents = fds[i].events == POLLRDHUP ? POLLIN : fds[i].revents;
 
 		if (revents == 0 || pgr_listen_handle(&fds[i], now) || pgr_probe_handle(&fds[i], now))
@@ -408,7 +397,7 @@ pgr_connections_next(PgrNetEvent *event)
 		next_connection = (next_connection + 1) % pgr_connections_used;
 		if (take_frame(c, event))
 			return true;
-		/* What arrived before the end still counts; then the end does. */
+		/* The frames that arrived before the end are taken first. */
 		if (c->state != PGR_CONNECTION_UNUSED && c->ended)
 			lose(c, pgr_now_ms());
 	}

@@ -39,6 +39,34 @@ extern void pgr_connections_init(int64 start_number);
 /* Where a node can be reached, numeric, best first. */
 extern void pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n);
 
+/* peers/socket.c: false if the text is no numeric address.  No name server is asked. */
+extern bool pgr_socket_numeric(const char *text, PgrAddress *address);
+extern void pgr_socket_with_port(PgrAddress *address, int port);
+
+/* Begins to connect without waiting.  Returns 0, EINPROGRESS or the error; the caller closes *fd unless it is -1. */
+extern int pgr_socket_connect(const PgrAddress *address, int *fd);
+
+/* The outcome of such a connect(), when poll() says that there is one: 0 or an errno. */
+extern int pgr_socket_error(int fd);
+
+typedef struct PgrListener
+{
+	char host[PGR_HOST_SIZE]; /* as the operator wrote it */
+	PgrAddress address;		  /* length 0: the host is not numeric */
+	bool optional;			  /* half of "*" or "localhost": the machine may lack one family */
+	int fd;					  /* -1: not listening */
+	int error;				  /* errno of the last attempt */
+} PgrListener;
+
+/* Fills in one listener for a host, or two for "*" and "localhost"; returns how many. */
+extern int pgr_socket_listeners_for(const char *host, int port, PgrListener out[2]);
+
+/*
+ * Opens those that do not listen yet.  True if all that matter listen.  Otherwise *failed is the last that does not,
+ * or NULL if the machine has none of the addresses.
+ */
+extern bool pgr_socket_listen(PgrListener *listeners, int n, const PgrListener **failed);
+
 /* Compares two addresses without their ports. */
 extern bool pgr_socket_same_host(const PgrAddress *a, const PgrAddress *b);
 

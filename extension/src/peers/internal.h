@@ -103,7 +103,6 @@ extern void pgr_connections_drop(PgrConnection *c);
 
 /* peers/socket.c */
 extern void pgr_socket_set_options(int fd);
-extern void pgr_socket_with_port(PgrAddress *address, int port);
 
 /* peers/buffer.c */
 extern bool pgr_buffer_room(PgrConnection *c, int32 size);

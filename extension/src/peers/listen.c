@@ -18,51 +18,13 @@
 #define RETRY_MAX_MS 5000
 #define LOG_EVERY_MS 60000
 #define ACCEPTS_PER_TURN 64
-#define BACKLOG 256
 
-typedef struct Listener
-{
-	char name[PGR_HOST_SIZE];
-	bool optional;		/* half of "*": the host may lack one family */
-	PgrAddress address; /* length 0: not numeric */
-	int fd;				/* -1: not listening */
-} Listener;
-
-static Listener listeners[LISTENERS_MAX];
-static int n_listeners = -1; /* -1: the setting was not looked at yet */
+static PgrListener listeners[LISTENERS_MAX + 1]; /* the last host may take two */
+static int n_listeners = -1;					 /* -1: the setting was not looked at yet */
 static int64 try_at_ms = 0;
 static int64 pause_until_ms = 0;
 static int64 logged_ms = 0;
 static int retry_ms = RETRY_MIN_MS;
-
-static void
-add(const char *name, const char *host, bool optional)
-{
-	struct addrinfo hints;
-	struct addrinfo *found = NULL;
-	Listener *listener = &listeners[n_listeners];
-
-	if (n_listeners == LISTENERS_MAX)
-		return;
-	n_listeners++;
-	memset(listener, 0, sizeof(*listener));
-	strlcpy(listener->name, name, sizeof(listener->name));
-	listener->optional = optional;
-	listener->fd = -1;
-
-	/* Only numeric addresses: the voting process never resolves a name. */
-	memset(&hints, 0, sizeof(hints));
-	hints.ai_flags = AI_NUMERICHOST | AI_PASSIVE;
-	hints.ai_socktype = SOCK_STREAM;
-	if (getaddrinfo(host, NULL, &hints, &found) == 0 && found != NULL)
-	{
-		listener->address.length = found->ai_addrlen;
-		memcpy(&listener->address.address, found->ai_addr, found->ai_addrlen);
-		pgr_socket_with_port(&listener->address, pgr_config.listen_port);
-	}
-	if (found != NULL)
-		freeaddrinfo(found);
-}
 
 static void
 read_setting(void)
@@ -73,48 +35,9 @@ read_setting(void)
 
 	n_listeners = 0;
 	while (copy != NULL && (name = strsep(&rest, ", ")) != NULL)
-	{
-		if (name[0] == '\0')
-			continue;
-		if (strcmp(name, "*") == 0)
-		{
-			add(name, "0.0.0.0", true);
-			add(name, "::", true);
-		}
-		else if (strcmp(name, "localhost") == 0)
-		{
-			add(name, "127.0.0.1", true);
-			add(name, "::1", true);
-		}
-		else
-			add(name, name, false);
-	}
+		if (name[0] != '\0' && n_listeners < LISTENERS_MAX)
+			n_listeners += pgr_socket_listeners_for(name, pgr_config.listen_port, listeners + n_listeners);
 	free(copy);
-}
-
-/* 0 or an errno. */
-static int
-start_listening(Listener *listener)
-{
-	int one = 1;
-	int error;
-	int fd;
-
-	fd = socket(listener->address.address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (fd < 0)
-		return errno;
-	(void) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-	if (listener->address.address.ss_family == AF_INET6)
-		(void) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof(one));
-	if (bind(fd, (struct sockaddr *) &listener->address.address, listener->address.length) == 0 &&
-		listen(fd, BACKLOG) == 0)
-	{
-		listener->fd = fd;
-		return 0;
-	}
-	error = errno;
-	close(fd);
-	return error;
 }
 
 static void
@@ -136,38 +59,17 @@ complain(int64 now, const char *name, int error)
 			 "Free the port, or change pg_replica.listen_addresses or pg_replica.port and restart. Trying again.")));
 }
 
-/* Tries what does not listen yet, and says when to try again. */
+/* Opens the listeners that are not open yet, less and less often while that fails. */
 void
 pgr_listen_tick(int64 now)
 {
-	int failed_error = 0;
-	const char *failed_name = NULL;
-	int listening = 0;
+	const PgrListener *failed;
 
 	if (now < try_at_ms)
 		return;
 	if (n_listeners < 0)
 		read_setting();
-	for (int i = 0; i < n_listeners; i++)
-	{
-		Listener *listener = &listeners[i];
-		int error = 0;
-
-		if (listener->fd < 0)
-		{
-			if (listener->address.length == 0 || (error = start_listening(listener)) != 0)
-			{
-				/* A host without IPv6, say, is not a mistake of the operator. */
-				if (listener->optional && (error == EAFNOSUPPORT || error == EADDRNOTAVAIL))
-					continue;
-				failed_name = listener->name;
-				failed_error = error;
-				continue;
-			}
-		}
-		listening++;
-	}
-	if (failed_name == NULL && listening > 0)
+	if (pgr_socket_listen(listeners, n_listeners, &failed))
 	{
 		if (logged_ms != 0)
 			ereport(LOG, (errmsg("pg_replica listens for other nodes on port %d now", pgr_config.listen_port)));
@@ -176,7 +78,7 @@ pgr_listen_tick(int64 now)
 		try_at_ms = PG_INT64_MAX;
 		return;
 	}
-	complain(now, failed_name != NULL ? failed_name : pgr_listen_addresses, failed_error);
+	complain(now, failed != NULL ? failed->host : pgr_listen_addresses, failed != NULL ? failed->error : 0);
 	try_at_ms = now + retry_ms;
 	retry_ms = Min(retry_ms * 2, RETRY_MAX_MS);
 }
@@ -196,13 +98,8 @@ pgr_listen_poll_set(struct pollfd *fds, int max)
 		return 0;
 	pause_until_ms = 0;
 	for (int i = 0; i < n_listeners && n < max; i++)
-	{
-		if (listeners[i].fd < 0)
-			continue;
-		fds[n].fd = listeners[i].fd;
-		fds[n].events = POLLIN;
-		fds[n++].revents = 0;
-	}
+		if (listeners[i].fd >= 0)
+			fds[n++] = (struct pollfd){.fd = listeners[i].fd, .events = POLLIN};
 	return n;
 }
 
@@ -282,12 +179,9 @@ pgr_listen_handle(const struct pollfd *polled, int64 now)
 		return false;
 	for (int n = 0; n < ACCEPTS_PER_TURN; n++)
 	{
-		PgrAddress remote;
-		socklen_t length = sizeof(remote.address);
-		int fd;
+		PgrAddress remote = {.length = sizeof(remote.address)};
+		int fd = accept4(polled->fd, (struct sockaddr *) &remote.address, &remote.length, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
-		memset(&remote, 0, sizeof(remote));
-		fd = accept4(polled->fd, (struct sockaddr *) &remote.address, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd < 0)
 		{
 			/* Without descriptors or memory, asking again at once helps nobody. */
@@ -295,7 +189,6 @@ pgr_listen_handle(const struct pollfd *polled, int64 now)
 				pause_until_ms = now + 100;
 			break;
 		}
-		remote.length = length;
 		welcome(fd, &remote, now);
 	}
 	return true;

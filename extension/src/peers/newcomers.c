@@ -11,7 +11,7 @@
 void
 pgr_newcomers_meet(void)
 {
-	/* Whom the connections are to. */
+	/* The nodes as they were when their connections were made. */
 	static PgrNode met[PGR_MAX_NODES];
 
 	pgr_handshake_welcomes_others = true;

@@ -12,9 +12,7 @@
 #include "base/files.h"
 #include "base/text.h"
 #include "peers/auth.h"
-#include "peers/conninfo.h"
 #include "peers/password.h"
-#include "peers/query.h"
 #include "settings/settings.h"
 
 /* An operator's own does not begin so. */
@@ -68,9 +66,8 @@ pgr_password_write(const char *password)
 	return pgr_file_write(pgr_passfile, line, length);
 }
 
-/* The one that the file does not have. */
-static bool
-find_other(char other[PGR_PASSWORD_SIZE])
+bool
+pgr_password_other(char other[PGR_PASSWORD_SIZE])
 {
 	char present[PGR_PASSWORD_SIZE];
 	char problem[256];
@@ -84,19 +81,5 @@ pgr_password_exchange(void)
 {
 	char other[PGR_PASSWORD_SIZE];
 
-	return find_other(other) && pgr_password_write(other);
-}
-
-void
-pgr_password_check(const char *conninfo)
-{
-	char other[PGR_PASSWORD_SIZE];
-	char server[PGR_CONNINFO_SIZE + 64];
-	PgrQuery query = {0};
-
-	if (!find_other(other))
-		return;
-	snprintf(server, sizeof(server), "%s replication='true' dbname='replication'", conninfo);
-	if (pgr_query_connect(&query, server))
-		pgr_query_close(&query);
+	return pgr_password_other(other) && pgr_password_write(other);
 }

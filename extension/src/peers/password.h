@@ -20,7 +20,7 @@ extern bool pgr_password_write(const char *password);
 /* A node refuses the one in the password file.  True: the file has the other one now. */
 extern bool pgr_password_exchange(void);
 
-/* As above, if that is why this connection failed. */
-extern void pgr_password_check(const char *conninfo);
+/* The password from the current or former secret that the file does not have; false: there is none. */
+extern bool pgr_password_other(char other[PGR_PASSWORD_SIZE]);
 
 #endif /* PGR_PASSWORD_H */

@@ -55,29 +55,26 @@ pgr_probe_cancel(int node)
 }
 
 static void
+take_answer(Probe *probe, int i, int error)
+{
+	if (probe->fd[i] >= 0)
+		close(probe->fd[i]);
+	probe->fd[i] = -1;
+	probe->answer[i] = error == ECONNREFUSED ? ANSWER_REFUSED : ANSWER_OTHER;
+}
+
+static void
 ask(Probe *probe, int i, int node, int port)
 {
 	PgrAddress address = pgr_peers[node].reached;
-	int fd;
+	int error;
 
 	pgr_socket_with_port(&address, port);
-	probe->answer[i] = ANSWER_OTHER;
-	fd = socket(address.address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (fd < 0)
-		return;
-	if (connect(fd, (struct sockaddr *) &address.address, address.length) == 0)
-		close(fd);
-	else if (errno == EINPROGRESS)
-	{
-		probe->fd[i] = fd;
+	error = pgr_socket_connect(&address, &probe->fd[i]);
+	if (error == EINPROGRESS)
 		probe->answer[i] = ANSWER_PENDING;
-	}
 	else
-	{
-		if (errno == ECONNREFUSED)
-			probe->answer[i] = ANSWER_REFUSED;
-		close(fd);
-	}
+		take_answer(probe, i, error);
 }
 
 static void
@@ -93,7 +90,7 @@ conclude(int node, int64 now)
 		probe->refused_since_ms = now;
 	if (now == probe->refused_since_ms)
 		return;
-	/* it leads to a process that is no more */
+	/* The connection leads to a process that is gone. */
 	if (pgr_connections[node].state == PGR_CONNECTION_ESTABLISHED)
 		pgr_connections_drop(&pgr_connections[node]);
 	pgr_connections_report(PGR_NET_LOST, node, now - probe->refused_since_ms);
@@ -166,18 +163,9 @@ pgr_probe_poll_set(struct pollfd *fds, int max)
 	int n = 0;
 
 	for (int node = 0; node < PGR_MAX_NODES; node++)
-	{
-		if (!probes[node].active)
-			continue;
-		for (int i = 0; i < 2 && n < max; i++)
-		{
-			if (probes[node].fd[i] < 0)
-				continue;
-			fds[n].fd = probes[node].fd[i];
-			fds[n].events = POLLOUT;
-			fds[n++].revents = 0;
-		}
-	}
+		for (int i = 0; probes[node].active && i < 2 && n < max; i++)
+			if (probes[node].fd[i] >= 0)
+				fds[n++] = (struct pollfd){.fd = probes[node].fd[i], .events = POLLOUT};
 	return n;
 }
 
@@ -190,16 +178,9 @@ pgr_probe_handle(const struct pollfd *fd, int64 now)
 
 		for (int i = 0; probe->active && i < 2; i++)
 		{
-			int error = 0;
-			socklen_t length = sizeof(error);
-
 			if (probe->fd[i] != fd->fd)
 				continue;
-			if (getsockopt(fd->fd, SOL_SOCKET, SO_ERROR, &error, &length) != 0)
-				error = errno;
-			close(fd->fd);
-			probe->fd[i] = -1;
-			probe->answer[i] = error == ECONNREFUSED ? ANSWER_REFUSED : ANSWER_OTHER;
+			take_answer(probe, i, pgr_socket_error(fd->fd));
 			conclude(node, now);
 			return true;
 		}

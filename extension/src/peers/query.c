@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include "base/text.h"
 #include "peers/query.h"
 #include "base/clock.h"
 #include "peers/conninfo.h"
@@ -151,7 +152,7 @@ is_lost(const char *sqlstate, const char *text)
 		   (strcmp(sqlstate, "55000") == 0 && strstr(text, "pg_replica node") != NULL);
 }
 
-/* What the client itself finds wrong with the server: its own words, and they are English here. */
+/* Whether libpq itself has refused the server. It has no SQLSTATE for that, but its words are English here. */
 static bool
 is_denied_by_client(const char *text)
 {
@@ -174,8 +175,7 @@ refused(PgrQuery *query, const char *message)
 	if (text == NULL)
 	{
 		query->refusal = is_denied_by_client(message) ? PGR_REFUSAL_DENIED : PGR_REFUSAL_LOST;
-		snprintf(query->problem, sizeof(query->problem), "cannot be reached: %s", message);
-		return false;
+		return pgr_fail(query->problem, sizeof(query->problem), "cannot be reached: %s", message);
 	}
 	length = strcspn(text, "\n");
 	query->refusal = is_lost(query->sqlstate, text) ? PGR_REFUSAL_LOST : PGR_REFUSAL_DENIED;
@@ -238,10 +238,7 @@ connect_in_english(PgrQuery *query, const char *conninfo)
 {
 	query->connection = pq.start(conninfo);
 	if (query->connection == NULL)
-	{
-		strlcpy(query->problem, "cannot be asked: out of memory", sizeof(query->problem));
-		return false;
-	}
+		return pgr_fail(query->problem, sizeof(query->problem), "cannot be asked: out of memory");
 	(void) pq.set_verbosity(query->connection, ERRORS_VERBOSE);
 	(void) pq.set_notice_processor(query->connection, ignore_notice, NULL);
 	if (pq.status(query->connection) != CONNECTION_IS_BAD && finish_connecting(query))
@@ -261,11 +258,8 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 	query->refusal = PGR_REFUSAL_LOST;
 	query->sqlstate[0] = query->problem[0] = '\0';
 	if (!find_libpq())
-	{
-		strlcpy(query->problem, "cannot be asked: libpqwalreceiver has not brought libpq along",
-				sizeof(query->problem));
-		return false;
-	}
+		return pgr_fail(query->problem, sizeof(query->problem),
+						"cannot be asked: libpqwalreceiver has not brought libpq along");
 	strlcpy(language, setlocale(LC_MESSAGES, NULL), sizeof(language));
 	(void) setlocale(LC_MESSAGES, "C");
 	connected = connect_in_english(query, conninfo);
@@ -321,8 +315,8 @@ take_result(PgrQuery *query, const void *result, PgrRow row, void *argument)
 		return true;
 	strlcpy(query->sqlstate, sqlstate != NULL ? sqlstate : "", sizeof(query->sqlstate));
 	query->refusal = sqlstate == NULL || is_lost(sqlstate, "") ? PGR_REFUSAL_LOST : PGR_REFUSAL_DENIED;
-	snprintf(query->problem, sizeof(query->problem), "says: %s", text != NULL ? text : pq.error(query->connection));
-	return false;
+	return pgr_fail(query->problem, sizeof(query->problem), "says: %s",
+					text != NULL ? text : pq.error(query->connection));
 }
 
 bool
@@ -348,6 +342,17 @@ pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument)
 			return false;
 	}
 	query->refusal = PGR_REFUSAL_LOST;
-	snprintf(query->problem, sizeof(query->problem), "does not answer: %s", pq.error(query->connection));
-	return false;
+	return pgr_fail(query->problem, sizeof(query->problem), "does not answer: %s", pq.error(query->connection));
+}
+
+void
+pgr_query_mend_password(const char *conninfo)
+{
+	char other[PGR_PASSWORD_SIZE];
+	char server[PGR_CONNINFO_SIZE + 64];
+	PgrQuery query = {0};
+
+	snprintf(server, sizeof(server), "%s replication='true' dbname='replication'", conninfo);
+	if (pgr_password_other(other) && pgr_query_connect(&query, server))
+		pgr_query_close(&query);
 }

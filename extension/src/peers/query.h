@@ -25,9 +25,15 @@ typedef struct PgrQuery
 	char problem[512];	   /* the same, to be read behind the node's name, with what to do about it */
 } PgrQuery;
 
-/* False if there is no connection; otherwise it has to be closed. */
+/*
+ * False if there is no connection; otherwise it has to be closed.  If the server refuses the nodes' password, the
+ * password file gets the one of the other secret (password.h) for a second attempt, unless "keeps_password" is set.
+ */
 extern bool pgr_query_connect(PgrQuery *query, const char *conninfo);
 extern void pgr_query_close(PgrQuery *query);
+
+/* The WAL receiver was refused and cannot see why: logs in once, which exchanges the password if that is the reason. */
+extern void pgr_query_mend_password(const char *conninfo);
 
 /* Which of several servers it is connected to. */
 extern void pgr_query_server(const PgrQuery *query, char *host, size_t host_size, char *port, size_t port_size);

@@ -21,20 +21,6 @@
 #define RESOLVE_SOON_MS 1000
 #define RESOLVE_FAILED_MS 2000
 
-static struct timespec
-duration_of(int ms)
-{
-	return (struct timespec){ms / 1000, (ms % 1000) * 1000000L};
-}
-
-static void
-sleep_ms(int ms)
-{
-	struct timespec duration = duration_of(ms);
-
-	(void) nanosleep(&duration, NULL);
-}
-
 static void
 take_addresses(PgrResolved *found, const struct addrinfo *list)
 {
@@ -53,12 +39,10 @@ take_addresses(PgrResolved *found, const struct addrinfo *list)
 static bool
 resolve(int node)
 {
-	struct addrinfo hints, *list = NULL;
-	PgrResolved found;
+	struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+	struct addrinfo *list = NULL;
+	PgrResolved found = {0};
 
-	memset(&hints, 0, sizeof(hints));
-	memset(&found, 0, sizeof(found));
-	hints.ai_socktype = SOCK_STREAM;
 	strlcpy(found.host, pgr_config.nodes[node].host, sizeof(found.host));
 	found.error = getaddrinfo(pgr_config.nodes[node].host, NULL, &hints, &list);
 	if (found.error == 0)
@@ -79,7 +63,7 @@ resolve(int node)
 static void
 sleep_until_asked(int ms)
 {
-	struct timespec duration = duration_of(ms);
+	struct timespec duration = {ms / 1000, (ms % 1000) * 1000000L};
 
 	(void) syscall(SYS_futex, &pgr_addresses->resolve_asked.value, FUTEX_WAIT, 0, &duration, NULL, 0);
 }
@@ -98,7 +82,7 @@ pgr_resolver_loop(void)
 			if (pgr_config.nodes[i].name[0] != '\0')
 				all = resolve(i) && all;
 		pgr_addresses_keep();
-		sleep_ms(RESOLVE_SOON_MS);
+		pg_usleep(RESOLVE_SOON_MS * 1000L);
 		sleep_until_asked((all ? RESOLVE_INTERVAL_MS : RESOLVE_FAILED_MS) - RESOLVE_SOON_MS);
 	}
 }

@@ -285,11 +285,6 @@ pgr_failover_slots_init(void)
 {
 }
 
-void
-pgr_failover_slots_main(Datum argument)
-{
-}
-
 bool
 pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 {

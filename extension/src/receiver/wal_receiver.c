@@ -24,7 +24,7 @@
 #include "peers/addresses.h"
 #include "peers/conninfo.h"
 #include "peers/other_cluster.h"
-#include "peers/password.h"
+#include "peers/query.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "receiver/room.h"
@@ -198,7 +198,7 @@ connect_to_upstream(PGR_WALRCV_CONNECT_ARGUMENTS)
 		*err = pstrdup("its connection string is too long");
 	else if ((connection = (original.walrcv_connect)(PGR_WALRCV_CONNECT_VALUES(actual))) == NULL &&
 			 !pgr_is_other_cluster(my_upstream.node))
-		pgr_password_check(actual);
+		pgr_query_mend_password(actual);
 	return connection;
 }
 

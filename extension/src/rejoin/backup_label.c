@@ -6,10 +6,10 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "port/pg_crc32c.h"
 
 #include "base/control_file.h"
 #include "base/files.h"
+#include "base/text.h"
 #include "rejoin/work.h"
 #include "state/node_table.h"
 #include "state/state_directory.h"
@@ -21,13 +21,11 @@ label_checksum(const char *path)
 {
 	size_t length;
 	char *text = pgr_file_read(path, LABEL_LIMIT, &length);
-	pg_crc32c crc;
+	uint32 crc;
 
 	if (text == NULL)
 		return 0;
-	INIT_CRC32C(crc);
-	COMP_CRC32C(crc, text, length);
-	FIN_CRC32C(crc);
+	crc = pgr_text_checksum(text, length);
 	free(text);
 	return crc == 0 ? 1 : crc;
 }

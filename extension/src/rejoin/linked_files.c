@@ -147,9 +147,8 @@ fetch_pieces(PgrQuery *query, const char *path, int fd)
 	}
 	if (piece.length >= 0)
 		return true;
-	snprintf(query->problem, sizeof(query->problem), "has \"%s\", which cannot be written here: %s", path,
-			 strerror(errno));
-	return false;
+	return pgr_fail(query->problem, sizeof(query->problem), "has \"%s\", which cannot be written here: %s", path,
+					strerror(errno));
 }
 
 static bool
@@ -165,11 +164,8 @@ fetch(PgrQuery *query, const Missing *missing)
 		copy_path(path, sizeof(path), missing->path);
 		fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, pg_file_create_mode);
 		if (fd < 0)
-		{
-			snprintf(query->problem, sizeof(query->problem), "has what \"%s\" is for, which cannot be made: %s", path,
-					 strerror(errno));
-			return false;
-		}
+			return pgr_fail(query->problem, sizeof(query->problem), "has what \"%s\" is for, which cannot be made: %s",
+							path, strerror(errno));
 		/* To a release that lists them it may be a socket, or a pipe, which blocks who reads it. */
 		good = missing->is_empty || fetch_pieces(query, missing->path, fd);
 		close(fd);

@@ -34,12 +34,9 @@ read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr recor
 	XLByteToSeg(page, number, wal_segment_size);
 	if (segments->file < 0 || segments->number != number)
 	{
-		char path[MAXPGPATH];
-
 		if (segments->file >= 0)
 			close(segments->file);
-		XLogFilePath(path, segments->timeline, number, wal_segment_size);
-		segments->file = open(path, O_RDONLY | O_CLOEXEC);
+		segments->file = pgr_wal_open(segments->timeline, page, O_RDONLY);
 		segments->number = number;
 	}
 	reader->seg.ws_tli = segments->timeline;

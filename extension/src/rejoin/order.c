@@ -9,6 +9,7 @@
 #include "postgres.h"
 
 #include "base/process.h"
+#include "base/text.h"
 #include "peers/other_cluster.h"
 #include "rejoin/order.h"
 #include "rejoin/work.h"
@@ -81,15 +82,10 @@ pgr_order_give(PgrWork work, const char *source, const char *standby, const uint
 	PgrJob job = new_job(work, source, identity, identity_length, why);
 
 	if (identity_length > PGR_IDENTITY_MAX)
-	{
-		snprintf(error, error_size, "an identity of %zu bytes is longer than %d", identity_length, PGR_IDENTITY_MAX);
-		return false;
-	}
+		return pgr_fail(error, error_size, "an identity of %zu bytes is longer than %d", identity_length,
+						PGR_IDENTITY_MAX);
 	if (pgr_node_number(source) < 0 && !pgr_is_other_cluster(source))
-	{
-		snprintf(error, error_size, "node \"%s\" is not in pg_replica.nodes", source);
-		return false;
-	}
+		return pgr_fail(error, error_size, "node \"%s\" is not in pg_replica.nodes", source);
 	if (pgr_is_before_start)
 	{
 		hand_to_helper(&job);

@@ -16,6 +16,7 @@
 
 #include "base/files.h"
 #include "rejoin/retract_steps.h"
+#include "wal/wal_position.h"
 
 #define FIRST_BYTES 8
 
@@ -51,15 +52,8 @@ clear(int file, off_t from, off_t to)
 static int
 open_forked(const Fork *fork)
 {
-	char path[MAXPGPATH];
-	XLogSegNo segment;
-
 	errno = ENOENT;
-	if (XLogSegmentOffset(fork->at, wal_segment_size) == 0)
-		return -1;
-	XLByteToSeg(fork->at, segment, wal_segment_size);
-	XLogFilePath(path, fork->timeline, segment, wal_segment_size);
-	return open(path, O_RDWR | O_CLOEXEC);
+	return XLogSegmentOffset(fork->at, wal_segment_size) == 0 ? -1 : pgr_wal_open(fork->timeline, fork->at, O_RDWR);
 }
 
 /* False for a file that is only prepared for future WAL: it has the content of an earlier segment, or none. */

@@ -7,6 +7,8 @@
 
 #include "funcapi.h"
 
+#include "peers/query.h"
+
 /* The receiver of the rows: the columns are those of check(), and NULL is SQL's null. */
 typedef struct PgrReport
 {
@@ -30,6 +32,9 @@ extern void pgr_report_load(PgrReport *to);
 
 /* sql/connections.c: whether the other nodes would let this one in. */
 extern void pgr_report_connections(PgrReport *to);
+
+/* Opens a session on a node.  It and its queries give up after the limit, or when check() is cancelled. */
+extern bool pgr_check_connect(PgrQuery *query, int node, int limit_ms);
 
 /* sql/held_rows.c: what VACUUM on this primary keeps for a standby. */
 extern void pgr_report_held_rows(PgrReport *to);

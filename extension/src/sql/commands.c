@@ -149,7 +149,7 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 	return request_within(RESTARTS_WITHIN_MS, "restart", n, options);
 }
 
-/* Whoever pauses is often about to restart the primary. */
+/* An operator who pauses is often about to restart the primary. */
 Datum
 pgr_sql_pause(PG_FUNCTION_ARGS)
 {

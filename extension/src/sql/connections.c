@@ -34,6 +34,17 @@ is_over(void)
 	return QueryCancelPending || ProcDiePending || pgr_now_ms() >= until_ms;
 }
 
+bool
+pgr_check_connect(PgrQuery *query, int node, int limit_ms)
+{
+	char conninfo[PGR_CONNINFO_SIZE];
+
+	*query = (PgrQuery){.is_over = is_over};
+	until_ms = pgr_now_ms() + limit_ms;
+	return pgr_conninfo(conninfo, sizeof(conninfo), node, PGR_DATABASE, APPLICATION) &&
+		   pgr_query_connect(query, conninfo);
+}
+
 static void
 take_encryption(char *const *values, void *argument)
 {
@@ -52,7 +63,7 @@ try_replication(PgrQuery *query, int node)
 {
 	char conninfo[PGR_CONNINFO_SIZE];
 
-	/* What the other server's setting says against this one is no mistake. */
+	/* With pg_replica.allow_other_replication off, the other server rightly refuses this trial. */
 	if (!pgr_allow_other_replication || !pgr_conninfo(conninfo, sizeof(conninfo), node, NULL, APPLICATION) ||
 		strlcat(conninfo, " replication=true", sizeof(conninfo)) >= sizeof(conninfo))
 		return;
@@ -66,16 +77,12 @@ try_replication(PgrQuery *query, int node)
 static char *
 report_connection(PgrReport *to, const char *name, int node)
 {
-	char conninfo[PGR_CONNINFO_SIZE];
 	char encryption[32] = "";
 	char *facts = NULL;
-	PgrQuery query = {.is_over = is_over};
-	bool connected;
+	PgrQuery query;
+	bool connected = pgr_check_connect(&query, node, LIMIT_MS);
 	bool denied;
 
-	until_ms = pgr_now_ms() + LIMIT_MS;
-	connected = pgr_conninfo(conninfo, sizeof(conninfo), node, PGR_DATABASE, APPLICATION) &&
-				pgr_query_connect(&query, conninfo);
 	if (connected)
 	{
 		(void) pgr_query_ask(&query, HOW_ENCRYPTED, take_encryption, encryption);

@@ -80,34 +80,10 @@ greatest_holder(void)
 	return greatest;
 }
 
-static int64 until_ms;
-
-static bool
-is_over(void)
-{
-	return QueryCancelPending || ProcDiePending || pgr_now_ms() >= until_ms;
-}
-
 static void
 take_name(char *const *values, void *argument)
 {
 	strlcpy(argument, values[0], NAMEDATALEN);
-}
-
-/* Empty: it does not say. */
-static void
-ask_for_slot(const char *node, char *slot)
-{
-	char conninfo[PGR_CONNINFO_SIZE];
-	PgrQuery query = {.is_over = is_over};
-
-	slot[0] = '\0';
-	until_ms = pgr_now_ms() + LIMIT_MS;
-	if (!pgr_conninfo(conninfo, sizeof(conninfo), pgr_node_number(node), PGR_DATABASE, "pg_replica check") ||
-		!pgr_query_connect(&query, conninfo))
-		return;
-	(void) pgr_query_ask(&query, OLDEST_SLOT, take_name, slot);
-	pgr_query_close(&query);
 }
 
 #define BECAUSE "VACUUM cannot remove all dead rows, because of hot_standby_feedback: "
@@ -116,11 +92,15 @@ static void
 report_held(PgrReport *to, const Held *held)
 {
 	char slot[NAMEDATALEN] = "";
+	PgrQuery query;
 	char *problem;
 	char *fix;
 
-	if (held->by_slot && !held->away)
-		ask_for_slot(held->node, slot);
+	if (held->by_slot && !held->away && pgr_check_connect(&query, pgr_node_number(held->node), LIMIT_MS))
+	{
+		(void) pgr_query_ask(&query, OLDEST_SLOT, take_name, slot);
+		pgr_query_close(&query);
+	}
 	if (held->away)
 	{
 		problem = psprintf(BECAUSE "node \"%s\" is away, and needed them", held->node);

@@ -3,9 +3,8 @@
  *		found() and join(): an ordinary server becomes a node of a cluster at its
  *		next start.
  *
- * With found() an operator names the server whose data counts, with join()
- * the others, whose data is replaced.  Whatever can be wrong is found before
- * anything is written.
+ * With found() an operator names the server whose data counts, with join() the others,
+ * whose data is replaced.  All checks run before anything is written.
  */
 #include "postgres.h"
 
@@ -22,6 +21,7 @@
 #include "pgtime.h"
 #include "utils/builtins.h"
 
+#include "base/own_session.h"
 #include "peers/internal.h"
 #include "receiver/gate.h"
 #include "sql/check.h"
@@ -46,22 +46,6 @@ static bool
 flag_argument(FunctionCallInfo fcinfo, int argument)
 {
 	return !PG_ARGISNULL(argument) && PG_GETARG_BOOL(argument);
-}
-
-/* The first value of the first row, or NULL. */
-static char *
-query(const char *sql)
-{
-	MemoryContext caller = CurrentMemoryContext;
-	char *value = NULL;
-
-	SPI_connect();
-	if (SPI_execute(sql, true, 1) != SPI_OK_SELECT)
-		elog(ERROR, "expected a query");
-	if (SPI_processed > 0 && (value = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) != NULL)
-		value = MemoryContextStrdup(caller, value);
-	SPI_finish();
-	return value;
 }
 
 static void
@@ -102,8 +86,7 @@ static Role
 role_now(const char *user, const char *password)
 {
 	const char *detail = NULL;
-	char *stored =
-		query(psprintf("SELECT coalesce(rolpassword, '') FROM pg_authid WHERE rolname = %s", quote_literal_cstr(user)));
+	char *stored = pgr_session_value("SELECT coalesce(rolpassword, '') FROM pg_authid WHERE rolname = $1", user);
 
 	if (stored == NULL)
 		return ROLE_MISSING;
@@ -125,7 +108,7 @@ choose_user(PgrInstallation *it, bool asked_for)
 	choose_user(it, false);
 }
 
-/* What pg_rewind needs of its source: see its manual. */
+/* The role gets the privileges that the manual of pg_rewind asks for. */
 static char *
 role_sql(const PgrInstallation *it)
 {
@@ -293,9 +276,9 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 static char *
 users_data(const PgrInstallation *it)
 {
-	return query(psprintf(
+	return pgr_session_value(
 		"SELECT 'database \"' || datname || '\"' FROM pg_database WHERE oid >= 16384 AND datname <> 'postgres'"
-		" UNION ALL SELECT 'role \"' || rolname || '\"' FROM pg_authid WHERE oid >= 16384 AND rolname <> %s"
+		" UNION ALL SELECT 'role \"' || rolname || '\"' FROM pg_authid WHERE oid >= 16384 AND rolname <> $1"
 		" UNION ALL SELECT CASE relkind WHEN 'S' THEN 'sequence ' WHEN 'v' THEN 'view ' ELSE 'table ' END || "
 		"c.oid::regclass"
 		"  FROM pg_class c WHERE c.oid >= 16384 AND relkind IN ('r', 'p', 'm', 'S', 'v', 'f') AND NOT EXISTS"
@@ -304,7 +287,7 @@ users_data(const PgrInstallation *it)
 		"  (SELECT FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e')"
 		" UNION ALL SELECT 'large object ' || oid FROM pg_largeobject_metadata"
 		" LIMIT 1",
-		quote_literal_cstr(it->user)));
+		it->user);
 }
 
 /* Nobody can write to a witness, so it is not the server of somebody else. */

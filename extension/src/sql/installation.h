@@ -53,7 +53,7 @@ typedef struct PgrInstallation
 	char *hba_line; /* NULL: it is there */
 } PgrInstallation;
 
-/* What an operator wrote as a list of servers, however it was copied; name is this one's, NULL: find out. */
+/* Parses an operator's list of servers, however it was copied; name is this one's, NULL: find out. */
 extern void pgr_install_nodes(PgrInstallation *it, const char *list, const char *name);
 
 /* The same for the same list, and never 0: founding demands that all servers have the same. */
@@ -81,7 +81,7 @@ extern char *pgr_secret_new(void);
 /* Without what copying adds to it; an error if a part is missing. */
 extern char *pgr_secret_given(const char *text);
 
-/* Of the server that made the secret; false: an operator made it. */
+/* The version and system identifier of the server that made the secret; false: an operator made it. */
 extern bool pgr_secret_facts(const char *secret, int *major, uint64 *system_identifier);
 
 /* The password of the replication user. */
@@ -108,8 +108,8 @@ extern void pgr_install_compare(PgrInstallation *it);
 extern bool pgr_install_is_complete(const PgrInstallation *it);
 
 /*
- * Writes it.  What may not be written is left for the operator, in words; what
- * is needed and cannot be written is an error, and then nothing has changed.
+ * Writes it.  Things that may not be written are described for the operator; what is
+ * needed and cannot be written is an error, and then nothing has changed.
  */
 extern void pgr_install_write(PgrInstallation *it, StringInfo by_hand);
 

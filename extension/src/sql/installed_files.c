@@ -21,6 +21,7 @@
 #include "utils/guc.h"
 
 #include "base/files.h"
+#include "base/own_session.h"
 #include "node/worker.h"
 #include "receiver/gate.h"
 #include "sql/installation.h"
@@ -30,34 +31,13 @@
 #define TEXT_LIMIT (1024 * 1024)
 #define HBA_COMMENT "# pg_replica: the servers of the cluster connect to each other"
 
-/* Runs a query about the configuration files with this argument as $1; NULL: no value. */
-static char *
-ask_files(const char *sql, const char *argument)
-{
-	Oid types[] = {TEXTOID};
-	Datum values[] = {CStringGetTextDatum(argument)};
-	MemoryContext caller = CurrentMemoryContext;
-	char *value = NULL;
-
-	SPI_connect();
-	if (SPI_execute_with_args(sql, 1, types, values, NULL, true, 1) != SPI_OK_SELECT)
-		elog(ERROR, "could not read the configuration files");
-	if (SPI_processed == 1)
-	{
-		value = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1);
-		value = value == NULL ? NULL : MemoryContextStrdup(caller, value);
-	}
-	SPI_finish();
-	return value;
-}
-
 /* As the next start reads it. */
 static char *
 file_setting(const char *name)
 {
-	return ask_files("SELECT setting FROM pg_catalog.pg_file_settings WHERE pg_catalog.lower(name) = $1"
-					 " ORDER BY seqno DESC LIMIT 1",
-					 name);
+	return pgr_session_value("SELECT setting FROM pg_catalog.pg_file_settings WHERE pg_catalog.lower(name) = $1"
+							 " ORDER BY seqno DESC LIMIT 1",
+							 name);
 }
 
 /*
@@ -67,11 +47,11 @@ file_setting(const char *name)
 static bool
 is_admitted(const char *user)
 {
-	return ask_files("SELECT 'yes' FROM pg_catalog.pg_hba_file_rules"
-					 " WHERE type LIKE 'host%' AND auth_method <> 'reject' AND $1 = ANY (user_name)"
-					 " HAVING pg_catalog.bool_or('replication' = ANY (database))"
-					 " AND pg_catalog.bool_or(database && '{all," PGR_DATABASE "}')",
-					 user) != NULL;
+	return pgr_session_value("SELECT 'yes' FROM pg_catalog.pg_hba_file_rules"
+							 " WHERE type LIKE 'host%' AND auth_method <> 'reject' AND $1 = ANY (user_name)"
+							 " HAVING pg_catalog.bool_or('replication' = ANY (database))"
+							 " AND pg_catalog.bool_or(database && '{all," PGR_DATABASE "}')",
+							 user) != NULL;
 }
 
 char *

@@ -17,9 +17,9 @@
 
 #include "base/compat.h"
 
-#include "port/pg_crc32c.h"
 #include "postmaster/postmaster.h"
 
+#include "base/text.h"
 #include "sql/configuration.h"
 #include "sql/installation.h"
 
@@ -277,16 +277,12 @@ uint32
 pgr_install_list_number(const PgrConfig *config)
 {
 	StringInfoData text;
-	pg_crc32c crc;
 
 	initStringInfo(&text);
 	for (int i = 0; i < config->n_nodes; i++)
 		appendStringInfo(&text, "%s=%s:%d/%d,", config->nodes[i].name, config->nodes[i].host, config->nodes[i].port,
 						 config->nodes[i].raft_port);
-	INIT_CRC32C(crc);
-	COMP_CRC32C(crc, text.data, text.len);
-	FIN_CRC32C(crc);
-	return Max(crc, 1);
+	return Max(pgr_text_checksum(text.data, text.len), 1);
 }
 
 void

@@ -34,8 +34,7 @@ typedef struct Attempt
 	int port;
 	int fd;	   /* -1: it has ended */
 	int error; /* 0: accepted */
-	struct sockaddr_storage address;
-	socklen_t length;
+	PgrAddress address;
 } Attempt;
 
 static Attempt attempts[ATTEMPTS_MAX];
@@ -46,18 +45,15 @@ begin(int node, int port, const struct addrinfo *to)
 {
 	Attempt *attempt = &attempts[n_attempts++];
 
-	*attempt = (Attempt){.node = node, .port = port, .error = ETIMEDOUT, .length = to->ai_addrlen};
-	memcpy(&attempt->address, to->ai_addr, to->ai_addrlen);
-	if (to->ai_family == AF_INET6)
-		((struct sockaddr_in6 *) &attempt->address)->sin6_port = htons(port);
-	else
-		((struct sockaddr_in *) &attempt->address)->sin_port = htons(port);
-	errno = 0;
-	attempt->fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (attempt->fd >= 0 && connect(attempt->fd, (struct sockaddr *) &attempt->address, attempt->length) != 0 &&
-		errno == EINPROGRESS)
+	*attempt = (Attempt){.node = node, .port = port, .address.length = to->ai_addrlen};
+	memcpy(&attempt->address.address, to->ai_addr, to->ai_addrlen);
+	pgr_socket_with_port(&attempt->address, port);
+	attempt->error = pgr_socket_connect(&attempt->address, &attempt->fd);
+	if (attempt->error == EINPROGRESS)
+	{
+		attempt->error = ETIMEDOUT; /* unless finish() learns better */
 		return;
-	attempt->error = errno;
+	}
 	if (attempt->fd >= 0)
 		close(attempt->fd);
 	attempt->fd = -1;
@@ -116,18 +112,16 @@ finish(void)
 			continue;
 		for (int i = 0; i < n_attempts; i++)
 		{
-			socklen_t size = sizeof(int);
-
 			if (attempts[i].fd < 0 || fds[i].revents == 0)
 				continue;
-			(void) getsockopt(attempts[i].fd, SOL_SOCKET, SO_ERROR, &attempts[i].error, &size);
+			attempts[i].error = pgr_socket_error(attempts[i].fd);
 			close(attempts[i].fd);
 			attempts[i].fd = -1;
 		}
 	}
 }
 
-/* Of several addresses one is enough. */
+/* A server with several addresses has to be reachable at one of them. */
 static void
 judge(const PgrNode *node, int number, int port, int level)
 {
@@ -157,11 +151,12 @@ shake_hands(const Attempt *to, bool *is_node)
 	const char *problem = "it does not answer";
 
 	memset(c, 0, sizeof(*c));
-	c->fd = socket(to->address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	c->fd = socket(to->address.address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	c->outgoing = true;
 	c->node = to->node;
 	c->state = PGR_CONNECTION_DIALLING;
-	if (c->fd < 0 || connect(c->fd, (const struct sockaddr *) &to->address, to->length) != 0 || !pgr_handshake_begin(c))
+	if (c->fd < 0 || connect(c->fd, (const struct sockaddr *) &to->address.address, to->address.length) != 0 ||
+		!pgr_handshake_begin(c))
 		c->ended = true;
 	while (!c->ended && c->state != PGR_CONNECTION_ESTABLISHED && pgr_now_ms() < until)
 	{

@@ -24,6 +24,7 @@
 #include "storage/shmem.h"
 
 #include "base/clock.h"
+#include "base/process.h"
 #include "peers/addresses.h"
 #include "peers/auth.h"
 #include "peers/internal.h"
@@ -35,8 +36,8 @@
 extern PGDLLEXPORT void pgr_reception_main(Datum argument);
 
 /*
- * What found() or join() was called with last.  The settings are not read for it:
- * an operator may have to write them, and the postmaster has not read them.
+ * The arguments of the last call of found() or join().  The settings are not read for it: an
+ * operator may have to write them, and the postmaster has not read them.
  */
 typedef struct PgrReception
 {
@@ -46,7 +47,7 @@ typedef struct PgrReception
 	bool founds;
 } PgrReception;
 
-/* With its lock.  Who is not preloaded gets the room that the server has left over. */
+/* With its lock.  A library that is not preloaded gets the shared memory that the server has left over. */
 static PgrReception *
 take_shared(void)
 {
@@ -175,15 +176,9 @@ pgr_reception_begin(const PgrInstallation *it, bool founds)
 
 	if (tell(it, founds))
 		return;
-	memset(&worker, 0, sizeof(worker));
-	worker.bgw_flags = BGWORKER_SHMEM_ACCESS;
+	pgr_process_describe_worker(&worker, "pg_replica reception", "pgr_reception_main");
 	worker.bgw_start_time = BgWorkerStart_ConsistentState;
-	worker.bgw_restart_time = BGW_NEVER_RESTART;
 	worker.bgw_notify_pid = MyProcPid;
-	strlcpy(worker.bgw_library_name, "$libdir/pg_replica", sizeof(worker.bgw_library_name));
-	strlcpy(worker.bgw_function_name, "pgr_reception_main", sizeof(worker.bgw_function_name));
-	strlcpy(worker.bgw_name, "pg_replica reception", sizeof(worker.bgw_name));
-	strlcpy(worker.bgw_type, "pg_replica reception", sizeof(worker.bgw_type));
 	if (!RegisterDynamicBackgroundWorker(&worker, &handle) ||
 		WaitForBackgroundWorkerStartup(handle, &pid) != BGWH_STARTED)
 		ereport(WARNING, (errmsg("this server cannot answer those who join the cluster before it has restarted"),

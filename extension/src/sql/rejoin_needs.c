@@ -1,12 +1,11 @@
 /*
  * sql/rejoin_needs.c
- *		What will be missing when another node is to be rewound or cloned from
- *		this server, or to stream from it anew: nothing shows it before, since a
- *		connection that stands needs less.
+ *		Finds what will be missing when another node is to be rewound or cloned from this
+ *		server, or to stream from it anew: nothing shows it before, since a connection that
+ *		stands needs less.
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -28,6 +27,8 @@
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 
+#include "base/files.h"
+#include "base/own_session.h"
 #include "peers/conninfo.h"
 #include "sql/configuration.h"
 #include "state/consent.h"
@@ -146,71 +147,39 @@ static void
 check_host_names(PgrProblems *problems)
 {
 	int level;
+	char *name;
 
 	/* Without the file the query would fail; check() names it elsewhere. */
 	if (!superuser() || access(HbaFileName, R_OK) != 0)
 		return;
 	level = NewGUCNestLevel();
 	(void) set_config_option("search_path", "pg_catalog", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
-	SPI_connect();
-	if (SPI_execute(psprintf(HOST_NAMES, quote_literal_cstr(pgr_replication_user)), true, 1) == SPI_OK_SELECT &&
-		SPI_processed > 0)
-	{
-		char *name = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1);
-
+	name = pgr_session_value(psprintf(HOST_NAMES, quote_literal_cstr(pgr_replication_user)), NULL);
+	if (name != NULL)
 		pgr_problem_add(
 			problems, false, SETTING, name,
 			"Move the line that admits the nodes' role above it in pg_hba.conf, with addresses, and reload.",
 			"a node's login waits for a name server, because pg_hba.conf compares it with host name \"%s\"", name);
-	}
-	SPI_finish();
 	AtEOXact_GUC(false, level);
 }
 
 /* pg_basebackup and pg_rewind read everything, and give up where they cannot. */
 static void
-check_entry(PgrProblems *problems, const char *directory, const char *name)
+check_directory(PgrProblems *problems, const char *directory)
 {
-	char path[MAXPGPATH];
 	struct stat status;
 
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	if (stat(path, &status) != 0)
-		return;
-	/* Sockets and pipes are left out, and so is what fsck has made, but for a clone at the top. */
-	if ((!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode)) ||
-		(strcmp(name, "lost+found") == 0 && strcmp(directory, ".") != 0))
-		return;
-	if (access(path, S_ISDIR(status.st_mode) ? R_OK | X_OK : R_OK) != 0)
-		pgr_problem_add(problems, false, SETTING, path,
-						"Give it to the server's user, or use a subdirectory of what is mounted there.",
-						"no node can be rewound from this server: it cannot read this, which lies among its data");
-}
-
-static void
-check_directory(PgrProblems *problems, const char *path)
-{
-	DIR *directory = opendir(path);
-	struct dirent *entry;
-
-	while (directory != NULL && (entry = readdir(directory)) != NULL)
-		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-			check_entry(problems, path, entry->d_name);
-	if (directory != NULL)
-		closedir(directory);
-}
-
-static void
-check_tablespaces(PgrProblems *problems)
-{
-	DIR *directory = opendir("pg_tblspc");
-	struct dirent *entry;
-
-	while (directory != NULL && (entry = readdir(directory)) != NULL)
-		if (entry->d_name[0] != '.')
-			check_directory(problems, psprintf("pg_tblspc/%s", entry->d_name));
-	if (directory != NULL)
-		closedir(directory);
+	pgr_file_foreach (entry, directory, NULL)
+	{
+		/* Sockets and pipes are left out.  So is lost+found, except at the top, where a clone reads it. */
+		if (stat(entry.path, &status) != 0 || (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode)) ||
+			(strcmp(entry.name, "lost+found") == 0 && strcmp(directory, ".") != 0))
+			continue;
+		if (access(entry.path, S_ISDIR(status.st_mode) ? R_OK | X_OK : R_OK) != 0)
+			pgr_problem_add(problems, false, SETTING, entry.path,
+							"Give it to the server's user, or use a subdirectory of what is mounted there.",
+							"no node can be rewound from this server: it cannot read this, which lies among its data");
+	}
 }
 
 int
@@ -226,6 +195,7 @@ pgr_rejoin_problems(PgrProblem *out, int max)
 	check_host_names(&problems);
 	check_directory(&problems, ".");
 	check_directory(&problems, XLOGDIR);
-	check_tablespaces(&problems);
+	pgr_file_foreach (link, "pg_tblspc", NULL)
+		check_directory(&problems, link.path);
 	return problems.n;
 }

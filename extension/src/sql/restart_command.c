@@ -18,8 +18,12 @@ char *
 pgr_restart_command_service(const char *cgroup)
 {
 	const char *name = strrchr(cgroup, '/');
-	size_t length = name == NULL ? 0 : strcspn(++name, "\n");
+	size_t length;
 
+	if (name == NULL)
+		return NULL;
+	name++;
+	length = strcspn(name, "\n");
 	/* a user's services are not root's, and Patroni restarts more than the server */
 	if (length <= strlen(SERVICE) || strncmp(name + length - strlen(SERVICE), SERVICE, strlen(SERVICE)) != 0 ||
 		strstr(cgroup, "/user.slice/") != NULL || strncmp(name, "patroni", 7) == 0)
@@ -27,7 +31,7 @@ pgr_restart_command_service(const char *cgroup)
 	return pnstrdup(name, length - strlen(SERVICE));
 }
 
-/* That of systemd which runs this process and so the postmaster; NULL: none. */
+/* The systemd service that runs this process, and so the postmaster; NULL: none. */
 static char *
 own_service(void)
 {

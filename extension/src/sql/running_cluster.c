@@ -1,7 +1,6 @@
 /*
  * sql/running_cluster.c
- *		What a cluster that runs says of its data, to a server that wants to
- *		join it.
+ *		A server that wants to join asks the running cluster about its data.
  *
  * It may have been upgraded or restored since its secret was made.  It is asked
  * by the connection that this server will have as its node: who may not log in

@@ -11,7 +11,6 @@
 #include <ctype.h>
 
 #include "access/xlog.h"
-#include "port/pg_crc32c.h"
 
 #include "base/text.h"
 #include "peers/auth.h"
@@ -19,17 +18,7 @@
 
 #define RANDOM_SIZE 24
 #define CHECK_SIZE 8
-
-static uint32
-checksum(const char *text, size_t length)
-{
-	pg_crc32c crc;
-
-	INIT_CRC32C(crc);
-	COMP_CRC32C(crc, text, length);
-	FIN_CRC32C(crc);
-	return crc;
-}
+StaticAssertDecl(2 * RANDOM_SIZE == 48, "the width in the format of sscanf() below");
 
 char *
 pgr_secret_new(void)
@@ -42,7 +31,7 @@ pgr_secret_new(void)
 		ereport(ERROR, (errcode(ERRCODE_INTERNAL_ERROR), errmsg("could not generate random values for the secret")));
 	(void) pgr_text_to_hex(random, sizeof(random), hex);
 	text = psprintf("%d-" UINT64_FORMAT "-%s-", PG_VERSION_NUM / 10000, GetSystemIdentifier(), hex);
-	return psprintf("%s%08x", text, checksum(text, strlen(text)));
+	return psprintf("%s%08x", text, pgr_text_checksum(text, strlen(text)));
 }
 
 bool
@@ -54,7 +43,7 @@ pgr_secret_facts(const char *secret, int *major, uint64 *system_identifier)
 
 	return sscanf(secret, "%d-" UINT64_FORMAT "-%48[0-9a-f]-%8x%n", major, system_identifier, random, &check, &end) ==
 			   4 &&
-		   secret[end] == '\0' && end > CHECK_SIZE && check == checksum(secret, end - CHECK_SIZE);
+		   secret[end] == '\0' && end > CHECK_SIZE && check == pgr_text_checksum(secret, end - CHECK_SIZE);
 }
 
 char *

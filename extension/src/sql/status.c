@@ -105,7 +105,7 @@ put(char **values, TupleDesc shape, const char *column, char *value)
 			values[i] = value;
 }
 
-/* What this process knows better than the worker's last word: the fence itself. */
+/* These columns come from the fence itself, which is newer than the worker's last table. */
 static void
 put_fence(char **values, TupleDesc shape)
 {

@@ -1,6 +1,6 @@
 /*
  * state/facts.c
- *		What this server tells the others of itself, so that they can be compared.
+ *		The facts that this server tells the others, so that the nodes can be compared.
  *
  * The nodes' role may not read all of it by SQL, and has rights only where an
  * operator granted them.  So a setting shows it, to this role and to nobody
@@ -90,7 +90,7 @@ pgr_facts_here(void)
 		else
 			pgr_fact_add(&well, name, value);
 	}
-	/* Of two lines about one extension the first counts. */
+	/* If two lines are about one extension, the first counts. */
 	return psprintf("%s%s%s", pgr_facts_published(PGR_PUBLISHED_SETTINGS), lacking.data, well.data);
 }
 

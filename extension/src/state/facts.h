@@ -1,6 +1,6 @@
 /*
  * state/facts.h
- *		What this server tells the others of itself, so that they can be compared.
+ *		The facts that this server tells the others, so that the nodes can be compared.
  *
  * Lines of a name, a tab and a value.  Any node may ask for them, as the setting
  * pg_replica.facts.
@@ -11,8 +11,8 @@
 #include "lib/stringinfo.h"
 
 /*
- * Begins the name of a fact about an extension.  What is published has the
- * libraries that it needs; what is told says of which version its files are.
+ * Begins the name of a fact about an extension.  The published fact lists its libraries; the fact for
+ * other nodes gives the version of its files.
  */
 #define PGR_FACT_EXTENSION "extension "
 

@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 
 #include "miscadmin.h"
-#include "port/pg_crc32c.h"
 
 #include "base/files.h"
 #include "base/text.h"
@@ -32,17 +31,6 @@ binding(char *out, size_t size)
 	snprintf(out, size, "pg_replica identity %d\nnode %s\ndirectory %llu\ncontent ", FORMAT, pgr_node_name,
 			 (unsigned long long) status.st_ino);
 	return true;
-}
-
-static uint32
-checksum(const char *text, size_t length)
-{
-	pg_crc32c crc;
-
-	INIT_CRC32C(crc);
-	COMP_CRC32C(crc, text, length);
-	FIN_CRC32C(crc);
-	return crc;
 }
 
 /* Whether the file names this node and this directory. Every format has these two lines. */
@@ -78,7 +66,7 @@ pgr_identity_read(uint8 *out, size_t capacity)
 						errhint("A newer release of pg_replica wrote it; install that release again.")));
 	end = strstr(text, "\nchecksum ");
 	if (end != NULL && binding(expected, sizeof(expected)) && sscanf(end, "\nchecksum %8x\n", &crc) == 1 &&
-		crc == checksum(text, end - text))
+		crc == pgr_text_checksum(text, end - text))
 	{
 		prefix = strlen(expected);
 		if ((size_t) (end - text) >= prefix && memcmp(text, expected, prefix) == 0)
@@ -95,23 +83,15 @@ pgr_identity_write(const uint8 *content, size_t length, char *error, size_t erro
 	size_t used;
 
 	if (length > PGR_IDENTITY_MAX)
-	{
-		snprintf(error, error_size, "an identity of %zu bytes is longer than %d", length, PGR_IDENTITY_MAX);
-		return false;
-	}
+		return pgr_fail(error, error_size, "an identity of %zu bytes is longer than %d", length, PGR_IDENTITY_MAX);
 	if (!binding(text, 256))
-	{
-		snprintf(error, error_size, "could not stat the data directory: %s", strerror(errno));
-		return false;
-	}
+		return pgr_fail(error, error_size, "could not stat the data directory: %s", strerror(errno));
 	used = strlen(text);
 	used += pgr_text_to_hex(content, length, text + used);
-	snprintf(text + used, sizeof(text) - used, "\nchecksum %08x\n", checksum(text, used));
+	snprintf(text + used, sizeof(text) - used, "\nchecksum %08x\n", pgr_text_checksum(text, used));
 	if (!pgr_file_write(PGR_IDENTITY_FILE, text, strlen(text)))
-	{
-		snprintf(error, error_size, "could not write file \"%s/%s\": %s", DataDir, PGR_IDENTITY_FILE, strerror(errno));
-		return false;
-	}
+		return pgr_fail(error, error_size, "could not write file \"%s/%s\": %s", DataDir, PGR_IDENTITY_FILE,
+						strerror(errno));
 	return true;
 }
 

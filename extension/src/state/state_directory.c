@@ -14,6 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/files.h"
+#include "base/text.h"
 #include "state/state_directory.h"
 
 #define TEMPORARY_PREFIX ".new."
@@ -36,8 +38,8 @@ failed(char *problem, size_t size, const char *what, const char *name)
 	return false;
 }
 
-bool
-pgr_state_directory_name_is_valid(const char *name)
+static bool
+name_is_valid(const char *name)
 {
 	size_t length = strlen(name);
 
@@ -58,36 +60,10 @@ is_of_host(const char *name)
 static bool
 refuse_name(const char *name, char *problem, size_t size)
 {
-	if (pgr_state_directory_name_is_valid(name))
+	if (name_is_valid(name))
 		return false;
 	snprintf(problem, size, "\"%.64s\" is not a valid name of a state file", name);
 	return true;
-}
-
-/* A new directory exists after a power loss only if its parent says so. */
-static bool
-make_directory(const char *directory, char *problem, size_t size)
-{
-	char parent[MAXPGPATH];
-	char *slash;
-	int fd;
-	bool done;
-
-	if (mkdir(directory, S_IRWXU) != 0 && errno != EEXIST)
-		return failed(problem, size, "make directory", "");
-	strlcpy(parent, directory, sizeof(parent));
-	slash = strrchr(parent, '/');
-	if (slash == NULL)
-		strlcpy(parent, ".", sizeof(parent));
-	else if (slash == parent)
-		slash[1] = '\0';
-	else
-		*slash = '\0';
-	fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	done = fd >= 0 && fsync(fd) == 0;
-	if (fd >= 0)
-		close(fd);
-	return done ? true : failed(problem, size, "sync the parent of", "");
 }
 
 bool
@@ -104,8 +80,11 @@ pgr_state_directory_open(const char *directory, char *problem, size_t size)
 	fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0 && errno == ENOENT)
 	{
-		if (!make_directory(directory, problem, size))
-			return false;
+		if (mkdir(directory, S_IRWXU) != 0 && errno != EEXIST)
+			return failed(problem, size, "make directory", "");
+		/* A new directory survives a loss of power only after the fsync of its parent. */
+		if (!pgr_file_fsync_parent(directory))
+			return failed(problem, size, "sync the parent of", "");
 		fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	}
 	if (fd < 0 || fstat(fd, &status) != 0)
@@ -127,30 +106,16 @@ pgr_state_directory_open(const char *directory, char *problem, size_t size)
 	return true;
 }
 
-/* What a process left that died between writing a file and renaming it. */
+/* Removes the files of a process that died before it renamed them. */
 static void
 remove_leftovers(void)
 {
-	int fd = openat(directory_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *listing = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *entry;
-
-	if (listing == NULL)
-	{
-		if (fd >= 0)
-			close(fd);
-		return;
-	}
-	while ((entry = readdir(listing)) != NULL)
-	{
-		/* others than the voter write these, perhaps just now */
-		if (strcmp(entry->d_name, TEMPORARY_PREFIX PGR_STORE_WORK) == 0 ||
-			strcmp(entry->d_name, TEMPORARY_PREFIX PGR_STORE_ADDRESSES) == 0)
-			continue;
-		if (strncmp(entry->d_name, TEMPORARY_PREFIX, strlen(TEMPORARY_PREFIX)) == 0)
-			(void) unlinkat(directory_fd, entry->d_name, 0);
-	}
-	closedir(listing);
+	/* Other processes than the voter write the two exceptions, perhaps just now. */
+	pgr_file_foreach (entry, directory_path, NULL)
+		if (strncmp(entry.name, TEMPORARY_PREFIX, strlen(TEMPORARY_PREFIX)) == 0 &&
+			strcmp(entry.name, TEMPORARY_PREFIX PGR_STORE_WORK) != 0 &&
+			strcmp(entry.name, TEMPORARY_PREFIX PGR_STORE_ADDRESSES) != 0)
+			(void) unlinkat(directory_fd, entry.name, 0);
 }
 
 bool
@@ -177,28 +142,6 @@ pgr_state_directory_lock(char *problem, size_t size)
 	return true;
 }
 
-static bool
-write_all(int fd, const void *content, int32 length, int64 offset)
-{
-	int32 written = 0;
-
-	while (written < length)
-	{
-		ssize_t n = pwrite(fd, (const char *) content + written, length - written, offset + written);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-		{
-			if (n == 0)
-				errno = ENOSPC;
-			return false;
-		}
-		written += n;
-	}
-	return true;
-}
-
 /*
  * A node whose disk is full has a vote.  The trial writes (assistant/disk_probe.c)
  * keep a file here, and whoever finds no room takes a piece of it and tries again:
@@ -211,13 +154,13 @@ gave_up_room(void)
 	int fd;
 	bool done;
 
-	/* Only whoever votes needs it. */
+	/* Only the process that votes may take this room. */
 	if (lock_fd < 0 || (failure != ENOSPC && failure != EDQUOT))
 		return false;
 	fd = openat(directory_fd, PGR_STORE_ROOM, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (fd < 0)
 		return false;
-	/* Its end is that of the file, since inodes may be what is missing. */
+	/* With its last piece the file itself goes, since the disk may lack inodes. */
 	done = fstat(fd, &status) == 0 && (status.st_size > ROOM_PIECE ? ftruncate(fd, status.st_size - ROOM_PIECE)
 																   : unlinkat(directory_fd, PGR_STORE_ROOM, 0)) == 0;
 	close(fd);
@@ -236,7 +179,7 @@ replace_file(const char *name, const void *content, int32 length, char *problem,
 	fd = openat(directory_fd, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
 	if (fd < 0)
 		return failed(problem, size, "create", temporary);
-	if (!write_all(fd, content, length, 0) || fsync(fd) != 0)
+	if (!pgr_file_write_at(fd, content, length, 0) || fsync(fd) != 0)
 	{
 		failed(problem, size, "write", temporary);
 		close(fd);
@@ -302,12 +245,12 @@ append_to_file(const char *name, int64 offset, const void *content, int32 length
 	 * Cut before writing: after a crash the file is then a beginning of the
 	 * new content, never the new content followed by a piece of the old.
 	 */
-	done = (offset == status.st_size || ftruncate(fd, offset) == 0) && write_all(fd, content, length, offset) &&
+	done = (offset == status.st_size || ftruncate(fd, offset) == 0) && pgr_file_write_at(fd, content, length, offset) &&
 		   fsync(fd) == 0 && (!made || fsync(directory_fd) == 0);
 	if (!done)
 	{
 		failed(problem, size, "write", name);
-		/* Or the next process reads, and believes, what no fsync() confirmed. */
+		/* Otherwise the next process would read, and believe, what no fsync() confirmed. */
 		if (ftruncate(fd, offset) != 0)
 			strlcat(problem, ", nor cut it off again", size);
 	}
@@ -340,33 +283,12 @@ pgr_state_directory_remove(const char *name, char *problem, size_t size)
 	return true;
 }
 
-static bool
-read_all(int fd, uint8 *content, int32 length)
-{
-	int32 at = 0;
-
-	while (at < length)
-	{
-		ssize_t n = read(fd, content + at, length - at);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-		{
-			if (n == 0)
-				errno = EIO;
-			return false;
-		}
-		at += n;
-	}
-	return true;
-}
-
 uint8 *
 pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *problem, size_t size)
 {
 	struct stat status;
 	uint8 *content = NULL;
+	ssize_t got;
 	int fd;
 
 	*missing = false;
@@ -387,8 +309,9 @@ pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *p
 				 name, PGR_STORE_FILE_MAX);
 	else if ((content = malloc(status.st_size + 1)) == NULL)
 		failed(problem, size, "find memory for", name);
-	else if (!read_all(fd, content, (int32) status.st_size))
+	else if ((got = pgr_file_read_from(fd, content, status.st_size)) != status.st_size)
 	{
+		errno = got < 0 ? errno : EIO;
 		failed(problem, size, "read", name);
 		free(content);
 		content = NULL;
@@ -461,7 +384,7 @@ list_names(char names[][PGR_STORE_NAME_MAX], char *problem, size_t size)
 	}
 	while (errno = 0, (entry = readdir(listing)) != NULL)
 	{
-		if (!pgr_state_directory_name_is_valid(entry->d_name) || is_of_host(entry->d_name))
+		if (!name_is_valid(entry->d_name) || is_of_host(entry->d_name))
 			continue;
 		if (entry->d_type == DT_DIR)
 			continue;
@@ -525,11 +448,8 @@ pgr_state_directory_each(PgrStateFileVisit visit, void *argument, char *problem,
 		go_on = visit(names[i], content, length, argument);
 		free(content);
 		if (!go_on)
-		{
-			snprintf(problem, size, "the files in \"%s\" are larger than %d bytes together", directory_path,
-					 PGR_STORE_FILE_MAX);
-			return false;
-		}
+			return pgr_fail(problem, size, "the files in \"%s\" are larger than %d bytes together", directory_path,
+							PGR_STORE_FILE_MAX);
 	}
 	return true;
 }

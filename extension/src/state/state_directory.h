@@ -35,9 +35,6 @@ extern bool pgr_state_directory_remove(const char *name, char *problem, size_t s
 /* malloc'd content, or NULL; *missing tells absence from failure. */
 extern uint8 *pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *problem, size_t size);
 
-/* Is it a plain name that may be used in the directory? */
-extern bool pgr_state_directory_name_is_valid(const char *name);
-
 /*
  * Files of the host itself; the core neither sees nor writes them.
  * "work" belongs to before_start.c, "addresses" and "nodes" to whoever looks names up.

@@ -284,10 +284,7 @@ pgr_wal_has_all(const char *summary, char *words, size_t size)
 	strlcpy(words, "was told of no WAL", size);
 	strlcpy(copy, summary, sizeof(copy));
 	if (sscanf(copy, "%u %X/%X %*s %*s%n", &timeline, &high, &low, &digests) != 3 || digests == 0)
-	{
-		strlcpy(words, "cannot read what it was told of the other's WAL", size);
-		return false;
-	}
+		return pgr_fail(words, size, "cannot read what it was told of the other's WAL");
 	to = ((uint64) high) << 32 | low;
 	if (!is_in_history(timeline, to, words, size))
 		return false;
@@ -298,18 +295,13 @@ pgr_wal_has_all(const char *summary, char *words, size_t size)
 		Finding finding = compare_piece(from, to, expected);
 
 		if (finding == OTHER)
-		{
-			snprintf(words, size, "has other WAL between %X/%X and %X/%X", LSN_FORMAT_ARGS(from), LSN_FORMAT_ARGS(to));
-			return false;
-		}
+			return pgr_fail(words, size, "has other WAL between %X/%X and %X/%X", LSN_FORMAT_ARGS(from),
+							LSN_FORMAT_ARGS(to));
 		if (finding == ABSENT && i > 0)
 			break;
 		if (finding == ABSENT)
-		{
-			snprintf(words, size, "has not kept its WAL before %X/%X, so nothing shows that it is the same",
-					 LSN_FORMAT_ARGS(to));
-			return false;
-		}
+			return pgr_fail(words, size, "has not kept its WAL before %X/%X, so nothing shows that it is the same",
+							LSN_FORMAT_ARGS(to));
 		to = from;
 		expected = strtok_r(NULL, " ", &rest);
 		words[0] = '\0';

@@ -22,17 +22,7 @@
 
 #include "wal/fork_segment.h"
 #include "wal/timeline_history.h"
-
-static int
-open_segment(TimeLineID timeline, XLogRecPtr at, int flags)
-{
-	char path[MAXPGPATH];
-	XLogSegNo segment;
-
-	XLByteToSeg(at, segment, wal_segment_size);
-	XLogFilePath(path, timeline, segment, wal_segment_size);
-	return open(path, flags | O_CLOEXEC);
-}
+#include "wal/wal_position.h"
 
 /* It is written in its order, and flushed before anything newer is received. */
 static bool
@@ -79,13 +69,13 @@ complete(TimeLineID timeline)
 	if (pgr_history_read(timeline, &writer, &fork) != PGR_HISTORY_REAL)
 		return false;
 	length = XLogSegmentOffset(fork, wal_segment_size);
-	part = length > 0 ? open_segment(timeline, fork, O_RDWR) : -1;
+	part = length > 0 ? pgr_wal_open(timeline, fork, O_RDWR) : -1;
 	if (part < 0)
 		return false;
 	/* A timeline that was left where it began has written nothing. */
 	while (pgr_history_read(writer, &older, &older_fork) == PGR_HISTORY_REAL && older_fork == fork)
 		writer = older;
-	whole = open_segment(writer, fork, O_RDONLY);
+	whole = pgr_wal_open(writer, fork, O_RDONLY);
 	differed = whole >= 0 && reaches(whole, fork) && copy_start(whole, part, length);
 	if (whole >= 0)
 		close(whole);

@@ -18,14 +18,9 @@
 static bool
 read_wal(TimeLineID timeline, XLogRecPtr at, void *out, size_t length)
 {
-	char path[MAXPGPATH];
-	XLogSegNo segment;
-	int fd;
+	int fd = pgr_wal_open(timeline, at, O_RDONLY);
 	bool done;
 
-	XLByteToSeg(at, segment, wal_segment_size);
-	XLogFilePath(path, timeline, segment, wal_segment_size);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return false;
 	done = pread(fd, out, length, XLogSegmentOffset(at, wal_segment_size)) == (ssize_t) length;

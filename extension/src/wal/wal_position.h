@@ -5,7 +5,20 @@
 #ifndef PGR_WAL_POSITION_H
 #define PGR_WAL_POSITION_H
 
-#include "access/xlogdefs.h"
+#include <fcntl.h>
+
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+
+/* Opens the segment of this timeline that holds the position; -1 with errno set. */
+static inline int
+pgr_wal_open(TimeLineID timeline, XLogRecPtr at, int flags)
+{
+	char path[MAXPGPATH];
+
+	XLogFilePath(path, timeline, at / wal_segment_size, wal_segment_size);
+	return open(path, flags | O_CLOEXEC);
+}
 
 /* On a primary: the end of the last record, flushed or not. */
 extern XLogRecPtr pgr_wal_written(void);
