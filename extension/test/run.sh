@@ -92,3 +92,10 @@ build repair_test repair_test.c ../src/rejoin/retract_repair.c ../src/base/files
 "$work/repair_test" "$work"
 build cut_test cut_test.c ../src/rejoin/retract_cut.c ../src/base/files.c "$(through pwrite fsync unlink)"
 "$work/cut_test" "$work"
+# ThreadSanitizer's calls in this object go to the model, not to its library.
+[ "${only:-memory_order_test}" != memory_order_test ] ||
+    gcc -std=gnu11 -O0 -g -fsanitize=thread --param=tsan-instrument-func-entry-exit=0 -ffunction-sections \
+        -fdata-sections -Wall -Werror -D_GNU_SOURCE -I../src -I"$("$PG_CONFIG" --includedir-server)" \
+        -c memory_order_test.c -o "$work/memory_order_test.o"
+build memory_order_test weak_memory.c "$work/memory_order_test.o"
+"$work/memory_order_test"

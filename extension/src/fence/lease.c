@@ -37,9 +37,14 @@ is_open_until(uint64 deadline)
 PGR_HOT bool
 pgr_fence_is_open(void)
 {
+	uint64 deadline;
+
 	if (pgr_fence == NULL)
 		return true;
-	return is_open_until(pg_atomic_read_u64(&pgr_fence->deadline));
+	deadline = pg_atomic_read_u64(&pgr_fence->deadline);
+	/* The caller may read "quorum" and "term" next, which were set before the deadline. */
+	pg_read_barrier();
+	return is_open_until(deadline);
 }
 
 bool

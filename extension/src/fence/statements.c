@@ -66,6 +66,7 @@ notice_changes(void)
 	if (IsInParallelMode() || IsParallelWorker())
 		return;
 	changes_seen = changes;
+	pg_read_barrier(); /* the deadline is read next */
 	pgr_login_is_over();
 	if (whereToSendOutput != DestRemote)
 		return;

@@ -64,7 +64,10 @@ claim(int64 expires_ms)
 		PgrRequest *slot = &pgr_mailbox->slots[i];
 		uint32 state = pg_atomic_read_u32(&slot->state);
 
-		if (state != PGR_REQUEST_FREE && now < (int64) pg_atomic_read_u64(&slot->expires_ms))
+		/* While a session writes the slot, expires_ms may still be that of the request before. */
+		pg_read_barrier();
+		if (state == PGR_REQUEST_WRITING ||
+			(state != PGR_REQUEST_FREE && now < (int64) pg_atomic_read_u64(&slot->expires_ms)))
 			continue;
 		if (!move(slot, (PgrRequestState) state, PGR_REQUEST_WRITING))
 			continue;
@@ -116,10 +119,11 @@ wait_for_answer(PgrRequest *slot, int64 until)
 	}
 }
 
+/* The exchange is a barrier: this session is done with the slot before the next one fills it. */
 static void
 withdraw(PgrRequest *slot)
 {
-	pg_atomic_write_u32(&slot->state, PGR_REQUEST_FREE);
+	(void) pg_atomic_exchange_u32(&slot->state, PGR_REQUEST_FREE);
 }
 
 /* NULL: "refusal" says why it could not be posted. */
