@@ -178,8 +178,11 @@ extern bool pgr_slot_give_up(const char *name, char *detail, size_t size);
 extern int pgr_slots_to_copy(PgrSlotWish *out);
 extern bool pgr_slot_is_copied(const char *name);
 
-/* In a backend: slots that are not ours, for good, and that nobody reads from now; how many. */
-extern int pgr_slots_of_others(char *names, size_t size);
+/*
+ * In a backend: the names of permanent slots that are not ours and that nobody reads from now; returns how many.
+ * If "unread" is valid, only physical slots whose reader has not got past that position.
+ */
+extern int pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread);
 
 /* False when the last trial write failed, or one hangs.  The text says which. */
 extern bool pgr_assistant_disks_are_well(char *why, size_t why_size);

@@ -231,7 +231,7 @@ pgr_slots_tend_copies(void)
 }
 
 int
-pgr_slots_of_others(char *names, size_t size)
+pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread)
 {
 	int n = 0;
 
@@ -247,6 +247,9 @@ pgr_slots_of_others(char *names, size_t size)
 			continue;
 		SpinLockAcquire(&slot->mutex);
 		idle = slot->active_pid == 0;
+		if (!XLogRecPtrIsInvalid(unread))
+			idle = idle && SlotIsPhysical(slot) && !XLogRecPtrIsInvalid(slot->data.restart_lsn) &&
+				   slot->data.restart_lsn <= unread;
 		SpinLockRelease(&slot->mutex);
 		if (!idle)
 			continue;

@@ -6,7 +6,11 @@
 
 #include "base/compat.h"
 
+#include <sys/stat.h>
+#include <time.h>
+
 #include "access/xlog.h"
+#include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "fmgr.h"
 #include "funcapi.h"
@@ -32,6 +36,10 @@
 #include "state/findings.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
+#include "wal/timeline_history.h"
+
+/* Barman starts its reader once a minute. */
+#define READERS_RETURN_WITHIN_S 120
 
 PG_FUNCTION_INFO_V1(pgr_sql_check);
 
@@ -233,7 +241,7 @@ static void
 report_slots(PgrReport *to)
 {
 	char names[1024];
-	bool left = pgr_slots_of_others(names, sizeof(names)) > 0 && RecoveryInProgress();
+	bool left = pgr_slots_of_others(names, sizeof(names), InvalidXLogRecPtr) > 0 && RecoveryInProgress();
 
 	pgr_check_report(
 		to, "slots of others", names[0] == '\0' ? "none" : names, !left,
@@ -241,6 +249,28 @@ report_slots(PgrReport *to)
 			   "dead rows of catalogs; slots stay on the server that was primary when they were made"
 			 : "",
 		left ? "Where no consumer reads from this standby: SELECT pg_drop_replication_slot('...') here." : "");
+}
+
+/* A reader that got more WAL from the former primary than this server did asks for a start that does not exist. */
+static void
+report_unread_slots(PgrReport *to)
+{
+	char names[1024];
+	char history[MAXPGPATH];
+	struct stat written;
+	TimeLineID parent;
+	XLogRecPtr fork;
+
+	if (RecoveryInProgress() || pgr_history_read(GetWALInsertionTimeLine(), &parent, &fork) != PGR_HISTORY_REAL)
+		return;
+	TLHistoryFilePath(history, GetWALInsertionTimeLine());
+	if (stat(history, &written) == 0 && time(NULL) - written.st_mtime > READERS_RETURN_WITHIN_S &&
+		pgr_slots_of_others(names, sizeof(names), fork) > 0)
+		pgr_check_report(to, "unread slots", names, false,
+						 psprintf("nobody has read from them since this server left timeline %u at %X/%X", parent,
+								  LSN_FORMAT_ARGS(fork)),
+						 "Start their readers, or drop the slots. A reader that has WAL of that timeline past this "
+						 "position cannot go on: see \"Slots of others\" in backup.md.");
 }
 
 static const PgrNode *
@@ -339,6 +369,7 @@ pgr_check_report_all(PgrReport *to)
 		}
 		to->of_the_others = false;
 		report_slots(to);
+		report_unread_slots(to);
 		report_judgement(to, "disk of pg_wal", pgr_wal_room_is_enough,
 						 "Make room, start the node that is away or take it out with pg_replica.remove_node(), or set "
 						 "max_slot_wal_keep_size to less than the disk holds.");

@@ -163,7 +163,17 @@ class RequestedFailoverTest {
             assertThat(slotsOfOthers(former)).containsExactly(List.of("none", "t"));
 
             // A tool that archives WAL goes on with the next primary, without a gap.
+            var unread = "select value from pg_replica.check() where setting = 'unread slots' and not ok";
+            assertThat(next.sql(unread).values()).as("its reader has some time").isEmpty();
+            Exec.run(List.of("find", next.files().data() + "/pg_wal/", "-name", "*.history", "-exec", "touch", "-d",
+                    "-1 hour", "{}", "+"));
+            assertThat(next.sql(unread).single()).isEqualTo("backup");
             receive(next, archive);
+            // pg_receivewal confirms whole files only.
+            Await.condition("its WAL sender has ended", Cluster.PRIMARY_LIMIT,
+                    () -> slotsOfOthers(next).getFirst().contains("backup"), next::describe);
+            next.sql("select pg_replication_slot_advance('backup', pg_current_wal_lsn())");
+            assertThat(next.sql(unread).values()).isEmpty();
             next.sql("select pg_drop_replication_slot('backup')");
             Await.condition("nobody has it any more", Cluster.PRIMARY_LIMIT, () -> cluster.nodes().stream()
                     .noneMatch(node -> has(node, "backup")), cluster::describe);
