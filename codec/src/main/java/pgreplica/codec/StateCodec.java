@@ -134,6 +134,9 @@ final class StateCodec {
         out.i64(peer.levelAtMillis());
         out.i64(peer.confirmedAtMillis());
         out.i64(peer.oneWaySinceMillis());
+        Words.writeTimeline(out, peer.history().ahead());
+        out.optional(peer.history().differsIn(), Words::writeVoter);
+        out.bool(peer.history().reusesNumber());
     }
 
     private static void writeLeadership(ByteWriter out, Leadership leadership) {

@@ -11,7 +11,7 @@ final class Checks {
 
     static List<List<String>> rows(Turn turn) {
         String removed = Texts.list(new ArrayList<>(turn.cluster.removed()));
-        return List.of(collations(turn), cluster(turn), primary(turn),
+        return List.of(collations(turn), cluster(turn), primary(turn), otherCluster(turn),
                 List.of("removed nodes", removed.isEmpty() ? "none" : removed, "true", "", ""));
     }
 
@@ -58,6 +58,13 @@ final class Checks {
         if (FollowedCluster.isFollowed(turn)) return row("primary", "in another cluster", "", "");
         return row("primary", "", "no server takes writes" + wordsOf(turn, leader.get()),
                 "If this stays, see \"There is no primary\" in troubleshooting.md.");
+    }
+
+    private static List<String> otherCluster(Turn turn) {
+        String confusion = FollowedCluster.confusion(turn);
+        return row("other cluster", FollowedCluster.isReached(turn) ? turn.other.cluster().words() : "", confusion,
+                confusion.isEmpty() ? ""
+                        : "Name the servers of the other site only, and found that one on a fresh initdb.");
     }
 
     private static String wordsOf(Turn turn, NodeId leader) {

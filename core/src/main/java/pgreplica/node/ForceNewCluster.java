@@ -34,7 +34,7 @@ final class ForceNewCluster {
      * The state after all entries of the log. A node that has just started does not know which of them are committed,
      * and no leader will ever tell it, so all of them count.
      */
-    private static ClusterState everythingKnown(Turn turn) {
+    static ClusterState everythingKnown(Turn turn) {
         var log = turn.raft.log();
         var known = (ClusterState) log.base().snapshot();
         for (var entry : log.entries()) {
@@ -121,7 +121,11 @@ final class ForceNewCluster {
      * more until the new cluster admits it. Its data stays as it is, for an operator who misses something.
      */
     static void giveWay(Turn turn, NodeId survivor) {
-        String why = OwnStatus.leftBehindBy(survivor);
+        forgetLog(turn, OwnStatus.leftBehindBy(survivor));
+    }
+
+    /** This node belongs to no cluster any more, until a leader admits it. */
+    static void forgetLog(Turn turn, String why) {
         turn.log(Action.Level.WARNING, why);
         Lease.close(turn, why);
         // The node gets a new voter number, as after the loss of its state directory: its old vote must not count

@@ -21,8 +21,8 @@ final class Inbox {
         switch (envelope.message()) {
             case PeerMessage.Status(var status) -> status(turn, envelope, status);
             case PeerMessage.Raft(var message) -> {
-                if (isForMe(turn, envelope) && Membership.isOfMyCluster(turn, envelope))
-                    raft(turn, envelope.from(), message);
+                boolean counts = isForMe(turn, envelope) && Membership.isOfMyCluster(turn, envelope);
+                if (counts && !SetBack.turnsAway(turn, envelope, message)) raft(turn, envelope.from(), message);
             }
             case PeerMessage.StandbyInstruction(var term, var directive) -> {
                 if (Membership.isOfMyCluster(turn, envelope)) OwnServer.obey(turn, from, term, directive);
@@ -33,6 +33,7 @@ final class Inbox {
                 else if (PendingRestarts.isAbout(verb)) PendingRestarts.heard(turn, from, arguments);
                 else if (!Membership.isOfMyCluster(turn, envelope)) return;
                 else if (RollingRestart.isInstruction(verb)) RollingRestart.obey(turn, from, arguments);
+                else if (SetBack.isAbout(verb)) SetBack.heard(turn, envelope, verb, arguments);
                 else if (SlotsOfOthers.isAbout(verb)) SlotsOfOthers.heard(turn, from, arguments);
                 else OperatorCommands.forwarded(turn, from, requestId, verb, arguments);
             }

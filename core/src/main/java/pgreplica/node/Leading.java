@@ -132,6 +132,8 @@ final class Leading {
 
         var timeline = turn.cluster.nextTimeline();
         for (var peer : turn.peers.values()) {
+            var reserved = peer.history().ahead();
+            if (!timeline.isAfter(reserved)) timeline = reserved.next();
             if (peer.status().isEmpty()) continue;
             var seen = peer.status().get().timeline();
             if (!timeline.isAfter(seen)) timeline = seen.next();

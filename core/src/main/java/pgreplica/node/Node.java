@@ -46,6 +46,7 @@ public final class Node {
             case Event.PeerConnected(var node) -> {
                 turn.putPeer(node, turn.peer(node).withConnection(turn.now));
                 WalComparison.forget(turn, node);
+                SetBack.tell(turn, node);
                 Gossip.tellStatus(turn, node);
                 PendingRestarts.tell(turn, node);
                 Consensus.feed(turn, new Input.Reached(node));
@@ -86,6 +87,7 @@ public final class Node {
         VoterAdmission.tend(turn);
         NodeList.tend(turn);
         Leading.tend(turn);
+        SetBack.tend(turn);
         Standbys.keepSlots(turn);
         HealthCheck.tend(turn);
         OperatorCommands.tend(turn);

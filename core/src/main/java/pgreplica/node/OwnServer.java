@@ -11,6 +11,7 @@ import pgreplica.cluster.Ancestry;
 import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.DataIdentity;
+import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
 import pgreplica.instance.SyncReading;
 import pgreplica.node.PeerMessage.Directive;
@@ -272,6 +273,12 @@ final class OwnServer {
             return;
         }
         if (condition != DataCondition.OURS) return;
+        var own = turn.observed;
+        if (ancestry.contradicts(own.timeline(), own.parentTimeline(), own.fork())) {
+            turn.log(Action.Level.WARNING, upstream + " has another timeline " + own.timeline() + " than this node");
+            turn.remember(InstanceRecord.EMPTY); // The data is unexplained now, so it is cloned (B21).
+            return;
+        }
 
         turn.remember(turn.instance.explaining(ancestry.timelines()));
         turn.gate = turn.gate.openTo(upstream, timeline, turn.term());

@@ -25,7 +25,18 @@ import pgreplica.node.PeerMessage.NodeStatus;
 public record Peer(boolean connected, Optional<VoterId> voter, String clusterId, Optional<NodeStatus> status,
         Reach reached,
         long heardAtMillis, long idleSinceMillis, long levelAtMillis, long confirmedAtMillis,
-        long oneWaySinceMillis) {
+        long oneWaySinceMillis, History history) {
+    /**
+     * How its appointments compare with those of this node ({@link SetBack}).
+     *
+     * @param ahead        its latest timeline, if this node knew none as late; otherwise {@link Timeline#NONE}
+     * @param differsIn    the voter whose appointments contradict those here; empty if they do not
+     * @param reusesNumber it has a timeline that is unknown here, with a number that is used up here
+     */
+    public record History(Timeline ahead, Optional<VoterId> differsIn, boolean reusesNumber) {
+        static final History SAME = new History(Timeline.NONE, Optional.empty(), false);
+    }
+
     /** The furthest position on the latest timeline. */
     public record Reach(Timeline timeline, Lsn end) {
         static final Reach NONE = new Reach(Timeline.NONE, Lsn.ZERO);
@@ -41,39 +52,45 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
         }
     }
 
-    static final Peer UNKNOWN = new Peer(false, Optional.empty(), "", Optional.empty(), Reach.NONE, 0, 0, 0, 0, 0);
+    static final Peer UNKNOWN = new Peer(false, Optional.empty(), "", Optional.empty(), Reach.NONE, 0, 0, 0, 0, 0,
+            History.SAME);
 
     Peer withConnection(long nowMillis) {
         return new Peer(true, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
-                confirmedAtMillis, nowMillis);
+                confirmedAtMillis, nowMillis, history);
     }
 
     Peer withoutConnection() {
         return new Peer(false, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
-                confirmedAtMillis, 0);
+                confirmedAtMillis, 0, history);
     }
 
     Peer heard(VoterId from, String cluster, NodeStatus said, long nowMillis) {
         long unreached = connected ? 0 : oneWaySinceMillis == 0 ? nowMillis : oneWaySinceMillis;
         return new Peer(connected, Optional.of(from), cluster, Optional.of(said), reached.with(said), nowMillis,
                 idleSinceMillis,
-                levelAtMillis, confirmedAtMillis, unreached);
+                levelAtMillis, confirmedAtMillis, unreached, history);
+    }
+
+    Peer with(History compared) {
+        return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
+                confirmedAtMillis, oneWaySinceMillis, compared);
     }
 
     Peer withIdleSince(long sinceMillis) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, sinceMillis, levelAtMillis,
-                confirmedAtMillis, oneWaySinceMillis);
+                confirmedAtMillis, oneWaySinceMillis, history);
     }
 
     Peer withLevelAt(long nowMillis) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, nowMillis,
-                confirmedAtMillis, oneWaySinceMillis);
+                confirmedAtMillis, oneWaySinceMillis, history);
     }
 
     Peer withConfirmedAt(long nowMillis) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
                 nowMillis,
-                oneWaySinceMillis);
+                oneWaySinceMillis, history);
     }
 
     /** Whether nothing is new but that it was heard again, before anybody could take it for lost. */

@@ -107,6 +107,8 @@ class FollowedClusterTest {
         cluster.abroad = Optional.of(cluster.member("n1"));
         cluster.run(500);
         assertThat(ask("n2", "follow_cluster").text()).startsWith("pg_replica.other_cluster names this cluster itself");
+        cluster.inside("n3", turn -> assertThat(Checks.rows(turn))
+                .anyMatch(row -> row.getFirst().equals("other cluster") && row.contains("false")));
         assertThat(cluster.open()).contains(new NodeId("n1"));
     }
 
