@@ -1,44 +1,34 @@
 /*
  * before_start.c
- *		What happens before the server starts: it is made a standby's start, and
- *		ordered work is done.
- *
- * The postmaster itself only waits.  A helper in its own process group does
- * the work, a voter child keeps this node's vote alive, a third child looks
- * up names for it.
+ *		What the postmaster does before it starts the server, and before it lets the
+ *		server recover from a crash: it makes that a standby's start, and has ordered
+ *		work done.
  */
 #include "postgres.h"
 
-#include <fcntl.h>
-#include <signal.h>
-#include <sys/socket.h>
-#include <sys/un.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "common/file_perm.h"
 #include "miscadmin.h"
-#include "postmaster/postmaster.h"
 #include "storage/ipc.h"
-#include "storage/proc.h"
+#include "utils/guc.h"
 
-#include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/control_file.h"
 #include "base/files.h"
-#include "base/process.h"
 #include "before_start.h"
-#include "node/worker.h"
-#include "peers/addresses.h"
 #include "rejoin/former_primary.h"
 #include "rejoin/job.h"
 #include "rejoin/work.h"
 #include "restart/loaded_files.h"
 #include "restart/restart.h"
-#include "restart/settings_for_restart.h"
+#include "restart/trial.h"
 #include "settings/settings.h"
+#include "start_children.h"
 #include "state/node_table.h"
+#include "state/shared_memory.h"
 #include "state/state_directory.h"
 #include "wal/fork_segment.h"
 #include "wal/minimal_level.h"
@@ -46,261 +36,79 @@
 #include "wal/standby_signal.h"
 #include "wal/timeline_history.h"
 
-#define WAIT_MS 200
-#define REFORK_MS 1000
-#define VOTER_END_MS 2000
-#define EXTEND_MS 20000
+#define TRIAL_EVERY_MS 1000
 
-/* Recovery may take minutes each time, and whoever repairs the cause waits for the next attempt. */
-#define FAILED_STARTS_MAX 3
-#define FIRST_PAUSE_S 10
-#define PAUSE_LIMIT_S 640
+static int64 tried_ms;
 
-typedef struct Child
-{
-	void (*run)(void);
-	pid_t pid;
-	int64 forked_ms;
-} Child;
-
-static void run_helper(void);
-static void run_voter(void);
-static void run_resolver(void);
-
-enum
-{
-	HELPER,
-	VOTER,
-	RESOLVER,
-	CHILDREN
-};
-
-static Child children[CHILDREN] = {{run_helper}, {run_voter}, {run_resolver}};
-
-/* What a process forked by _PG_init must not have from the postmaster. */
+/* A start refuses a data directory that others can read.  A running server does not look. */
 static void
-become_child(pid_t parent, int death_signal)
+close_data_directory(void)
 {
-	pgr_is_before_start = true;
-	/* Of a server that has ended it points to nothing. */
-	ProcGlobal = NULL;
-	on_exit_reset();
-	MyProcPid = getpid();
-	InitProcessGlobals();
-	pgr_child_begins(parent, death_signal);
-	(void) signal(SIGPIPE, SIG_IGN);
+	struct stat status;
+
+	if (stat(DataDir, &status) == 0 && (status.st_mode & (S_IWGRP | S_IRWXO)) != 0 &&
+		chmod(DataDir, pg_dir_create_mode) == 0)
+		ereport(LOG, (errmsg("pg_replica took permissions on data directory \"%s\" back, with which no server starts",
+							 DataDir)));
 }
 
-static void
-run_helper(void)
-{
-	(void) setpgid(0, 0);
-	pgr_job_main();
-}
-
-static void
-run_voter(void)
-{
-	close(pgr_data_lock_fd);
-	pgr_worker_voter_child_main();
-}
-
-static void
-run_resolver(void)
-{
-	close(pgr_data_lock_fd);
-	pgr_role_tell_before_start();
-	pgr_resolver_loop();
-}
-
-static void
-fork_child(Child *child)
-{
-	pid_t parent = getpid();
-
-	fflush(NULL);
-	child->forked_ms = pgr_now_ms();
-	child->pid = fork();
-	if (child->pid == 0)
-	{
-		/* The helper takes its programs along when it is told to end. */
-		become_child(parent, child->run == run_helper ? SIGTERM : SIGKILL);
-		child->run();
-		_exit(1);
-	}
-	if (child->pid < 0)
-		ereport(FATAL, (errmsg("pg_replica could not fork: %m")));
-}
-
-static void
-signal_child(const Child *child, int signal_number)
-{
-	if (child->pid <= 0)
-		return;
-	/* The group exists as soon as the helper has made it, or it is alone. */
-	if (child->run == run_helper)
-		(void) kill(-child->pid, signal_number);
-	(void) kill(child->pid, signal_number);
-}
-
-/* All must be gone before this process becomes a server, or ends. */
-static void
-end_children(void)
-{
-	int64 begun = pgr_now_ms();
-	bool left = true;
-
-	signal_child(&children[HELPER], SIGKILL);
-	signal_child(&children[RESOLVER], SIGKILL);
-	signal_child(&children[VOTER], SIGTERM);
-	while (left)
-	{
-		left = false;
-		for (int i = 0; i < CHILDREN; i++)
-		{
-			if (children[i].pid > 0 && waitpid(children[i].pid, NULL, WNOHANG) == children[i].pid)
-				children[i].pid = 0;
-			left = left || children[i].pid > 0;
-		}
-		if (pgr_now_ms() - begun > VOTER_END_MS)
-			signal_child(&children[VOTER], SIGKILL);
-		if (left)
-			pg_usleep(5000);
-	}
-	pg_atomic_write_u32(&pgr_work->voter_pid, 0);
-}
-
-/* systemd waits for a start no longer than it is told to. */
-static void
-extend_systemd_timeout(void)
-{
-	static int64 told_ms = 0;
-	const char *path = getenv("NOTIFY_SOCKET");
-	struct sockaddr_un address;
-	static const char text[] =
-		"EXTEND_TIMEOUT_USEC=120000000\nSTATUS=pg_replica: not open yet, the server log says why";
-	int fd;
-
-	if (path == NULL || strlen(path) >= sizeof(address.sun_path) || strlen(path) < 2 ||
-		pgr_now_ms() - told_ms < EXTEND_MS)
-		return;
-	told_ms = pgr_now_ms();
-	memset(&address, 0, sizeof(address));
-	address.sun_family = AF_UNIX;
-	memcpy(address.sun_path, path, strlen(path));
-	if (address.sun_path[0] == '@')
-		address.sun_path[0] = '\0';
-	fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (fd < 0)
-		return;
-	(void) sendto(fd, text, sizeof(text) - 1, MSG_NOSIGNAL | MSG_DONTWAIT, (struct sockaddr *) &address,
-				  offsetof(struct sockaddr_un, sun_path) + strlen(path));
-	close(fd);
-}
-
-/* The helper has ended: 0 says that the work is done.  Those before "first" are not wanted. */
+/*
+ * If the server cannot start, the log and members() say why.  Waiting is useless for a
+ * node that has no vote, and where postmaster.pid is gone with the data.
+ */
 static bool
-tend_children(int first)
+can_start(void)
 {
-	for (int i = first; i < CHILDREN; i++)
-	{
-		Child *child = &children[i];
-		int status;
+	char why[PGR_FAILURE_SIZE - 64];
+	char text[PGR_FAILURE_SIZE];
+	char before[PGR_FAILURE_SIZE];
+	char file[MAXPGPATH];
 
-		if (child->pid > 0 && waitpid(child->pid, &status, WNOHANG) == child->pid)
-		{
-			/* What its programs left behind must not write on. */
-			if (i == HELPER)
-				(void) kill(-child->pid, SIGKILL);
-			child->pid = 0;
-			if (i == HELPER && WIFEXITED(status) && WEXITSTATUS(status) == 0)
-				return true;
-		}
-		if (i == VOTER && !pgr_config.valid)
-			continue;
-		if (child->pid == 0 && (child->forked_ms == 0 || pgr_now_ms() - child->forked_ms > REFORK_MS))
-			fork_child(child);
-	}
-	pg_atomic_write_u32(&pgr_work->voter_pid, children[VOTER].pid);
-	extend_systemd_timeout();
+	close_data_directory();
+	if (!pgr_config.valid || !pgr_file_exists("postmaster.pid") || pgr_trial_run(why, sizeof(why)))
+		return true;
+	tried_ms = pgr_now_ms();
+	if (pgr_loaded_file_is_gone(file, sizeof(file)))
+		snprintf(text, sizeof(text), "the server waits for file \"%.300s\", which it needs to start", file);
+	else
+		snprintf(text, sizeof(text), "the server waits until it can start: %s", why);
+	(void) pgr_restart_failure_get(before, sizeof(before));
+	pgr_restart_failure_set(InvalidXLogRecPtr, text);
+	if (strcmp(text, before) != 0)
+		ereport(LOG, (errmsg("pg_replica votes, and %s", text),
+					  errhint("Mend that, and the server starts by itself. Or stop it, and start it by hand.")));
 	return false;
 }
 
-/*
- * Signals are blocked here, and stay so for the caller: none is lost.  (Since
- * 16 the postmaster has let them in.)  The operator's stop is answered at once;
- * the job file stays for the next start.
- */
-static void
-wait_with_children(int first, int64 until, bool (*is_over)(void))
-{
-	sigset_t awaited;
-	struct timespec step = {0, WAIT_MS * 1000000L};
-
-	sigemptyset(&awaited);
-	sigaddset(&awaited, SIGTERM);
-	sigaddset(&awaited, SIGINT);
-	sigaddset(&awaited, SIGQUIT);
-	sigaddset(&awaited, SIGCHLD);
-	(void) sigprocmask(SIG_BLOCK, &awaited, NULL);
-	while (!tend_children(first) && pgr_now_ms() < until && (is_over == NULL || !is_over()))
-	{
-		int arrived = sigtimedwait(&awaited, NULL, &step);
-
-		if (arrived == SIGTERM || arrived == SIGINT || arrived == SIGQUIT)
-			pg_atomic_write_u32(&pgr_restart->operator_stop, arrived);
-		if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
-		{
-			end_children();
-			ereport(FATAL,
-					(errcode(ERRCODE_ADMIN_SHUTDOWN), errmsg("the server was stopped before it was open for clients"),
-					 first == HELPER ? errdetail("The work on its data goes on at the next start.") : 0));
-		}
-	}
-	end_children();
-}
-
 static bool
-is_startable(void)
+can_start_by_now(void)
 {
-	char path[MAXPGPATH];
-
-	return !pgr_loaded_file_is_gone(path, sizeof(path));
+	return pgr_now_ms() - tried_ms >= TRIAL_EVERY_MS && can_start();
 }
 
-/*
- * As long as a file is gone from disk without which the server would not start,
- * it is waited for, and the node votes.
- */
+/* A restart in place reads the files as they are.  If it would fail with them, nothing would be left that votes. */
 static void
-await_files(void)
+await_startable(void)
 {
-	char path[MAXPGPATH];
-	char why[PGR_FAILURE_SIZE];
-
-	if (!pgr_loaded_file_is_gone(path, sizeof(path)))
+	if (can_start())
 		return;
-	snprintf(why, sizeof(why), "the server waits for file \"%.300s\", which it needs to start", path);
-	pgr_restart_failure_set(InvalidXLogRecPtr, why);
-	ereport(
-		LOG,
-		(errmsg("pg_replica votes, and starts the server again when file \"%s\" is there", path),
-		 errhint(
-			 "Install its package again, or stop the server and take the library out of shared_preload_libraries.")));
-	pgr_addresses_recall();
-	wait_with_children(VOTER, PG_INT64_MAX, is_startable);
+	pgr_children_vote(PG_INT64_MAX, can_start_by_now);
 	pgr_restart_failure_set(InvalidXLogRecPtr, "");
 }
 
 static void
 start_anew(void)
 {
-	/* A clone has written them for later starts, and this one goes on with what is in force here. */
-	(void) pgr_wal_sizes_fit(XLOG_CONTROL_FILE);
-	ereport(LOG, (errmsg("pg_replica has finished its work and starts the server")));
+	await_startable();
 	pgr_restart_exec();
-	ereport(FATAL, (errmsg("pg_replica leaves the server stopped"),
-					errhint("Start it by hand; the work before the start is done.")));
+	ereport(FATAL, (errmsg("pg_replica leaves the server stopped"), errhint("Start it by hand.")));
+}
+
+static void
+start_after_work(void)
+{
+	ereport(LOG, (errmsg("pg_replica has finished its work and starts the server")));
+	start_anew();
 }
 
 static void
@@ -312,33 +120,31 @@ do_work(const PgrJob *job)
 				  job->why[0] != '\0' ? errdetail("%s", job->why) : 0));
 	pg_atomic_write_u32(&pgr_work->work, job->work);
 	pgr_order_note_pending(job->work);
-	/* The helper asks another server at once. */
-	pgr_addresses_recall();
-	wait_with_children(HELPER, PG_INT64_MAX, NULL);
-	start_anew();
+	pgr_children_work();
+	start_after_work();
 }
 
-/*
- * A server that ended as a primary: replay of what the cluster went on without
- * could only be undone by a rewind.
- */
+/* The timeline on which this server ended as the primary of other nodes, or 0. */
+static TimeLineID
+ended_as_primary(void)
+{
+	return pgr_config.valid && pgr_config.n_nodes > 1 ? pgr_ended_as_primary() : 0;
+}
+
+/* A former primary may have WAL that the cluster went on without.  Once that is replayed, only a rewind undoes it. */
 static void
 learn_fork(void)
 {
 	PgrWorkShared *work = pgr_work;
-	TimeLineID ended_on = pgr_config.valid && pgr_config.n_nodes > 1 ? pgr_ended_as_primary() : 0;
-	sigset_t before;
+	TimeLineID ended_on = ended_as_primary();
 
 	if (ended_on == 0)
 		return;
 	pg_atomic_write_u64(&work->waits_since_ms, (uint64) pgr_now_ms());
 	pg_atomic_write_u32(&work->ended_on, ended_on);
-	pgr_addresses_recall();
-	(void) sigprocmask(SIG_SETMASK, NULL, &before);
-	wait_with_children(HELPER, PG_INT64_MAX, NULL);
+	pgr_children_work();
 	if (pg_atomic_read_u32(&work->work) != PGR_WORK_NONE)
-		start_anew();
-	(void) sigprocmask(SIG_SETMASK, &before, NULL);
+		start_after_work();
 	pg_atomic_write_u32(&work->ended_on, 0);
 }
 
@@ -349,6 +155,7 @@ assert_standby(void)
 	ControlFileData control;
 	int removed, completed;
 
+	pgr_label_look();
 	if (!pgr_standby_signal_ensure(pgr_file_exists(PGR_IDENTITY_FILE)))
 		ereport(FATAL,
 				(errcode_for_file_access(), errmsg("pg_replica could not create file \"%s\": %m", STANDBY_SIGNAL_FILE),
@@ -371,23 +178,17 @@ assert_standby(void)
 static void
 pause_after_failures(void)
 {
-	int pause = FIRST_PAUSE_S;
-	sigset_t before;
+	int64 pause_ms = pgr_restart_pause_ms(pgr_failed_starts - PGR_FAILED_STARTS_MAX);
 
-	if (pgr_failed_starts < FAILED_STARTS_MAX || !pgr_start_pauses)
+	if (pgr_failed_starts < PGR_FAILED_STARTS_MAX || !pgr_start_pauses)
 		return;
-	for (int i = FAILED_STARTS_MAX; i < pgr_failed_starts && pause < PAUSE_LIMIT_S; i++)
-		pause *= 2;
 	ereport(LOG,
 			(errmsg("pg_replica starts the server again in %d s, and votes until then: %d starts in a row have failed",
-					pause, pgr_failed_starts),
+					(int) (pause_ms / 1000), pgr_failed_starts),
 			 errhint("The messages above say why. Only if this data is damaged and another node is primary: stop the "
 					 "server, put the data directory aside, run initdb, copy the *.conf files of the old data "
 					 "directory to the new one, and start the server; the node is cloned from there.")));
-	pgr_addresses_recall();
-	(void) sigprocmask(SIG_SETMASK, NULL, &before);
-	wait_with_children(VOTER, pgr_now_ms() + pause * INT64CONST(1000), NULL);
-	(void) sigprocmask(SIG_SETMASK, &before, NULL);
+	pgr_children_vote(pgr_now_ms() + pause_ms, NULL);
 }
 
 void
@@ -396,13 +197,14 @@ pgr_before_start_run(void)
 	PgrJob job;
 	bool found = false;
 	char problem[512];
+	bool by_operator = getenv(PGR_LOCK_VARIABLE) == NULL;
 
-	pgr_restart_before_exec = await_files;
+	pgr_restart_before_exec = await_startable;
+	pgr_shared_remember();
 	pgr_data_lock();
-	/* "pg_ctl restart" repeats what a restart in place has added. */
-	if (pgr_restart_has_added() && getenv(PGR_LOCK_VARIABLE) == NULL)
+	if (pgr_former_release_arguments && by_operator)
 		pgr_restart_exec_anew();
-	/* a directory that a mistaken setting names is not made */
+	/* A mistaken setting must not make a directory. */
 	if (!pgr_config.valid && !pgr_file_exists(pgr_state_dir))
 		ereport(LOG, (errmsg("pg_replica has no state directory \"%s\"", pgr_state_dir)));
 	else if (!pgr_state_directory_open(pgr_state_dir, problem, sizeof(problem)))
@@ -425,20 +227,53 @@ pgr_before_start_run(void)
 							errhint("Give each node a state directory of its own.")));
 		do_work(&job);
 	}
-	if (pgr_promotion_end_forget())
-		pgr_restart_exec();
+	/* Postgres has read its arguments and pg_control already, so a change of either needs a new start. */
+	if (pgr_promotion_end_forget() || pgr_former_release_arguments)
+		start_anew();
 	learn_fork();
 	if (pgr_minimal_level_leave())
-		pgr_restart_exec();
+		start_anew();
 	pause_after_failures();
-	pgr_label_look();
 	assert_standby();
 
-	/*
-	 * What keeps a server from starting that ran before, such as a renewed
-	 * certificate that is not to be read, is for an operator to mend, and the
-	 * node votes until then.
-	 */
-	if (getenv(PGR_LOCK_VARIABLE) != NULL)
+	/* An operator sees a start fail.  Nobody sees a restart in place fail, so that is repeated, and the node votes. */
+	if (!by_operator)
 		pgr_restart_note_began();
+}
+
+/*
+ * With synchronous standbys a primary hands over when it crashes.  A new start cuts
+ * its WAL at the fork, where a recovery would need a rewind afterwards.  So it starts
+ * anew, unless that would change or break something.  The reload comes only a moment
+ * early: in these modes one follows each recovery.
+ */
+static bool
+is_better_started_anew(void)
+{
+	char why[PGR_FAILURE_SIZE];
+
+	if (pgr_sync_mode == PGR_SYNC_OFF || ended_as_primary() == 0)
+		return false;
+	ProcessConfigFile(PGC_SIGHUP);
+	return !pgr_next_start_changes_settings() && pgr_trial_run(why, sizeof(why)) && why[0] == '\0';
+}
+
+/* To exit with 1 is to start anew (restart/restart.c).  Only a start does the work that a job file orders. */
+void
+pgr_before_start_recovery(int code, Datum argument)
+{
+	PgrJob job;
+	bool found = false;
+	char problem[512];
+
+	if (proc_exit_inprogress)
+		return;
+	pgr_shared_reset();
+	pgr_nodes_recall();
+	(void) pgr_job_file_read(&job, &found, problem, sizeof(problem));
+	if (found || is_better_started_anew() || !pgr_restart_note_recovery())
+		proc_exit(1);
+	ereport(LOG, (errmsg("pg_replica starts the server again after a crash, inside the postmaster and as a standby")));
+	(void) pgr_promotion_end_forget();
+	assert_standby();
 }

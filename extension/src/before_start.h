@@ -13,4 +13,11 @@
  */
 extern void pgr_before_start_run(void);
 
+/*
+ * For on_shmem_exit() in the postmaster, which calls it after a crash, when all
+ * children are gone, before it reads pg_control again.  What makes a start safe is
+ * done for the recovery, too.
+ */
+extern void pgr_before_start_recovery(int code, Datum argument);
+
 #endif /* PGR_BEFORE_START_H */

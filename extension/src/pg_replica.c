@@ -21,14 +21,15 @@
 #include "node/promote.h"
 #include "node/worker.h"
 #include "peers/addresses.h"
+#include "peers/auth.h"
 #include "peers/other_cluster.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "receiver/replay.h"
 #include "receiver/stuck_replay.h"
 #include "rejoin/order.h"
-#include "restart/reload_aside.h"
 #include "restart/restart.h"
+#include "restart/trial.h"
 #include "settings/settings.h"
 #include "sql/configuration.h"
 #include "state/facts.h"
@@ -71,10 +72,8 @@ only_prints_a_setting(void)
 
 /*
  * shmem_startup
- *		Also a crash restart inside the postmaster, which does not come through
- *		_PG_init, is a start: what a process held or asked for before is
- *		forgotten, and nothing is left of a promotion that did not happen.
- *		Runs while the postmaster has no other child.
+ *		Runs at a start and after each crash, while the postmaster has no child.
+ *		A promotion that was asked for before a crash must not happen after it.
  */
 static void
 shmem_startup(void)
@@ -84,14 +83,10 @@ shmem_startup(void)
 	if (IsUnderPostmaster)
 		return;
 	pgr_fence_reset();
-	pgr_gate_reset();
 	pgr_sync_reset();
-	pgr_addresses_reset();
-	pgr_other_reset();
-	pgr_assistant_reset();
 	pgr_promotion_withdraw();
 	(void) pgr_history_remove_placeholders();
-	pgr_reload_note_pending();
+	on_shmem_exit(pgr_before_start_recovery, 0);
 }
 
 /*
@@ -114,6 +109,7 @@ _PG_init(void)
 	if (IsUnderPostmaster || !IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
 
+	pgr_trial_begin();
 	pgr_configuration_load();
 	if (!pgr_config.configured)
 		return;
@@ -140,6 +136,7 @@ _PG_init(void)
 	pgr_facts_init();
 	pgr_worker_init();
 	pgr_worker_register();
+	pgr_auth_init();
 	pgr_addresses_init();
 	pgr_other_init();
 	pgr_nodes_init();

@@ -92,14 +92,6 @@ void
 pgr_sync_reset(void)
 {
 }
-void
-pgr_addresses_reset(void)
-{
-}
-void
-pgr_assistant_reset(void)
-{
-}
 int
 pgr_node_number(const char *name)
 {
@@ -110,11 +102,11 @@ pgr_other_init(void)
 {
 }
 void
-pgr_other_reset(void)
+pgr_before_start_recovery(int code, Datum argument)
 {
 }
 void
-pgr_reload_note_pending(void)
+on_shmem_exit(pg_on_exit_callback function, Datum argument)
 {
 }
 void

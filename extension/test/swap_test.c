@@ -20,8 +20,6 @@
 #include "rejoin/own_files.h"
 #include "rejoin/tablespaces.h"
 #include "rejoin/work.h"
-#include "restart/files_for_restart.h"
-#include "restart/settings_for_restart.h"
 
 char *DataDir;
 
@@ -31,11 +29,11 @@ static const struct
 	const char *name;
 	const char *value; /* below the data directory, if it begins with a slash */
 } settings[] = {{"config_file", "/node.conf"},
-				{"hba_file", "../state/in_force/hba_file"},
+				{"hba_file", "/access.conf"},
 				{"ident_file", "/pg_ident.conf"},
 				{"ssl_cert_file", "server.crt"},
 				{"ssl_key_file", "keys/server.key"},
-				{"ssl_ca_file", "../state/in_force/ssl_ca_file"},
+				{"ssl_ca_file", "ca.crt"},
 				{"restore_command", "./fetch.sh %f %p"},
 				{"pg_replica.conninfo_options", "sslmode=verify-full sslcert='client.crt' sslkey=client.key"},
 				{"log_directory", "log"},
@@ -55,21 +53,6 @@ GetConfigOption(const char *name, bool missing_ok, bool restrict_privileged)
 	return NULL;
 }
 
-/* The server was started with copies of these. */
-const char *
-pgr_file_named(const char *setting)
-{
-	if (strcmp(setting, "hba_file") == 0)
-		return "access.conf";
-	return strcmp(setting, "ssl_ca_file") == 0 ? "ca.crt" : NULL;
-}
-
-bool
-pgr_settings_replaced(char *file, size_t file_size, char *error, size_t error_size)
-{
-	return false;
-}
-
 bool
 pgr_progress_failed_to(const char *what, const char *path)
 {
@@ -84,6 +67,17 @@ pgr_tablespaces_remove_old_data(void)
 }
 
 /* Makes the directories of the path, and the file with this content. */
+/* They include one file by its name, and one by its whole path. */
+static const char *
+access_rules(void)
+{
+	static char rules[2 * MAXPGPATH];
+
+	snprintf(rules, sizeof(rules), "host all @guests 10.0.0.0/8 md5\nhost all nobody,@\"%s/admins\" 10.0.0.0/8 md5\n",
+			 DataDir);
+	return rules;
+}
+
 static void
 put(const char *path, const char *content)
 {
@@ -151,16 +145,12 @@ static const char *const replaced[] = {"base/1/1",
 static void
 make_node(void)
 {
-	char line[MAXPGPATH + 64];
-
 	for (size_t i = 0; i < lengthof(owned); i++)
 		put(owned[i], "own");
 	for (size_t i = 0; i < lengthof(replaced); i++)
 		put(replaced[i], "old");
 	put("node.conf", "# include 'not this one'\ninclude_dir = 'conf.d'\ninclude 'only comments.conf' # really\n");
-	snprintf(line, sizeof(line), "host all nobody,@\"%s/admins\" 10.0.0.0/8 scram-sha-256\n", DataDir);
-	put("../state/in_force/hba_file", line);
-	put("access.conf", "host all @guests 10.0.0.0/8 scram-sha-256\n");
+	put("access.conf", access_rules());
 	put("orioledb_data/gone", "old");
 	put("pg_wal/000000010000000000000002", "old");
 	put("backup.sh", "only here");
@@ -200,7 +190,7 @@ is_as_it_should_be(const char *after)
 			HAS(owned[i], "own");
 	for (size_t i = 0; i < lengthof(replaced); i++)
 		HAS(replaced[i], "new");
-	HAS("access.conf", "host all @guests 10.0.0.0/8 scram-sha-256\n");
+	HAS("access.conf", access_rules());
 	HAS("disk/1", "new");
 	HAS("new\nname", "new");
 	HAS("backup.sh", "only here");

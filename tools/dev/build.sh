@@ -129,7 +129,8 @@ build_variants() {
     build_later "$build" "$(pg_config_of "$1")"
     build_other_extension "$build" "$(pg_config_of "$1")"
     build_retracting "$build" "$(pg_config_of "$1")"
-    build_lost_writes "$build" "$(pg_config_of "$1")"
+    build_for_tests lost_writes "$build" "$(pg_config_of "$1")"
+    build_for_tests shared_setting "$build" "$(pg_config_of "$1")"
 }
 
 # Whether the variant $1 is not older than the library $2 nor than what else it is made from.
@@ -168,11 +169,12 @@ build_retracting() {
     mv -f "$out/retracting.so.new" "$out/retracting.so"
 }
 
-# Preloaded into any server, it notes what a loss of power can take back.
-build_lost_writes() {
-    local library=$1/retracting/lost_writes.so source=extension/test/lost_writes.c
+# The library of extension/test/$1.c, which tests load into a server.
+build_for_tests() {
+    local library=$2/retracting/$1.so source=extension/test/$1.c
     [ ! "$library" -nt "$source" ] || return 0
-    nice "$(compiler_for "$2")" -std=gnu11 -O2 -fPIC -Wall -Werror -D_GNU_SOURCE -shared "$source" -ldl -o "$library"
+    nice "$(compiler_for "$3")" -std=gnu11 -O2 -fPIC -Wall -Werror -D_GNU_SOURCE -I"$("$3" --includedir-server)" \
+        -shared "$source" -ldl -o "$library"
 }
 
 # As a later release could be, for the tests of upgrades.

@@ -32,10 +32,7 @@
 #include "base/process.h"
 #include "peers/addresses.h"
 #include "peers/other_cluster.h"
-#include "restart/files_for_restart.h"
-#include "restart/libraries_for_restart.h"
 #include "restart/restart.h"
-#include "restart/settings_for_restart.h"
 #include "settings/settings.h"
 #include "state/machine_crash.h"
 #include "state/shared_memory.h"
@@ -251,7 +248,6 @@ tend_readiness(void)
 		ready = true;
 		pgr_machine_note_boot();
 		pgr_restart_note_ready();
-		pgr_libraries_keep();
 		/* slots are known by now */
 		pgr_next_start_look();
 	}
@@ -311,7 +307,7 @@ pgr_assistant_main(Datum argument)
 	BackgroundWorkerUnblockSignals();
 
 	pgr_restart_note_began();
-	pgr_files_keep(false);
+	pgr_former_release_remove_copies();
 	RUN_TASKS(at_start);
 	before_shmem_exit(forget_assistant, 0);
 	pg_atomic_write_u32(&pgr_assistant->proc_index, MyProc - ProcGlobal->allProcs + 1);
@@ -325,8 +321,6 @@ pgr_assistant_main(Datum argument)
 		{
 			ConfigReloadPending = false;
 			ProcessConfigFile(PGC_SIGHUP);
-			pgr_settings_reloaded();
-			pgr_files_keep(true);
 			if (pgr_assistant_reloaded != NULL)
 				pgr_assistant_reloaded();
 			RUN_TASKS(after_reload);

@@ -118,9 +118,6 @@ typedef struct PgrTaskResult
 /* In _PG_init: registers the worker, and puts the shared part in order. */
 extern void pgr_assistant_init(void);
 
-/* At each start, also a crash restart inside the postmaster. */
-extern void pgr_assistant_reset(void);
-
 /* Called after each reload, if it is set in _PG_init. */
 extern void (*pgr_assistant_reloaded)(void);
 

@@ -26,13 +26,6 @@ pgr_assistant_init(void)
 }
 
 void
-pgr_assistant_reset(void)
-{
-	/* A process that was killed may have held the lock. */
-	SpinLockInit(&pgr_assistant->mutex);
-}
-
-void
 pgr_assistant_wake(void)
 {
 	uint32 index = pg_atomic_read_u32(&pgr_assistant->proc_index);

@@ -66,13 +66,6 @@
 #define PgrAmSlotSync() (false)
 #endif
 
-/* What Postgres compares before it loads a module; since 18 the module's own name and version stand behind it. */
-#if PG_VERSION_NUM >= 180000
-#define PGR_MAGIC_SIZE offsetof(Pg_magic_struct, name)
-#else
-#define PGR_MAGIC_SIZE sizeof(Pg_magic_struct)
-#endif
-
 /* What incremental backups of 17 and later still have to read; invalid: nothing. */
 #if PG_VERSION_NUM >= 170000
 #include "postmaster/walsummarizer.h"

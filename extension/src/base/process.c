@@ -5,11 +5,9 @@
 #include "postgres.h"
 
 #include <dlfcn.h>
-#include <sys/wait.h>
 
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
-#include "storage/ipc.h"
 
 #include "base/process.h"
 
@@ -53,25 +51,4 @@ pgr_process_register_worker(const char *name, const char *function, int restart_
 	else if (!RegisterDynamicBackgroundWorker(&worker, NULL))
 		ereport(LOG, (errmsg("pg_replica could not start the worker \"%s\"", name),
 					  errhint("Raise max_worker_processes, and restart the server.")));
-}
-
-bool
-pgr_process_try_aside(bool (*attempt)(void *argument), void *argument)
-{
-	pid_t parent = getpid();
-	pid_t pid;
-	int status = -1;
-
-	fflush(NULL);
-	pid = fork();
-	if (pid == 0)
-	{
-		on_exit_reset();
-		MyProcPid = getpid();
-		pgr_child_begins(parent, SIGKILL);
-		_exit(attempt(argument) ? 0 : 1);
-	}
-	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
-	return pid > 0 && status == 0;
 }

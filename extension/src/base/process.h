@@ -22,13 +22,6 @@ extern void pgr_process_describe_worker(struct BackgroundWorker *worker, const c
 /* In _PG_init: a background worker that runs this function of our library. */
 extern void pgr_process_register_worker(const char *name, const char *function, int restart_time);
 
-/*
- * Has a child of this process of Postgres call "attempt", and waits for it: what
- * it changes in its memory, or breaks, is gone with it.  False if it says so, or
- * does not come to its end.
- */
-extern bool pgr_process_try_aside(bool (*attempt)(void *argument), void *argument);
-
 /* Nothing of its parent's signals is left, and it ends with its parent, by this one. */
 static inline void
 pgr_child_begins(pid_t parent, int death_signal)

@@ -28,7 +28,6 @@
  * has much to recover; for the data each of them works on, both ends are alike.
  */
 #define TERM_LIMIT_MS 10000
-#define ARGUMENTS_MAX 128
 
 static void
 program_path(const char *name, char *path, size_t size)
@@ -51,7 +50,7 @@ static void
 run_program(const PgrProgram *tool, int output)
 {
 	char path[MAXPGPATH];
-	char *argv[ARGUMENTS_MAX + 2];
+	char **argv;
 	int n = 0;
 	int input = open("/dev/null", O_RDONLY);
 	sigset_t none;
@@ -72,11 +71,15 @@ run_program(const PgrProgram *tool, int output)
 	(void) setenv("LC_ALL", "C", 1);
 
 	program_path(tool->name, path, sizeof(path));
-	argv[n++] = path;
-	for (int i = 0; tool->arguments[i] != NULL && n <= ARGUMENTS_MAX; i++)
-		argv[n++] = tool->arguments[i];
-	argv[n] = NULL;
-	(void) execv(path, argv);
+	while (tool->arguments[n] != NULL)
+		n++;
+	argv = calloc(n + 2, sizeof(char *));
+	if (argv != NULL)
+	{
+		argv[0] = path;
+		memcpy(argv + 1, tool->arguments, n * sizeof(char *));
+		(void) execv(path, argv);
+	}
 	dprintf(STDERR_FILENO, "could not execute \"%s\": %s\n", path, strerror(errno));
 	_exit(127);
 }

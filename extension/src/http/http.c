@@ -80,7 +80,8 @@ begin_if_wanted(void)
 void
 pgr_http_init(void)
 {
-	begun = pgr_shared_part(sizeof(pg_atomic_uint32));
+	/* A registered worker starts again after a crash. */
+	begun = pgr_shared_lasting_part(sizeof(pg_atomic_uint32));
 	pg_atomic_init_u32(begun, 0);
 	pgr_assistant_reloaded = begin_if_wanted;
 	begin_if_wanted();

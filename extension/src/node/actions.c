@@ -378,7 +378,7 @@ run(PgrLoop *loop, const PgrAction *action)
 							   (int32) strlen(action->Reply.text));
 			break;
 		case PGR_ACTION_ReadSettings:
-			pg_atomic_write_u32(&pgr_restart->reads_files, 1);
+			/* Every restart in place reads the files. */
 			break;
 		case PGR_ACTION_Restart:
 			/* In the pre-start child: other work than the one under way. */

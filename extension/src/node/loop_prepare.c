@@ -80,7 +80,7 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 		snprintf(problem, size, "no memory for the buffers of the core");
 		return false;
 	}
-	if (!pgr_auth_load(pgr_secret_file, problem, size))
+	if (!pgr_auth_load_or_keep(pgr_secret_file, problem, size))
 	{
 		pgr_finding_set(PGR_FINDING_SECRET, problem);
 		return false;

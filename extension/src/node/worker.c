@@ -144,7 +144,7 @@ worker_goes_on(void)
 		reload = false;
 		if (!pgr_guarded(read_settings, NULL, error, sizeof(error)))
 			ereport(LOG, (errmsg("pg_replica could not read the settings again: %s", error)));
-		if (!pgr_auth_load(pgr_secret_file, error, sizeof(error)))
+		if (!pgr_auth_load_or_keep(pgr_secret_file, error, sizeof(error)) || error[0] != '\0')
 			ereport(LOG, (errmsg("pg_replica goes on with the secret that it has: %s", error)));
 		else if (had_former && !pgr_auth_has_former())
 			pgr_handshake_meet_anew();

@@ -22,13 +22,6 @@ pgr_addresses_init(void)
 }
 
 void
-pgr_addresses_reset(void)
-{
-	/* The process that was ended may have held it. */
-	SpinLockInit(&pgr_addresses->mutex);
-}
-
-void
 pgr_addresses_reached(int node, const PgrAddress *address)
 {
 	SpinLockAcquire(&pgr_addresses->mutex);

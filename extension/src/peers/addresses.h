@@ -42,9 +42,8 @@ typedef struct PgrAddressesShared
 
 extern PgrAddressesShared *pgr_addresses;
 
-/* In _PG_init, and at each start, also a crash restart inside the postmaster. */
+/* In _PG_init. */
 extern void pgr_addresses_init(void);
-extern void pgr_addresses_reset(void);
 
 /*
  * Addresses of node number "node" of pgr_config.nodes, numeric, first the one

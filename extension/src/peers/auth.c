@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "peers/auth.h"
+#include "state/shared_memory.h"
 
 #include "common/hmac.h"
 #include "utils/resowner.h"
@@ -22,6 +23,7 @@ typedef struct Secret
 
 static Secret current;
 static Secret former;
+static Secret *kept = NULL; /* both, as the voting loop loaded them last; they outlast it and a crash */
 static pg_hmac_ctx *context = NULL;
 
 static ssize_t
@@ -140,6 +142,26 @@ pgr_auth_load(const char *path, char *problem, size_t size)
 		snprintf(problem, size, "secret file \"%s\": %s", path, why);
 	explicit_bzero(secrets, sizeof(secrets));
 	return good;
+}
+
+void
+pgr_auth_init(void)
+{
+	kept = pgr_shared_lasting_part(2 * sizeof(Secret));
+}
+
+bool
+pgr_auth_load_or_keep(const char *path, char *problem, size_t size)
+{
+	problem[0] = '\0';
+	if (pgr_auth_load(path, problem, size))
+	{
+		kept[0] = current;
+		kept[1] = former;
+	}
+	current = kept[0];
+	former = kept[1];
+	return current.length > 0;
 }
 
 void

@@ -19,6 +19,13 @@
 extern bool pgr_auth_load(const char *path, char *problem, size_t size);
 
 /*
+ * For the voting loop, after pgr_auth_init() in _PG_init.  If the file cannot be used, "problem"
+ * says why, and the secrets stay that an earlier voting loop of this postmaster has loaded.
+ */
+extern void pgr_auth_init(void);
+extern bool pgr_auth_load_or_keep(const char *path, char *problem, size_t size);
+
+/*
  * What would keep these files from being loaded: "problem" says it, and the
  * answer what to do about it.  NULL: nothing.
  */

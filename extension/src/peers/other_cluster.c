@@ -50,13 +50,6 @@ pgr_other_init(void)
 	SpinLockInit(&shared->mutex);
 }
 
-/* The process that was ended may have held it. */
-void
-pgr_other_reset(void)
-{
-	SpinLockInit(&shared->mutex);
-}
-
 bool
 pgr_is_other_cluster(const char *name)
 {

@@ -39,9 +39,8 @@ typedef struct PgrOtherCluster
 	char port[16];
 } PgrOtherCluster;
 
-/* In _PG_init, and at each start, also a crash restart inside the postmaster. */
+/* In _PG_init. */
 extern void pgr_other_init(void);
-extern void pgr_other_reset(void);
 
 extern bool pgr_is_other_cluster(const char *name);
 

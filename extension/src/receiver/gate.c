@@ -22,22 +22,6 @@
 PgrGateShared *pgr_gate = NULL;
 
 void
-pgr_gate_reset(void)
-{
-	PgrGateShared *gate = pgr_gate;
-
-	if (pgr_gate_epoch_is_open(pg_atomic_read_u64(&gate->epoch)))
-		pg_atomic_fetch_add_u64(&gate->epoch, 1);
-	/* The process that was ended may have held it. */
-	SpinLockInit(&gate->mutex);
-	pg_atomic_write_u32(&gate->sender_pid, 0);
-	pg_atomic_write_u32(&gate->connecting_pid, 0);
-	pg_atomic_write_u32(&gate->slotsync_pid, 0);
-	pg_atomic_write_u64(&gate->streaming_epoch, 0);
-	pg_atomic_write_u32(&gate->waits_for_room, 0);
-}
-
-void
 pgr_gate_init(void)
 {
 	pgr_gate = pgr_shared_part(sizeof(PgrGateShared));

@@ -70,9 +70,6 @@ extern PgrGateShared *pgr_gate;
 /* In _PG_init: wraps WalReceiverFunctions. */
 extern void pgr_gate_init(void);
 
-/* At each start, also a crash restart inside the postmaster: the gate is closed. */
-extern void pgr_gate_reset(void);
-
 /* receiver/wal_receiver.c */
 extern void pgr_wal_receiver_wrap(void);
 

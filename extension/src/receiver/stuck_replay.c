@@ -144,7 +144,7 @@ wait_until_mended(const ErrorData *message)
 {
 	Cause cause = cause_of(message);
 	bool is_known = cause.directory[0] != '\0' || cause.space;
-	int64 pause = is_known ? PGR_FAILURE_PAUSE_MAX_MS : pgr_restart_failure_pause_ms();
+	int64 pause = is_known ? PGR_FAILURE_PAUSE_MAX_MS : pgr_restart_pause_ms(pgr_failed_starts);
 	int64 since = pgr_now_ms();
 	int64 mended = 0;
 	char failure[PGR_FAILURE_SIZE];
@@ -231,16 +231,11 @@ on_message(ErrorData *message)
 	if (inside || message->message == NULL)
 		return;
 	inside = true;
-	if (!IsUnderPostmaster && message->message_id != NULL &&
-		strcmp(message->message_id, "terminating any other active server processes") == 0)
-		pgr_restart_note_crash();
 	if (tells_the_end_of_startup(message))
 		note_failure(message->message);
 	if (IsUnderPostmaster && PgrAmStartup())
 	{
-		/* It may end before any worker has begun. */
-		pgr_restart_note_began();
-		pg_atomic_write_u32(&pgr_restart->startup_pid, MyProcPid);
+		pgr_restart_note_startup();
 		if (message->message_id != NULL && strcmp(message->message_id, "selected new timeline ID: %u") == 0)
 			pgr_raised_numbers_to_report();
 		if (message->elevel >= FATAL && !pgr_restart_server_is_stopping())

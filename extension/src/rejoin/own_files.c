@@ -20,8 +20,6 @@
 #include "base/files.h"
 #include "rejoin/own_files.h"
 #include "rejoin/work.h"
-#include "restart/files_for_restart.h"
-#include "restart/settings_for_restart.h"
 
 #define NAMED_MAX 256
 #define INCLUDE_DEPTH 10
@@ -192,18 +190,13 @@ take_file(const char *path, int depth)
 	free(text);
 }
 
-/*
- * What the setting has, and the file that it named before this server was started
- * with a copy of it.  That one may be unreadable, and the copy says what it included.
- */
 static void
 take_setting(const char *name, void (*take_value)(const char *value))
 {
-	const char *values[] = {GetConfigOption(name, true, false), pgr_file_named(name)};
+	const char *value = GetConfigOption(name, true, false);
 
-	for (size_t i = 0; i < lengthof(values); i++)
-		if (values[i] != NULL && values[i][0] != '\0')
-			take_value(values[i]);
+	if (value != NULL && value[0] != '\0')
+		take_value(value);
 }
 
 static void
@@ -241,14 +234,11 @@ pgr_own_files_find(void)
 										 "pg_replica.role_change_command",
 										 "pg_replica.clone_command",
 										 "pg_replica.trace_file"};
-	char replaced[MAXPGPATH], reason[PGR_WHY_SIZE];
 
 	while (n_named > 0)
 		free(named[--n_named]);
 	for (size_t i = 0; i < lengthof(files); i++)
 		take_setting(files[i], take_top_file);
-	if (pgr_settings_replaced(replaced, sizeof(replaced), reason, sizeof(reason)))
-		take_file(replaced, 0);
 	/* A tablespace inside the data directory is moved with the other tablespaces. */
 	for (size_t i = 0; i < lengthof(links); i++)
 		pgr_file_foreach (link, links[i], NULL)

@@ -19,14 +19,10 @@
 
 #define MEGABYTE (1024 * 1024)
 
-/* The value stands in the file for each later start, and here for this one, which goes on with what is in force. */
 static void
-write_setting(void *argument)
+write_setting(void *setting)
 {
-	const PgrNewSetting *setting = argument;
-
 	pgr_auto_conf_write(pgr_auto_conf_read(), setting, 1);
-	SetConfigOption(setting->name, setting->value, PGC_POSTMASTER, PGC_S_FILE);
 }
 
 static bool

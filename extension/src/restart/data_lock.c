@@ -3,8 +3,8 @@
  *		The lock on the data directory.
  *
  * postmaster.pid does not protect a directory in which a rewind or clone
- * works: the postmaster that began it may be dead.  This lock is held by
- * whoever works there, through re-execution, too.
+ * works: the postmaster that began it may be dead.  Every process that works
+ * there holds this lock, and a restart in place keeps it.
  */
 #include "postgres.h"
 
@@ -22,7 +22,7 @@
 
 int pgr_data_lock_fd = -1;
 
-/* The descriptor that the former image of this process left, or -1. */
+/* The descriptor that this process had before its restart in place, or -1. */
 static int
 inherited_lock(void)
 {
@@ -41,9 +41,8 @@ inherited_lock(void)
 }
 
 /*
- * A postmaster removes postmaster.pid while it still has this lock, and so have
- * its logging collector and what else outlives it for a moment.  Who restarts a
- * server by the rules shall not be refused for that.
+ * A postmaster removes postmaster.pid while it still has this lock, and its logging
+ * collector has the lock a moment longer.  "pg_ctl restart" must not fail for that.
  */
 static bool
 take(int fd)

@@ -1,12 +1,6 @@
 /*
  * restart/loaded_files.c
- *		The programs and libraries that this server has loaded, and needs to
- *		start again.
- *
- * A package that is removed under a running server takes files away that the
- * server goes on using.  Postgres that recovers from a crash inside its
- * postmaster does not need them again, a server that executes itself does: the
- * file, or a copy where there is one (libraries_for_restart.c).
+ *		The program and libraries that this server has loaded, and needs to start again.
  */
 #include "postgres.h"
 
@@ -15,15 +9,7 @@
 
 #include "miscadmin.h"
 
-#include "restart/libraries_for_restart.h"
 #include "restart/loaded_files.h"
-
-typedef struct Gone
-{
-	char *path;
-	size_t size;
-	bool copied; /* whether those count that have a copy */
-} Gone;
 
 static bool
 is_gone(const char *path)
@@ -32,33 +18,19 @@ is_gone(const char *path)
 }
 
 static int
-note_if_gone(struct dl_phdr_info *info, size_t size, void *argument)
+note_if_gone(struct dl_phdr_info *library, size_t size, void *file)
 {
-	Gone *gone = argument;
-	const char *file = info->dlpi_name;
-	const char *copied = gone->copied && file != NULL && file[0] == '/' ? pgr_library_copied(file) : NULL;
-
-	if (copied == NULL && (!is_gone(file) || pgr_library_has_copy(file) != gone->copied))
-		return 0;
-	strlcpy(gone->path, copied != NULL ? copied : file, gone->size);
-	return 1;
+	*(const char **) file = library->dlpi_name;
+	return is_gone(library->dlpi_name);
 }
 
 bool
 pgr_loaded_file_is_gone(char *path, size_t size)
 {
-	Gone gone = {path, size, false};
+	const char *file = my_exec_path;
 
-	if (!is_gone(my_exec_path))
-		return dl_iterate_phdr(note_if_gone, &gone) != 0;
-	strlcpy(path, my_exec_path, size);
+	if (!is_gone(file) && dl_iterate_phdr(note_if_gone, &file) == 0)
+		return false;
+	strlcpy(path, file, size);
 	return true;
-}
-
-bool
-pgr_loaded_file_is_copied(char *path, size_t size)
-{
-	Gone gone = {path, size, true};
-
-	return dl_iterate_phdr(note_if_gone, &gone) != 0;
 }

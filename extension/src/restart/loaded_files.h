@@ -1,15 +1,11 @@
 /*
  * restart/loaded_files.h
- *		The programs and libraries that this server has loaded, and needs to
- *		start again.
+ *		The program and libraries that this server has loaded, and needs to start again.
  */
 #ifndef PGR_LOADED_FILES_H
 #define PGR_LOADED_FILES_H
 
-/* In any process: whether one of them is gone from disk, and no copy takes its place; its path. */
+/* In any process: whether one of them is gone from disk, and its path. */
 extern bool pgr_loaded_file_is_gone(char *path, size_t size);
-
-/* Whether one of them is a library of which a copy takes the place, now or at the next restart in place; its path. */
-extern bool pgr_loaded_file_is_copied(char *path, size_t size);
 
 #endif /* PGR_LOADED_FILES_H */

@@ -1,30 +1,21 @@
 /*
  * restart/next_start.c
- *		What waits for the next start of this server, and whether it would bring
- *		it into force.
+ *		Which settings wait for the next start of this server, and whether that
+ *		start would succeed.
  *
- * Postgres finds a mistake in some settings only when it starts.  Whoever wants
- * a restart is told of it while the server still runs.
+ * Postgres finds some mistakes only when it starts.  check() and restart() tell of
+ * them while the server still runs.
  */
 #include "postgres.h"
 #include "base/compat.h"
 
-#include <sys/mman.h>
-
-#include "fmgr.h"
-#include "miscadmin.h"
 #include "replication/slot.h"
 #include "storage/lwlock.h"
 #include "utils/guc.h"
-#include "utils/varlena.h"
 
 #include "base/clock.h"
-#include "base/files.h"
-#include "base/guard.h"
-#include "base/process.h"
-#include "base/program.h"
 #include "restart/restart.h"
-#include "restart/settings_for_restart.h"
+#include "restart/trial.h"
 #include "settings/raised.h"
 #include "settings/settings.h"
 #include "state/wake.h"
@@ -33,91 +24,100 @@
 #define AGAIN_MS 5000
 #define LATER_MS 60000
 
-/* What a start would make of it: the value, or why it could not read its files. */
-static bool
-next_value(const char *setting, char *out, size_t size)
+/* The settings that pg_replica may raise, and where their values came from before. */
+static struct
 {
-	char file[MAXPGPATH + 16];
-	char directory[MAXPGPATH + 16];
-	char *arguments[] = {"-D", DataDir, "-c", file, "-c", directory, "-C", unconstify(char *, setting), NULL};
-	PgrProgram tool = {.name = "postgres", .arguments = arguments, .silent = true};
-	bool read;
+	const char *name;
+	GucSource source;
+} raised[] = {
+	{"wal_level"},		 {"max_wal_senders"},			{"max_replication_slots"},	  {"max_worker_processes"},
+	{"max_connections"}, {"max_prepared_transactions"}, {"max_locks_per_transaction"}};
 
-	snprintf(file, sizeof(file), "config_file=%s", ConfigFileName);
-	snprintf(directory, sizeof(directory), "data_directory=%s", DataDir);
-	read = pgr_program_run(&tool);
-	strlcpy(out, tool.last_line, size);
-	return read;
+static PgrNextStart found;
+static int64 due_ms = 0; /* of the next trial; 0: none is planned */
+
+void
+pgr_next_start_init(void)
+{
+	for (int i = 0; i < lengthof(raised); i++)
+		raised[i].source = pgr_find_setting(raised[i].name)->source;
 }
 
-/* A standby starts with no less than its data was written with, and every start is a standby's. */
+/*
+ * Postgres's mark pending_restart is wrong in three cases.  It is set where a file
+ * differs from the command line, which wins at the next start, too.  It stays when a
+ * line is removed that never came into force.  And it is missing when the line of a
+ * setting is removed that pg_replica has raised.
+ */
+static bool
+is_waiting(const struct config_generic *setting)
+{
+	bool marked = (setting->status & GUC_PENDING_RESTART) != 0;
+	GucSource source = setting->source;
+
+	if (setting->context != PGC_POSTMASTER)
+		return false;
+	for (int i = 0; i < lengthof(raised); i++)
+		if (strcmp(raised[i].name, setting->name) == 0)
+			source = raised[i].source;
+	if (source == PGC_S_ARGV)
+		return false;
+	if ((setting->status & GUC_IS_IN_FILE) != 0)
+		return marked;
+	return source == PGC_S_FILE && (marked || setting->source != source);
+}
+
 static void
-check_needs(const PgrNextStart *next, char *why, size_t size)
+find_waiting(PgrNextStart *next)
+{
+	int count;
+	struct config_generic **all = pgr_all_settings(&count);
+
+	memset(next, 0, sizeof(*next));
+	for (int i = 0; i < count && next->n_settings < PGR_WAITING_MAX; i++)
+		if (is_waiting(all[i]))
+			strlcpy(next->settings[next->n_settings++], all[i]->name, NAMEDATALEN);
+}
+
+bool
+pgr_next_start_changes_settings(void)
+{
+	PgrNextStart next;
+
+	find_waiting(&next);
+	return next.n_settings > 0;
+}
+
+/* Every start is a standby's, and a standby starts with no less than its data was written with. */
+static void
+check_needs(char *why, size_t size)
 {
 	PgrNeed needs[PGR_NEEDS];
 	char value[64];
 
 	if (!pgr_settings_needed(needs))
 		return;
-	for (uint32 i = 0; i < next->n_settings; i++)
-		for (int k = 0; k < PGR_NEEDS; k++)
-			if (strcmp(next->settings[i], needs[k].setting) == 0 &&
-				next_value(needs[k].setting, value, sizeof(value)) &&
-				atoi(value) + pgr_raised_on_top(needs[k].setting) < needs[k].least)
-				snprintf(why, size,
-						 "%s = %s has no effect, because the data was written with %d; the manual of pg_replica says "
-						 "how to lower it",
-						 needs[k].setting, value, needs[k].least - pgr_raised_on_top(needs[k].setting));
+	for (int i = 0; i < PGR_NEEDS; i++)
+	{
+		const char *name = needs[i].setting;
+		int least = needs[i].least - pgr_raised_on_top(name);
+
+		if (is_waiting(pgr_find_setting(name)) && pgr_trial_setting(name, value, sizeof(value)) && atoi(value) < least)
+			snprintf(why, size,
+					 "%s = %s has no effect, because the data was written with %d; the manual of pg_replica says how "
+					 "to lower it",
+					 name, value, least);
+	}
 }
 
-/* Where the kernel promises no more memory than there is, what this server has is free only when it has ended. */
-static bool
-counts_promised_memory(void)
-{
-	FILE *file = fopen("/proc/sys/vm/overcommit_memory", "r");
-	int mode = file == NULL ? '0' : fgetc(file);
-
-	if (file != NULL)
-		(void) fclose(file);
-	return mode == '2';
-}
-
-/* More than the machine has ends the start. */
-static void
-check_memory(char *why, size_t size)
-{
-	char value[64];
-	long buffers;
-	size_t bytes;
-	void *room;
-
-	if (!next_value("shared_buffers", value, sizeof(value)))
-		return;
-	buffers = atol(value) - (counts_promised_memory() ? NBuffers : 0);
-	if (buffers <= 0)
-		return;
-	bytes = (size_t) buffers * BLCKSZ;
-	room = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	if (room == MAP_FAILED)
-		snprintf(why, size, "there is not enough memory for shared_buffers, %ld MB",
-				 atol(value) / (1024 * 1024 / BLCKSZ));
-	else
-		(void) munmap(room, bytes);
-}
-
-static void
-load(void *name)
-{
-	load_file(name, false);
-}
-
-/* No server starts with a logical slot and less than logical: often a former primary has one left. */
+/* No server starts with a logical slot and a wal_level below logical.  A former primary often has such a slot left. */
 static void
 check_slots(char *why, size_t size)
 {
 	char value[64];
 
-	if (ReplicationSlotCtl == NULL || !next_value("wal_level", value, sizeof(value)) || strcmp(value, "logical") == 0)
+	if (ReplicationSlotCtl == NULL || !is_waiting(pgr_find_setting("wal_level")) ||
+		!pgr_trial_setting("wal_level", value, sizeof(value)) || strcmp(value, "logical") == 0)
 		return;
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)
@@ -131,128 +131,36 @@ check_slots(char *why, size_t size)
 	LWLockRelease(ReplicationSlotControlLock);
 }
 
-static bool
-is_set(const char *setting)
-{
-	char value[64];
-
-	return next_value(setting, value, sizeof(value)) && value[0] != '\0';
-}
-
-typedef struct Libraries
-{
-	char names[1024];
-	char why[512];
-} Libraries;
-
-/* "pg_replica", "$libdir/pg_replica", "/usr/lib/postgresql/15/lib/pg_replica.so" */
-static bool
-is_ours(const char *library)
-{
-	const char *slash = strrchr(library, '/');
-	const char *name = slash == NULL ? library : slash + 1;
-
-	return strcmp(name, "pg_replica") == 0 || strcmp(name, "pg_replica" DLSUFFIX) == 0;
-}
-
-/* Aside: a library stays loaded, and does what it likes when it is. */
-static bool
-try_libraries(void *argument)
-{
-	Libraries *libraries = argument;
-	List *names;
-	ListCell *cell;
-	bool ours = false;
-
-	process_shared_preload_libraries_in_progress = true;
-	log_min_messages = PANIC;
-	if (!SplitDirectoriesString(pstrdup(libraries->names), ',', &names))
-	{
-		strlcpy(libraries->why, "the list of shared_preload_libraries cannot be read", sizeof(libraries->why));
-		return false;
-	}
-	foreach (cell, names)
-		ours = ours || is_ours(lfirst(cell));
-	if (!ours)
-	{
-		strlcpy(libraries->why, "the list lacks pg_replica", sizeof(libraries->why));
-		return false;
-	}
-	foreach (cell, names)
-		if (!pgr_guarded(load, lfirst(cell), libraries->why, sizeof(libraries->why)))
-			return false;
-	return true;
-}
-
-static void
-check_libraries(char *why, size_t size)
-{
-	Libraries *libraries = mmap(NULL, sizeof(Libraries), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-
-	if (libraries == MAP_FAILED)
-		return;
-	if (next_value("shared_preload_libraries", libraries->names, sizeof(libraries->names)) &&
-		!pgr_process_try_aside(try_libraries, libraries))
-		snprintf(why, size, "shared_preload_libraries: %s",
-				 libraries->why[0] != '\0' ? libraries->why : "a library ends the process that loads it");
-	(void) munmap(libraries, sizeof(Libraries));
-}
-
-static bool
-waits(const PgrNextStart *next, const char *setting)
-{
-	for (uint32 i = 0; i < next->n_settings; i++)
-		if (strcmp(next->settings[i], setting) == 0)
-			return true;
-	return false;
-}
-
+/* An obstacle can go or come without a reload: a library is installed, a slot is made. */
 static void
 find_obstacle(PgrNextStart *next)
 {
-	char value[512];
-
-	if (next->n_settings == 0)
-		return;
-	if (!next_value("data_directory", value, sizeof(value)))
+	if (pgr_config.valid && pgr_trial_run(next->obstacle, sizeof(next->obstacle)))
 	{
-		strlcpy(next->obstacle, value, sizeof(next->obstacle));
-		return;
-	}
-	check_needs(next, next->obstacle, sizeof(next->obstacle));
-	if (waits(next, "shared_buffers"))
-		check_memory(next->obstacle, sizeof(next->obstacle));
-	if (waits(next, "wal_level"))
+		check_needs(next->obstacle, sizeof(next->obstacle));
 		check_slots(next->obstacle, sizeof(next->obstacle));
-	/* An ordinary server takes writes, whoever is the primary. */
-	if ((waits(next, "pg_replica.nodes") || waits(next, "pg_replica.node_name")) && !is_set("pg_replica.nodes") &&
-		!is_set("pg_replica.node_name"))
-		strlcpy(next->obstacle, "pg_replica.nodes and pg_replica.node_name are not set", sizeof(next->obstacle));
-	if (waits(next, "shared_preload_libraries"))
-		check_libraries(next->obstacle, sizeof(next->obstacle));
+	}
+	due_ms = next->n_settings > 0 ? pgr_now_ms() + LATER_MS : 0;
+	if (next->obstacle[0] == '\0')
+		return;
+	due_ms = pgr_now_ms() + AGAIN_MS;
+	strlcat(next->obstacle, "; the server looks again every 5 seconds", sizeof(next->obstacle));
+	if (strcmp(next->obstacle, found.obstacle) != 0)
+		ereport(LOG,
+				(errmsg("this server would not come back from a restart as a node that works: %s", next->obstacle)));
 }
 
-static PgrNextStart found;
-static int64 looked_ms = 0;
-
-void
-pgr_next_start_look(void)
+/* A failover starts and reloads servers, and needs the assistant.  So a trial that nobody waits for comes later. */
+static void
+look(bool is_due)
 {
 	static PgrNextStart next;
-	int count;
-	struct config_generic **all = pgr_all_settings(&count);
 
-	memset(&next, 0, sizeof(next));
-	for (int i = 0; i < count && next.n_settings < PGR_WAITING_MAX; i++)
-		if (pgr_waits_for_restart(all[i]))
-			strlcpy(next.settings[next.n_settings++], all[i]->name, NAMEDATALEN);
-	find_obstacle(&next);
-	if (next.obstacle[0] != '\0')
-		strlcat(next.obstacle, "; the server looks again every 5 seconds", sizeof(next.obstacle));
-	looked_ms = pgr_now_ms();
-	if (next.obstacle[0] != '\0' && strcmp(next.obstacle, found.obstacle) != 0)
-		ereport(LOG,
-				(errmsg("this server would not come back from a restart as a node that works: %s", next.obstacle)));
+	find_waiting(&next);
+	if (is_due || next.n_settings > 0 || found.obstacle[0] != '\0')
+		find_obstacle(&next);
+	else
+		due_ms = pgr_now_ms() + AGAIN_MS;
 	next.version = found.version;
 	if (next.version != 0 && memcmp(&next, &found, sizeof(next)) == 0)
 		return;
@@ -263,12 +171,17 @@ pgr_next_start_look(void)
 	pgr_worker_wake();
 }
 
-/* What prevents a restart is mended without a reload, or appears: a library is installed, a slot made. */
+void
+pgr_next_start_look(void)
+{
+	look(false);
+}
+
 void
 pgr_next_start_tend(void)
 {
-	if (found.n_settings > 0 && pgr_now_ms() - looked_ms >= (found.obstacle[0] != '\0' ? AGAIN_MS : LATER_MS))
-		pgr_next_start_look();
+	if (due_ms != 0 && pgr_now_ms() >= due_ms)
+		look(true);
 }
 
 bool

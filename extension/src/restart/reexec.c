@@ -11,40 +11,28 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "common/file_perm.h"
 #include "miscadmin.h"
 #include "utils/guc.h"
 
 #include "base/command_line.h"
 #include "restart/restart.h"
-#include "restart/settings_for_restart.h"
 
 #define CRASH_VARIABLE "PG_REPLICA_FAILED_STARTS"
 #define FAILURE_VARIABLE "PG_REPLICA_FAILURE"
 
-/* Behind what a restart in place adds to the arguments: how many settings that are. */
-#define KEPT_COUNT "pg_replica.settings_kept="
-
-int pgr_failed_starts = 0;
-bool pgr_start_pauses = false;
-
-static char **saved_argv = NULL; /* n_arguments entries, and room for what a restart adds */
+static char **saved_argv = NULL; /* n_arguments entries, and NULL */
 static int n_arguments = 0;
 static char **saved_environ = NULL; /* n_environ entries, and room for what a restart adds */
 static int n_environ = 0;
-
-/* What the restart that led to this start added: "name=value". */
-static const char *added[PGR_KEPT_MAX];
-static int n_added = 0;
 static int saved_stdout = -1;
 static int saved_stderr = -1;
 
-/* The value of the last "-D", or NULL. */
+/* The value of the last "-D", or of PGDATA, or NULL. */
 static const char *
-data_directory_option(char **argv)
+given_directory(void)
 {
-	PgrOptions options = {.words = argv + 1};
-	const char *directory = NULL;
+	PgrOptions options = {.words = saved_argv + 1};
+	const char *directory = getenv("PGDATA");
 	const char *value;
 	char letter;
 
@@ -52,56 +40,6 @@ data_directory_option(char **argv)
 		if (letter == 'D')
 			directory = value;
 	return directory;
-}
-
-/*
- * What the last restart added stands at the end: "-c", "name=value" for each
- * setting, and their number.  (1.0.0 added a config_file alone.)
- */
-static void
-take_off_additions(void)
-{
-	const char *last = n_arguments > 2 ? saved_argv[n_arguments - 1] : "";
-	int n = 0;
-
-	if (strncmp(last, KEPT_COUNT, strlen(KEPT_COUNT)) == 0)
-	{
-		n = atoi(last + strlen(KEPT_COUNT));
-		n_arguments -= 2;
-	}
-	else if (pgr_settings_is_ours(last))
-		n = 1;
-	if (n < 0 || n > PGR_KEPT_MAX || n_arguments < 2 * n + 1)
-		n = 0;
-	n_arguments -= 2 * n;
-	for (int i = 0; i < n; i++)
-		added[n_added++] = saved_argv[n_arguments + 2 * i + 1];
-	saved_argv[n_arguments] = NULL;
-}
-
-const char *
-pgr_restart_added(const char *name)
-{
-	size_t length = strlen(name);
-
-	for (int i = 0; i < n_added; i++)
-		if (strncmp(added[i], name, length) == 0 && added[i][length] == '=')
-			return added[i] + length + 1;
-	return NULL;
-}
-
-bool
-pgr_restart_has_added(void)
-{
-	return n_added > 0;
-}
-
-const char *
-pgr_restart_directory(void)
-{
-	const char *directory = data_directory_option(saved_argv);
-
-	return directory != NULL ? directory : getenv("PGDATA");
 }
 
 /* "-c name=x", "-cname=x" and "--name=x", where a dash does for an underscore. */
@@ -153,13 +91,13 @@ save_arguments(void)
 	const char *directory;
 	bool moves;
 
-	saved_argv =
-		pgr_command_line_strings("/proc/self/cmdline", 2 * (PGR_KEPT_MAX + lengthof(places) + 2), &n_arguments);
+	saved_argv = pgr_command_line_strings("/proc/self/cmdline", 2 * (lengthof(places) + 1), &n_arguments);
 	if (saved_argv == NULL || n_arguments == 0)
 		ereport(FATAL, (errmsg("pg_replica could not read \"/proc/self/cmdline\": %m"),
 						errdetail("It is needed to restart the server in place.")));
-	take_off_additions();
-	directory = pgr_restart_directory();
+	n_arguments = pgr_former_release_strip(saved_argv, n_arguments);
+	saved_argv[n_arguments] = NULL;
+	directory = given_directory();
 	moves = directory != NULL && !is_absolute_path(directory);
 	for (int i = 0; i < lengthof(places); i++)
 		if (is_given_relative(places[i]) || (moves && i == 0))
@@ -168,25 +106,13 @@ save_arguments(void)
 		add_argument("-D", "", DataDir);
 }
 
-/* Nothing of this is freed: another program follows. */
-static void
-add_to_arguments(const char *const *settings)
+char *const *
+pgr_restart_arguments(void)
 {
-	char count[16];
-	int n;
-
-	for (n = 0; settings[n] != NULL; n++)
-	{
-		saved_argv[n_arguments++] = "-c";
-		saved_argv[n_arguments++] = unconstify(char *, settings[n]);
-	}
-	if (n == 0)
-		return;
-	snprintf(count, sizeof(count), "%d", n);
-	add_argument("-c", "pg_replica.settings_kept", count);
+	return saved_argv;
 }
 
-/* Of ours, in the environment of a server that has restarted itself. */
+/* The variables that a restart in place adds to the environment. */
 static const char *const variables[] = {PGR_LOCK_VARIABLE, CRASH_VARIABLE, FAILURE_VARIABLE};
 
 static bool
@@ -198,7 +124,7 @@ is_our_variable(const char *text)
 	return false;
 }
 
-/* "3 1": so many starts have failed, and the next waits for a while. */
+/* CRASH_VARIABLE holds pgr_failed_starts and pgr_start_pauses, FAILURE_VARIABLE a WAL position and a text. */
 static void
 read_former_starts(void)
 {
@@ -215,7 +141,7 @@ read_former_starts(void)
 		pgr_restart_failure_set((uint64) high << 32 | low, failure + length);
 }
 
-/* Postgres has changed its own environment by now: the locale is in it. */
+/* Reads the environment as it was at the start: Postgres has put its locale into "environ" by now. */
 static void
 save_environment(void)
 {
@@ -243,7 +169,7 @@ add_variable(const char *name, const char *value)
 	saved_environ[n_environ] = NULL;
 }
 
-/* For the next image: which descriptor is the lock, how starts went, and why. */
+/* Tells the next postmaster which descriptor is the lock, how many starts have failed, and why. */
 static void
 add_to_environment(void)
 {
@@ -296,14 +222,23 @@ close_descriptors(void)
 			close(fd);
 }
 
-/* Of an operator, who always wins. */
+/*
+ * Blocks the signals with which an operator stops the server, and says whether one
+ * has come.  One that comes later stays pending for the next postmaster.
+ */
 static bool
-a_stop_waits(void)
+is_stopped(void)
 {
-	sigset_t waiting;
+	sigset_t set;
 
-	return sigpending(&waiting) == 0 && (sigismember(&waiting, SIGTERM) == 1 || sigismember(&waiting, SIGINT) == 1 ||
-										 sigismember(&waiting, SIGQUIT) == 1);
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGQUIT);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	return pg_atomic_read_u32(&pgr_restart->operator_stop) != 0 ||
+		   (sigpending(&set) == 0 &&
+			(sigismember(&set, SIGTERM) == 1 || sigismember(&set, SIGINT) == 1 || sigismember(&set, SIGQUIT) == 1));
 }
 
 static void
@@ -312,6 +247,8 @@ execute(void)
 	sigset_t kept;
 	static const char failure[] = "pg_replica could not re-execute the server: the server stops\n";
 
+	if (is_stopped())
+		return;
 	if (saved_stdout >= 0)
 		(void) dup2(saved_stdout, STDOUT_FILENO);
 	if (saved_stderr >= 0)
@@ -328,7 +265,7 @@ execute(void)
 	for (int i = 1; i < 32; i++)
 		(void) signal(i, SIG_DFL);
 
-	/* These stay pending until the new image can serve them. */
+	/* These stay pending until the next postmaster can serve them. */
 	sigemptyset(&kept);
 	sigaddset(&kept, SIGTERM);
 	sigaddset(&kept, SIGINT);
@@ -343,27 +280,10 @@ execute(void)
 	(void) !write(STDERR_FILENO, failure, sizeof(failure) - 1);
 }
 
-/* A start refuses data that others can read, and a running server does not look. */
-static void
-close_data_directory(void)
-{
-	struct stat status;
-
-	if (stat(DataDir, &status) == 0 && (status.st_mode & (S_IWGRP | S_IRWXO)) != 0 &&
-		chmod(DataDir, pg_dir_create_mode) == 0)
-		ereport(LOG, (errmsg("pg_replica took permissions on data directory \"%s\" back, with which no server starts",
-							 DataDir)));
-}
-
 void
 pgr_restart_exec(void)
 {
 	(void) alarm(0);
-	close_data_directory();
-	add_to_arguments(pgr_settings_for_restart());
-	/* A new image that hears of it before it has loaded us would not know. */
-	if (a_stop_waits())
-		return;
 	add_to_environment();
 	execute();
 }

@@ -1,7 +1,7 @@
 /*
  * restart/restart.h
- *		Restart in place: the postmaster re-executes itself, with the same pid,
- *		when it would otherwise exit.  An operator's stop always wins.
+ *		Restart in place: the postmaster executes itself again, with the same
+ *		process ID, when it would otherwise exit.  An operator's stop always wins.
  */
 #ifndef PGR_RESTART_H
 #define PGR_RESTART_H
@@ -13,13 +13,13 @@
 #define PGR_FAILURE_SIZE 512
 #define PGR_WAITING_MAX 64
 
-/* What the files say for the next start, and this server does not have. */
+/* The settings that wait for the next start of this server. */
 typedef struct PgrNextStart
 {
-	uint32 version; /* another one for other content; 0: nobody has looked yet */
+	uint32 version; /* changes with the content; 0: nobody has looked yet */
 	uint32 n_settings;
 	char settings[PGR_WAITING_MAX][NAMEDATALEN];
-	char obstacle[512]; /* why they would not come into force; "": nothing is known */
+	char obstacle[PGR_FAILURE_SIZE]; /* why the server would not come back as a node that works, or "" */
 } PgrNextStart;
 
 typedef enum PgrRestartMode
@@ -35,35 +35,68 @@ typedef struct PgrRestartShared
 	pg_atomic_uint32 requester_pid; /* the only sender SIGUSR2 is taken from */
 	pg_atomic_uint32 accepted;		/* the postmaster has begun to shut down for it */
 	pg_atomic_uint32 operator_stop; /* the signal with which somebody else stops the server */
-	pg_atomic_uint32 reads_files;	/* as an operator's restart: what waits for one comes into force */
-	pg_atomic_uint64 files_kept;	/* when the copies of files_for_restart.c were made last: a TimestampTz */
 	pg_atomic_uint64 requested_ms;
 	pg_atomic_uint32 began;			 /* this start has come as far as its first process */
-	pg_atomic_uint64 ready_ms;		 /* since when the server is open for clients; 0: it never was */
-	pg_atomic_uint32 startup_pid;	 /* the startup process, as soon as it has said something */
-	pg_atomic_uint64 failed_ms;		 /* when it could not go on; 0: it could, in this start */
-	pg_atomic_uint32 failure_waited; /* it has waited before it ended */
+	pg_atomic_uint64 ready_ms;		 /* since when the server is open for clients; 0: not since the start or crash */
+	pg_atomic_uint32 startup_pid;	 /* the startup process, as soon as it has logged something */
+	pg_atomic_uint64 failed_ms;		 /* when the startup process failed; 0: it has not, in this start */
+	pg_atomic_uint32 failure_waited; /* the startup process has waited before it ended */
 	slock_t mutex;					 /* protects the next */
 	XLogRecPtr failure_position;
 	char failure[PGR_FAILURE_SIZE];
 	PgrNextStart next_start;
 } PgrRestartShared;
 
+/* ---- state.c ---- */
+
 extern PgrRestartShared *pgr_restart;
+
+/* How many starts in a row have failed before this one, and whether that is a reason to delay it. */
+#define PGR_FAILED_STARTS_MAX 3
+extern int pgr_failed_starts;
+extern bool pgr_start_pauses;
+
+extern void pgr_restart_state_init(void);
+
+/* In the postmaster, when all its children have ended: counts this start as good or failed. */
+extern void pgr_restart_judge_start(bool crashed);
+
+/* In the postmaster, before it recovers from a crash: false if it has to start anew instead. */
+extern bool pgr_restart_note_recovery(void);
+
+/* From now on a start that fails is repeated: whoever started the server is not waiting for the result any more. */
+extern void pgr_restart_note_began(void);
+
+/* In the startup process, whenever it logs a message. */
+extern void pgr_restart_note_startup(void);
+
+/* The server is open for clients. */
+extern void pgr_restart_note_ready(void);
+
+/* A restart in place was asked for and no operator has overruled it. */
+extern bool pgr_restart_is_under_way(void);
+
+/* The server is going down, for whatever reason, and takes no clients. */
+extern bool pgr_restart_server_is_stopping(void);
+
+/*
+ * Why a start, replay or a promotion could not go on, in this start or an earlier
+ * one, and up to where WAL was replayed; empty if nothing failed.  For any process.
+ */
+extern void pgr_restart_failure_set(XLogRecPtr position, const char *text);
+extern XLogRecPtr pgr_restart_failure_get(char *text, size_t size);
+
+/* How long to wait before the next attempt, after so many failed ones: twice as long each time, up to the limit. */
+#define PGR_FAILURE_PAUSE_MAX_MS 640000
+extern int64 pgr_restart_pause_ms(int failures);
+
+/* In the assistant: forgets the failure of an earlier start when this one has got past it, or has lasted. */
+extern void pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed);
+
+/* ---- restart.c ---- */
 
 /* In _PG_init. */
 extern void pgr_restart_init(void);
-
-/*
- * In _PG_init: takes the lock on the data directory, which goes along through
- * re-execution and to the helper of pgr_before_start_run().  FATAL if somebody
- * else has it.
- */
-extern void pgr_data_lock(void);
-extern int pgr_data_lock_fd;
-
-/* Tells the next image which descriptor it is. */
-#define PGR_LOCK_VARIABLE "PG_REPLICA_DATA_LOCK"
 
 /*
  * Asks the postmaster to restart in place.  Returns at once; false if the
@@ -71,12 +104,6 @@ extern int pgr_data_lock_fd;
  * while a fast one is under way escalates it.
  */
 extern bool pgr_restart_request(PgrRestartMode mode);
-
-/* A restart in place was asked for and no operator has overruled it. */
-extern bool pgr_restart_is_under_way(void);
-
-/* The server is going down, for whatever reason, and takes no clients. */
-extern bool pgr_restart_server_is_stopping(void);
 
 /*
  * For the node worker, when the server shuts down (it was told to leave with
@@ -86,66 +113,66 @@ extern bool pgr_restart_server_is_stopping(void);
  */
 extern bool pgr_restart_watch(void);
 
-/* In the postmaster, when a process has crashed and the others are told to end. */
-extern void pgr_restart_note_crash(void);
+/* The postmaster calls this at its end, before it executes itself again.  It may wait. */
+extern void (*pgr_restart_before_exec)(void);
 
-/* In the assistant, when it starts and after each reload: looks what waits for the next start. */
-extern void pgr_next_start_look(void);
-
-/* In the assistant, now and then: looks again while something waits. */
-extern void pgr_next_start_tend(void);
-
-/* True, and what waits, if that is not "version". */
-extern bool pgr_next_start_get(uint32 version, PgrNextStart *out);
-
-/* The server is open for clients. */
-extern void pgr_restart_note_ready(void);
-
-/* In the postmaster, at its end: this start came to nothing, and what the files say by now may be the mending. */
-extern bool pgr_restart_has_failed(void);
-
-/* How many starts have failed, one after the other, before this one; and whether that is a reason to wait with it. */
-extern int pgr_failed_starts;
-extern bool pgr_start_pauses;
+/* ---- data_lock.c ---- */
 
 /*
- * A process of the running server is there, so whoever started it was not told
- * that it failed: from now on it starts again after a crash.
+ * In _PG_init: takes the lock on the data directory, which a restart in place and
+ * the helper of pgr_before_start_run() inherit.  FATAL if somebody else has it.
  */
-extern void pgr_restart_note_began(void);
+extern void pgr_data_lock(void);
+extern int pgr_data_lock_fd;
 
-/*
- * Why replay or a promotion could not go on here, in this start or in one
- * before, and up to where WAL was replayed; empty if it can.  Any process may
- * ask and tell.
- */
-extern void pgr_restart_failure_set(XLogRecPtr position, const char *text);
-extern XLogRecPtr pgr_restart_failure_get(char *text, size_t size);
+/* Names the lock's descriptor in the environment, so it is set only after a restart in place. */
+#define PGR_LOCK_VARIABLE "PG_REPLICA_DATA_LOCK"
 
-/* How long such a server waits before it tries again: longer each time, up to the limit. */
-#define PGR_FAILURE_PAUSE_MAX_MS 640000
-extern int64 pgr_restart_failure_pause_ms(void);
-
-/* In the assistant: what an earlier start failed with is forgotten when this one has got past it, or has lasted. */
-extern void pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed);
+/* ---- reexec.c ---- */
 
 /* In pgr_restart_init: remembers how the server was started. */
 extern void pgr_restart_exec_prepare(void);
 
-/* Called before it does, if there is one: it may wait. */
-extern void (*pgr_restart_before_exec)(void);
+/* The arguments of the next start, with the program's name first and NULL last. */
+extern char *const *pgr_restart_arguments(void);
 
-/* Re-executes the postmaster now.  Returns only if that is impossible, or if a stop waits to be served. */
+/* Executes the postmaster again now.  Returns only if that is impossible, or if an operator stops the server. */
 extern void pgr_restart_exec(void);
 
-/* The same for an operator's start that repeats what a restart in place has added: without it. */
+/* The same, but the new postmaster counts as started by an operator. */
 extern void pgr_restart_exec_anew(void);
 
-/* The value that the last restart in place gave to a setting, or NULL; and whether there is any. */
-extern const char *pgr_restart_added(const char *name);
-extern bool pgr_restart_has_added(void);
+/* ---- former_release.c ---- */
 
-/* Where the server was told to look for its data, or its configuration; NULL: nowhere. */
-extern const char *pgr_restart_directory(void);
+/* Takes off the arguments that a restart in place by release 1.0.0 or 1.1.0 has added; returns how many stay. */
+extern int pgr_former_release_strip(char *const *arguments, int count);
+
+/* This server was started with such arguments. */
+extern bool pgr_former_release_arguments;
+
+/* In the assistant: removes the copies that such arguments named, private keys among them. */
+extern void pgr_former_release_remove_copies(void);
+
+/* ---- systemd.c ---- */
+
+/* In the postmaster, again and again while it waits before a start: systemd would end a start that takes too long. */
+extern void pgr_systemd_extend_timeout(void);
+
+/* ---- next_start.c ---- */
+
+/* In _PG_init, before pg_replica changes any setting. */
+extern void pgr_next_start_init(void);
+
+/* Whether the last reload in this process has found settings that wait for a restart. */
+extern bool pgr_next_start_changes_settings(void);
+
+/* In the assistant, when it starts and after each reload: looks what waits for the next start. */
+extern void pgr_next_start_look(void);
+
+/* In the assistant, now and then: looks again when that is due. */
+extern void pgr_next_start_tend(void);
+
+/* True, and what waits, if that is not "version". */
+extern bool pgr_next_start_get(uint32 version, PgrNextStart *out);
 
 #endif /* PGR_RESTART_H */

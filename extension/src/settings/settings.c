@@ -224,9 +224,8 @@ pgr_settings_define(void)
 				  "Largest size of pg_replica.trace_file; the last three former ones are kept.");
 
 	DefineCustomIntVariable(
-		"pg_replica.settings_kept",
-		"How many settings before this one a restart in place has put on the command line; not for users.", NULL,
-		&pgr_settings_kept, 0, 0, INT_MAX, PGC_POSTMASTER, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
+		"pg_replica.settings_kept", "Has no effect; release 1.1.0 put it on the command line of a restart in place.",
+		NULL, &pgr_settings_kept, 0, 0, INT_MAX, PGC_POSTMASTER, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
 	define_synchronous();
 	define_flag("pg_replica.allow_collation_mismatch", &pgr_allow_collation_mismatch, false, PGC_SIGHUP,
 				"Lets this node be promoted although it sorts text otherwise than the last primary did.");
@@ -382,6 +381,7 @@ pgr_settings_force(void)
 	force(&changes, "recovery_min_apply_delay", "0");
 	force(&changes, "promote_trigger_file", "");
 
+	force(&changes, "restart_after_crash", "on");
 	force(&changes, "hot_standby", "on");
 	force(&changes, "wal_log_hints", "on");
 	force(&changes, "full_page_writes", "on");

@@ -20,9 +20,6 @@
 /* Not the name of a node's slot, whatever the node is called. */
 #define PGR_CONFIRMED_SLOT "pgreplica_confirmed"
 
-/* The database that a node opens on another. */
-#define PGR_DATABASE "postgres"
-
 typedef struct PgrNode
 {
 	char name[PGR_NAME_SIZE];
@@ -33,8 +30,9 @@ typedef struct PgrNode
 
 typedef struct PgrConfig
 {
-	bool configured; /* node_name or nodes is set */
-	bool valid;		 /* and at start nothing was wrong with it */
+	bool configured;   /* node_name or nodes is set */
+	bool valid;		   /* and at start nothing was wrong with it */
+	char mistake[400]; /* otherwise the first thing that was */
 	int n_nodes;
 	PgrNode nodes[PGR_MAX_NODES];
 	int self;		 /* index of this node, or -1 */

@@ -212,14 +212,11 @@ report_loaded_files(PgrReport *to)
 {
 	char path[MAXPGPATH];
 	bool gone = pgr_loaded_file_is_gone(path, sizeof(path));
-	bool copied = !gone && pgr_loaded_file_is_copied(path, sizeof(path));
-	const char *problem =
-		gone ? "the server has loaded this file, and it is gone from disk: the server cannot start again"
-			 : "the file was gone from disk: the server goes on with what it had, until an operator restarts it";
 
 	pgr_check_report(
-		to, "loaded files", gone || copied ? path : "", !gone && !copied, gone || copied ? problem : "",
-		gone || copied
+		to, "loaded files", gone ? path : "", !gone,
+		gone ? "the server has loaded this file, and it is gone from disk: the server cannot start again" : "",
+		gone
 			? "Install its package again, or take the library out of shared_preload_libraries; then restart the server."
 			: "");
 }

@@ -21,10 +21,8 @@
 
 #include "fence/sync_readers.h"
 #include "http/http.h"
-#include "restart/files_for_restart.h"
 #include "node/sync_setting.h"
 #include "peers/auth.h"
-#include "restart/settings_for_restart.h"
 #include "sql/configuration.h"
 
 static struct
@@ -214,9 +212,6 @@ check_server(PgrProblems *problems)
 	/* Since 17. */
 	const char *sync_slots = GetConfigOption("sync_replication_slots", true, false);
 	const char *feedback = GetConfigOption("hot_standby_feedback", false, false);
-	const char *setting;
-	char file[MAXPGPATH];
-	char reason[PGR_SETTINGS_ERROR_SIZE];
 
 	if (sync_slots != NULL && strcmp(sync_slots, "on") == 0 &&
 		!(pgr_settings_allow_failover_slots() && strcmp(feedback, "on") == 0))
@@ -224,15 +219,6 @@ check_server(PgrProblems *problems)
 						"Set wal_level to logical and hot_standby_feedback to on, on every node.",
 						"it has no effect: wal_level is %s and hot_standby_feedback is %s",
 						GetConfigOption("wal_level", false, false), feedback);
-	if (pgr_settings_replaced(file, sizeof(file), reason, sizeof(reason)) && reason[0] != '\0')
-		pgr_problem_add(
-			problems, false, "config_file", file, "Mend the file and reload.",
-			"it could not be read when the server restarted itself, and the settings are those from before: %s",
-			reason);
-	for (int i = 0; pgr_file_replaced(i, &setting, file, sizeof(file)); i++)
-		if (file[0] != '\0')
-			pgr_problem_add(problems, false, setting, file, "Mend the file and reload.",
-							"it could not be read when the server restarted itself, and its former content is used");
 	if (!enableFsync)
 		pgr_problem_add(problems, false, "fsync", "off", "Set fsync to on.",
 						"without it, what this node reports to have may be gone after a crash, so it is not counted");
@@ -365,13 +351,13 @@ pgr_configuration_load(void)
 	note_overridden();
 	problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
 	n = examine(&pgr_config, problems, PGR_MAX_PROBLEMS);
-	pgr_config.valid = true;
+	pgr_config.valid = n == 0 || !problems[0].fatal;
+	if (!pgr_config.valid)
+		snprintf(pgr_config.mistake, sizeof(pgr_config.mistake), "%s: %s", problems[0].setting, problems[0].problem);
 	for (int i = 0; i < n; i++)
 	{
 		PgrProblem *problem = &problems[i];
 
-		if (problem->fatal)
-			pgr_config.valid = false;
 		/* LOG, because log_min_messages = error hides a WARNING */
 		ereport(LOG, (errmsg("pg_replica %s: %s: %s",
 							 problem->fatal ? "is not configured correctly" : "notes about the configuration",

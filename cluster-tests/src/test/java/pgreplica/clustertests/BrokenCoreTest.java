@@ -174,7 +174,7 @@ class BrokenCoreTest {
             session.abandon();
 
             node.awaitLog("terminating any other active server processes", mark, LIMIT);
-            node.awaitLog("starting PostgreSQL", mark, LIMIT);
+            node.awaitLog("starts the server again after a crash", mark, LIMIT);
             assertThat(node.logSince(mark)).doesNotContain("issuing SIGKILL");
             cluster.awaitWhole();
         }

@@ -24,6 +24,7 @@ import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.SqlFailure;
 
 /**
@@ -182,7 +183,7 @@ class ConfigurationTest {
     @Guards({P11, P12})
     @Timeout(180)
     @Tag("essential")
-    void aMistakeMadeUnderARunningServerStopsNoRestartInPlace() throws IOException {
+    void aDeposedPrimaryVotesUntilItsFilesAreMended() throws IOException {
         try (var cluster = Cluster.of(3).set("work_mem", "5MB").configInside().create()) {
             cluster.nodes().forEach(started -> started.launchedBy(Habits.pgCtl(started)));
             cluster.startAll();
@@ -190,27 +191,23 @@ class ConfigurationTest {
             var node = cluster.awaitPrimary();
             var whole = Files.readString(node.files().config());
             Files.writeString(node.files().config(), whole + "work_mem = 4MB'\n");
+            Exec.run(List.of("chmod", "755", node.files().data().toString()));
+            long mark = node.logMark();
             node.freeze();
-            cluster.awaitPrimaryOtherThan(node);
+            var next = cluster.awaitPrimaryOtherThan(node);
             node.thaw();
-            node.awaitStreaming(Cluster.WHOLE_LIMIT);
-            assertThat(problems(node)).contains("syntax error in file \"" + node.files().config() + "\" line");
-            assertThat(node.sql("show work_mem").single()).isEqualTo("5MB");
+            SlowWork.awaitReason(next, node, "syntax error in file \"" + node.files().config() + "\" line", cluster);
 
-            Files.writeString(node.files().config(), whole + "max_connections = many\n");
-            Checks.crash(node);
-            node.awaitStreaming(Cluster.WHOLE_LIMIT);
+            // With these the server would start, but as no node, or as one that has forgotten its vote.
+            Files.writeString(node.files().config(), whole + "shared_preload_libraries = ''\n");
+            node.awaitLog("lacks pg_replica", mark, LIMIT);
+            Files.writeString(node.files().config(),
+                    whole + "pg_replica.state_dir = '" + node.files().home().resolve("another") + "'\n");
+            node.awaitLog("pg_replica.state_dir has changed", mark, LIMIT);
             Files.writeString(node.files().config(), whole + "work_mem = '6MB'\n");
-            node.sql("select pg_reload_conf()");
-            Await.condition("the mended file is read", LIMIT, () -> node.sql("show work_mem").single().equals("6MB"),
-                    node::describe);
-            assertThat(problems(node)).doesNotContain("syntax error").doesNotContain("invalid value");
-            // It repeats the arguments with which the server restarted itself.
-            var restart = List.of(node.program("pg_ctl"), "restart", "--pgdata=" + node.files().data(),
-                    "--log=" + node.files().log());
-            Exec.run(cluster.blueprint().install().inItsSystem(Account.forServers().command(restart)));
             node.awaitStreaming(Cluster.WHOLE_LIMIT);
-            assertThat(node.sql("show config_file").single()).isEqualTo(node.files().config().toString());
+            assertThat(node.sql("show work_mem").single()).isEqualTo("6MB");
+            assertThat(problems(node)).doesNotContain("waits until");
         }
     }
 
@@ -227,7 +224,8 @@ class ConfigurationTest {
             node.sql("select pg_reload_conf()");
             Await.condition("the reload", LIMIT, () -> node.sql("show ssl_key_file").single().equals("/nowhere/key"),
                     node::describe);
-            Checks.crash(node);
+            // Postgres does not recover from the loss of this process, so the server starts anew.
+            ProcessTable.signal("KILL", node.processesTitled("startup"));
             node.awaitLog("votes until then: 3 starts in a row have failed", mark, Cluster.PRIMARY_LIMIT);
             primary.kill();
             assertThat(cluster.awaitPrimaryOtherThan(primary)).isEqualTo(cluster.others(primary).getLast());

@@ -61,4 +61,26 @@ class CrashedBackendTest {
             Checks.allNodesIdentical(cluster);
         }
     }
+
+    /** It hands over. Only a new start can cut its WAL at the fork, and only a recovery keeps its settings. */
+    @Test
+    @Guards({P4, P11})
+    @Timeout(180)
+    void inQuorumModeThePrimaryStartsAnewUnlessThatWouldChangeASetting() throws Exception {
+        try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
+            var writer = cluster.awaitWhole().startWriter().awaitRows(50);
+            for (boolean prepared : List.of(false, true)) {
+                var primary = cluster.awaitPrimary();
+                if (prepared) primary.sql("alter system set shared_buffers = '17MB'");
+                long mark = primary.logMark();
+                Checks.crash(primary);
+                assertThat(primary.logSince(mark).contains("inside the postmaster")).isEqualTo(prepared);
+                cluster.awaitWhole();
+                writer.awaitRows(50);
+            }
+            writer.stop();
+            assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
+            Checks.allNodesIdentical(cluster);
+        }
+    }
 }

@@ -6,6 +6,7 @@ import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P3;
 
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -74,6 +75,32 @@ class FormerReleaseTest {
                         () -> problems(node).toString());
             }
             Checks.allNodesIdentical(cluster);
+        }
+    }
+
+    /** The former release restarts a server with copies of its files, and then executes this release with them. */
+    @Test
+    @Guards(P11)
+    @Timeout(300)
+    void aServerThatItRestartedWithCopiesGoesOnWithoutThem() throws IOException {
+        var former = System.getenv("PGREPLICA_FORMER");
+        assumeTrue(former != null, "PGREPLICA_FORMER names no former release");
+        try (var cluster = Cluster.of(1).configInside().untraced().create()) {
+            cluster.install(Path.of(former));
+            cluster.startAll();
+            var node = cluster.awaitPrimary();
+            var whole = Files.readString(node.files().config());
+            Files.writeString(node.files().config(), whole + "work_mem = 4MB'\n");
+            Checks.crash(node);
+            assertThat(StartsTest.commandLine(cluster.awaitPrimary())).contains("settings.conf");
+
+            cluster.install(ServerCopy.builtFor(node.version()).orElseThrow());
+            long mark = node.logMark();
+            Checks.crash(node);
+            node.awaitLog("waits until it can start: syntax error", mark, LIMIT);
+            Files.writeString(node.files().config(), whole);
+            assertThat(StartsTest.commandLine(cluster.awaitPrimary())).doesNotContain("settings");
+            assertThat(node.files().state()).isDirectoryNotContaining("glob:**/{in_force,libraries*,settings.conf}");
         }
     }
 

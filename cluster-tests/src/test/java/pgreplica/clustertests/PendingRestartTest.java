@@ -9,7 +9,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import org.assertj.core.api.SoftAssertions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -33,6 +35,7 @@ class PendingRestartTest {
             var standbys = cluster.others(primary);
             var before = primary.sql("show shared_buffers").single();
             refusesWhatCannotStart(cluster, primary, standbys.getLast());
+            refusesWhatOnlyAStartWouldFind(cluster, primary, standbys.getLast());
 
             cluster.nodes().forEach(node -> set(node, "set shared_buffers = '17MB'"));
             awaitPending(cluster, primary, "shared_buffers", 3);
@@ -106,6 +109,33 @@ class PendingRestartTest {
         set(standby, "reset max_wal_senders");
         awaitPending(cluster, primary, "max_wal_senders", 0);
         assertThat(restart(primary)).startsWith("no server has settings that wait");
+    }
+
+    private record Mistake(String setting, String value, String said) {}
+
+    private static void refusesWhatOnlyAStartWouldFind(Cluster cluster, Node primary, Node standby) throws IOException {
+        var mistakes = new ArrayList<>(List.of(
+                new Mistake("port", "1", "change the entry of " + standby + " in this server's pg_replica.nodes"),
+                new Mistake("pg_replica.port", "1", "the other nodes would go on using " + standby.spec().raftPort()),
+                new Mistake("listen_addresses", "192.0.2.1", "cannot listen on \"192.0.2.1\""),
+                new Mistake("listen_addresses", "", "where the other nodes look for this one"),
+                new Mistake("pg_replica.listen_addresses", "192.0.2.1", "cannot listen on \"192.0.2.1\""),
+                new Mistake("unix_socket_directories", "/nowhere", "no socket can be made in \"/nowhere\""),
+                new Mistake("superuser_reserved_connections", "500", "must be less than"),
+                new Mistake("shared_buffers", "7TB", "not enough memory"),
+                new Mistake("pg_replica.secret_file", "/nowhere", "the file cannot be found")));
+        if (Files.readString(Path.of("/proc/sys/vm/nr_hugepages")).strip().equals("0")) {
+            mistakes.add(new Mistake("huge_pages", "on", "the machine has 0"));
+        }
+        var softly = new SoftAssertions();
+        for (var mistake : mistakes) {
+            set(standby, "set " + mistake.setting() + " = '" + mistake.value() + "'");
+            awaitPending(cluster, primary, mistake.setting(), 1);
+            softly.assertThat(dryRun(primary)).as(mistake.setting()).contains("refused: " + standby, mistake.said());
+            set(standby, "reset " + mistake.setting());
+            awaitPending(cluster, primary, mistake.setting(), 0);
+        }
+        softly.assertAll();
     }
 
     private static String dryRun(Node primary) {

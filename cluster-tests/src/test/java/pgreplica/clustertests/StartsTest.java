@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 
+import org.assertj.core.api.SoftAssertions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -85,13 +86,15 @@ class StartsTest {
                 assertThat(node.sql("show shared_preload_libraries").single()).isEqualTo(libraries);
                 assertThat(node.sql("show max_connections").single()).isEqualTo("100");
             }
-            assertThat(node.sql("select pending_restart from pg_settings where name = 'max_connections'").single())
-                    .isEqualTo("t");
-            assertThat(problems(node)).contains("hba_file", "pg_replica.secret_file", "ssl_key_file");
+            assertThat(problems(node)).contains("pg_replica.secret_file");
 
             Files.writeString(node.files().hba(), access);
             Files.writeString(node.files().secret(), secret);
             node.sql("select pg_reload_conf()");
+            Await.condition("check() warns of the next start", LIMIT, () -> problems(node).contains("next start: "),
+                    node::describe);
+            assertThat(node.sql("select pending_restart from pg_settings where name = 'max_connections'").single())
+                    .isEqualTo("t");
             var refused = pgCtl(node, "restart");
             // Since 18 pg_ctl ends with 0 when a former standby does not start: it takes it for one at its target.
             assertThat(refused.output()).doesNotContain("server started", "did not start in time");
@@ -100,6 +103,7 @@ class StartsTest {
             Files.writeString(node.files().config(), config);
             makeCertificate(node);
             moreSockets(node);
+            Exec.run(List.of("chmod", "700", node.files().data().toString()));
             var automatic = node.files().data().resolve("postgresql.auto.conf");
             Files.write(automatic,
                     Files.readAllLines(automatic).stream().filter(line -> !line.startsWith("shared_")).toList());
@@ -119,7 +123,10 @@ class StartsTest {
         try (var cluster = Cluster.of(1).configInside().set("wal_level", "minimal").set("max_wal_senders", "0")
                 .set("max_worker_processes", "1").set("hot_standby", "off").set("recovery_target", "immediate")
                 .set("max_prepared_transactions", "3").set("logging_collector", "on").set("log_directory", "../logs")
-                .set("log_filename", "log").create()) {
+                .set("log_filename", "log").set("shared_setting.value", "1")
+                .set("shared_preload_libraries",
+                        "pg_replica, " + CrashedPair.library().resolveSibling("shared_setting.so"))
+                .create()) {
             var node = cluster.nodes().getFirst();
             var logs = Files.createSymbolicLink(node.files().home().resolve("logs"), node.files().home());
             node.launchedBy(Launch.inside(StartsTest::withPreparedTransactions)).start();
@@ -127,21 +134,16 @@ class StartsTest {
             node.sql("create extension pg_replica");
             node.sql("create database closing");
             node.sql("alter system set statement_timeout = '1h'");
-            Files.writeString(node.files().passfile(), "# reloaded\n", StandardOpenOption.APPEND);
+            node.sql("alter system set max_connections = 123");
             node.sql("select pg_reload_conf()");
             Await.condition("the reload", LIMIT, () -> settings(node).equals("1h off 4MB 100"), () -> settings(node));
-            // The files that a restart uses are copied a moment later, this one last.
-            var copy = node.files().state().resolve("in_force/pg_replica.passfile").toFile();
-            Await.condition("copies of the files", LIMIT,
-                    () -> copy.length() == node.files().passfile().toFile().length(), node::describe);
 
             node.sql("alter system set log_disconnections = 'on'");
-            node.sql("alter system set max_connections = 123");
             node.sql("alter system reset statement_timeout");
             Files.writeString(node.files().config(), "work_mem = 5MB\n", StandardOpenOption.APPEND);
             var rules = "local closing all reject\nhost closing all all reject\n";
             Files.writeString(node.files().hba(), rules + Files.readString(node.files().hba()));
-            // The second time the server has what the first one has kept, and the disk of its log is gone.
+            // The second time the disk of its log is gone, too.
             for (int crash = 0; crash < 2; crash++) {
                 if (crash == 1) {
                     Files.delete(logs);
@@ -163,6 +165,97 @@ class StartsTest {
             node.sql("select pg_reload_conf()");
             Await.condition("the reload", LIMIT, () -> settings(node).equals("0 on 5MB 100"), () -> settings(node));
             Await.condition("the new rules", LIMIT, () -> isRefused(node), () -> node.logSince(0));
+        }
+    }
+
+    /** A crash leaves no trace in the configuration, and the node is back before recovery has read any WAL. */
+    @Test
+    @Guards({P11, P14})
+    @Timeout(180)
+    @Tag("essential")
+    void aServerRecoversWithItsOwnFilesAndVotesMeanwhile() throws IOException {
+        try (var cluster = Cluster.of(1).configInside().create()) {
+            var node = cluster.nodes().getFirst();
+            Files.writeString(node.files().config(), "hba_file = '" + node.files().hba() + "'\n",
+                    StandardOpenOption.APPEND);
+            node.start();
+            cluster.awaitPrimary();
+            var softly = new SoftAssertions();
+            var access = Files.readString(node.files().hba());
+            var rules = "local closing all reject\nhost closing all all reject\n";
+            node.sql("create database closing");
+            node.sql("alter system set archive_cleanup_command = 'PASSWORD=former true'");
+            node.freezeTitled("pg_replica assistant");
+            reload(node, "1h");
+            Files.writeString(node.files().hba(), rules + access);
+            node.thaw();
+            Checks.crash(node);
+            cluster.awaitPrimary();
+            softly.assertThat(isRefused(node)).as("a rule that was written right after a reload").isFalse();
+
+            Files.writeString(node.files().hba(), access);
+            reload(node, "2h");
+            node.sql("alter system set archive_cleanup_command = 'PASSWORD=next true'");
+            node.sql("checkpoint");
+            Files.writeString(node.files().hba(), "this is no rule\n");
+            crashAndHoldRecovery(node);
+            cluster.awaitPrimary();
+            softly.assertThat(commandLine(node)).doesNotContain("PASSWORD");
+            var named = Path.of(node.sql("show hba_file").single());
+            softly.assertThat(named).isEqualTo(node.files().hba());
+            Files.writeString(named, rules + access);
+            long mark = node.logMark();
+            reload(node, "3h");
+            softly.assertThat(isRefused(node)).as("a rule in the file that SHOW names").isTrue();
+            softly.assertThat(node.logSince(mark)).doesNotContain("contains errors");
+            softly.assertAll();
+        }
+    }
+
+    private static void reload(Node node, String timeout) {
+        node.sql("alter system set statement_timeout = '" + timeout + "'");
+        node.sql("select pg_reload_conf()");
+        Await.condition("the reload", LIMIT, () -> settings(node).startsWith(timeout), node::describe);
+    }
+
+    /** The startup process reads this file before any WAL. As a pipe it holds the process up until it is written. */
+    private static void crashAndHoldRecovery(Node node) throws IOException {
+        var file = node.files().data().resolve("pg_logical/replorigin_checkpoint");
+        var content = Files.readAllBytes(file);
+        Files.delete(file);
+        Exec.run(Account.forServers().command(List.of("mkfifo", file.toString())));
+        var worker = node.worker();
+        Checks.crash(node);
+        Await.condition("a new node worker", LIMIT, () -> node.worker().isPresent() && !node.worker().equals(worker),
+                node::describe);
+        try (var pipe = Files.newOutputStream(file)) {
+            Files.delete(file);
+            Account.forServers().own(Files.write(file, content));
+            pipe.write(content);
+        }
+    }
+
+    static String commandLine(Node node) throws IOException {
+        return Files.readString(Path.of("/proc/" + node.postmaster().orElseThrow() + "/cmdline"));
+    }
+
+    /** Release 1.1.0 restarted a server with copies of its files, and "pg_ctl restart" repeats those arguments. */
+    @Test
+    @Guards(P11)
+    @Timeout(120)
+    void argumentsAndCopiesOfTheFormerReleaseAreDropped() throws IOException {
+        try (var cluster = Cluster.of(1).configInside().start()) {
+            var node = cluster.awaitPrimary();
+            node.stop();
+            var copies = Files.createDirectory(node.files().state().resolve("in_force"));
+            Account.forServers().own(copies);
+            Account.forServers().own(Files.copy(node.files().hba(), copies.resolve("hba_file")));
+            var added = List.of("-c", "hba_file=" + copies.resolve("hba_file"), "-c", "work_mem=7MB", "-c",
+                    "pg_replica.settings_kept=2");
+            node.launchedBy(Launch.inside(server -> Stream.concat(server.stream(), added.stream()).toList())).start();
+            assertThat(cluster.awaitPrimary().sql("show work_mem").single()).isEqualTo("4MB");
+            assertThat(commandLine(node)).doesNotContain("in_force", "settings_kept");
+            Await.condition("the copies are gone", LIMIT, () -> !Files.exists(copies), node::describe);
         }
     }
 
@@ -283,8 +376,8 @@ class StartsTest {
     }
 
     /**
-     * Packages were removed under running servers. One that has to start anew goes on with a copy of a library. Without
-     * its program it waits, and votes.
+     * Packages were removed under running servers. One that crashes goes on with the library that it has loaded. One
+     * that has to start anew without its program waits, and votes.
      */
     @Test
     @Guards({P11, P14})
@@ -299,7 +392,7 @@ class StartsTest {
             for (int crash = 0; crash < 2; crash++) {
                 Checks.crash(node);
                 node.awaitStreaming(Cluster.WHOLE_LIMIT);
-                assertThat(problems(node)).contains("loaded files: the file was gone");
+                assertThat(problems(node)).contains("loaded files: the server has loaded this file");
             }
             // Half of it, as of a package that is being unpacked.
             Files.writeString(library, "\u007fELF");

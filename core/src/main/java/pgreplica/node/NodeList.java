@@ -46,7 +46,9 @@ final class NodeList {
         long since = turn.peer(node).connected() ? 0 : turn.peer(node).oneWaySinceMillis();
         // Behind address translation a server may not know where others reach it, so an address that works is kept.
         boolean missed = since > 0 && turn.now - since >= turn.settings.electionTimeoutMillis() * 3L;
-        if (!missed || known.get().equals(said)) return;
+        // A node whose PostgreSQL has another port is still reached for votes, and would never be missed.
+        boolean samePlace = known.get().host().equals(said.host()) && known.get().raftPort() == said.raftPort();
+        if (!(missed || samePlace) || known.get().equals(said)) return;
         var moved = new ArrayList<ListedNode>();
         for (var listed : turn.settings.listed()) moved.add(listed.node().equals(node) ? said : listed);
         turn.settings = turn.settings.listing(moved);

@@ -150,4 +150,14 @@ class NodeListTest {
         for (int i = 10; i < 40; i++) says("n2", clusterId(), "n" + i + "=a:1/2");
         assertThat(listOf("n1")).hasSize(NodeList.MOST);
     }
+
+    /** The node is still reached for votes, so nobody would ever miss it. */
+    @Test
+    void aNewPortOfPostgresCountsAtOnce() {
+        found();
+        var before = known("n2").orElseThrow();
+        says("n2", clusterId(), "n2=" + before.host() + ":6000/" + before.raftPort());
+        assertThat(known("n2")).contains(new ListedNode(before.node(), before.host(), 6000, before.raftPort()));
+        assertThat(cluster.last("n1", Action.ListNodes.class).orElseThrow().nodes()).contains(known("n2").get());
+    }
 }

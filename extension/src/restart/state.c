@@ -1,0 +1,174 @@
+/*
+ * restart/state.c
+ *		What all processes know about the start and the end of this server, and
+ *		about earlier starts that failed.
+ */
+#include "postgres.h"
+
+#include <signal.h>
+
+#include "miscadmin.h"
+#include "storage/pmsignal.h"
+
+#include "base/clock.h"
+#include "restart/restart.h"
+#include "state/shared_memory.h"
+
+#define GOOD_START_MS 60000
+#define FIRST_PAUSE_MS 10000
+
+PgrRestartShared *pgr_restart = NULL;
+int pgr_failed_starts = 0;
+bool pgr_start_pauses = false;
+
+/* Set in the postmaster, and inherited by its children. */
+static bool recovers_from_crash = false;
+
+void
+pgr_restart_state_init(void)
+{
+	PgrRestartShared *restart = pgr_restart = pgr_shared_lasting_part(sizeof(PgrRestartShared));
+
+	pg_atomic_init_u32(&restart->mode, PGR_RESTART_NONE);
+	pg_atomic_init_u32(&restart->requester_pid, 0);
+	pg_atomic_init_u32(&restart->accepted, 0);
+	pg_atomic_init_u32(&restart->operator_stop, 0);
+	pg_atomic_init_u64(&restart->requested_ms, 0);
+	pg_atomic_init_u32(&restart->began, 0);
+	pg_atomic_init_u64(&restart->ready_ms, 0);
+	pg_atomic_init_u32(&restart->startup_pid, 0);
+	pg_atomic_init_u64(&restart->failed_ms, 0);
+	pg_atomic_init_u32(&restart->failure_waited, 0);
+	SpinLockInit(&restart->mutex);
+}
+
+/*
+ * A start has failed if its startup process failed, or if it crashed before the
+ * server was open.  Only a start that lasted sets the count back: a standby that
+ * cannot replay a record is open for a moment at each start.
+ */
+void
+pgr_restart_judge_start(bool crashed)
+{
+	PgrRestartShared *restart = pgr_restart;
+	int64 ready = (int64) pg_atomic_read_u64(&restart->ready_ms);
+	int64 failed = (int64) pg_atomic_read_u64(&restart->failed_ms);
+	bool good = failed == 0 && (ready != 0 || !crashed);
+
+	/* A process that crashed may have held it. */
+	SpinLockInit(&restart->mutex);
+	if (ready != 0 && (good ? pgr_now_ms() : failed) - ready >= GOOD_START_MS)
+		pgr_failed_starts = 0;
+	if (!good)
+		pgr_failed_starts++;
+	pgr_start_pauses = !good && pg_atomic_read_u32(&restart->failure_waited) == 0;
+}
+
+/* A server that crashes again and again before it is open starts anew, because a start can pause and keep the vote. */
+bool
+pgr_restart_note_recovery(void)
+{
+	PgrRestartShared *restart = pgr_restart;
+
+	if (pg_atomic_read_u32(&restart->mode) != PGR_RESTART_NONE || pg_atomic_read_u64(&restart->failed_ms) != 0 ||
+		(pg_atomic_read_u64(&restart->ready_ms) == 0 && pgr_failed_starts + 1 >= PGR_FAILED_STARTS_MAX))
+		return false;
+	pgr_restart_judge_start(true);
+	pg_atomic_write_u64(&restart->ready_ms, 0);
+	recovers_from_crash = true;
+	return true;
+}
+
+void
+pgr_restart_note_began(void)
+{
+	pg_atomic_write_u32(&pgr_restart->began, 1);
+}
+
+/*
+ * After a crash the postmaster starts no background worker until the startup process
+ * reports that recovery has started, and looks for them only when the standby is
+ * open.  The node would have no vote while the data directory is synced and the WAL
+ * is replayed.  So the startup process reports early, and asks for that look.
+ */
+void
+pgr_restart_note_startup(void)
+{
+	pgr_restart_note_began();
+	pg_atomic_write_u32(&pgr_restart->startup_pid, MyProcPid);
+	if (recovers_from_crash && pg_atomic_read_u64(&pgr_restart->ready_ms) == 0)
+	{
+		SendPostmasterSignal(PMSIGNAL_RECOVERY_STARTED);
+		SendPostmasterSignal(PMSIGNAL_BACKGROUND_WORKER_CHANGE);
+	}
+}
+
+void
+pgr_restart_note_ready(void)
+{
+	pg_atomic_write_u64(&pgr_restart->ready_ms, pgr_now_ms());
+}
+
+bool
+pgr_restart_is_under_way(void)
+{
+	return pg_atomic_read_u32(&pgr_restart->mode) != PGR_RESTART_NONE &&
+		   pg_atomic_read_u32(&pgr_restart->operator_stop) == 0;
+}
+
+bool
+pgr_restart_server_is_stopping(void)
+{
+	uint32 stop = pg_atomic_read_u32(&pgr_restart->operator_stop);
+
+	/* SIGTERM lets the clients go on for as long as they like. */
+	return stop == SIGINT || stop == SIGQUIT || pg_atomic_read_u32(&pgr_restart->accepted) != 0;
+}
+
+void
+pgr_restart_failure_set(XLogRecPtr position, const char *text)
+{
+	PgrRestartShared *restart = pgr_restart;
+
+	SpinLockAcquire(&restart->mutex);
+	restart->failure_position = position;
+	strlcpy(restart->failure, text, PGR_FAILURE_SIZE);
+	SpinLockRelease(&restart->mutex);
+}
+
+XLogRecPtr
+pgr_restart_failure_get(char *text, size_t size)
+{
+	PgrRestartShared *restart = pgr_restart;
+	XLogRecPtr position;
+
+	SpinLockAcquire(&restart->mutex);
+	position = restart->failure_position;
+	strlcpy(text, restart->failure, size);
+	SpinLockRelease(&restart->mutex);
+	return position;
+}
+
+int64
+pgr_restart_pause_ms(int failures)
+{
+	int64 pause = FIRST_PAUSE_MS;
+
+	for (int i = 0; i < failures && pause < PGR_FAILURE_PAUSE_MAX_MS; i++)
+		pause *= 2;
+	return Min(pause, PGR_FAILURE_PAUSE_MAX_MS);
+}
+
+void
+pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed)
+{
+	char text[PGR_FAILURE_SIZE];
+	XLogRecPtr position = pgr_restart_failure_get(text, sizeof(text));
+	int64 ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
+
+	if (text[0] == '\0' || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
+		return;
+	if (!recovering || replayed > position ||
+		(ready != 0 && pgr_now_ms() - ready >= pgr_restart_pause_ms(pgr_failed_starts)))
+		pgr_restart_failure_set(InvalidXLogRecPtr, "");
+}

@@ -1,0 +1,198 @@
+/*
+ * restart/trial.c
+ *		The running server tries its next start.
+ *
+ * Asked for a setting that follows from others, "postgres -C" does the first half of
+ * a start: it reads the files, checks the settings against each other, and loads the
+ * libraries.  pg_replica in that process checks the rest (trial_checks.c).  It also
+ * takes postmaster.pid, so it is given a stand-in for the data directory.
+ */
+#include "postgres.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "access/xlog_internal.h"
+#include "miscadmin.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+#include "utils/varlena.h"
+
+#include "base/clock.h"
+#include "base/files.h"
+#include "base/program.h"
+#include "restart/restart.h"
+#include "restart/trial.h"
+#include "settings/settings.h"
+
+/* A library may wait for something when it is loaded, and a name server may be silent. */
+#define LIMIT_MS 10000
+
+/* What trial_checks.c compares with the values of the running server. */
+static const char *const told[] = {"data_directory",	   "port",
+								   "listen_addresses",	   "shared_memory_size",
+								   "pg_replica.nodes",	   "pg_replica.node_name",
+								   "pg_replica.state_dir", "pg_replica.listen_addresses",
+								   "pg_replica.port"};
+
+typedef struct Output
+{
+	char *text; /* the last message, the verdict, or the value of the setting */
+	size_t size;
+	bool has_verdict;
+	bool is_final;
+} Output;
+
+static int64 begun_ms;
+
+static const char *
+reason_to_end(void)
+{
+	return pgr_now_ms() - begun_ms > LIMIT_MS ? "a trial of the start did not end" : NULL;
+}
+
+/* Of "configuration file contains errors", the message before says where. */
+static void
+take_line(const char *line, void *argument)
+{
+	Output *output = argument;
+	const char *message = strstr(line, ":  ");
+
+	if (output->is_final)
+		return;
+	output->has_verdict = strncmp(line, PGR_TRIAL_VERDICT, strlen(PGR_TRIAL_VERDICT)) == 0;
+	output->is_final = output->has_verdict || strstr(line, "FATAL:  ") != NULL;
+	if (output->has_verdict)
+		strlcpy(output->text, line + strlen(PGR_TRIAL_VERDICT), output->size);
+	else if (strstr(line, "contains errors") == NULL || output->text[0] == '\0')
+		strlcpy(output->text, message != NULL ? message + 3 : line, output->size);
+}
+
+/* Runs "postgres -C name" with the arguments of the next start, and with these settings behind them. */
+static bool
+run(const char *name, List *settings, Output *output)
+{
+	PgrProgram program = {
+		.name = my_exec_path, .silent = true, .line = take_line, .argument = output, .reason_to_end = reason_to_end};
+	char *const *given = pgr_restart_arguments();
+	int n = 0;
+	ListCell *cell;
+	bool succeeded;
+
+	while (given[n] != NULL)
+		n++;
+	program.arguments = palloc0((n + 2 * list_length(settings) + 2) * sizeof(char *));
+	program.arguments[0] = "-C";
+	program.arguments[1] = unconstify(char *, name);
+	memcpy(program.arguments + 2, given + 1, (n - 1) * sizeof(char *));
+	foreach (cell, settings)
+	{
+		program.arguments[++n] = "-c";
+		program.arguments[++n] = lfirst(cell);
+	}
+	output->text[0] = '\0';
+	begun_ms = pgr_now_ms();
+	succeeded = pgr_program_run(&program);
+	if (!succeeded && output->text[0] == '\0')
+		strlcpy(output->text, program.last_line[0] != '\0' ? program.last_line : "a trial of the start crashed",
+				output->size);
+	pfree(program.arguments);
+	return succeeded;
+}
+
+bool
+pgr_trial_setting(const char *name, char *out, size_t size)
+{
+	Output output = {out, size};
+
+	return run(name, NIL, &output);
+}
+
+/* The stand-in has links to the three files that Postgres reads before it loads libraries. */
+static bool
+make_stand_in(const char *directory)
+{
+	static const char *const files[] = {"PG_VERSION", XLOG_CONTROL_FILE, PG_AUTOCONF_FILENAME};
+
+	if (!pgr_file_tree_remove(directory) || mkdir(directory, S_IRWXU) != 0 ||
+		mkdir(psprintf("%s/global", directory), S_IRWXU) != 0)
+		return false;
+	for (int i = 0; i < lengthof(files); i++)
+		if (symlink(psprintf("%s/%s", DataDir, files[i]), psprintf("%s/%s", directory, files[i])) != 0)
+			return false;
+	return true;
+}
+
+/* A state directory that is full or read-only says nothing about the next start. */
+static bool
+load_libraries(Output *output)
+{
+	char *directory = psprintf("%s/trial", pgr_state_dir);
+	List *settings = list_make4(psprintf("data_directory=%s", directory), "log_destination=stderr",
+								"log_error_verbosity=terse", "lc_messages=C");
+	bool loaded;
+
+	for (int i = 0; i < lengthof(told); i++)
+		settings =
+			lappend(settings, psprintf(PGR_TRIAL_PREFIX "%s=%s", told[i], GetConfigOption(told[i], false, false)));
+	loaded = !make_stand_in(directory) || run("shared_memory_size", settings, output) ||
+			 strstr(output->text, "postmaster.pid") != NULL;
+	(void) pgr_file_tree_remove(directory);
+	return loaded;
+}
+
+/* The list may say "pg_replica", "$libdir/pg_replica" or "/usr/lib/postgresql/15/lib/pg_replica.so". */
+static bool
+preloads_pg_replica(void)
+{
+	char list[1024];
+	List *names;
+	ListCell *cell;
+
+	if (!pgr_trial_setting("shared_preload_libraries", list, sizeof(list)) ||
+		!SplitDirectoriesString(list, ',', &names))
+		return false;
+	foreach (cell, names)
+	{
+		const char *slash = strrchr(lfirst(cell), '/');
+		const char *name = slash == NULL ? lfirst(cell) : slash + 1;
+
+		if (strcmp(name, "pg_replica") == 0 || strcmp(name, "pg_replica" DLSUFFIX) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool
+try_start(char *why, size_t size)
+{
+	Output output = {why, size};
+	struct stat here, there;
+
+	if (!pgr_trial_setting("data_directory", why, size))
+		return false;
+	if (stat(".", &here) != 0 || stat(why, &there) != 0 || here.st_dev != there.st_dev || here.st_ino != there.st_ino)
+	{
+		strlcpy(why, "data_directory names another directory: stop and start this server by hand for that", size);
+		return false;
+	}
+	if (!load_libraries(&output))
+		return false;
+	if (output.has_verdict)
+		return true;
+	/* An older release of pg_replica gives no verdict. */
+	strlcpy(why, preloads_pg_replica() ? "" : "shared_preload_libraries lacks pg_replica", size);
+	return why[0] == '\0';
+}
+
+bool
+pgr_trial_run(char *why, size_t size)
+{
+	MemoryContext scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica trial", ALLOCSET_SMALL_SIZES);
+	MemoryContext before = MemoryContextSwitchTo(scratch);
+	bool keeps_vote = try_start(why, size);
+
+	MemoryContextSwitchTo(before);
+	MemoryContextDelete(scratch);
+	return keeps_vote;
+}

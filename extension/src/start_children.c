@@ -1,0 +1,222 @@
+/*
+ * start_children.c
+ *		The children that the postmaster has while there is no server.
+ *
+ * The postmaster itself only waits.  A helper in its own process group does the work
+ * on the data directory, a voter child keeps this node's vote alive, and a third
+ * child looks up names for the voter.
+ */
+#include "postgres.h"
+
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "miscadmin.h"
+#include "postmaster/postmaster.h"
+#include "storage/ipc.h"
+#include "storage/proc.h"
+
+#include "assistant/assistant.h"
+#include "base/clock.h"
+#include "base/process.h"
+#include "node/worker.h"
+#include "peers/addresses.h"
+#include "rejoin/job.h"
+#include "rejoin/work.h"
+#include "restart/restart.h"
+#include "settings/settings.h"
+#include "start_children.h"
+
+#define WAIT_MS 200
+#define REFORK_MS 1000
+#define VOTER_END_MS 2000
+#define END_LOOK_MS 5
+
+typedef struct Child
+{
+	void (*run)(void);
+	pid_t pid;
+	int64 forked_ms;
+} Child;
+
+static void run_helper(void);
+static void run_voter(void);
+static void run_resolver(void);
+
+enum
+{
+	HELPER,
+	VOTER,
+	RESOLVER,
+	CHILDREN
+};
+
+static Child children[CHILDREN] = {{run_helper}, {run_voter}, {run_resolver}};
+
+/* Drops what a child must not inherit from the postmaster. */
+static void
+become_child(pid_t parent, int death_signal)
+{
+	pgr_is_before_start = true;
+	/* After a shutdown ProcGlobal still points into the server's shared memory, which is gone. */
+	ProcGlobal = NULL;
+	on_exit_reset();
+	MyProcPid = getpid();
+	InitProcessGlobals();
+	pgr_child_begins(parent, death_signal);
+	(void) signal(SIGPIPE, SIG_IGN);
+}
+
+static void
+run_helper(void)
+{
+	(void) setpgid(0, 0);
+	pgr_job_main();
+}
+
+static void
+run_voter(void)
+{
+	close(pgr_data_lock_fd);
+	pgr_worker_voter_child_main();
+}
+
+static void
+run_resolver(void)
+{
+	close(pgr_data_lock_fd);
+	pgr_role_tell_before_start();
+	pgr_resolver_loop();
+}
+
+static void
+fork_child(Child *child)
+{
+	pid_t parent = getpid();
+
+	fflush(NULL);
+	child->forked_ms = pgr_now_ms();
+	child->pid = fork();
+	if (child->pid == 0)
+	{
+		/* The helper gets SIGTERM when the postmaster dies, so that it can end its programs first. */
+		become_child(parent, child->run == run_helper ? SIGTERM : SIGKILL);
+		child->run();
+		_exit(1);
+	}
+	if (child->pid < 0)
+		ereport(FATAL, (errmsg("pg_replica could not fork: %m")));
+}
+
+static void
+signal_child(const Child *child, int signal_number)
+{
+	if (child->pid <= 0)
+		return;
+	/* The helper may not have made its process group yet, so it gets the signal by its own ID, too. */
+	if (child->run == run_helper)
+		(void) kill(-child->pid, signal_number);
+	(void) kill(child->pid, signal_number);
+}
+
+/* All children must be gone before this process becomes a server, or ends. */
+static void
+end_children(void)
+{
+	int64 begun = pgr_now_ms();
+	bool left = true;
+
+	signal_child(&children[HELPER], SIGKILL);
+	signal_child(&children[RESOLVER], SIGKILL);
+	signal_child(&children[VOTER], SIGTERM);
+	while (left)
+	{
+		left = false;
+		for (int i = 0; i < CHILDREN; i++)
+		{
+			if (children[i].pid > 0 && waitpid(children[i].pid, NULL, WNOHANG) == children[i].pid)
+				children[i].pid = 0;
+			left = left || children[i].pid > 0;
+		}
+		if (pgr_now_ms() - begun > VOTER_END_MS)
+			signal_child(&children[VOTER], SIGKILL);
+		if (left)
+			pg_usleep(END_LOOK_MS * 1000L);
+	}
+	pg_atomic_write_u32(&pgr_work->voter_pid, 0);
+}
+
+/* Keeps the children from "first" on running.  True when the helper has ended with 0: its work is done. */
+static bool
+tend_children(int first)
+{
+	for (int i = first; i < CHILDREN; i++)
+	{
+		Child *child = &children[i];
+		int status;
+
+		if (child->pid > 0 && waitpid(child->pid, &status, WNOHANG) == child->pid)
+		{
+			/* No program that the helper has left behind may go on writing. */
+			if (i == HELPER)
+				(void) kill(-child->pid, SIGKILL);
+			child->pid = 0;
+			if (i == HELPER && WIFEXITED(status) && WEXITSTATUS(status) == 0)
+				return true;
+		}
+		if (i == VOTER && !pgr_config.valid)
+			continue;
+		if (child->pid == 0 && (child->forked_ms == 0 || pgr_now_ms() - child->forked_ms > REFORK_MS))
+			fork_child(child);
+	}
+	pg_atomic_write_u32(&pgr_work->voter_pid, children[VOTER].pid);
+	pgr_systemd_extend_timeout();
+	return false;
+}
+
+/* An operator's stop is answered at once.  The job file stays for the next start. */
+static void
+wait_with_children(int first, int64 until, bool (*is_over)(void))
+{
+	sigset_t awaited, before;
+	struct timespec step = {0, WAIT_MS * 1000000L};
+
+	sigemptyset(&awaited);
+	sigaddset(&awaited, SIGTERM);
+	sigaddset(&awaited, SIGINT);
+	sigaddset(&awaited, SIGQUIT);
+	sigaddset(&awaited, SIGCHLD);
+	(void) sigprocmask(SIG_BLOCK, &awaited, &before);
+	pgr_addresses_recall();
+	for (int i = 0; i < CHILDREN; i++)
+		children[i].forked_ms = 0;
+	while (!tend_children(first) && pgr_now_ms() < until && (is_over == NULL || !is_over()))
+	{
+		int arrived = sigtimedwait(&awaited, NULL, &step);
+
+		if (arrived == SIGTERM || arrived == SIGINT || arrived == SIGQUIT)
+			pg_atomic_write_u32(&pgr_restart->operator_stop, arrived);
+		if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
+		{
+			end_children();
+			ereport(FATAL,
+					(errcode(ERRCODE_ADMIN_SHUTDOWN), errmsg("the server was stopped before it was open for clients"),
+					 first == HELPER ? errdetail("The work on its data goes on at the next start.") : 0));
+		}
+	}
+	end_children();
+	(void) sigprocmask(SIG_SETMASK, &before, NULL);
+}
+
+void
+pgr_children_work(void)
+{
+	wait_with_children(HELPER, PG_INT64_MAX, NULL);
+}
+
+void
+pgr_children_vote(int64 until_ms, bool (*is_over)(void))
+{
+	wait_with_children(VOTER, until_ms, is_over);
+}
