@@ -23,7 +23,7 @@ final class Follower {
                 level ? turn.now : turn.other.levelAtMillis());
     }
 
-    static void tend(Turn turn) {
+    static void followOtherCluster(Turn turn) {
         boolean concerned = FollowedCluster.isFollowed(turn) && !turn.settings.witness() && !turn.settings.beforeStart()
                 && turn.seen;
         boolean free = turn.operation.equals(PendingOperation.NONE) && !turn.observed.isPrimary()

@@ -8,7 +8,7 @@ import pgreplica.node.PeerMessage.NodeStatus;
 final class Gossip {
     private Gossip() {}
 
-    static void tend(Turn turn) {
+    static void broadcastStatus(Turn turn) {
         // Send the status early if a message goes out anyway: the two then wake the other nodes only once.
         long interval = turn.settings.statusMillis();
         boolean due = turn.now

@@ -18,7 +18,7 @@ final class HealthCheck {
                 recovered ? 0 : turn.health.requestedAtMillis(), recovered ? 0 : turn.health.requests());
     }
 
-    static void tend(Turn turn) {
+    static void requestFailoverIfDue(Turn turn) {
         if (turn.now < dueMillis(turn)) return;
         var health = turn.health;
         turn.log("asks for a failover, because pg_replica.health_check_command has not passed for "

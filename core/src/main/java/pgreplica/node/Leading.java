@@ -19,7 +19,7 @@ import pgreplica.raft.Input;
 final class Leading {
     private Leading() {}
 
-    static void tend(Turn turn) {
+    static void lead(Turn turn) {
         if (!turn.leadership.term.equals(turn.term())) turn.leadership.begin(turn.term());
         boolean leads = turn.raft.isLeader() && turn.isMember();
         if (!leads) turn.leadership.sinceMillis = 0;
@@ -36,7 +36,7 @@ final class Leading {
         boolean graceBegins = rule.id() == Rule.PRIMARY_RECOVERS && turn.leadership.graceSinceMillis == 0;
         if (graceBegins) turn.leadership.graceSinceMillis = turn.now;
         carryOut(turn, rule, view);
-        Standbys.tend(turn);
+        Standbys.instruct(turn);
     }
 
     /** The leader of the term before asks this node to take over. */

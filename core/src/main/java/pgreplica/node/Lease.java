@@ -4,7 +4,7 @@ package pgreplica.node;
 final class Lease {
     private Lease() {}
 
-    static void tend(Turn turn) {
+    static void openOrClose(Turn turn) {
         String obstacle = Primary.obstacleToWrites(turn);
         if (obstacle.isEmpty()) set(turn, turn.raft.leaseUntilMillis(), "");
         else close(turn, Membership.forPeople(turn, obstacle));

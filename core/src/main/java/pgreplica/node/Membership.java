@@ -48,7 +48,7 @@ final class Membership {
     }
 
     /**
-     * A reason of this node as people here read it. Who is missing changes often during an election, so the other nodes
+     * A reason of this node as people here read it. The missing voters change often in an election, so the other nodes
      * are not told.
      */
     static String forPeople(Turn turn, String reason) {

@@ -33,7 +33,7 @@ public final class Node {
         turn.act(new Action.SetLease(0, raft.term(), "this node has just started", false));
         turn.act(new Action.AllowReplication(List.of()));
         if (turn.isMember()) turn.act(new Action.ListNodes(settings.listed()));
-        tend(turn, false);
+        runParts(turn, false);
         return turn.done();
     }
 
@@ -74,29 +74,29 @@ public final class Node {
             case Event.HealthChecked(var passedAt, var failingSince, var graceMillis) ->
                 HealthCheck.told(turn, passedAt, failingSince, graceMillis);
         }
-        // Every event carries the time; what it brought counts before what is overdue.
+        // Every event carries the time. The event is handled first, then the timeouts that are due.
         boolean overdue = turn.raft.deadlineMillis() <= turn.now;
         if (overdue || event instanceof Event.TimePassed) Consensus.feed(turn, new Input.TimePassed());
-        tend(turn, Attention.isRoutine(turn, event));
+        runParts(turn, Attention.isRoutine(turn, event));
         return turn.done();
     }
 
-    private static void tend(Turn turn, boolean routine) {
-        OwnServer.tend(turn);
-        Follower.tend(turn);
-        VoterAdmission.tend(turn);
+    private static void runParts(Turn turn, boolean routine) {
+        OwnServer.reconcile(turn);
+        Follower.followOtherCluster(turn);
+        VoterAdmission.foundOrAdmit(turn);
         NodeList.tend(turn);
-        Leading.tend(turn);
-        SetBack.tend(turn);
+        Leading.lead(turn);
+        SetBack.compareAgain(turn);
         Standbys.keepSlots(turn);
-        HealthCheck.tend(turn);
-        OperatorCommands.tend(turn);
-        SyncSetChange.tend(turn);
-        Lease.tend(turn);
+        HealthCheck.requestFailoverIfDue(turn);
+        OperatorCommands.advanceRequests(turn);
+        SyncSetChange.reconcile(turn);
+        Lease.openOrClose(turn);
         Consensus.compact(turn);
         OwnServer.warnOfCollation(turn);
-        Gossip.tend(turn);
-        Publisher.tend(turn);
+        Gossip.broadcastStatus(turn);
+        Publisher.publish(turn);
         Expectation.tell(turn);
         turn.act(Attention.wakeAt(turn, nextWake(turn), routine));
     }

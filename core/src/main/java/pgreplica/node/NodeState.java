@@ -28,7 +28,7 @@ import pgreplica.raft.RaftState;
  * @param sync          which {@code synchronous_standby_names} is in force here
  * @param hold          why the leader wants this node to stay as it is; empty if it does not
  * @param streamFailure why the standby here receives no WAL, as the host said last
- * @param restarts      that operators want
+ * @param restarts      the settings that wait for restarts, and a rolling restart that is under way
  * @param other         the cluster that this one follows, or that may follow it
  */
 public record NodeState(Settings settings, Xorshift random, RaftState raft, ClusterState cluster,
@@ -170,7 +170,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
             return new Request(id, origin, Verb.FAILOVER, List.of(), 0, "", nowMillis);
         }
 
-        /** What is left of a handover that the leader has granted, on the node whose client asked for it. */
+        /** A handover that the leader has granted becomes this request on the node whose client asked for it. */
         Request awaiting(String heir) {
             return new Request(id, origin, Verb.AWAIT_PRIMARY, List.of(heir), 0, "", sinceMillis);
         }

@@ -46,11 +46,11 @@ final class OperatorCommands {
         return new Request(id, origin, Verb.of(verb).get(), List.copyOf(arguments), 0, "", turn.now);
     }
 
-    static void tend(Turn turn) {
+    static void advanceRequests(Turn turn) {
         boolean any = !turn.requests.isEmpty();
         if (any) retry(turn);
         RollingRestart.tend(turn);
-        Switchover.tend(turn);
+        Switchover.advance(turn);
         if (!any) return;
         settle(turn);
         expire(turn);

@@ -19,7 +19,7 @@ import pgreplica.cluster.Ancestry;
  */
 public record OtherCluster(boolean reached, String words, long systemIdentifier, Ancestry ancestry, Lsn end, Lsn oldest,
         boolean checkpointed) {
-    /** So many promotions may have happened unseen, and their numbers may be in an archive (B13). */
+    /** This many promotions may have happened unseen, and their timelines may be in an archive (B13). */
     static final int UNSEEN_TIMELINES = 10;
     static final OtherCluster UNKNOWN = new OtherCluster(false,
             "was not looked for yet: see that pg_replica.other_cluster names it", 0, new Ancestry(List.of()),

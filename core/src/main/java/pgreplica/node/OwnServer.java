@@ -98,7 +98,7 @@ final class OwnServer {
         turn.operation = PendingOperation.work(work, text, turn.now);
     }
 
-    static void tend(Turn turn) {
+    static void reconcile(Turn turn) {
         boolean asked = turn.gate.requested().isPresent() && turn.gate.requested().get().equals(turn.term());
         // A gate that could not be closed in time is asked again: its node's reports are void until it is.
         boolean left = turn.gate.following().isAfter(Timeline.NONE) && turn.cluster.removed().contains(turn.self())
@@ -173,7 +173,7 @@ final class OwnServer {
         var settled = turn.instance.settled(turn.observed.identity());
         boolean replaced = turn.observed.identity().equals(turn.instance.identity());
         if (replaced && !settled.explained().contains(timeline)) {
-            // The source was lost during the job, and the data is from the next primary: only a primary admits a copy
+            // The source was lost during the job, and the data is from the next primary: no deposed one admits a copy
             // (B18).
             if (!turn.knowsWhatWasDecided()) return;
             boolean later = turn.cluster.appointmentOf(timeline).isPresent() || FollowedCluster.explains(turn);

@@ -10,13 +10,13 @@ import pgreplica.node.PeerMessage.NodeStatus;
 /**
  * Another node as this one sees it.
  *
- * @param voter             which life of it spoke last
- * @param clusterId         of that life; empty while it belongs to no cluster
+ * @param voter             the voter that it last spoke as
+ * @param clusterId         of that voter; empty while it belongs to no cluster
  * @param reached           how far it was seen to have WAL, which its silence, a crash or the loss of its data do not
  *                          change
  * @param idleSinceMillis   since when it has been told to stream but its position stands still without a stream
- * @param levelAtMillis     when its flushed position was last seen not to be behind the primary's, and of the primary:
- *                          when this node's was; 0: never
+ * @param levelAtMillis     when its flushed position was last seen not to be behind the primary's; if it is the
+ *                          primary, when this node's was not behind it; 0: never
  * @param confirmedAtMillis when it last confirmed more WAL of the primary here, or had nothing left to confirm; 0:
  *                          never
  * @param oneWaySinceMillis since when it has spoken here without being reached from here, or has been reached without
@@ -93,7 +93,7 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
                 oneWaySinceMillis, history);
     }
 
-    /** Whether nothing is new but that it was heard again, before anybody could take it for lost. */
+    /** Whether the node was only heard again with the same status, and before anybody could take it for lost. */
     boolean saysWhatItSaid(Peer before, long patienceMillis) {
         return connected == before.connected && voter.equals(before.voter) && clusterId.equals(before.clusterId)
                 && status.equals(before.status) && heardAtMillis - before.heardAtMillis <= patienceMillis;
@@ -103,7 +103,7 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
         return status.isPresent() && status.get().data() == DataCondition.WITNESS;
     }
 
-    /** Whether what it last said may still be true. */
+    /** Whether the node is connected and its last status is recent enough to go by. */
     boolean isFresh(long nowMillis, long patienceMillis) {
         return connected && status.isPresent() && nowMillis - heardAtMillis <= patienceMillis;
     }

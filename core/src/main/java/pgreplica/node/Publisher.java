@@ -14,22 +14,23 @@ import pgreplica.node.PeerMessage.NodeStatus;
 
 /** The tables behind the SQL functions. An empty text stands for SQL's null. */
 final class Publisher {
-    /** As long as no rule has decided here. */
+    /** The rows of rules() while no rule has decided here. */
     private static final List<List<String>> RULES = rulesAtRest();
 
     private Publisher() {}
 
-    static void tend(Turn turn) {
+    static void publish(Turn turn) {
         // A node that falls silent causes no event, so the settled tables are also looked at by the clock.
         boolean changed = turn.factsChanged() || turn.peersChanged() || turn.now >= turn.lastSent.publishAtMillis;
-        tendMoving(turn);
-        if (changed || turn.lastSent.settledKey.isEmpty()) tendSettled(turn);
+        publishMoving(turn);
+        if (changed || turn.lastSent.settledKey.isEmpty()) publishSettled(turn);
     }
 
     /**
-     * Once an election timeout while positions change. While nothing does, rarely: it is a third of a calm node's work.
+     * Publishes once per election timeout while positions change, otherwise rarely: it is a third of an idle node's
+     * work.
      */
-    private static void tendMoving(Turn turn) {
+    private static void publishMoving(Turn turn) {
         long timeout = turn.settings.electionTimeoutMillis();
         boolean changed = turn.factsChanged() || turn.peersChanged();
         if (changed) turn.lastSent.publishAtMillis = Math.min(turn.lastSent.publishAtMillis, turn.now + timeout);
@@ -44,7 +45,7 @@ final class Publisher {
         turn.act(new Action.Publish(Action.Page.MOVING, List.of(status(turn), members(turn))));
     }
 
-    private static void tendSettled(Turn turn) {
+    private static void publishSettled(Turn turn) {
         var latest = turn.cluster.latest();
         var checks = Checks.rows(turn);
         var key = new StringBuilder(turn.raft.isLeader() + " " + turn.leadership.rule + " " + turn.leadership.ruleText
@@ -115,7 +116,7 @@ final class Publisher {
         return turn.cluster.latest().map(primary -> lagSeconds(turn, turn.peer(primary.node()))).orElse("");
     }
 
-    /** Since when it has been behind; nothing of one that was never seen level since this node started. */
+    /** For how long the node has been behind; empty if it was never seen level since this node started. */
     private static String lagSeconds(Turn turn, Peer peer) {
         return peer.levelAtMillis() == 0 ? "" : seconds(turn.now - peer.levelAtMillis());
     }
@@ -129,7 +130,7 @@ final class Publisher {
         var end = Primary.end(turn);
         boolean standby = status.phase() == Phase.STANDBY && status.data() != DataCondition.WITNESS;
         boolean behind = standby && end.isAfter(status.flushed());
-        // Of a node that is silent, or does not hold the primary's WAL, nobody can say that it lacks nothing.
+        // A node that is silent, or does not hold the primary's WAL, is never shown as level.
         boolean level = reachable && !end.equals(Lsn.ZERO) && (standby || Primary.isLatest(turn, node));
         String lag = behind ? Long.toString(end.bytesAfter(status.flushed())) : level ? "0" : "";
         String said = node.equals(turn.self()) ? Membership.forPeople(turn, status.reason()) : status.reason();
@@ -143,7 +144,7 @@ final class Publisher {
                 successor.isEmpty() ? reason : reason + "; " + successor + " has replaced it as primary");
     }
 
-    /** What is known of a node that does not answer. */
+    /** The reason to show for a node that does not answer. */
     private static String silence(Turn turn, NodeId node) {
         var peer = turn.peer(node);
         String oneWay = Membership.oneWay(turn, node);

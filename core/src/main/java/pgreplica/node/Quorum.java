@@ -14,7 +14,7 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Receiver;
 import pgreplica.node.PeerMessage.NodeStatus;
 
-/** What commits here wait for, who confirms them, and what the sync set should become next (A8). */
+/** Answers which standbys commits here wait for, which confirm them, and what the next sync set should be (A8). */
 @OnlyReads
 final class Quorum {
     private Quorum() {}

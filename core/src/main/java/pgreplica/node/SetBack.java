@@ -19,9 +19,9 @@ import pgreplica.raft.Message;
  */
 final class SetBack {
     private static final String VERB = "appointments";
-    /** The same, and the receiver answers with its own. */
+    /** Like {@link #VERB}, and the receiver answers with its own appointments. */
     private static final String QUESTION = "appointments_question";
-    /** The latest so many are compared: a notice has room for a hundred words. */
+    /** This many of the latest appointments are compared: a notice has room for a hundred words. */
     private static final int MOST = 48;
 
     private SetBack() {}
@@ -66,7 +66,7 @@ final class SetBack {
     }
 
     /** A node that knew more than this leader must compare again when the leader has made an appointment. */
-    static void tend(Turn turn) {
+    static void compareAgain(Turn turn) {
         var latest = turn.cluster.latest();
         if (!turn.raft.isLeader() || latest.isEmpty() || !latest.get().term().equals(turn.term())) return;
         for (var entry : turn.peers.entrySet()) {

@@ -65,7 +65,7 @@ final class SiteChange {
                 + " pg_replica.status() shows here";
     }
 
-    /** Of the node that was asked; empty: this one. A witness, or a standby that lags, may lack tables. */
+    /** Whether the asked node (empty: this one) has all WAL. A witness, or a standby that lags, may lack tables. */
     private static boolean hasAllOfThePrimary(Turn turn, Optional<NodeId> asked) {
         if (!Primary.servesHere(turn)) return false;
         if (asked.isEmpty()) return true;

@@ -16,7 +16,7 @@ import pgreplica.node.PeerMessage.NodeStatus;
 final class Standbys {
     private Standbys() {}
 
-    static void tend(Turn turn) {
+    static void instruct(Turn turn) {
         if (!Primary.servesHere(turn) || turn.observed.parentTimeline().equals(Timeline.NONE)) {
             dismiss(turn);
             return;

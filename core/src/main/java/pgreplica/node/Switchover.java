@@ -18,7 +18,7 @@ final class Switchover {
 
     private Switchover() {}
 
-    static void tend(Turn turn) {
+    static void advance(Turn turn) {
         giveUpReports(turn);
         leave(turn);
         turn.leadership.lossAllowed = turn.leadership.lossAllowed && isLossAskedFor(turn);

@@ -17,7 +17,7 @@ import pgreplica.instance.Observation;
 final class SyncSetChange {
     private SyncSetChange() {}
 
-    static void tend(Turn turn) {
+    static void reconcile(Turn turn) {
         if (turn.settings.beforeStart() || !turn.isMember()) return;
         if (Primary.servesHere(turn)) {
             noteStarved(turn);

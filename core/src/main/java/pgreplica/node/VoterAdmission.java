@@ -14,7 +14,7 @@ import pgreplica.raft.Input;
 final class VoterAdmission {
     private VoterAdmission() {}
 
-    static void tend(Turn turn) {
+    static void foundOrAdmit(Turn turn) {
         if (Membership.isBlank(turn)) {
             if (turn.settings.isFounder() && !turn.settings.beforeStart()) ClusterFounding.found(turn);
             return;

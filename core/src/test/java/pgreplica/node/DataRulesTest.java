@@ -223,7 +223,7 @@ class DataRulesTest {
     void aLeaderWhosePrimaryRestartsAdmitsNoStandby() {
         cluster.inside("n1", turn -> {
             turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
-            Standbys.tend(turn);
+            Standbys.instruct(turn);
         });
         assertThat(cluster.last("n1", Action.AllowReplication.class).orElseThrow().applicationNames()).isEmpty();
     }

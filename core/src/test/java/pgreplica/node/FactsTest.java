@@ -72,7 +72,7 @@ class FactsTest {
             turn.leadership.appointing = true;
             turn.leadership.toldToLead = true;
             turn.raft = follower.raft();
-            Leading.tend(turn);
+            Leading.lead(turn);
             assertThat(turn.leadership.term).isEqualTo(follower.raft().term());
             assertThat(turn.leadership.lossAllowed).isFalse();
             assertThat(turn.leadership.appointing).isFalse();

@@ -81,7 +81,7 @@ class FenceTest {
         assertThat(cluster.now - lease).as("and not much longer").isLessThan(200);
         var state = cluster.member(next).state;
         var turn = new Turn(state, state.raft().othersLeaseOverAtMillis());
-        Lease.tend(turn);
+        Lease.openOrClose(turn);
         assertThat(turn.lastSent.leaseWhy).as("to the millisecond").isEmpty();
     }
 

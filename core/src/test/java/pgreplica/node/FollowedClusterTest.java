@@ -18,7 +18,7 @@ import pgreplica.instance.Observation.Phase;
  */
 class FollowedClusterTest {
     private static final int AGES = 20_000;
-    /** What the host says before it has looked. */
+    /** The other cluster as the host tells it before its first look. */
     private static final OtherCluster NAMED = new OtherCluster(false, "", 0,
             new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false);
 
@@ -61,7 +61,7 @@ class FollowedClusterTest {
     }
 
     @Test
-    void dataIsNotReplacedWithoutAWord() {
+    void dataIsNotReplacedWithoutAllowLoss() {
         assertThat(ask("n1", "follow_cluster", "no_tables"))
                 .isEqualTo(new Action.Reply(7, false, "all data of this cluster would be replaced: its"
                         + " system identifier is 7000, that of the other one 99;"
@@ -158,7 +158,7 @@ class FollowedClusterTest {
     }
 
     @Test
-    void whoeverGotFurtherThanTheNextPrimaryThereIsRewound() {
+    void aNodePastTheOtherClustersForkIsRewound() {
         follow();
         cluster.member("n2").stalled = true;
         cluster.member("n2").end = new Lsn(other.end.value() + 100);
@@ -171,7 +171,7 @@ class FollowedClusterTest {
     }
 
     @Test
-    void whoeverNeedsWalThatIsGoneIsCloned() {
+    void aNodeThatNeedsWalThatIsGoneIsCloned() {
         follow();
         cluster.member("n2").stalled = true;
         cluster.member("n2").upstream = Optional.empty();
@@ -184,7 +184,7 @@ class FollowedClusterTest {
     }
 
     @Test
-    void thePrimaryThatAnswersIsNotReplacedWithoutAWord() {
+    void aPrimaryThatAnswersIsNotReplacedWithoutAllowLoss() {
         follow();
         assertThat(ask("n3", "promote_cluster").text()).startsWith("the other cluster has a primary, at a1:5432");
         cluster.run(AGES);
@@ -216,7 +216,7 @@ class FollowedClusterTest {
         assertThat(cluster.open()).as("its own failover").isPresent();
     }
 
-    /** Whoever still received when others had reported would have more than the node that was chosen. */
+    /** A node that still received WAL after the others had reported would have more than the node that was chosen. */
     @Test
     void nobodyIsPromotedWhileANodeStillReceives() {
         follow();
@@ -251,7 +251,7 @@ class FollowedClusterTest {
 
     /** P5: the other cluster has used up more numbers than this one was told when it began to follow. */
     @Test
-    void whoGoesOnAloneTakesANumberAboveTheOtherClusters() {
+    void aForcedClusterTakesATimelineAboveTheOtherClusters() {
         follow();
         other.parent = other.timeline;
         other.fork = other.end;
@@ -271,7 +271,7 @@ class FollowedClusterTest {
 
     /** Without a majority nobody here could follow the last failover there. */
     @Test
-    void whoGoesOnAloneHasThePrimaryAlsoOnAnOlderTimeline() {
+    void aForcedClusterGetsAPrimaryEvenFromAnOlderTimeline() {
         follow();
         cluster.kill("n2");
         cluster.kill("n3");
@@ -288,7 +288,7 @@ class FollowedClusterTest {
         assertThat(cluster.open()).contains(new NodeId("n1"));
     }
 
-    /** Its operator gives the other cluster the primary. */
+    /** An operator promotes the other cluster. */
     private void replace() {
         other.systemIdentifier = cluster.member("n1").systemIdentifier;
         other.parent = cluster.member("n1").timeline;
@@ -324,9 +324,9 @@ class FollowedClusterTest {
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.Promote);
     }
 
-    /** Its majority is lost, too, which is no reason to take the primary from the other cluster. */
+    /** This cluster's majority is lost, too, which is no reason to take the primary from the other cluster. */
     @Test
-    void whoGoesOnAloneIsStillReplaced() {
+    void aForcedClusterTakesNoWritesIfTheOtherHasTakenOver() {
         replace();
         cluster.kill("n1");
         cluster.kill("n2");
@@ -389,7 +389,7 @@ class FollowedClusterTest {
     }
 
     @Test
-    void whatNeedsAPrimaryIsRefused() {
+    void aRequestThatNeedsAPrimaryIsRefused() {
         follow();
         for (var verb : List.of("failover", "pause")) {
             assertThat(ask("n1", verb).text()).startsWith("this cluster follows another one and has no primary");

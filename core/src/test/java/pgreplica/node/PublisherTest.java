@@ -120,7 +120,7 @@ class PublisherTest {
         cluster.inside("n2", turn -> {
             turn.settings = SmallCluster.asWitness(turn.settings);
             turn.lastSent.settledKey = "";
-            Publisher.tend(turn);
+            Publisher.publish(turn);
         });
         assertThat(table(cluster, "n2", "checks").getFirst().get(2)).isEqualTo("true");
     }
