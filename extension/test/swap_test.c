@@ -23,7 +23,7 @@
 
 char *DataDir;
 
-/* What the rest of the host and the server would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 static const struct
 {
 	const char *name;
@@ -163,7 +163,7 @@ make_node(void)
 		abort();
 }
 
-/* As Postgres's programs leave it: the source has everything that a node may call its own, too. */
+/* Makes a copy as Postgres's programs leave it: the source, too, has all files that a node may call its own. */
 static void
 make_copy(const char *directory)
 {

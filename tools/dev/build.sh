@@ -18,7 +18,7 @@ build_java() {
     mv "$BUILD/java.started" "$BUILD/java.done"
 }
 
-# What decides the generated C: the bytecode, the way TeaVM is run, and our changes to what it writes.
+# A hash of all that decides the generated C: the bytecode, the way TeaVM is run, and our changes to what it writes.
 generated_key() {
     {
         find core/target/classes codec/target/classes entry/target/classes -name '*.class' -print0 2>/dev/null |
@@ -94,14 +94,14 @@ build() {
     ) 9>"$BUILD/lock"
 }
 
-# Also for these major versions: each has a directory of its own, build/17.
+# Builds for these major versions, too: each has a directory of its own, such as build/17.
 build_for() {
     local version pg_config
     build
     for version in "$@"; do
         [ "$version" != "$OWN" ] || continue
         pg_config=$(pg_config_of "$version")
-        # What comes from Java knows no server.
+        # The object that comes from Java does not depend on the server.
         mkdir -p "$BUILD/$version/extension"
         cp -u --preserve=timestamps "$BUILD/extension/generated.o" "$BUILD/$version/extension"
         build_extension "$BUILD/$version" "$pg_config"
@@ -140,7 +140,7 @@ is_fresh() {
     [ "$out/pg_replica.so" -nt "$library" ] && [ -z "$(find "$@" -newer "$out/pg_replica.so" -print -quit)" ]
 }
 
-# With a core that can be told to die, for the tests of what becomes of the server then.
+# Builds the extension with a core that can be told to die, for the tests of what becomes of the server then.
 build_breakable() {
     local build=$1 out=$1/breakable compiler objects
     compiler=$(compiler_for "$2")
@@ -154,7 +154,7 @@ build_breakable() {
     nice "$compiler" -shared "${objects[@]}" "$out/breakable_core.o" -lm -o "$out/pg_replica.so"
 }
 
-# What of it cuts a crashed primary's WAL, to be tried on ordinary servers.
+# Builds the part that cuts a crashed primary's WAL as a library of its own, to be tested on ordinary servers.
 build_retracting() {
     local out=$1/retracting compiler objects
     compiler=$(compiler_for "$2")
@@ -177,24 +177,24 @@ build_for_tests() {
         -shared "$source" -ldl -o "$library"
 }
 
-# As a later release could be, for the tests of upgrades.
+# Builds the extension as a later release could be, for the tests of upgrades.
 build_later() {
     local build=$1 out=$1/later
     ! is_fresh "$out" "$build/extension/pg_replica.so" extension/{test/later,sql,pg_replica.control} || return 0
     say "compiling the extension as a later release"
     rm -rf "$out"
     mkdir -p "$out/sources"
-    # With what is built, so that only what differs is compiled.
+    # Copy the objects, too, so that only what differs is compiled.
     cp -a extension/{Makefile,pg_replica.control,src,sql} "$out/sources"
     cp -a "$build/extension" "$out/extension"
-    # They name the sources by a path that leads elsewhere from here.
+    # The *.d files name the sources by a path that leads elsewhere from here.
     find "$out/extension" -name '*.d' -delete
     extension/test/later/change "$out/sources"
     SOURCES=$out/sources make_extension "$out" "$2" all
     cp "$out"/sources/pg_replica.control "$out"/sources/sql/*.sql "$out/extension/pg_replica.so" "$out"
 }
 
-# One that is loaded beside ours, into the directory $1.
+# Builds an extension that is loaded beside ours, into the directory $1.
 build_other_extension() {
     local library=$1/pre_commit_writer.so source=extension/test/pre_commit_writer.c
     [ ! "$library" -nt "$source" ] || return 0
@@ -217,7 +217,7 @@ pack() {
     for file in LICENSE META.json README.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md docs packaging; do
         [ ! -e "$file" ] || cp -r "$file" "$work/$name"
     done
-    # Where rpmbuild -ta looks for it.
+    # rpmbuild -ta looks for the spec file here.
     sed "s/@VERSION@/$VERSION/" packaging/pg_replica.spec.in >"$work/$name/pg_replica.spec"
     find "$work" -name '*.o' -delete
     # Another command may read it, or write it too.
@@ -240,7 +240,7 @@ dist() {
     say "build/$name.tar.gz"
 }
 
-# For the servers that are installed here, or for each version that is asked for, in the Debian that has it.
+# Makes packages for the servers that are installed here, or for each version that is asked for, in its Debian.
 deb() {
     local version versions
     versions=$(versions_in "$@")
@@ -270,7 +270,7 @@ deb_in_its_debian() {
     try_debs "$SERVERS/$1-debian" "$packages"
 }
 
-# Builds them on a machine of its own, where ours is /shared, and names the files in build/.
+# Builds the packages on a machine of its own, where ours is /shared, and names the files in build/.
 debs_of_its_debian() {
     whole_debian "$1"
     mkdir -p "$BUILD/builder"

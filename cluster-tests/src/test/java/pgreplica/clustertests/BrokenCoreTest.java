@@ -34,7 +34,7 @@ class BrokenCoreTest {
     @Test
     @Guards({P14, P11})
     @Timeout(180)
-    void itDiesOfASignalAndTheServerAndItsClientsGoOn() throws Exception {
+    void theServerAndItsClientsGoOnWhenTheCoreDiesOfASignal() throws Exception {
         die(Map.of("endless recursion", "SIGSEGV"));
     }
 
@@ -42,7 +42,7 @@ class BrokenCoreTest {
     @Guards({P14, P11})
     @Timeout(300)
     @Tag("long")
-    void whateverItDiesOfTheServerAndItsClientsGoOn() throws Exception {
+    void theServerAndItsClientsSurviveEveryDeathOfTheCore() throws Exception {
         var ways = new LinkedHashMap<String, String>();
         ways.put("division by zero", "SIGFPE");
         ways.put("endless recursion", "SIGSEGV");
@@ -90,13 +90,13 @@ class BrokenCoreTest {
     }
 
     /**
-     * It had ordered new data, and did not come to the restart. At a later one the source may be gone, or no primary
-     * any more.
+     * The worker has written a job for new data, and dies before the restart. At a later restart the job's source could
+     * be gone, or no primary any more.
      */
     @Test
     @Guards({P7, P11})
     @Timeout(180)
-    void itsSuccessorCarriesOutWhatItHadOrdered() throws Exception {
+    void theNextWorkerCarriesOutAJobThatWasWrittenDown() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var primary = cluster.awaitPrimary();
             var node = cluster.others(primary).getFirst();
@@ -111,7 +111,7 @@ class BrokenCoreTest {
         }
     }
 
-    /** As the worker writes it; the new data gets the name that the node knows. */
+    /** Writes the job of a clone as the worker does; the new data gets the identity that the node knows. */
     private static void orderClone(Node node, Node source) throws IOException {
         var identity = Files.readAllLines(node.files().data().resolve("pg_replica.identity")).stream()
                 .filter(line -> line.startsWith("content ")).findFirst().orElseThrow().substring("content ".length());
@@ -129,7 +129,7 @@ class BrokenCoreTest {
         Account.forServers().own(order);
     }
 
-    /** Nothing of it renews the lease, and nobody has to do anything about that. */
+    /** A core that hangs does not renew the lease, which then ends without anybody's help. */
     @Test
     @Guards({P14, P2})
     @Timeout(180)

@@ -27,9 +27,7 @@ import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.SqlFailure;
 
-/**
- * Whatever is wrong with a node's settings is named where people look: in the server's log and in pg_replica.check().
- */
+/** Each mistake in a node's settings is named where people look: in the server's log and in pg_replica.check(). */
 @Tag("cluster")
 class ConfigurationTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
@@ -130,9 +128,7 @@ class ConfigurationTest {
         }
     }
 
-    /**
-     * Where it is to listen is taken, or is no address: it says so, goes on trying, and needs no other help than that.
-     */
+    /** The node's port is taken, or its address is none: it says so, goes on trying, and needs no other help. */
     @Test
     @Guards(P12)
     @Timeout(180)
@@ -215,7 +211,7 @@ class ConfigurationTest {
     @Test
     @Guards(P11)
     @Timeout(180)
-    void whatKeepsARestartedServerFromStartingCostsNoVote() throws IOException {
+    void aServerThatFailsToRestartKeepsItsVote() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
             var node = cluster.others(primary).getFirst();

@@ -31,13 +31,13 @@ class CrashedBackendTest {
     @Timeout(180)
     @Tag("essential")
     void inAsyncModeThePrimaryComesBackWithEveryAcknowledgedCommit() throws Exception {
-        // It is frozen for an election, which takes several rounds on a busy machine.
+        // The primary is frozen for an election, which takes several rounds on a busy machine.
         try (var cluster = Cluster.of(3).set("pg_replica.crash_restart_grace", "20s").start()) {
             var primary = cluster.awaitPrimary();
             var writer = cluster.startWriter().awaitRows(100);
             var session = Session.open(primary.superuser("postgres"), LIMIT);
 
-            // Until the crash no standby receives what is committed from here on.
+            // Until the crash no standby receives the commits from here on.
             primary.freezeTitled("walsender");
             writer.awaitRows(50);
             var marks = cluster.others(primary).stream().collect(Collectors.toMap(Function.identity(), Node::logMark));

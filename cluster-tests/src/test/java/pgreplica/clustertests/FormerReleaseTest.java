@@ -30,7 +30,7 @@ class FormerReleaseTest {
     @Test
     @Guards({P3, P11})
     @Timeout(300)
-    void itIsUpgradedNodeByNodeAndFailsOverMeanwhile() throws IOException {
+    void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile() throws IOException {
         var former = System.getenv("PGREPLICA_FORMER");
         assumeTrue(former != null, "PGREPLICA_FORMER names no former release");
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").untraced().create()) {

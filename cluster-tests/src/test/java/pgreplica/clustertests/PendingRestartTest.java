@@ -63,12 +63,12 @@ class PendingRestartTest {
         });
     }
 
-    /** It answers when the standbys have restarted. */
+    /** Calls restart(), which answers when the standbys have restarted. */
     private static String restart(Node primary) {
         return primary.sql("postgres", "select pg_replica.restart()", Cluster.WHOLE_LIMIT).single();
     }
 
-    /** Before anything is restarted, and by the name of the server. */
+    /** restart() refuses before anything is restarted, and names the server. */
     private static void refusesWhatCannotStart(Cluster cluster, Node primary, Node standby) throws IOException {
         var library = standby.files().home().resolve("library.so");
         set(standby, "set shared_preload_libraries = 'pg_replica', '" + library + "'");
@@ -102,7 +102,7 @@ class PendingRestartTest {
                 .hasMessageContaining(standby + " would not come back as wanted: max_connections = 10 has no effect");
         set(standby, "reset max_connections");
         awaitPending(cluster, primary, "max_connections", 0);
-        // What the nodes need comes on top.
+        // pg_replica adds the WAL senders that the nodes need.
         set(standby, "set max_wal_senders = 12");
         awaitPending(cluster, primary, "max_wal_senders", 1);
         assertThat(dryRun(primary)).isEqualTo(standby + " restarts");

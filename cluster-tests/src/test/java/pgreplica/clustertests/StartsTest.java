@@ -36,7 +36,9 @@ import pgreplica.harness.run.Exec;
 class StartsTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
-    /** What waits for a restart waits for an operator's: no crash puts it into force, nor what is wrong with it. */
+    /**
+     * A setting that waits for a restart waits for an operator's: no crash puts it into force, be it right or wrong.
+     */
     @Test
     @Guards(P11)
     @Timeout(300)
@@ -73,10 +75,10 @@ class StartsTest {
                     """);
             Files.writeString(node.files().hba(), "this is no rule\n");
             Files.writeString(node.files().secret(), "");
-            // Of a renewed certificate, with a key that the server's user cannot read.
+            // A certificate is renewed, with a key that the server's user cannot read.
             makeCertificate(node);
             Files.writeString(node.files().data().resolve("server.key"), "");
-            // Of another service that cleans up, and of somebody who wanted to look.
+            // Another service cleans up, and somebody opens the data directory to look into it.
             Trees.delete(node.files().home().resolve("more sockets"));
             Exec.run(List.of("chmod", "755", node.files().data().toString()));
             // The second time nothing of it is in force either, and the files say the same.
@@ -118,8 +120,8 @@ class StartsTest {
     @Guards(P11)
     @Timeout(180)
     @Tag("essential")
-    void whatWasNotReloadedComesIntoForceWithAReloadAndWithNoCrash() throws IOException {
-        // What pg_replica raises or overrules, and what the command line gives, waits for no restart.
+    void editedFilesComeIntoForceWithAReloadAndNotWithACrash() throws IOException {
+        // Settings that pg_replica raises or overrules, or that the command line gives, wait for no restart.
         try (var cluster = Cluster.of(1).configInside().set("wal_level", "minimal").set("max_wal_senders", "0")
                 .set("max_worker_processes", "1").set("hot_standby", "off").set("recovery_target", "immediate")
                 .set("max_prepared_transactions", "3").set("logging_collector", "on").set("log_directory", "../logs")
@@ -293,7 +295,7 @@ class StartsTest {
                 data.resolve("server.crt").toString())));
     }
 
-    /** As an ordinary server's: nobody waits for a start that cannot succeed. */
+    /** The start fails at once, as an ordinary server's does: nobody waits for a start that cannot succeed. */
     @Test
     @Guards(P11)
     @Timeout(120)
@@ -312,7 +314,7 @@ class StartsTest {
                 Files.writeString(file, whole);
             }
             assertThat(boot).as("no recovery has mended half-written pages yet").hasContent("the machine crashed");
-            // Whoever reserves huge pages asks so.
+            // An operator who reserves huge pages asks for the size in this way.
             var install = cluster.blueprint().install();
             var needed = Exec.run(install.inItsSystem(Account.forServers().command(List.of(install.program("postgres"),
                     "-D", node.files().data().toString(), "-C", "shared_memory_size"))));
@@ -394,7 +396,7 @@ class StartsTest {
                 node.awaitStreaming(Cluster.WHOLE_LIMIT);
                 assertThat(problems(node)).contains("loaded files: the server has loaded this file");
             }
-            // Half of it, as of a package that is being unpacked.
+            // The library is incomplete, as while its package is being unpacked.
             Files.writeString(library, "\u007fELF");
             Checks.crash(node);
             node.awaitStreaming(Cluster.WHOLE_LIMIT);

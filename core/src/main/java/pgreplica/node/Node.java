@@ -85,7 +85,7 @@ public final class Node {
         OwnServer.reconcile(turn);
         Follower.followOtherCluster(turn);
         VoterAdmission.foundOrAdmit(turn);
-        NodeList.tend(turn);
+        NodeList.pruneAndTellHost(turn);
         Leading.lead(turn);
         SetBack.compareAgain(turn);
         Standbys.keepSlots(turn);

@@ -38,7 +38,7 @@ final class NodeList {
         var node = said.node();
         var known = turn.settings.listedNode(node);
         if (known.isEmpty()) {
-            // It would vote, and whoever has the older release could not talk to it.
+            // A new node would vote, and a node of the older release could not talk to it.
             // A node that was taken out gets no vote, and is listed so that members() shows it.
             if (!hasOlderRelease(turn)) add(turn, said, "itself");
             return;
@@ -75,7 +75,7 @@ final class NodeList {
         return false;
     }
 
-    static void tend(Turn turn) {
+    static void pruneAndTellHost(Turn turn) {
         forget(turn);
         if (turn.listChanged()) turn.act(new Action.ListNodes(turn.settings.listed()));
     }

@@ -49,7 +49,7 @@ final class OperatorCommands {
     static void advanceRequests(Turn turn) {
         boolean any = !turn.requests.isEmpty();
         if (any) retry(turn);
-        RollingRestart.tend(turn);
+        RollingRestart.advance(turn);
         Switchover.advance(turn);
         if (!any) return;
         settle(turn);

@@ -123,7 +123,7 @@ final class RollingRestart {
         return peer.isWitness() || status.streaming() && status.following().equals(turn.observed.timeline());
     }
 
-    static void tend(Turn turn) {
+    static void advance(Turn turn) {
         if (turn.restarts.round().isEmpty()) return;
         var round = turn.restarts.round().get();
         boolean own = round.current().equals(turn.self());
@@ -131,7 +131,7 @@ final class RollingRestart {
             // A primary that has handed over in its own turn keeps the round: it restarts to become a standby.
             if (!own || round.toldMillis() == 0) end(turn, false, turn.self() + " is not the primary any more");
         } else if (own) {
-            tendOwnTurn(turn, round);
+            handOverInOwnTurn(turn, round);
         } else if (round.toldMillis() > 0 && isBack(turn, round)) {
             next(turn, round);
         } else if (isOverdue(turn, round)) {
@@ -176,7 +176,7 @@ final class RollingRestart {
     }
 
     /** The primary's own turn is a failover on request, which answers the operator and may be given up as any other. */
-    private static void tendOwnTurn(Turn turn, Round round) {
+    private static void handOverInOwnTurn(Turn turn, Round round) {
         if (turn.leadership.leaving.isPresent()) return;
         var target = SwitchoverTarget.best(turn);
         if (round.toldMillis() > 0) {
