@@ -27,8 +27,8 @@ class ManualTest {
     /** Finds the rows of check() in the host that are not settings. */
     private static final Pattern CHECKED = Pattern
             .compile("(?:pgr_check_report|report_judgement)\\(\\s*to, \"([^\"]+)\"");
-    /** Finds the rows of check() in the core, which begin with a name and a value. */
-    private static final Pattern CHECKED_BY_CORE = Pattern.compile("List\\.of\\(\"(\\w+)\", (?!\")");
+    /** Finds the rows of check() in the core, which begin with their names. */
+    private static final Pattern CHECKED_BY_CORE = Pattern.compile("(?:List\\.of|row)\\(\"([\\w ]+)\", ");
     private static final Pattern LESSONS = Pattern.compile("[Ll]essons? (\\d+(?:(?:,| and) \\d+)*)");
     /** A C file, a class of tests, a planted bug. */
     private static final Pattern SOURCE = Pattern
@@ -79,9 +79,9 @@ class ManualTest {
         var page = page("sql-functions.md");
         assertThat(functions).allSatisfy(name -> assertThat(page).contains(name + "("));
         var looks = found(CHECKED, text(files("extension/src/sql", ".c")));
-        var core = Files.readString(ROOT.resolve("core/src/main/java/pgreplica/node/Publisher.java"));
-        looks.addAll(found(CHECKED_BY_CORE, core.split("Action.Table checks\\(", 2)[1].split("\n    }\n", 2)[0]));
-        assertThat(looks).contains("collations");
+        var core = Files.readString(ROOT.resolve("core/src/main/java/pgreplica/node/Checks.java"));
+        looks.addAll(found(CHECKED_BY_CORE, core));
+        assertThat(looks).contains("collations", "cluster");
         assertThat(looks).hasSizeGreaterThan(8);
         assertThat(looks).allSatisfy(name -> assertThat(page).contains("`" + name + "`"));
     }
