@@ -184,13 +184,29 @@ check_passfile(PgrProblems *problems)
 static void
 check_encryption(PgrProblems *problems)
 {
-	const char *mode = getenv("PGSSLMODE");
+	static const char *const variables[][2] = {{"PGSSLMODE", "sslmode"},
+											   {"PGSSLCERT", "sslcert"},
+											   {"PGSSLKEY", "sslkey"},
+											   {"PGSSLROOTCERT", "sslrootcert"},
+											   {"PGSSLCRL", "sslcrl"}};
+	char options[200] = "";
+	char fix[320];
 
-	if (mode != NULL && pgr_conninfo_options[0] == '\0' &&
-		(strcmp(mode, "require") == 0 || strncmp(mode, "verify-", 7) == 0))
-		pgr_problem_add(problems, false, "pg_replica.conninfo_options", "",
-						"Set it on all nodes, to sslmode=prefer or to what you demand, and restart the server.",
-						"PGSSLMODE=%s in the server's environment does not count for connections between nodes", mode);
+	for (int i = 0; i < lengthof(variables); i++)
+	{
+		const char *value = getenv(variables[i][0]);
+		size_t used = strlen(options);
+
+		/* A weaker sslmode demands nothing, so nothing is lost with it. */
+		if (value != NULL && (i > 0 || strcmp(value, "require") == 0 || strncmp(value, "verify-", 7) == 0))
+			snprintf(options + used, sizeof(options) - used, "%s%s=%s", used > 0 ? " " : "", variables[i][1], value);
+	}
+	if (options[0] == '\0' || pgr_conninfo_options[0] != '\0')
+		return;
+	snprintf(fix, sizeof(fix), "Set it to '%s', or to 'sslmode=prefer' if that is meant for clients only, and restart.",
+			 options);
+	pgr_problem_add(problems, false, "pg_replica.conninfo_options", "", fix,
+					"PGSSLMODE, PGSSLCERT and their like in the server's environment do not count between nodes");
 }
 
 /* A node without its health port is still a node. */

@@ -55,7 +55,7 @@ final class Habits {
         return Launch.inside(
                 server -> prefixed(List.of("env", "PGPASSWORD=of-clients", "PGSSLMODE=require", "PGSERVICE=clients",
                         "PGHOSTADDR=192.0.2.1", "PGOPTIONS=-c role=nobody", "PGTARGETSESSIONATTRS=standby",
-                        "PG_COLOR=always"), server));
+                        "PGSSLCERT=/of/clients", "PG_COLOR=always"), server));
     }
 
     static Launch pgCtl(Node node) {

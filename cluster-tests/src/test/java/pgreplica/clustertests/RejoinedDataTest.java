@@ -47,6 +47,8 @@ class RejoinedDataTest {
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
             var former = cluster.awaitPrimary();
+            assertThat(former.sql("select fix from pg_replica.check() where setting = 'pg_replica.conninfo_options'")
+                    .single()).contains("'sslmode=require sslcert=/of/clients'");
             setWhatIsMeantForOthers(former);
             cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
             write(former, EXTENSION + "/1", "old");
