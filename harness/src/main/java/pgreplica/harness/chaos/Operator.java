@@ -36,7 +36,8 @@ final class Operator {
     private final Deck restartedEdits;
     /** Last in, first out. */
     private final Deque<Runnable> repairs = new ArrayDeque<>();
-    private boolean hasCalled;
+    /** The last mistake may have left something in the cluster that no file shows. */
+    private boolean leftTraces;
 
     Operator(Cluster cluster, History history, Board board, Chaos.Options options) {
         this.cluster = cluster;
@@ -52,6 +53,7 @@ final class Operator {
     // ---- files
 
     void editAndReload(Node node) {
+        leftTraces = true;
         edit(node, reloadedEdits.draw(Edits.all(node)));
         reloadWhileNobodyConfirms(node);
         goOnWith(node);
@@ -130,7 +132,7 @@ final class Operator {
 
     void call() {
         long everywhere = awaitEverywhere();
-        hasCalled = true;
+        leftTraces = true;
         for (int i = 0; i < CALLS_AT_ONCE; i++) {
             var node = anyOf(cluster.nodes());
             var sql = calls.draw(Calls.all(anyOf(cluster.nodes()), cluster.blueprint().nodeList()));
@@ -144,7 +146,7 @@ final class Operator {
     void callOnWrongSite(Node node) {
         var site = OtherSite.any(random, cluster);
         repairs.push(site::close);
-        hasCalled = true;
+        leftTraces = true;
         for (var each : cluster.nodes()) {
             edit(each, Edits.added(each, site.setting()));
             reload(each);
@@ -154,7 +156,7 @@ final class Operator {
 
     /** The steps of the manual for a machine that is replaced, in any order, and with any of its directories left. */
     void replace(Node node) {
-        hasCalled = true;
+        leftTraces = true;
         // Without this the removal of one of three is refused in quorum mode.
         for (var each : cluster.nodes()) {
             edit(each, Edits.added(each, "pg_replica.sync_standbys = " + (cluster.nodes().size() - 1) / 2));
@@ -189,7 +191,7 @@ final class Operator {
     void setBack(Node node) {
         if (random.nextBoolean() || !Snapshots.exists(node)) takeSnapshot(node);
         if (random.nextInt(4) == 0) {
-            hasCalled = true;
+            leftTraces = true;
             Calls.attempt(node, "select pg_replica.pause()");
         }
         Calls.tell(node, "is set back");
@@ -231,13 +233,16 @@ final class Operator {
         while (!repairs.isEmpty()) repairs.pop().run();
     }
 
-    /** Takes back what he called, and waits until the cluster could bear the next loss of a node. */
+    /**
+     * Takes back what he called, restarts where settings wait for it, and waits until the cluster could bear the next
+     * loss of a node.
+     */
     void awaitSound() {
         Await.condition("all nodes vote and could take over", Chaos.LIMIT, () -> {
-            if (hasCalled) cluster.nodes().forEach(Operator::takeBackCalls);
-            return hasCalled ? !Await.comesTrue(CALM, () -> !isSound()) : isSound();
+            if (leftTraces) cluster.nodes().forEach(Operator::tidyUp);
+            return leftTraces ? !Await.comesTrue(CALM, () -> !isSound()) : isSound();
         }, this::describeMembers);
-        hasCalled = false;
+        leftTraces = false;
     }
 
     private String describeMembers() {
@@ -252,12 +257,18 @@ final class Operator {
         return cluster.statuses().toString();
     }
 
-    private static void takeBackCalls(Node node) {
+    private static void tidyUp(Node node) {
         try {
             node.sql("select pg_wal_replay_resume() where pg_is_in_recovery()");
             node.sql("select pg_replica.resume() from pg_replica.status() where paused");
             node.sql("select pg_replica.add_node(node) from pg_replica.members() where not voter");
             node.sql("select pg_replica.promote_cluster() from pg_replica.rules() where current and id = 22");
+            // A server that restarted itself meanwhile has taken up the wrong file.
+            if (node.sql("select pending_restart <> '' from pg_replica.members() where node = '" + node.name() + "'")
+                    .column(0).contains("t")) {
+                Calls.tell(node, "is restarted");
+                node.restart();
+            }
         } catch (HarnessException notNow) {
             // He tries again at his next look.
         }

@@ -37,7 +37,8 @@ final class OtherSite {
     }
 
     private static Cluster found(Cluster ours) {
-        var site = Cluster.of(1).programsOf(ours).set("pg_replica.other_cluster", addressOf(ours)).create();
+        var site = Cluster.of(1).version(ours.blueprint().version()).set("pg_replica.other_cluster", addressOf(ours))
+                .create();
         site.startAll();
         site.awaitPrimary().sql("create extension pg_replica");
         return site;
