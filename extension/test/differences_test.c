@@ -21,6 +21,8 @@ static const char *archive_mode = "on", *archive_command = "";
 char *pgr_expected_differences = "";
 int pgr_sync_mode = PGR_SYNC_OFF;
 int pgr_sync_standbys = 0;
+static PgrSyncShared sync_shared;
+PgrSyncShared *pgr_sync = &sync_shared;
 
 #define CHECK(condition) CHECK_OR_SAY(condition, "\n  it was said: %s", said)
 

@@ -41,6 +41,9 @@ typedef struct PgrSyncShared
 	PgrSyncReader postmaster;
 	PgrSyncReader checkpointer;
 	pg_atomic_uint32 lets_pass; /* the checkpointer has read that commits wait for nobody */
+
+	/* check() has seen pg_replica.sync_mode = off on all other nodes that it could ask */
+	pg_atomic_uint32 others_are_off;
 } PgrSyncShared;
 
 extern PgrSyncShared *pgr_sync;

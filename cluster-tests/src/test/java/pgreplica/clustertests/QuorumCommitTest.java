@@ -6,6 +6,7 @@ import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P3;
 
 import java.io.IOException;
+import java.nio.file.Files;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -204,7 +205,31 @@ class QuorumCommitTest {
             reload(primary, "alter system reset pg_replica.sync_mode");
             awaitNames(cluster, primary, "ANY 1 (");
             cluster.awaitWhole();
+            onlyAllServersTogetherDropTheMode(cluster, primary);
         }
+    }
+
+    /** The line gets lost on the primary, here by a slip of the finger. */
+    private static void onlyAllServersTogetherDropTheMode(Cluster cluster, Node primary) throws Exception {
+        long mark = primary.logMark();
+        misspellTheMode(primary);
+        primary.awaitLog("pg_replica.sync_mode is not set here", mark, SOON);
+        receivers(cluster, primary, "STOP");
+        var waiting = SentStatement.send(primary, "create table waited_again (i int)").awaitWaiting();
+        receivers(cluster, primary, "CONT");
+        assertThat(waiting.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
+
+        for (var standby : cluster.others(primary)) misspellTheMode(standby);
+        Await.condition("commits wait for nobody", SOON, () -> {
+            primary.sql("select from pg_replica.check()");
+            return primary.sql("show synchronous_standby_names").single().isEmpty();
+        }, cluster::describe);
+    }
+
+    private static void misspellTheMode(Node node) throws Exception {
+        var file = node.files().config();
+        Files.writeString(file, Files.readString(file).replace("sync_mode", "syncmode"));
+        node.sql("select pg_reload_conf()");
     }
 
     private static Cluster quorum() {
