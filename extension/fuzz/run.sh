@@ -41,8 +41,8 @@ build() {
     local target=$1
     local with_core=("$work/core.o" "$work/host_core.o" "$work/generated.o")
     case $target in
-        frame) set -- frame.c host.c ../src/peers/frame.c ../src/peers/auth.c ;;
-        handshake) set -- handshake.c host.c ../src/peers/handshake.c ../src/peers/auth.c ;;
+        frame) set -- frame.c host.c ../src/peers/frame.c ../src/peers/auth.c ../src/base/files.c ;;
+        handshake) set -- handshake.c host.c ../src/peers/handshake.c ../src/peers/auth.c ../src/base/files.c ;;
         http)
             sed -f ../src/http/page.sed ../src/http/page.html >"$work/page.c"
             set -- http.c host.c ../src/http/{request,answer,json,metrics,page}.c "$work/page.c"

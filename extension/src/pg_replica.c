@@ -36,6 +36,7 @@
 #include "state/findings.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
+#include "state/published_tables.h"
 #include "state/wake.h"
 #include "wal/standby_signal.h"
 #include "wal/timeline_history.h"
@@ -125,6 +126,7 @@ _PG_init(void)
 	pgr_settings_force();
 
 	pgr_gate_init();
+	pgr_wal_receiver_wrap();
 	pgr_replay_init();
 	pgr_stuck_replay_init();
 	pgr_fence_init();
@@ -133,6 +135,7 @@ _PG_init(void)
 	pgr_findings_init();
 	pgr_wake_init();
 	pgr_mailbox_init();
+	pgr_published_init();
 	pgr_facts_init();
 	pgr_worker_init();
 	pgr_worker_register();

@@ -29,16 +29,8 @@
 #include "start_children.h"
 
 #define WAIT_MS 200
-#define REFORK_MS 1000
 #define VOTER_END_MS 2000
 #define END_LOOK_MS 5
-
-typedef struct Child
-{
-	void (*run)(void);
-	pid_t pid;
-	int64 forked_ms;
-} Child;
 
 static void run_helper(void);
 static void run_voter(void);
@@ -52,7 +44,7 @@ enum
 	CHILDREN
 };
 
-static Child children[CHILDREN] = {{run_helper}, {run_voter}, {run_resolver}};
+static PgrChild children[CHILDREN] = {{run_helper}, {run_voter}, {run_resolver}};
 
 /* Drops what a child must not inherit from the postmaster. */
 static void
@@ -91,14 +83,11 @@ run_resolver(void)
 }
 
 static void
-fork_child(Child *child)
+fork_child(PgrChild *child)
 {
 	pid_t parent = getpid();
 
-	fflush(NULL);
-	child->forked_ms = pgr_now_ms();
-	child->pid = fork();
-	if (child->pid == 0)
+	if (pgr_process_fork_again(child))
 	{
 		/* The helper gets SIGTERM when the postmaster dies, so that it can end its programs first. */
 		become_child(parent, child->run == run_helper ? SIGTERM : SIGKILL);
@@ -110,7 +99,7 @@ fork_child(Child *child)
 }
 
 static void
-signal_child(const Child *child, int signal_number)
+signal_child(const PgrChild *child, int signal_number)
 {
 	if (child->pid <= 0)
 		return;
@@ -135,8 +124,7 @@ end_children(void)
 		left = false;
 		for (int i = 0; i < CHILDREN; i++)
 		{
-			if (children[i].pid > 0 && waitpid(children[i].pid, NULL, WNOHANG) == children[i].pid)
-				children[i].pid = 0;
+			(void) pgr_process_has_ended(&children[i], NULL);
 			left = left || children[i].pid > 0;
 		}
 		if (pgr_now_ms() - begun > VOTER_END_MS)
@@ -153,22 +141,20 @@ tend_children(int first)
 {
 	for (int i = first; i < CHILDREN; i++)
 	{
-		Child *child = &children[i];
+		PgrChild *child = &children[i];
+		pid_t pid = child->pid;
 		int status;
 
-		if (child->pid > 0 && waitpid(child->pid, &status, WNOHANG) == child->pid)
+		if (pgr_process_has_ended(child, &status) && i == HELPER)
 		{
 			/* No program that the helper has left behind may go on writing. */
-			if (i == HELPER)
-				(void) kill(-child->pid, SIGKILL);
-			child->pid = 0;
-			if (i == HELPER && WIFEXITED(status) && WEXITSTATUS(status) == 0)
+			(void) kill(-pid, SIGKILL);
+			if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
 				return true;
 		}
 		if (i == VOTER && !pgr_config.valid)
 			continue;
-		if (child->pid == 0 && (child->forked_ms == 0 || pgr_now_ms() - child->forked_ms > REFORK_MS))
-			fork_child(child);
+		fork_child(child);
 	}
 	pg_atomic_write_u32(&pgr_work->voter_pid, children[VOTER].pid);
 	pgr_systemd_extend_timeout();

@@ -88,17 +88,17 @@ main(void)
 	CHECK_OR_SAY(strstr(conninfo, " connect_timeout='5'") != NULL, ": %s", conninfo);
 	for (int limit = 10000; limit <= 20000; limit += 10000)
 	{
-		pgr_connect_limit_was_short();
-		CHECK_OR_SAY(pgr_connect_limit_ms() == limit, ": %d", pgr_connect_limit_ms());
+		pgr_conninfo_limit_was_short();
+		CHECK_OR_SAY(pgr_conninfo_limit_ms() == limit, ": %d", pgr_conninfo_limit_ms());
 	}
 	CHECK_OR_SAY(pgr_conninfo(conninfo, sizeof(conninfo), 1, PGR_DATABASE, "x") &&
 					 strstr(conninfo, " connect_timeout='20'") != NULL,
 				 ": %s", conninfo);
-	pgr_connect_limit_was_short();
-	CHECK_OR_SAY(pgr_connect_limit_ms() == 5000, ": %d", pgr_connect_limit_ms());
+	pgr_conninfo_limit_was_short();
+	CHECK_OR_SAY(pgr_conninfo_limit_ms() == 5000, ": %d", pgr_conninfo_limit_ms());
 	/* Answers may take longer between servers that are far apart. */
 	pgr_election_timeout = 6000;
-	CHECK_OR_SAY(pgr_connect_limit_ms() == 12000, ": %d", pgr_connect_limit_ms());
+	CHECK_OR_SAY(pgr_conninfo_limit_ms() == 12000, ": %d", pgr_conninfo_limit_ms());
 
 	/* A new option goes into the "options" that libpq uses, which is the last one. */
 	strlcpy(conninfo, "options='-c x=1' options='-c y=2'", sizeof(conninfo));

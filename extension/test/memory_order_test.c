@@ -85,6 +85,7 @@ static uint8 page_copy[128 * 1024];
 #include "../src/fence/fence.c"
 #include "../src/fence/lease.c"
 #include "../src/state/mailbox.c"
+#include "../src/state/published_tables.c"
 
 #define REQUIRE(condition) weak_require(condition, #condition)
 #define LATER_MS 2000
@@ -194,7 +195,7 @@ begin_mailbox(void)
 	pgr_mailbox_init();
 	/* The worker remembers the count of the last run. */
 	(void) pgr_mailbox_take();
-	weak_owned(pgr_mailbox->slots[0].verb, &pgr_mailbox->slots[1]);
+	weak_owned(mailbox->slots[0].verb, &mailbox->slots[1]);
 }
 
 /* The answer to a request is its verb. */
@@ -209,7 +210,7 @@ answer_two(void)
 			weak_sleep();
 		else
 		{
-			pgr_mailbox_answer(slot->id, true, slot->verb, 1);
+			pgr_mailbox_answer(slot->id, true, slot->verb);
 			answered++;
 		}
 	}
@@ -257,7 +258,7 @@ main(void)
 	explore((WeakStory){"an open fence has its rule", pgr_lease_init, {open_with_quorum, look_at_rule}, INT_MAX},
 			WEAK_READ | WEAK_WRITE);
 	explore((WeakStory){"a text is whole", pgr_lease_init, {write_texts, read_text}, 3}, WEAK_READ | WEAK_WRITE);
-	explore((WeakStory){"a page is whole", pgr_mailbox_init, {publish_pages, read_page}, 3}, WEAK_READ | WEAK_WRITE);
+	explore((WeakStory){"a page is whole", pgr_published_init, {publish_pages, read_page}, 3}, WEAK_READ | WEAK_WRITE);
 	explore((WeakStory){"each session gets its answer", begin_mailbox, {answer_two, ask, ask}, 2},
 			WEAK_READ | WEAK_FULL);
 	return verdict("memory_order_test");

@@ -64,20 +64,12 @@ pgr_segments_complete(void)
 	return 0;
 }
 int
-pgr_connect_limit_ms(void)
+pgr_conninfo_limit_ms(void)
 {
 	return 5000;
 }
 void
-pgr_wal_receiver_wrap(void)
-{
-}
-void
-pgr_slotsync_end(void)
-{
-}
-void
-pgr_replay_tend(void)
+pgr_replay_tend(bool gate_open, bool streams)
 {
 }
 void

@@ -32,7 +32,7 @@ char *pgr_replication_user = "replicator";
 static int limit_ms = LIMIT_MS;
 
 int
-pgr_connect_limit_ms(void)
+pgr_conninfo_limit_ms(void)
 {
 	return limit_ms;
 }
@@ -40,7 +40,7 @@ pgr_connect_limit_ms(void)
 static int silences = 0;
 
 void
-pgr_connect_limit_was_short(void)
+pgr_conninfo_limit_was_short(void)
 {
 	silences++;
 }

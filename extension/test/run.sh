@@ -29,7 +29,8 @@ through() { echo "-Wl$(printf ',--wrap=%s' "$@")"; }
 build wire_test wire_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/base/files.c "$(through fsync read renameat)"
 "$work/wire_test" "$work"
-build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ../src/peers/auth.c "$(through errstart)"
+build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ../src/peers/auth.c ../src/base/files.c \
+    "$(through errstart)"
 "$work/handshake_test" "$work" "$PWD/goldens"
 build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
@@ -45,7 +46,7 @@ build segments_test segments_test.c ../src/wal/fork_segment.c
 "$work/segments_test" "$work"
 # A test says how long a program may do nothing.
 build tool_test tool_test.c ../fuzz/host.c ../src/base/program.c ../src/rejoin/tools.c ../src/rejoin/order.c \
-    ../src/rejoin/left_out.c ../src/rejoin/own_files.c \
+    ../src/rejoin/left_out.c ../src/rejoin/own_files.c ../src/base/text.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # If this test waited in vain, it would never end.
 timeout 60 "$work/tool_test" "$work"
@@ -54,7 +55,7 @@ build query_test query_test.c ../src/peers/query.c
 build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
 build swap_test swap_test.c ../fuzz/host.c ../src/rejoin/swap_data.c ../src/rejoin/own_files.c ../src/base/files.c \
-    "$(through fsync)"
+    ../src/base/text.c "$(through fsync)"
 "$work/swap_test" "$work"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"
 "$work/job_test"
@@ -65,7 +66,7 @@ build tablespaces_test tablespaces_test.c ../src/rejoin/tablespaces.c ../src/bas
 build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \
     ../src/wal/timeline_history.c ../src/base/files.c "$(through fsync)"
 "$work/promote_test" "$work"
-build gate_test gate_test.c ../fuzz/host.c "$(through pfree)"
+build gate_test gate_test.c ../fuzz/host.c ../src/base/text.c "$(through pfree)"
 "$work/gate_test"
 build addresses_test addresses_test.c ../fuzz/host.c ../src/peers/socket.c
 "$work/addresses_test"

@@ -43,54 +43,39 @@
 /* Requests and the end of a child wake the assistant.  These times are for the tasks that must look by themselves. */
 #define TURN_MS 5000
 #define TURN_UNTIL_READY_MS 200
-#define REFORK_MS 1000
 #define CHECKPOINT_AGAIN_MS 60000
 #define CHECKPOINT_TURN_MS 20
 
-typedef struct Chore
-{
-	void (*loop)(void);
-	pid_t pid;
-	int64 forked_ms;
-} Chore;
+static PgrChild chores[] = {{pgr_resolver_loop}, {pgr_probe_loop}, {pgr_other_loop}};
 
-static Chore chores[] = {{pgr_resolver_loop, 0, 0}, {pgr_probe_loop, 0, 0}, {pgr_other_loop, 0, 0}};
-
-/* A child without anything of Postgres but our own mapping. */
+/* In the new child, where MyProcPid still names the assistant: drops everything of Postgres but our own mapping. */
 static void
-fork_chore(Chore *chore)
+run_chore(PgrChild *chore)
 {
-	pid_t parent = MyProcPid;
-
-	chore->forked_ms = pgr_now_ms();
-	chore->pid = fork();
-	if (chore->pid != 0)
-		return;
-	pgr_child_begins(parent, SIGKILL);
+	pgr_child_begins(MyProcPid, SIGKILL);
 	dsm_detach_all();
 	PGSharedMemoryDetach();
 	/* On a slow disk this child outlives the postmaster, and the next start must not wait for it. */
 	(void) close(pgr_data_lock_fd);
-	chore->loop();
+	chore->run();
 }
 
-/* Forks the children that do not run, each at most once in REFORK_MS. */
+/* Forks the children that do not run. */
 static void
 tend_chores(void)
 {
 	pgr_other_named(pgr_other_cluster);
 	for (size_t i = 0; i < lengthof(chores); i++)
 	{
-		Chore *chore = &chores[i];
+		PgrChild *chore = &chores[i];
 
-		if (chore->pid > 0 && waitpid(chore->pid, NULL, WNOHANG) == chore->pid)
-			chore->pid = 0;
-		if (chore->loop == pgr_other_loop && pgr_other_cluster[0] == '\0')
+		(void) pgr_process_has_ended(chore, NULL);
+		if (chore->run == pgr_other_loop && pgr_other_cluster[0] == '\0')
 			continue;
-		if (chore->pid <= 0 && (chore->forked_ms == 0 || pgr_now_ms() - chore->forked_ms >= REFORK_MS))
-			fork_chore(chore);
+		if (pgr_process_fork_again(chore))
+			run_chore(chore);
 		if (chore->pid <= 0)
-			pgr_assistant_turn_within(REFORK_MS);
+			pgr_assistant_turn_within(PGR_REFORK_MS);
 	}
 }
 

@@ -20,11 +20,11 @@
 #include "wal/comparison.h"
 
 #define PGR_SLOT_WISHES 32
-#define PGR_COPIED_SLOTS 20 /* of others than nodes; further ones have no copies */
+#define PGR_COPIED_SLOTS 20 /* slots that belong to no node; further ones get no copies */
 #define PGR_TASK_DETAIL_SIZE 256
 #define PGR_LATER_FILE_SIZE 512
 
-/* What pg_replica.role_change_command is told. */
+/* The roles that pg_replica.role_change_command is told. */
 typedef enum PgrRole
 {
 	PGR_ROLE_UNKNOWN,
@@ -49,6 +49,12 @@ typedef struct PgrSlotWish
 	bool keeps_old;			/* a new one keeps WAL from there on, not from now on */
 	bool votes;				/* the node that it is for does */
 } PgrSlotWish;
+
+typedef struct PgrSlotNames
+{
+	int n;
+	char names[PGR_COPIED_SLOTS][PGR_NAME_SIZE];
+} PgrSlotNames;
 
 /* One request and its answer; a newer request replaces one not yet begun. */
 typedef struct PgrTaskCell
@@ -84,8 +90,7 @@ typedef struct PgrAssistantShared
 	bool copies_asked;
 	uint32 n_copies;
 	PgrSlotWish copies[PGR_COPIED_SLOTS]; /* as the core wants them */
-	uint32 n_copied;
-	char copied[PGR_COPIED_SLOTS][PGR_NAME_SIZE]; /* as they are */
+	PgrSlotNames copied; /* as they are; the assistant alone writes them, and reads them without the lock */
 	PgrWalQuestion wal_questions[PGR_WAL_QUESTIONS];
 	uint32 file_length; /* 0: nothing to store */
 	char file_name[PGR_NAME_SIZE];
@@ -103,7 +108,7 @@ typedef struct PgrAssistantShared
 	pg_atomic_uint32 role_told;			/* PgrRole that role_change_command was run for last */
 	pg_atomic_uint32 role_status;		/* its status, as of wait() */
 	pg_atomic_uint32 secrets;			/* raised when the cluster's secret may be another one */
-	pg_atomic_uint32 password_of;		/* that of these for which the replication user's password is right */
+	pg_atomic_uint32 password_of;		/* the value of "secrets" for which the replication user's password is right */
 } PgrAssistantShared;
 
 extern PgrAssistantShared *pgr_assistant;
@@ -156,6 +161,9 @@ extern void pgr_check_tend(void);		  /* check_turns.c */
 extern void pgr_check_reloaded(void);
 extern void pgr_replay_resume(void); /* paused_replay.c */
 
+/* Copies the next slot in use, from *index on, and moves *index behind it; false: there is none.  May wait for a lock.
+ */
+extern bool pgr_slot_next(int *index, ReplicationSlot *copy);
 extern bool pgr_slot_is_ours(const ReplicationSlot *slot);
 
 /* In any process: the slots of the nodes that vote, how many, and the majority of all voters; 0: not known. */
@@ -164,7 +172,7 @@ extern uint32 pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n);
 /* assistant/slots.c, for the assistant alone. */
 extern bool pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size);
 
-/* The same, of one slot. */
+/* The same for one slot. */
 extern bool pgr_slot_ensure(const PgrSlotWish *wish, char *detail, size_t size);
 extern bool pgr_slot_drop(const char *name, char *detail, size_t size);
 

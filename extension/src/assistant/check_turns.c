@@ -14,7 +14,7 @@
 #include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/process.h"
-#include "state/mailbox.h"
+#include "state/published_tables.h"
 
 #define TURN_MS 60000
 

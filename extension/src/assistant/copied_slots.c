@@ -20,14 +20,8 @@
 #include "settings/settings.h"
 #include "state/state_directory.h"
 
-typedef struct Names
-{
-	int n;
-	char names[PGR_COPIED_SLOTS][PGR_NAME_SIZE];
-} Names;
-
 static bool
-is_among(const Names *names, const char *name)
+is_among(const PgrSlotNames *names, const char *name)
 {
 	for (int i = 0; i < names->n; i++)
 		if (strcmp(names->names[i], name) == 0)
@@ -68,36 +62,22 @@ pgr_slots_to_copy(PgrSlotWish *out)
 bool
 pgr_slot_is_copied(const char *name)
 {
-	bool found = false;
+	bool found;
 
 	if (pgr_assistant == NULL)
 		return false;
 	SpinLockAcquire(&pgr_assistant->mutex);
-	for (uint32 i = 0; i < pgr_assistant->n_copied; i++)
-		found = found || strcmp(pgr_assistant->copied[i], name) == 0;
+	found = is_among(&pgr_assistant->copied, name);
 	SpinLockRelease(&pgr_assistant->mutex);
 	return found;
 }
 
 static void
-share_copied(const Names *names)
+share_copied(const PgrSlotNames *names)
 {
 	SpinLockAcquire(&pgr_assistant->mutex);
-	pgr_assistant->n_copied = names->n;
-	memcpy(pgr_assistant->copied, names->names, sizeof(pgr_assistant->copied));
+	pgr_assistant->copied = *names;
 	SpinLockRelease(&pgr_assistant->mutex);
-}
-
-static Names
-shared_copied(void)
-{
-	Names names;
-
-	SpinLockAcquire(&pgr_assistant->mutex);
-	names.n = pgr_assistant->n_copied;
-	memcpy(names.names, pgr_assistant->copied, sizeof(pgr_assistant->copied));
-	SpinLockRelease(&pgr_assistant->mutex);
-	return names;
 }
 
 static void
@@ -112,7 +92,7 @@ pgr_slots_recall_copied(void)
 	char path[MAXPGPATH];
 	char *text;
 	char *rest;
-	Names names = {0};
+	PgrSlotNames names = {0};
 
 	file_path(path, sizeof(path));
 	text = rest = pgr_file_read(path, PGR_COPIED_SLOTS * PGR_NAME_SIZE, NULL);
@@ -125,11 +105,11 @@ pgr_slots_recall_copied(void)
 
 /* Before a slot is made: one that nobody has written down would stay for ever. */
 static bool
-write_down(const Names *names)
+write_down(const PgrSlotNames *names)
 {
 	char path[MAXPGPATH];
 	char text[PGR_COPIED_SLOTS * PGR_NAME_SIZE + 1] = "";
-	Names before = shared_copied();
+	PgrSlotNames before = pgr_assistant->copied;
 
 	if (before.n == names->n && memcmp(before.names, names->names, names->n * PGR_NAME_SIZE) == 0)
 		return true;
@@ -178,7 +158,7 @@ copy(const PgrSlotWish *wish)
 
 /* Names that were copies and are none any more are kept until the slot is gone. */
 static void
-drop_others(const Names *before, Names *names)
+drop_others(const PgrSlotNames *before, PgrSlotNames *names)
 {
 	char detail[PGR_TASK_DETAIL_SIZE];
 
@@ -199,8 +179,8 @@ void
 pgr_slots_tend_copies(void)
 {
 	PgrSlotWish wishes[PGR_COPIED_SLOTS];
-	Names before = shared_copied();
-	Names names = {0};
+	PgrSlotNames before = pgr_assistant->copied;
+	PgrSlotNames names = {0};
 	bool standby = RecoveryInProgress();
 	int n;
 
@@ -233,30 +213,21 @@ pgr_slots_tend_copies(void)
 int
 pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread)
 {
+	ReplicationSlot slot;
 	int n = 0;
 
 	names[0] = '\0';
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
+	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		bool idle;
-
-		if (!slot->in_use || pgr_slot_is_ours(slot) || slot->data.persistency != RS_PERSISTENT ||
-			PgrSlotIsSynced(slot) || (RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot->data.name))))
+		if (slot.active_pid != 0 || pgr_slot_is_ours(&slot) || slot.data.persistency != RS_PERSISTENT ||
+			PgrSlotIsSynced(&slot) || (RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name))))
 			continue;
-		SpinLockAcquire(&slot->mutex);
-		idle = slot->active_pid == 0;
-		if (!XLogRecPtrIsInvalid(unread))
-			idle = idle && SlotIsPhysical(slot) && !XLogRecPtrIsInvalid(slot->data.restart_lsn) &&
-				   slot->data.restart_lsn <= unread;
-		SpinLockRelease(&slot->mutex);
-		if (!idle)
+		if (!XLogRecPtrIsInvalid(unread) &&
+			(!SlotIsPhysical(&slot) || XLogRecPtrIsInvalid(slot.data.restart_lsn) || slot.data.restart_lsn > unread))
 			continue;
 		if (n++ > 0)
 			strlcat(names, ", ", size);
-		strlcat(names, NameStr(slot->data.name), size);
+		strlcat(names, NameStr(slot.data.name), size);
 	}
-	LWLockRelease(ReplicationSlotControlLock);
 	return n;
 }

@@ -10,7 +10,7 @@
 #include "assistant/assistant.h"
 #include "settings/compared.h"
 #include "state/facts.h"
-#include "state/mailbox.h"
+#include "state/published_tables.h"
 
 void
 pgr_settings_tell(void)

@@ -36,7 +36,7 @@ drop_slot(void *argument)
 	ReplicationSlotDrop(argument, true);
 }
 
-/* On the timeline of this standby. */
+/* Whether this standby has the segment of that position, on its own timeline. */
 static bool
 has_wal_from(XLogRecPtr begin)
 {
@@ -102,8 +102,8 @@ advance_slot(void *argument)
 }
 
 /*
- * What a standby's feedback left in a slot while this node was the primary.  Here,
- * on a standby, it would go into the feedback to the new primary, and VACUUM there
+ * Clears the xmin that a standby's feedback left in a slot while this node was the
+ * primary.  On a standby it would go into the feedback to the new primary, and VACUUM there
  * would keep all that has died since.
  */
 static void
@@ -143,8 +143,8 @@ pgr_slot_drop(const char *name, char *detail, size_t size)
 }
 
 /*
- * As Postgres does before it invalidates a slot, but not for ever: who is frozen
- * does not end.  The first signal makes it tell its client, which may take nothing
+ * Ends the reader of a slot as Postgres does before it invalidates one, but with a time
+ * limit: a frozen process does not end.  The first signal makes it tell its client, which may take nothing
  * any more; the next one ends it without that.
  */
 static void
@@ -174,35 +174,22 @@ pgr_slot_give_up(const char *name, char *detail, size_t size)
 	return slot_step(end_reader, name, name, detail, size) && pgr_slot_drop(name, detail, size);
 }
 
-typedef struct SlotFound
+bool
+pgr_slot_next(int *index, ReplicationSlot *copy)
 {
-	bool exists;
-	bool lost;
-	bool active;
-	bool holds_rows; /* from VACUUM */
-	XLogRecPtr restart_lsn;
-} SlotFound;
-
-static SlotFound
-look_at_slot(const char *name)
-{
-	SlotFound found = {0};
+	bool found = false;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
+	while (!found && *index < max_replication_slots)
 	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[(*index)++];
 
-		if (!slot->in_use || strcmp(NameStr(slot->data.name), name) != 0)
+		if (!slot->in_use)
 			continue;
-		found.exists = true;
 		SpinLockAcquire(&slot->mutex);
-		found.lost = PgrSlotIsLost(slot);
-		found.active = slot->active_pid != 0;
-		found.holds_rows =
-			TransactionIdIsValid(slot->effective_xmin) || TransactionIdIsValid(slot->effective_catalog_xmin);
-		found.restart_lsn = slot->data.restart_lsn;
+		*copy = *slot;
 		SpinLockRelease(&slot->mutex);
+		found = true;
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 	return found;
@@ -211,24 +198,27 @@ look_at_slot(const char *name)
 bool
 pgr_slot_ensure(const PgrSlotWish *wish, char *detail, size_t size)
 {
-	SlotFound found = look_at_slot(wish->name);
-	/* Without WAL reserved it was created half, or lost its WAL, or had no reader yet. */
-	bool useless = found.exists && !found.active && (found.lost || XLogRecPtrIsInvalid(found.restart_lsn));
+	ReplicationSlot slot;
+	bool exists = false;
 
-	if (useless)
+	for (int i = 0; !exists && pgr_slot_next(&i, &slot);)
+		exists = strcmp(NameStr(slot.data.name), wish->name) == 0;
+	if (exists && slot.active_pid != 0)
+		return true;
+	/* Without WAL reserved it was created half, or lost its WAL, or had no reader yet. */
+	if (exists && (PgrSlotIsLost(&slot) || XLogRecPtrIsInvalid(slot.data.restart_lsn)))
 	{
 		ereport(LOG, (errmsg("pg_replica makes slot \"%s\" anew: it keeps no WAL", wish->name)));
-		if (!slot_step(drop_slot, wish->name, wish->name, detail, size))
+		if (!pgr_slot_drop(wish->name, detail, size))
 			return false;
-		found.exists = false;
+		exists = false;
 	}
-	if (!found.exists && !slot_step(create_slot, wish->name, wish, detail, size))
+	if (!exists && !slot_step(create_slot, wish->name, wish, detail, size))
 		return false;
-	if (found.exists && !found.active && found.holds_rows && RecoveryInProgress() &&
-		!slot_step(forget_feedback, wish->name, wish->name, detail, size))
+	if (exists && (TransactionIdIsValid(slot.effective_xmin) || TransactionIdIsValid(slot.effective_catalog_xmin)) &&
+		RecoveryInProgress() && !slot_step(forget_feedback, wish->name, wish->name, detail, size))
 		return false;
-	if (XLogRecPtrIsInvalid(wish->restart_lsn) || found.active ||
-		(found.exists && found.restart_lsn >= wish->restart_lsn))
+	if (XLogRecPtrIsInvalid(wish->restart_lsn) || (exists && slot.data.restart_lsn >= wish->restart_lsn))
 		return true;
 	return slot_step(advance_slot, wish->name, wish, detail, size);
 }
@@ -254,33 +244,9 @@ pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n)
 	return majority;
 }
 
-/* Names of our slots that nobody wants any more. */
-static int
-unwanted_slots(const PgrSlotWish *wishes, int n_wishes, char names[][PGR_NAME_SIZE], int max)
-{
-	int n = 0;
-
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots && n < max; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		const char *name = NameStr(slot->data.name);
-		bool wanted = false;
-
-		if (!slot->in_use || !pgr_slot_is_ours(slot))
-			continue;
-		for (int j = 0; j < n_wishes; j++)
-			wanted = wanted || strcmp(wishes[j].name, name) == 0;
-		if (!wanted)
-			strlcpy(names[n++], name, PGR_NAME_SIZE);
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return n;
-}
-
 /*
- * Postgres takes the WAL on a standby for archived.  What this one has to hand
- * in since it was the primary is kept by the slot that has its own name.
+ * Postgres takes the WAL on a standby for archived.  So a slot with the name of this
+ * node keeps the WAL that it has not archived as the primary.
  */
 static int
 wish_for_own(PgrSlotWish *wishes, int n)
@@ -303,15 +269,19 @@ wish_for_own(PgrSlotWish *wishes, int n)
 bool
 pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 {
-	char names[PGR_SLOT_WISHES][PGR_NAME_SIZE];
-	int n_unwanted;
+	ReplicationSlot slot;
 	bool good = true;
 
 	n = wish_for_own(wishes, n);
-	n_unwanted = unwanted_slots(wishes, n, names, PGR_SLOT_WISHES);
 	detail[0] = '\0';
-	for (int i = 0; i < n_unwanted; i++)
-		good = slot_step(drop_slot, names[i], names[i], detail, size) && good;
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+	{
+		bool stays = !pgr_slot_is_ours(&slot);
+
+		for (int k = 0; k < n; k++)
+			stays = stays || strcmp(wishes[k].name, NameStr(slot.data.name)) == 0;
+		good = (stays || pgr_slot_drop(NameStr(slot.data.name), detail, size)) && good;
+	}
 	for (int i = 0; i < n; i++)
 		good = pgr_slot_ensure(&wishes[i], detail, size) && good;
 	return good;

@@ -44,7 +44,7 @@ pgr_wal_room_init(void)
 	pg_atomic_init_u32(&room->promotion_fits, 1);
 }
 
-/* Less is short: a tenth of a small disk, a gigabyte of a large one, and some segments of any. */
+/* Room is short below this: a tenth of a small disk, a gigabyte of a large one, and some segments of any. */
 static uint64
 least_room(const PgrDiskSpace *disk)
 {
@@ -68,8 +68,8 @@ typedef struct Keeper
 } Keeper;
 
 /*
- * Of the slots of other nodes: the one that keeps the most WAL.  One that somebody
- * reads from counts when it keeps more than this: a standby that is a moment behind
+ * Finds the slot of another node that keeps the most WAL.  A slot in use counts only
+ * when it keeps more than "most_of_connected": a standby that is a moment behind
  * is not to blame for a disk that other things fill.
  */
 static Keeper
@@ -78,32 +78,26 @@ greatest_keeper(uint64 most_of_connected)
 	XLogRecPtr end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
 	char own[PGR_NAME_SIZE];
 	Keeper greatest = {0};
+	ReplicationSlot slot;
 
 	snprintf(own, sizeof(own), PGR_SLOT_PREFIX "%s", pgr_node_name);
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
+	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		XLogRecPtr begin;
-		bool active;
-		bool copied = slot->in_use && RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot->data.name));
+		XLogRecPtr begin = slot.data.restart_lsn;
+		bool active = slot.active_pid != 0;
+		bool copied = RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name));
 
-		/* The one with the own name keeps what is to be archived. */
-		if (!slot->in_use || !(copied || pgr_slot_is_ours(slot)) || strcmp(NameStr(slot->data.name), own) == 0)
+		/* The slot with this node's own name keeps WAL for the archive. */
+		if (!(copied || pgr_slot_is_ours(&slot)) || strcmp(NameStr(slot.data.name), own) == 0)
 			continue;
-		SpinLockAcquire(&slot->mutex);
-		begin = slot->data.restart_lsn;
-		active = slot->active_pid != 0;
-		SpinLockRelease(&slot->mutex);
 		if (XLogRecPtrIsInvalid(begin) || begin >= end || end - begin <= greatest.bytes ||
 			(active && end - begin <= most_of_connected))
 			continue;
 		greatest.bytes = end - begin;
 		greatest.connected = active;
 		greatest.copied = copied;
-		strlcpy(greatest.name, NameStr(slot->data.name), sizeof(greatest.name));
+		strlcpy(greatest.name, NameStr(slot.data.name), sizeof(greatest.name));
 	}
-	LWLockRelease(ReplicationSlotControlLock);
 	return greatest;
 }
 
@@ -143,24 +137,16 @@ make_room(const PgrDiskSpace *disk)
 		ereport(LOG, (errmsg("pg_replica could not remove the WAL of slot \"%s\": %s", keeper.name, problem)));
 }
 
-/* By all slots, whoever reads from them. */
+/* The oldest position that any slot keeps, or "end". */
 static XLogRecPtr
 oldest_of_slots(XLogRecPtr end)
 {
-	XLogRecPtr oldest = end;
+	ReplicationSlot slot;
 
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-
-		SpinLockAcquire(&slot->mutex);
-		if (slot->in_use && !XLogRecPtrIsInvalid(slot->data.restart_lsn))
-			oldest = Min(oldest, slot->data.restart_lsn);
-		SpinLockRelease(&slot->mutex);
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return oldest;
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+		if (!XLogRecPtrIsInvalid(slot.data.restart_lsn))
+			end = Min(end, slot.data.restart_lsn);
+	return end;
 }
 
 static XLogRecPtr

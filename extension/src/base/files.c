@@ -210,16 +210,6 @@ pgr_file_list_end(PgrEntry *entry)
 }
 
 bool
-pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument)
-{
-	bool good = true;
-
-	pgr_file_foreach (entry, directory, &good)
-		good = visit(directory, entry.name, argument);
-	return good;
-}
-
-bool
 pgr_file_tree_remove(const char *path)
 {
 	struct stat status;

@@ -75,8 +75,4 @@ extern PgrEntry pgr_file_list(const char *directory, bool *good);
 extern bool pgr_file_list_next(PgrEntry *entry);
 extern void pgr_file_list_end(PgrEntry *entry);
 
-/* Calls visit for each entry but "." and ".."; stops at the first false. */
-typedef bool (*PgrEntryVisit)(const char *directory, const char *name, void *argument);
-extern bool pgr_file_each_in(const char *directory, PgrEntryVisit visit, void *argument);
-
 #endif /* PGR_FILES_H */

@@ -5,10 +5,12 @@
 #include "postgres.h"
 
 #include <dlfcn.h>
+#include <sys/wait.h>
 
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 
+#include "base/clock.h"
 #include "base/process.h"
 
 bool pgr_is_before_start = false;
@@ -51,4 +53,24 @@ pgr_process_register_worker(const char *name, const char *function, int restart_
 	else if (!RegisterDynamicBackgroundWorker(&worker, NULL))
 		ereport(LOG, (errmsg("pg_replica could not start the worker \"%s\"", name),
 					  errhint("Raise max_worker_processes, and restart the server.")));
+}
+
+bool
+pgr_process_has_ended(PgrChild *child, int *status)
+{
+	if (child->pid <= 0 || waitpid(child->pid, status, WNOHANG) != child->pid)
+		return false;
+	child->pid = 0;
+	return true;
+}
+
+bool
+pgr_process_fork_again(PgrChild *child)
+{
+	if (child->pid > 0 || (child->forked_ms != 0 && pgr_now_ms() - child->forked_ms < PGR_REFORK_MS))
+		return false;
+	fflush(NULL);
+	child->forked_ms = pgr_now_ms();
+	child->pid = fork();
+	return child->pid == 0;
 }

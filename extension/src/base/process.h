@@ -15,14 +15,29 @@
  */
 extern bool pgr_is_before_start;
 
-/* What all workers that run a function of our library have in common. */
+/* Fills in the fields that all workers of this library have in common. */
 struct BackgroundWorker;
 extern void pgr_process_describe_worker(struct BackgroundWorker *worker, const char *name, const char *function);
 
 /* In _PG_init: a background worker that runs this function of our library. */
 extern void pgr_process_register_worker(const char *name, const char *function, int restart_time);
 
-/* Nothing of its parent's signals is left, and it ends with its parent, by this one. */
+/* A child that its parent forks again whenever it has ended. */
+typedef struct PgrChild
+{
+	void (*run)(void);
+	pid_t pid; /* 0: it does not run; -1: the last fork failed */
+	int64 forked_ms;
+} PgrChild;
+
+/* True once, when the child has ended; "status" may be NULL.  Does not wait. */
+extern bool pgr_process_has_ended(PgrChild *child, int *status);
+
+/* Forks the child unless it runs, at most once in PGR_REFORK_MS.  True in the new process. */
+#define PGR_REFORK_MS 1000
+extern bool pgr_process_fork_again(PgrChild *child);
+
+/* In a new child: resets all signals, and has the child get "death_signal" when its parent ends. */
 static inline void
 pgr_child_begins(pid_t parent, int death_signal)
 {

@@ -8,14 +8,15 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "miscadmin.h"
 
 #include "base/clock.h"
+#include "base/process.h"
 #include "base/program.h"
+#include "base/text.h"
 
 #ifndef STALL_LIMIT_MS
 #define STALL_LIMIT_MS (10 * 60 * 1000)
@@ -23,27 +24,19 @@
 #define POLL_MS 200
 
 /*
- * pg_basebackup and pg_rewind end by SIGTERM at once, the single-user server
- * when its recovery comes to an end.  What has not ended by then is stopped, or
- * has much to recover; for the data each of them works on, both ends are alike.
+ * pg_basebackup and pg_rewind end by SIGTERM at once, the single-user server when its recovery comes
+ * to an end.  A program that takes longer is frozen, or has much to recover.  SIGKILL does its data no
+ * more harm than SIGTERM.
  */
 #define TERM_LIMIT_MS 10000
 
 static void
 program_path(const char *name, char *path, size_t size)
 {
-	char *slash;
+	const char *slash = strrchr(my_exec_path, '/');
 
-	if (name[0] == '/')
-	{
-		strlcpy(path, name, size);
-		return;
-	}
-	strlcpy(path, my_exec_path, size);
-	slash = strrchr(path, '/');
-	if (slash != NULL)
-		slash[1] = '\0';
-	strlcat(path, name, size);
+	snprintf(path, size, "%.*s%s", name[0] == '/' || slash == NULL ? 0 : (int) (slash + 1 - my_exec_path), my_exec_path,
+			 name);
 }
 
 static void
@@ -53,14 +46,9 @@ run_program(const PgrProgram *tool, int output)
 	char **argv;
 	int n = 0;
 	int input = open("/dev/null", O_RDONLY);
-	sigset_t none;
 
-	/* The helper's end takes its whole process group along; this is for the rest. */
-	(void) prctl(PR_SET_PDEATHSIG, SIGTERM);
-	for (int i = 1; i < 32; i++)
-		(void) signal(i, SIG_DFL);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	/* A helper that is told to end takes its process group along.  This covers one that dies in another way. */
+	pgr_child_begins(getppid(), SIGTERM);
 	(void) dup2(input, STDIN_FILENO);
 	(void) dup2(output, STDOUT_FILENO);
 	(void) dup2(output, STDERR_FILENO);
@@ -102,7 +90,7 @@ take_line(PgrProgram *tool, const char *line)
 }
 
 /*
- * Time of the CPU that it has used.  A program that says nothing may read through
+ * The CPU time that the program has used.  A program that says nothing may read through
  * much WAL, or sync many files, and one that waits for a dead server uses none.
  */
 static int64
@@ -171,7 +159,7 @@ read_output(PgrProgram *tool, int fd, pid_t pid)
 	return true;
 }
 
-/* Its status; "asked": it was told to end, and is made to if it does not. */
+/* Returns the status of the program.  If it was "asked" to end and does not, it is killed. */
 static int
 wait_for_end(const PgrProgram *tool, pid_t pid, bool asked)
 {
@@ -207,10 +195,7 @@ pgr_program_run(PgrProgram *tool)
 	tool->last_line[0] = '\0';
 	tool->got_no_connection = false;
 	if (pipe2(pipes, O_CLOEXEC) != 0)
-	{
-		snprintf(tool->last_line, sizeof(tool->last_line), "could not make a pipe: %s", strerror(errno));
-		return false;
-	}
+		return pgr_fail(tool->last_line, sizeof(tool->last_line), "could not make a pipe: %s", strerror(errno));
 	fflush(NULL);
 	pid = fork();
 	if (pid == 0)

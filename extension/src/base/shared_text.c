@@ -25,6 +25,22 @@ pgr_shared_text_end(pg_atomic_uint32 *version)
 	pg_atomic_write_u32(version, (pg_atomic_read_u32(version) | 1) + 1);
 }
 
+uint32
+pgr_shared_text_version(pg_atomic_uint32 *version)
+{
+	uint32 before = pg_atomic_read_u32(version);
+
+	pg_read_barrier();
+	return before;
+}
+
+bool
+pgr_shared_text_is_whole(pg_atomic_uint32 *version, uint32 before)
+{
+	pg_read_barrier();
+	return (before & 1) == 0 && pg_atomic_read_u32(version) == before;
+}
+
 /*
  * pgr_shared_text_copy
  *		Copy what the version protects.  False if a writer is, or died, in the
@@ -36,14 +52,12 @@ pgr_shared_text_copy(pg_atomic_uint32 *version, void *to, const void *from, size
 {
 	for (int tries = 0; tries < 1000; tries++)
 	{
-		uint32 before = pg_atomic_read_u32(version);
+		uint32 before = pgr_shared_text_version(version);
 
 		if (before & 1)
 			continue;
-		pg_read_barrier();
 		memcpy(to, from, size);
-		pg_read_barrier();
-		if (pg_atomic_read_u32(version) == before)
+		if (pgr_shared_text_is_whole(version, before))
 			return true;
 	}
 	return false;

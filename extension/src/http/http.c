@@ -9,6 +9,7 @@
 #include "postgres.h"
 
 #include <sys/epoll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/compat.h"
@@ -38,7 +39,7 @@ typedef enum Stage
 	UNUSED,
 	ASKING,
 	ANSWERED, /* not all of it is sent */
-	LEAVING	  /* closed at once, what is unread would take the answer with it */
+	LEAVING	  /* the client must close first: close() with unread bytes would discard the answer */
 } Stage;
 
 typedef struct Connection
@@ -59,21 +60,13 @@ static Connection connections[CONNECTIONS];
 static MemoryContext scratch;
 static int epoll_fd;
 
-static bool
-is_wanted(void)
-{
-	PgrHttpAddress addresses[PGR_HTTP_ADDRESSES];
-
-	return pgr_http_addresses(pgr_http_listen_at, addresses) > 0;
-}
-
 /* In the postmaster, and in the assistant after each reload. */
 static void
 begin_if_wanted(void)
 {
 	uint32 none = 0;
 
-	if (is_wanted() && pg_atomic_compare_exchange_u32(begun, &none, 1))
+	if (pgr_http_listen_is_valid() && pg_atomic_compare_exchange_u32(begun, &none, 1))
 		pgr_process_register_worker("pg_replica http", "pgr_http_main", 1);
 }
 
@@ -82,7 +75,6 @@ pgr_http_init(void)
 {
 	/* A registered worker starts again after a crash. */
 	begun = pgr_shared_lasting_part(sizeof(pg_atomic_uint32));
-	pg_atomic_init_u32(begun, 0);
 	pgr_assistant_reloaded = begin_if_wanted;
 	begin_if_wanted();
 }
@@ -257,7 +249,7 @@ tend_deadlines(int64 now)
 static void
 set_up(void)
 {
-	/* What no request has touched takes no memory. */
+	/* Pages that no request has touched take no memory. */
 	char *room = MemoryContextAlloc(TopMemoryContext, CONNECTIONS * PGR_HTTP_REQUEST_MAX);
 
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
@@ -281,7 +273,7 @@ follow_setting(void)
 	if (strcmp(before, pgr_http_listen_at) != 0)
 		pgr_http_listen_anew();
 	pfree(before);
-	if (is_wanted())
+	if (pgr_http_listen_is_valid())
 		return;
 	/* 0 means: never start it again, until the assistant does. */
 	pg_atomic_write_u32(begun, 0);

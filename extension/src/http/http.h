@@ -8,26 +8,17 @@
 #ifndef PGR_HTTP_H
 #define PGR_HTTP_H
 
-#include <sys/socket.h>
-
 #include "http/answer.h"
 
 /* Both families of "*" and "localhost". */
 #define PGR_HTTP_ADDRESSES 2
 
-typedef struct PgrHttpAddress
-{
-	struct sockaddr_storage address;
-	socklen_t length;
-	bool optional; /* half of two: the host may lack one family */
-} PgrHttpAddress;
-
 /* In _PG_init: the worker begins now, or with the reload that sets pg_replica.http_listen. */
 extern void pgr_http_init(void);
 extern PGDLLEXPORT void pgr_http_main(Datum argument);
 
-/* http/listen.c: what the setting names; 0: it cannot be understood. */
-extern int pgr_http_addresses(const char *setting, PgrHttpAddress *addresses);
+/* http/listen.c: whether pg_replica.http_listen names an address and a port. */
+extern bool pgr_http_listen_is_valid(void);
 
 /*
  * Tries to listen where it does not yet, and returns when to try again, or

@@ -1,6 +1,6 @@
 /*
  * http/listen.c
- *		Where the health port is.
+ *		The sockets on which the health port listens.
  */
 #include "postgres.h"
 
@@ -12,98 +12,47 @@
 #include "base/compat.h"
 
 #include "http/http.h"
+#include "peers/connections.h"
 #include "settings/settings.h"
 #include "state/findings.h"
 
 #define RETRY_MIN_MS 200
 #define RETRY_MAX_MS 5000
 #define LOG_EVERY_MS 60000
-#define BACKLOG 128
 
-static int listeners[PGR_HTTP_ADDRESSES] = {-1, -1};
+static PgrListener listeners[PGR_HTTP_ADDRESSES];
+static int n_listeners = 0;
 static int64 try_at_ms = 0;
 static int retry_ms = RETRY_MIN_MS;
 
-/* Only numeric addresses: a name server must not be able to hold answers up. */
-static bool
-resolve(const char *host, const char *port, PgrHttpAddress *address)
-{
-	struct addrinfo hints;
-	struct addrinfo *found = NULL;
-	bool good;
-
-	memset(&hints, 0, sizeof(hints));
-	hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-	hints.ai_socktype = SOCK_STREAM;
-	good = getaddrinfo(host, port, &hints, &found) == 0 && found != NULL;
-	memset(address, 0, sizeof(*address));
-	if (good)
-	{
-		address->length = found->ai_addrlen;
-		memcpy(&address->address, found->ai_addr, found->ai_addrlen);
-	}
-	if (found != NULL)
-		freeaddrinfo(found);
-	return good;
-}
-
+/* Understands "host:port", with a numeric host: a name server must not be able to hold answers up.  0: it cannot. */
 static int
-resolve_both(const char *ipv4, const char *ipv6, const char *port, PgrHttpAddress *addresses)
-{
-	if (!resolve(ipv4, port, &addresses[0]) || !resolve(ipv6, port, &addresses[1]))
-		return 0;
-	addresses[0].optional = addresses[1].optional = true;
-	return 2;
-}
-
-int
-pgr_http_addresses(const char *setting, PgrHttpAddress *addresses)
+read_setting(PgrListener out[PGR_HTTP_ADDRESSES])
 {
 	char host[PGR_HOST_SIZE];
+	const char *setting = pgr_http_listen_at;
 	const char *colon = strrchr(setting, ':');
 	const char *port = colon != NULL ? colon + 1 : "";
 	size_t length = colon != NULL ? (size_t) (colon - setting) : 0;
+	bool brackets = length >= 2 && setting[0] == '[' && setting[length - 1] == ']';
+	int n;
 
 	if (length == 0 || length >= sizeof(host) || port[0] == '\0' || strlen(port) > 5 ||
 		strspn(port, "0123456789") != strlen(port) || atoi(port) < 1 || atoi(port) > 65535)
 		return 0;
-	memcpy(host, setting, length);
-	host[length] = '\0';
-	if (strcmp(host, "*") == 0)
-		return resolve_both("0.0.0.0", "::", port, addresses);
-	if (strcmp(host, "localhost") == 0)
-		return resolve_both("127.0.0.1", "::1", port, addresses);
-	if (host[0] == '[' && host[length - 1] == ']')
-	{
-		host[length - 1] = '\0';
-		return strchr(host, ':') != NULL && resolve(host + 1, port, &addresses[0]) ? 1 : 0;
-	}
-	return strchr(host, ':') == NULL && resolve(host, port, &addresses[0]) ? 1 : 0;
+	strlcpy(host, setting + brackets, length - 2 * brackets + 1);
+	if (brackets != (strchr(host, ':') != NULL))
+		return 0;
+	n = pgr_socket_listeners_for(host, atoi(port), out);
+	return out[0].address.length > 0 ? n : 0;
 }
 
-/* 0 or an errno. */
-static int
-start_listening(const PgrHttpAddress *address, int epoll_fd, int number)
+bool
+pgr_http_listen_is_valid(void)
 {
-	struct epoll_event event = {.events = EPOLLIN, .data.u32 = (uint32) number};
-	int one = 1;
-	int error = 0;
-	int fd = socket(address->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	PgrListener unused[PGR_HTTP_ADDRESSES];
 
-	if (fd < 0)
-		return errno;
-	(void) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-	if (address->address.ss_family == AF_INET6)
-		(void) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof(one));
-	if (bind(fd, (const struct sockaddr *) &address->address, address->length) != 0 || listen(fd, BACKLOG) != 0 ||
-		epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0)
-	{
-		error = errno;
-		close(fd);
-		return error;
-	}
-	listeners[number] = fd;
-	return 0;
+	return read_setting(unused) > 0;
 }
 
 static void
@@ -124,31 +73,28 @@ complain(int64 now, int error)
 int64
 pgr_http_listen(int epoll_fd, int64 now)
 {
-	PgrHttpAddress addresses[PGR_HTTP_ADDRESSES];
-	int n;
-	int listening = 0;
-	int failed = 0;
+	const PgrListener *failed;
+	bool listens;
 
 	if (now < try_at_ms)
 		return try_at_ms;
-	n = pgr_http_addresses(pgr_http_listen_at, addresses);
-	for (int i = 0; i < n; i++)
+	if (n_listeners == 0)
+		n_listeners = read_setting(listeners);
+	listens = pgr_socket_listen(listeners, n_listeners, &failed);
+	for (int i = 0; i < n_listeners; i++)
 	{
-		int error = listeners[i] >= 0 ? 0 : start_listening(&addresses[i], epoll_fd, i);
+		struct epoll_event event = {.events = EPOLLIN, .data.u32 = (uint32) i};
 
-		if (error == 0)
-			listening++;
-		/* A host without IPv6, say, is not a mistake of the operator. */
-		else if (!addresses[i].optional || (error != EAFNOSUPPORT && error != EADDRNOTAVAIL))
-			failed = error;
+		if (listeners[i].fd >= 0 && epoll_ctl(epoll_fd, EPOLL_CTL_ADD, listeners[i].fd, &event) != 0 && errno != EEXIST)
+			ereport(ERROR, (errmsg("pg_replica cannot wait for health checks: %m")));
 	}
-	if (failed == 0 && listening > 0)
+	if (listens)
 	{
 		ereport(LOG, (errmsg("pg_replica answers health checks on \"%s\"", pgr_http_listen_at)));
 		pgr_finding_set(PGR_FINDING_HTTP, "");
 		return try_at_ms = PG_INT64_MAX;
 	}
-	complain(now, failed != 0 ? failed : EADDRNOTAVAIL);
+	complain(now, failed != NULL ? failed->error : EADDRNOTAVAIL);
 	try_at_ms = now + retry_ms;
 	retry_ms = Min(retry_ms * 2, RETRY_MAX_MS);
 	return try_at_ms;
@@ -157,12 +103,10 @@ pgr_http_listen(int epoll_fd, int64 now)
 void
 pgr_http_listen_anew(void)
 {
-	for (int i = 0; i < PGR_HTTP_ADDRESSES; i++)
-	{
-		if (listeners[i] >= 0)
-			close(listeners[i]);
-		listeners[i] = -1;
-	}
+	for (int i = 0; i < n_listeners; i++)
+		if (listeners[i].fd >= 0)
+			close(listeners[i].fd);
+	n_listeners = 0;
 	try_at_ms = 0;
 	retry_ms = RETRY_MIN_MS;
 	pgr_finding_set(PGR_FINDING_HTTP, "");
@@ -171,5 +115,5 @@ pgr_http_listen_anew(void)
 int
 pgr_http_accept(int listener)
 {
-	return accept4(listeners[listener], NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	return accept4(listeners[listener].fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 }

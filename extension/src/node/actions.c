@@ -1,6 +1,6 @@
 /*
  * node/actions.c
- *		What the core asks for, carried out strictly in its order.
+ *		Carries out the actions of the core, strictly in their order.
  *
  * An action that writes to disk is durable before the next one starts (P9); if
  * it fails, nothing behind it happens and the process leaves.
@@ -374,8 +374,7 @@ run(PgrLoop *loop, const PgrAction *action)
 								action->Publish.length);
 			break;
 		case PGR_ACTION_Reply:
-			pgr_mailbox_answer(action->Reply.request_id, action->Reply.ok, action->Reply.text,
-							   (int32) strlen(action->Reply.text));
+			pgr_mailbox_answer(action->Reply.request_id, action->Reply.ok, action->Reply.text);
 			break;
 		case PGR_ACTION_ReadSettings:
 			/* Every restart in place reads the files. */

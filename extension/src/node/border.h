@@ -14,11 +14,12 @@
 #include "rejoin/order.h"
 #include "restart/restart.h"
 #include "state/mailbox.h"
+#include "state/published_tables.h"
 
 /* The same as in pg_replica.control and META.json. */
 #define PGR_VERSION "1.2.0"
 
-/* What SetLease, Restart, Reply and Log say in words is cut to this. */
+/* The texts of SetLease, Restart, Reply and Log are cut to this size. */
 #define PGR_ACTION_TEXT_SIZE 2048
 #define PGR_NAMES_MAX 32
 
@@ -157,15 +158,15 @@ pgr_event_wal_compared(PgrWriter *to, const PgrWalQuestion *answered)
 }
 
 static inline void
-pgr_event_requested(PgrWriter *to, const PgrRequest *slot)
+pgr_event_requested(PgrWriter *to, const PgrRequest *request)
 {
-	const char *argument = slot->arguments;
+	const char *argument = request->arguments;
 
 	pgr_event_begin(to, 9);
-	pgr_put_i64(to, (int64) slot->id);
-	pgr_put_str(to, slot->verb);
-	pgr_put_u32(to, slot->n_arguments);
-	for (int i = 0; i < slot->n_arguments; i++)
+	pgr_put_i64(to, (int64) request->id);
+	pgr_put_str(to, request->verb);
+	pgr_put_u32(to, request->n_arguments);
+	for (int i = 0; i < request->n_arguments; i++)
 	{
 		pgr_put_str(to, argument);
 		argument += strlen(argument) + 1;

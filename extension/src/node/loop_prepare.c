@@ -1,7 +1,7 @@
 /*
  * node/loop_prepare.c
- *		What the voting loop needs before its first step: buffers, secret, state
- *		directory, core, network.
+ *		Prepares the first step of the voting loop: buffers, secret, state directory, core,
+ *		network.
  */
 #include "postgres.h"
 
@@ -9,6 +9,7 @@
 #include <sys/timerfd.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "node/border.h"
 #include "node/core.h"
 #include "node/core_guard.h"
@@ -37,7 +38,7 @@ pgr_loop_heartbeat(int64 now)
 	pg_atomic_write_u64(&pgr_worker->heartbeat_ms, (uint64) now);
 }
 
-/* Whoever voted before us may need a moment to leave. */
+/* The process that voted before this one may need a moment to leave. */
 static bool
 take_lock(PgrLoop *loop, PgrLoopGoesOn goes_on)
 {
@@ -76,10 +77,7 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 	loop->event.capacity = PGR_CORE_MAX_EVENT;
 	loop->actions = malloc(PGR_CORE_MAX_ACTIONS);
 	if (loop->event.data == NULL || loop->actions == NULL)
-	{
-		snprintf(problem, size, "no memory for the buffers of the core");
-		return false;
-	}
+		return pgr_fail(problem, size, "no memory for the buffers of the core");
 	if (!pgr_auth_load_or_keep(pgr_secret_file, problem, size))
 	{
 		pgr_finding_set(PGR_FINDING_SECRET, problem);
@@ -101,10 +99,7 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 	}
 	pgr_finding_set(PGR_FINDING_STORE, "");
 	if (!pg_strong_random(&seed, sizeof(seed)))
-	{
-		snprintf(problem, size, "no random number could be made");
-		return false;
-	}
+		return pgr_fail(problem, size, "no random number could be made");
 	if (!pgr_core_guard_start(problem, size) || !pgr_border_start_event(&loop->event, seed, loop->child, problem, size))
 		return false;
 	loop->sync_mode = pgr_sync_mode;

@@ -36,7 +36,6 @@
 #include "node/observe.h"
 #include "peers/other_cluster.h"
 #include "receiver/gate.h"
-#include "receiver/replay.h"
 #include "receiver/room.h"
 #include "rejoin/order.h"
 #include "restart/restart.h"
@@ -407,7 +406,6 @@ pgr_observe(PgrObservation *out)
 	if (!pgr_is_before_start)
 	{
 		pgr_gate_tend();
-		pgr_replay_tend();
 		if (!pgr_guarded(observe_server, out, error, sizeof(error)))
 			ereport(LOG, (errmsg("pg_replica could not observe its server: %s", error)));
 		if (pgr_gate_upstream(&upstream))

@@ -7,7 +7,6 @@
 
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 
@@ -30,7 +29,7 @@
 #include "peers/connections.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
-#include "state/mailbox.h"
+#include "state/published_tables.h"
 #include "state/shared_memory.h"
 #include "state/wake.h"
 
@@ -51,15 +50,7 @@ static pid_t parent = 0;
 void
 pgr_worker_init(void)
 {
-	PgrWorkerShared *worker = pgr_worker = pgr_shared_part(sizeof(PgrWorkerShared));
-
-	pg_atomic_init_u32(&worker->pid, 0);
-	pg_atomic_init_u64(&worker->heartbeat_ms, 0);
-	pg_atomic_init_u32(&worker->storing, 0);
-	pg_atomic_init_u32(&worker->leave_now, 0);
-	pg_atomic_init_u32(&worker->starts, 0);
-	pg_atomic_init_u32(&worker->failures, 0);
-
+	pgr_worker = pgr_shared_part(sizeof(PgrWorkerShared));
 	pgr_stuck_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
 	if (pgr_stuck_fd < 0)
 		ereport(FATAL,
@@ -192,23 +183,16 @@ static int64
 back_off(void)
 {
 	uint32 failures = pg_atomic_read_u32(&pgr_worker->failures);
-	int64 pause = BACK_OFF_MIN_MS;
 
-	if (failures <= 1)
-		return 0;
-	for (uint32 i = 2; i < failures && pause < BACK_OFF_MAX_MS; i++)
-		pause *= 2;
-	return Min(pause, BACK_OFF_MAX_MS);
+	return failures <= 1 ? 0 : pgr_clock_backoff(failures - 2, BACK_OFF_MIN_MS, BACK_OFF_MAX_MS);
 }
 
 static void
 count_failure(int64 started)
 {
-	PgrWorkerShared *worker = pgr_worker;
-
 	if (pgr_now_ms() - started >= QUICK_FAILURE_MS)
-		pg_atomic_write_u32(&worker->failures, 0);
-	pg_atomic_fetch_add_u32(&worker->failures, 1);
+		pg_atomic_write_u32(&pgr_worker->failures, 0);
+	pg_atomic_fetch_add_u32(&pgr_worker->failures, 1);
 }
 
 static void
@@ -242,7 +226,7 @@ pgr_node_worker_main(Datum argument)
 	pgr_loop_heartbeat(pgr_now_ms());
 	pg_atomic_fetch_add_u32(&pgr_worker->starts, 1);
 
-	/* What is wrong is in the log since the server's start, and in check(). */
+	/* The mistakes are in the log since the server's start, and in check(). */
 	while (!pgr_config.valid)
 		if (!wait_patiently(60000))
 			proc_exit(1);
@@ -286,57 +270,24 @@ pgr_worker_is_missing(void)
 
 /* ---- the pre-start child ---- */
 
-static void
-on_child_terminate(int signal_number)
-{
-	leave = true;
-	pgr_worker_wake();
-}
-
 static bool
 child_goes_on(void)
 {
 	return !leave && getppid() == parent;
 }
 
-static void
-set_up_child_signals(void)
-{
-	struct sigaction action;
-	sigset_t none;
-
-	memset(&action, 0, sizeof(action));
-	sigemptyset(&action.sa_mask);
-	action.sa_handler = on_child_terminate;
-	sigaction(SIGTERM, &action, NULL);
-	sigaction(SIGINT, &action, NULL);
-	sigaction(SIGQUIT, &action, NULL);
-	action.sa_handler = SIG_IGN;
-	sigaction(SIGHUP, &action, NULL);
-	sigaction(SIGPIPE, &action, NULL);
-	sigaction(SIGALRM, &action, NULL);
-	sigaction(SIGUSR1, &action, NULL);
-	sigaction(SIGUSR2, &action, NULL);
-	action.sa_handler = SIG_DFL;
-	sigaction(SIGCHLD, &action, NULL);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-}
-
 void
 pgr_worker_voter_child_main(void)
 {
+	static const int ending[] = {SIGTERM, SIGINT, SIGQUIT};
+	static const int ignored[] = {SIGHUP, SIGPIPE, SIGALRM, SIGUSR1, SIGUSR2};
 	char problem[640];
 
 	parent = getppid();
-	MyProcPid = getpid();
-
-	/* What the postmaster wants done at its end is not this child's to do. */
-	on_exit_reset();
-	set_up_child_signals();
-
-	/* The parent may have died before this was in force: then getppid() tells. */
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	for (size_t i = 0; i < lengthof(ending); i++)
+		(void) sigaction(ending[i], &(struct sigaction){.sa_handler = on_terminate}, NULL);
+	for (size_t i = 0; i < lengthof(ignored); i++)
+		(void) signal(ignored[i], SIG_IGN);
 	if (child_goes_on() && pgr_config.valid && !pgr_loop_run(true, child_goes_on, problem, sizeof(problem)))
 	{
 		ereport(LOG, (errmsg("pg_replica's voter during the work on the data directory leaves: %s", problem)));

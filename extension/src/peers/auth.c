@@ -1,7 +1,6 @@
 /*
  * peers/auth.c
- *		What two nodes must know to believe each other: HMAC-SHA-256 with the
- *		cluster's secret.
+ *		Two nodes authenticate each other by HMAC-SHA-256 with the cluster's secret.
  */
 #include "postgres.h"
 
@@ -9,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/files.h"
 #include "peers/auth.h"
 #include "state/shared_memory.h"
 
@@ -26,30 +26,9 @@ static Secret former;
 static Secret *kept = NULL; /* both, as the voting loop loaded them last; they outlast it and a crash */
 static pg_hmac_ctx *context = NULL;
 
-static ssize_t
-read_all(int fd, uint8 *into, size_t capacity)
-{
-	size_t length = 0;
-	ssize_t n;
-
-	while (length < capacity)
-	{
-		n = read(fd, into + length, capacity - length);
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return -1;
-		if (n == 0)
-			break;
-		length += n;
-	}
-	return (ssize_t) length;
-}
-
 /*
- * read_secret
- *		What makes a secret file acceptable.  NULL: it is; otherwise "problem"
- *		says what is wrong with it, and the answer what to do.
+ * Reads a secret file and returns NULL if it is acceptable.  Otherwise "problem" says
+ * what is wrong with it, and the result says what to do.
  */
 static const char *
 read_secret(const char *path, Secret *secret, char *problem, size_t size)
@@ -65,7 +44,7 @@ read_secret(const char *path, Secret *secret, char *problem, size_t size)
 		return "Copy the cluster's secret file to this path.";
 	}
 	if (fd < 0 || fstat(fd, &status) != 0 ||
-		(S_ISREG(status.st_mode) && (length = read_all(fd, content, sizeof(content))) < 0))
+		(S_ISREG(status.st_mode) && (length = pgr_file_read_from(fd, content, sizeof(content))) < 0))
 	{
 		snprintf(problem, size, "the file cannot be read: %s", strerror(errno));
 		if (fd >= 0)

@@ -1,7 +1,6 @@
 /*
  * peers/auth.h
- *		What two nodes must know to believe each other: HMAC-SHA-256 with the
- *		cluster's secret.
+ *		Two nodes authenticate each other by HMAC-SHA-256 with the cluster's secret.
  */
 #ifndef PGR_AUTH_H
 #define PGR_AUTH_H
@@ -26,8 +25,8 @@ extern void pgr_auth_init(void);
 extern bool pgr_auth_load_or_keep(const char *path, char *problem, size_t size);
 
 /*
- * What would keep these files from being loaded: "problem" says it, and the
- * answer what to do about it.  NULL: nothing.
+ * Returns NULL if these files could be loaded.  Otherwise "problem" says why not, and the result what
+ * to do.
  */
 extern const char *pgr_auth_examine(const char *path, char *problem, size_t size);
 

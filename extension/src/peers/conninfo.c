@@ -94,7 +94,7 @@ append_setting(char *out, size_t size, const char *name, const char *value)
 static int silences = 0;
 
 void
-pgr_connect_limit_was_short(void)
+pgr_conninfo_limit_was_short(void)
 {
 	silences++;
 }
@@ -105,7 +105,7 @@ pgr_connect_limit_was_short(void)
  * need more: attempts have once, twice and four times the limit in turn.
  */
 int
-pgr_connect_limit_ms(void)
+pgr_conninfo_limit_ms(void)
 {
 	return Max(5000, 2 * pgr_election_timeout) << (silences % 3);
 }
@@ -150,7 +150,7 @@ append_manners(char *out, size_t size, const char *dbname, const char *options)
 {
 	char limit[16];
 
-	snprintf(limit, sizeof(limit), "%d", pgr_connect_limit_ms() / 1000);
+	snprintf(limit, sizeof(limit), "%d", pgr_conninfo_limit_ms() / 1000);
 	return append_setting(out, size, "connect_timeout", limit) && append_setting(out, size, "keepalives_idle", "5") &&
 		   append_setting(out, size, "keepalives_interval", "2") &&
 		   append_setting(out, size, "keepalives_count", "3") &&

@@ -8,10 +8,10 @@
 #define PGR_CONNINFO_SIZE 4096
 
 /* So long a connection to another server may take to come about. */
-extern int pgr_connect_limit_ms(void);
+extern int pgr_conninfo_limit_ms(void);
 
 /* A server was silent for that long: the next attempts of this process may take another time. */
-extern void pgr_connect_limit_was_short(void);
+extern void pgr_conninfo_limit_was_short(void);
 
 /*
  * Builds the conninfo for node number "node" of pgr_config.nodes, with the

@@ -12,6 +12,7 @@
 #include "storage/spin.h"
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "peers/conninfo.h"
 #include "peers/other_cluster.h"
 #include "peers/query.h"
@@ -276,9 +277,7 @@ static void
 take_problem(PgrOtherCluster *seen, const char *problem)
 {
 	strlcpy(seen->words, problem, sizeof(seen->words));
-	for (char *at = seen->words; *at != '\0'; at++)
-		if (*at < ' ' || *at > '~')
-			*at = *at == '\n' || *at == '\t' ? ' ' : '?';
+	pgr_text_make_ascii(seen->words);
 	for (size_t end = strlen(seen->words); end > 0 && seen->words[end - 1] == ' '; end--)
 		seen->words[end - 1] = '\0';
 }

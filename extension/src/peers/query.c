@@ -217,16 +217,16 @@ finish_connecting(PgrQuery *query)
 		if (pq.socket(query->connection) != socket || until == 0)
 		{
 			socket = pq.socket(query->connection);
-			until = pgr_now_ms() + pgr_connect_limit_ms();
+			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
 		if (!wait_for(query, state == POLLING_READING ? POLLIN : POLLOUT, until))
 		{
 			if (query->is_over != NULL && query->is_over())
 				return false;
 			if (state == POLLING_READING)
-				pgr_connect_limit_was_short();
+				pgr_conninfo_limit_was_short();
 			(void) shutdown(socket, SHUT_RDWR);
-			until = pgr_now_ms() + pgr_connect_limit_ms();
+			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
 		state = pq.poll(query->connection);
 	}

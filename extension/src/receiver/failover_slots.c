@@ -87,9 +87,9 @@ is_listed(char names[][PGR_NAME_SIZE], int n, const char *name)
 }
 
 /*
- * What this primary and so many others have that they are a majority: each
- * majority that elects has a member with it, and whoever has most takes over.
- * Who votes the core knows from the Raft log.
+ * The WAL position that a majority of the voters has, this primary included.  Each
+ * majority that elects has a member with it, and the node with the most WAL takes
+ * over.  The core knows the voters from the Raft log.
  */
 static XLogRecPtr
 confirmed_by_majority(void)
@@ -97,6 +97,7 @@ confirmed_by_majority(void)
 	XLogRecPtr own = GetFlushRecPtr(NULL);
 	XLogRecPtr others[PGR_SLOT_WISHES];
 	char voters[PGR_SLOT_WISHES][PGR_NAME_SIZE];
+	ReplicationSlot slot;
 	int n_voters;
 	int needed = (int) pgr_slots_of_voters(voters, &n_voters) - 1;
 	int n = 0;
@@ -105,21 +106,9 @@ confirmed_by_majority(void)
 		return InvalidXLogRecPtr;
 	if (needed == 0)
 		return own;
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots && n < n_voters; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		pid_t walsender;
-
-		if (!slot->in_use || !is_listed(voters, n_voters, NameStr(slot->data.name)))
-			continue;
-		SpinLockAcquire(&slot->mutex);
-		walsender = slot->active_pid;
-		SpinLockRelease(&slot->mutex);
-		if (walsender != 0)
-			others[n++] = flushed_by(walsender);
-	}
-	LWLockRelease(ReplicationSlotControlLock);
+	for (int i = 0; n < n_voters && pgr_slot_next(&i, &slot);)
+		if (slot.active_pid != 0 && is_listed(voters, n_voters, NameStr(slot.data.name)))
+			others[n++] = flushed_by(slot.active_pid);
 	if (n < needed)
 		return InvalidXLogRecPtr;
 	qsort(others, n, sizeof(XLogRecPtr), newest_first);
@@ -129,17 +118,12 @@ confirmed_by_majority(void)
 static bool
 is_waited_for(void)
 {
-	bool found = false;
+	ReplicationSlot slot;
 
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots && !found; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-
-		found = slot->in_use && slot->data.failover;
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return found;
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+		if (slot.data.failover)
+			return true;
+	return false;
 }
 
 /* Returns when to look again, in milliseconds. */
@@ -246,36 +230,18 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 void
 pgr_slotsync_connected(void)
 {
-	char names[PGR_SLOT_WISHES][NAMEDATALEN];
-	int n = 0;
+	ReplicationSlot slot;
 
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots && n < PGR_SLOT_WISHES; i++)
+	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-
-		if (slot->in_use && slot->data.failover && !slot->data.synced)
-			strlcpy(names[n++], NameStr(slot->data.name), NAMEDATALEN);
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	for (int i = 0; i < n; i++)
-	{
-		ReplicationSlotDrop(names[i], true);
+		if (!slot.data.failover || slot.data.synced)
+			continue;
+		ReplicationSlotDrop(NameStr(slot.data.name), true);
 		ereport(
 			LOG,
 			(errmsg("pg_replica dropped slot \"%s\", which this node had as primary: it is copied from the primary now",
-					names[i])));
+					NameStr(slot.data.name))));
 	}
-}
-
-void
-pgr_slotsync_end(void)
-{
-	pid_t pid = pg_atomic_read_u32(&pgr_gate->slotsync_pid);
-
-	/* It may be waiting for a host that never answers, and would not ask the new primary. */
-	if (pid != 0)
-		(void) kill(pid, SIGTERM);
 }
 
 #else
@@ -293,11 +259,6 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 
 void
 pgr_slotsync_connected(void)
-{
-}
-
-void
-pgr_slotsync_end(void)
 {
 }
 

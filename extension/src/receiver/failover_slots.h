@@ -19,7 +19,4 @@ extern PGDLLEXPORT void pgr_failover_slots_main(Datum argument);
 extern bool pgr_slotsync_conninfo(char *conninfo, size_t size, char **why);
 extern void pgr_slotsync_connected(void);
 
-/* In the node worker, after the gate was closed. */
-extern void pgr_slotsync_end(void);
-
 #endif /* PGR_FAILOVER_SLOTS_H */

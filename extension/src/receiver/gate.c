@@ -13,7 +13,6 @@
 #include "base/clock.h"
 #include "base/process.h"
 #include "peers/conninfo.h"
-#include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "receiver/replay.h"
 #include "state/findings.h"
@@ -26,8 +25,6 @@ pgr_gate_init(void)
 {
 	pgr_gate = pgr_shared_part(sizeof(PgrGateShared));
 	SpinLockInit(&pgr_gate->mutex);
-
-	pgr_wal_receiver_wrap();
 }
 
 static pid_t
@@ -64,14 +61,19 @@ end_old_connection(void)
 void
 pgr_gate_close(void)
 {
-	if (!pgr_gate_epoch_is_open(pg_atomic_read_u64(&pgr_gate->epoch)))
+	pid_t slotsync;
+
+	if (!pgr_gate_is_open())
 		return;
 	pg_atomic_fetch_add_u64(&pgr_gate->epoch, 1);
 	pg_memory_barrier();
 	end_old_connection();
 	pgr_finding_set(PGR_FINDING_UPSTREAM, "");
-	pgr_slotsync_end();
-	pgr_replay_tend();
+	/* The slot sync worker may wait for a host that never answers, and would not ask the new primary. */
+	slotsync = pg_atomic_read_u32(&pgr_gate->slotsync_pid);
+	if (slotsync != 0)
+		(void) kill(slotsync, SIGTERM);
+	pgr_replay_tend(false, false);
 }
 
 bool
@@ -140,6 +142,7 @@ pgr_gate_tend(void)
 	static uint64 epoch = 0;
 	static int ended = 0;
 
+	pgr_replay_tend(pgr_gate_is_open(), pgr_gate_is_streaming());
 	if (pgr_is_before_start || WalRcv == NULL || pg_atomic_read_u32(&pgr_gate->connecting_pid) == 0)
 		return;
 	if (epoch != pg_atomic_read_u64(&pgr_gate->epoch))
@@ -147,7 +150,7 @@ pgr_gate_tend(void)
 		epoch = pg_atomic_read_u64(&pgr_gate->epoch);
 		ended = 0;
 	}
-	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_gate->connecting_ms) < (int64) pgr_connect_limit_ms()
+	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_gate->connecting_ms) < (int64) pgr_conninfo_limit_ms()
 																				  << (ended % 3))
 		return;
 	ended++;

@@ -67,10 +67,10 @@ pgr_gate_epoch_is_open(uint64 epoch)
 
 extern PgrGateShared *pgr_gate;
 
-/* In _PG_init: wraps WalReceiverFunctions. */
+/* In _PG_init. */
 extern void pgr_gate_init(void);
 
-/* receiver/wal_receiver.c */
+/* receiver/wal_receiver.c, in _PG_init: wraps WalReceiverFunctions. */
 extern void pgr_wal_receiver_wrap(void);
 
 /* Closes the gate and returns at once; ask pgr_gate_is_drained() after it. */
@@ -95,7 +95,7 @@ extern bool pgr_gate_is_open(void);
 /* The connection that the gate is open for is established and streaming. */
 extern bool pgr_gate_is_streaming(void);
 
-/* Ends a connection attempt that nobody answers; called from pgr_observe(). */
+/* Before each observation: ends a connection attempt that nobody answers, and tends replay (replay.c). */
 extern void pgr_gate_tend(void);
 
 /* Copies whom the gate is open to; false, and an empty name, if closed. */

@@ -9,7 +9,7 @@
  * nothing is received no query is waited for, and Postgres cancels those that
  * conflict; as soon as it streams again, what the operator wants is in force.
  *
- * Of this file only the handler of a signal runs in the startup process.  Postgres
+ * Only the signal handler of this file runs in the startup process.  Postgres
  * does not use that signal; every child of the postmaster inherits the handler.
  */
 #include "postgres.h"
@@ -26,14 +26,18 @@
 
 #include "base/clock.h"
 #include "base/process.h"
-#include "receiver/gate.h"
 #include "receiver/replay.h"
+#include "settings/settings.h"
 #include "state/shared_memory.h"
 
 #define REPLAY_SIGNAL (SIGRTMIN + 7)
 #define WAIT_CLASS(event) ((event) &0xFF000000U)
 
-PgrReplayShared *pgr_replay = NULL;
+static struct
+{
+	pg_atomic_uint32 hurries;  /* 1: no query is waited for */
+	pg_atomic_uint32 told_pid; /* the startup process that was told so, or 0 */
+} *replay = NULL;
 
 /* In the startup process: a delay, and what it was before it was told to hurry. */
 typedef struct Delay
@@ -66,7 +70,7 @@ adjust(Delay *delay, bool hurries)
 static void
 on_replay_signal(int signal_number)
 {
-	bool hurries = pg_atomic_read_u32(&pgr_replay->hurries) != 0;
+	bool hurries = pg_atomic_read_u32(&replay->hurries) != 0;
 	int saved = errno;
 
 	if (!PgrAmStartup())
@@ -81,31 +85,27 @@ on_replay_signal(int signal_number)
 void
 pgr_replay_init(void)
 {
-	struct sigaction action;
+	struct sigaction action = {.sa_handler = on_replay_signal, .sa_flags = SA_RESTART};
 
-	pgr_replay = pgr_shared_part(sizeof(PgrReplayShared));
-	memset(&action, 0, sizeof(action));
-	action.sa_handler = on_replay_signal;
-	action.sa_flags = SA_RESTART;
-	sigemptyset(&action.sa_mask);
+	replay = pgr_shared_part(sizeof(*replay));
 	if (sigaction(REPLAY_SIGNAL, &action, NULL) != 0)
 		ereport(FATAL, (errmsg("pg_replica could not install a signal handler: %m")));
 }
 
-/* A gate that was closed says so at once; a connection may be lost for a moment. */
+/* A closed gate counts at once.  A lost connection counts after an election timeout, since it may come back. */
 static bool
-nothing_is_received(void)
+nothing_is_received(bool gate_open, bool streams)
 {
 	static int64 since_ms = 0;
 
-	if (pgr_gate_is_streaming())
+	if (streams)
 		since_ms = 0;
 	else if (since_ms == 0)
 		since_ms = pgr_now_ms();
-	return !pgr_gate_is_open() || (since_ms != 0 && pgr_now_ms() - since_ms > pgr_election_timeout);
+	return !gate_open || (since_ms != 0 && pgr_now_ms() - since_ms > pgr_election_timeout);
 }
 
-/* Of the auxiliary processes only the startup process waits like this. */
+/* The startup process is the only auxiliary process that has these wait events. */
 static bool
 waits_for_query(const PGPROC *proc)
 {
@@ -116,15 +116,15 @@ waits_for_query(const PGPROC *proc)
 }
 
 void
-pgr_replay_tend(void)
+pgr_replay_tend(bool gate_open, bool streams)
 {
-	bool hurries = nothing_is_received();
-	uint32 told = pg_atomic_read_u32(&pgr_replay->told_pid);
+	bool hurries = nothing_is_received(gate_open, streams);
+	uint32 told = pg_atomic_read_u32(&replay->told_pid);
 
 	if (pgr_is_before_start || ProcGlobal == NULL || !RecoveryInProgress() || (!hurries && told == 0))
 		return;
-	pg_atomic_write_u32(&pgr_replay->hurries, hurries ? 1 : 0);
-	pg_atomic_write_u32(&pgr_replay->told_pid, 0);
+	pg_atomic_write_u32(&replay->hurries, hurries ? 1 : 0);
+	pg_atomic_write_u32(&replay->told_pid, 0);
 	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
 	{
 		PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
@@ -136,7 +136,7 @@ pgr_replay_tend(void)
 			ereport(LOG, (errmsg("pg_replica lets replay cancel the queries that it conflicts with, until this node "
 								 "streams again")));
 		if (hurries)
-			pg_atomic_write_u32(&pgr_replay->told_pid, pid);
+			pg_atomic_write_u32(&replay->told_pid, pid);
 		if (!hurries || pid != told || waits_for_query(proc))
 			(void) kill((pid_t) pid, REPLAY_SIGNAL);
 	}

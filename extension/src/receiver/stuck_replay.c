@@ -1,7 +1,7 @@
 /*
  * receiver/stuck_replay.c
- *		What ends the startup process is remembered, and does not end the server
- *		again and again.
+ *		Remembers the error that ends the startup process, so that it does not end the server again and
+ *		again.
  *
  * A record that cannot be replayed here, because of a directory that is
  * missing or a disk that is full, ends the startup process, and with it the
@@ -86,7 +86,7 @@ is_everywhere_room(void)
 	return good;
 }
 
-/* What the startup process waits for. */
+/* The cause that the startup process waits to see mended. */
 typedef struct Cause
 {
 	char directory[MAXPGPATH]; /* that it exists; empty: for something else */
@@ -116,10 +116,8 @@ is_mended(const Cause *cause)
 static bool
 wait_a_moment(void)
 {
-	PgrRestartShared *restart = pgr_restart;
-
-	if (pg_atomic_read_u32(&restart->operator_stop) != 0 || pg_atomic_read_u32(&restart->mode) != PGR_RESTART_NONE ||
-		!PostmasterIsAlive())
+	if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0 ||
+		pg_atomic_read_u32(&pgr_restart->mode) != PGR_RESTART_NONE || !PostmasterIsAlive())
 		return false;
 	/* Others may wait for its answer. */
 	if (ProcSignalBarrierPending)

@@ -21,6 +21,7 @@
 #include "utils/memutils.h"
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "peers/addresses.h"
 #include "peers/conninfo.h"
 #include "peers/other_cluster.h"
@@ -151,9 +152,7 @@ note_failure(const char *error)
 	char text[PGR_FINDING_SIZE];
 
 	snprintf(text, sizeof(text), "this node cannot stream from node \"%s\": %s", my_upstream.node, error);
-	for (char *at = text; *at != '\0'; at++)
-		if (*at < ' ' || *at > '~')
-			*at = *at == '\n' ? ' ' : '?';
+	pgr_text_make_ascii(text);
 	pgr_finding_set(PGR_FINDING_UPSTREAM, text);
 }
 

@@ -50,10 +50,7 @@ is_of_copy(const char *path)
 {
 	static const char *const names[] = {"PG_VERSION", BACKUP_LABEL_FILE, TABLESPACE_MAP, "backup_manifest"};
 
-	for (size_t i = 0; i < lengthof(names); i++)
-		if (strcmp(path, names[i]) == 0)
-			return true;
-	return false;
+	return pgr_text_is_among(path, names, lengthof(names));
 }
 
 /* Whether a path belongs to the data, as an extension's file does, and not to one server. */

@@ -18,6 +18,7 @@
 #include "utils/guc.h"
 
 #include "base/files.h"
+#include "base/text.h"
 #include "rejoin/own_files.h"
 #include "rejoin/work.h"
 
@@ -28,15 +29,6 @@
 static char *named[NAMED_MAX];
 static int n_named = 0;
 
-static bool
-is_in(const char *name, const char *const *list, size_t n)
-{
-	for (size_t i = 0; i < n; i++)
-		if (strcmp(name, list[i]) == 0)
-			return true;
-	return false;
-}
-
 bool
 pgr_own_files_is_data_directory(const char *name)
 {
@@ -45,7 +37,7 @@ pgr_own_files_is_data_directory(const char *name)
 		"pg_notify",   "pg_replslot", "pg_serial",	  "pg_snapshots", "pg_stat",	"pg_stat_tmp",
 		"pg_subtrans", "pg_tblspc",	  "pg_twophase",  "pg_wal",		  "pg_xact"};
 
-	return is_in(name, directories, lengthof(directories));
+	return pgr_text_is_among(name, directories, lengthof(directories));
 }
 
 bool
@@ -78,7 +70,7 @@ take_path(const char *path, const char *data)
 	memcpy(name, path, length);
 	name[length] = '\0';
 	if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || pgr_own_files_is_data_directory(name) ||
-		!pgr_file_exists(name) || is_in(name, (const char *const *) named, n_named) || n_named == NAMED_MAX)
+		!pgr_file_exists(name) || pgr_text_is_among(name, (const char *const *) named, n_named) || n_named == NAMED_MAX)
 		return;
 	named[n_named++] = strdup(name);
 }
@@ -260,7 +252,7 @@ pgr_is_own_file(const char *name)
 	 * The source's logs are its own, also where this server has none yet.  Hidden
 	 * files are of a person or a program on this machine.
 	 */
-	return is_in(name, always, lengthof(always)) || strncmp(name, "pg_replica.", 11) == 0 ||
+	return pgr_text_is_among(name, always, lengthof(always)) || strncmp(name, "pg_replica.", 11) == 0 ||
 		   strncmp(name, ".s.PGSQL.", 9) == 0 || (logs != NULL && strcmp(name, logs) == 0) ||
-		   ((name[0] == '.' || is_in(name, (const char *const *) named, n_named)) && pgr_file_exists(name));
+		   ((name[0] == '.' || pgr_text_is_among(name, (const char *const *) named, n_named)) && pgr_file_exists(name));
 }

@@ -251,8 +251,8 @@ pgr_settings_needed(PgrNeed *needs)
 	if (!pgr_control_read(XLOG_CONTROL_FILE, &control))
 		return false;
 	needs[0] = (PgrNeed){"max_connections", control.MaxConnections};
-	needs[1] = (PgrNeed){"max_worker_processes", control.max_worker_processes};
-	needs[2] = (PgrNeed){"max_wal_senders", control.max_wal_senders};
+	needs[1] = (PgrNeed){"max_worker_processes", control.max_worker_processes, .raised = true};
+	needs[2] = (PgrNeed){"max_wal_senders", control.max_wal_senders, .raised = true};
 	needs[3] = (PgrNeed){"max_prepared_transactions", control.max_prepared_xacts};
 	needs[4] = (PgrNeed){"max_locks_per_transaction", control.max_locks_per_xact};
 	return true;

@@ -97,6 +97,7 @@ typedef struct PgrNeed
 {
 	const char *setting;
 	int least;
+	bool raised; /* pg_replica adds to the operator's value in any case */
 } PgrNeed;
 
 /* False if the control file cannot be read. */

@@ -43,19 +43,6 @@
 
 PG_FUNCTION_INFO_V1(pgr_sql_check);
 
-void
-pgr_check_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem, const char *fix)
-{
-	char *values[5];
-
-	values[0] = pstrdup(setting);
-	values[1] = value[0] != '\0' ? pstrdup(value) : NULL;
-	values[2] = ok ? "true" : "false";
-	values[3] = problem[0] != '\0' ? pstrdup(problem) : NULL;
-	values[4] = fix[0] != '\0' ? pstrdup(fix) : NULL;
-	to->take(to, values);
-}
-
 static const struct
 {
 	PgrFinding which;
@@ -81,7 +68,7 @@ static const struct
 	 "stopped, or the machine can start no processes."},
 };
 
-/* What is fine is listed as well, so that silence is never mistaken for health. */
+/* Good settings are listed as well, so that silence is never mistaken for health. */
 static const char *const settings[] = {
 	"pg_replica.node_name",
 	"pg_replica.nodes",
@@ -113,7 +100,7 @@ is_among(const char *setting, const PgrProblem *problems, int n)
 	return false;
 }
 
-/* What the core has to say. */
+/* The rows that the core has published. */
 static void
 report_core(PgrReport *to)
 {
@@ -173,7 +160,7 @@ report_unarchived(PgrReport *to)
 										   directory));
 }
 
-/* What another part of this server judges, in its words. */
+/* A check in another module: it gives the row's value and, if it is false, the problem. */
 typedef bool (*Judgement)(char *value, size_t value_size, char *why, size_t why_size);
 
 static void
@@ -206,7 +193,7 @@ report_replay(PgrReport *to)
 					 well ? "" : "SELECT pg_wal_replay_resume() here.");
 }
 
-/* What a restart of this server would not find. */
+/* Files that the server has loaded, and that a restart would not find. */
 static void
 report_loaded_files(PgrReport *to)
 {
@@ -221,7 +208,7 @@ report_loaded_files(PgrReport *to)
 			: "");
 }
 
-/* Whoever has changed a setting that needs a restart looks here before it. */
+/* An operator who has changed a setting looks at this row before the restart. */
 static void
 report_next_start(PgrReport *to)
 {
@@ -279,7 +266,7 @@ node_among(const char *name, const PgrNode *nodes, int n)
 	return NULL;
 }
 
-/* The setting is for founding a cluster.  What it says of this one may be out of date, and does no harm. */
+/* The setting is for founding a cluster.  In a running cluster it may be out of date, which does no harm. */
 static void
 report_nodes(PgrReport *to)
 {

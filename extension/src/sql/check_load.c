@@ -28,6 +28,7 @@
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 
+#include "assistant/assistant.h"
 #include "base/files.h"
 #include "fence/sync_readers.h"
 #include "settings/settings.h"
@@ -216,14 +217,12 @@ report_locales(PgrReport *to)
 static void
 report_slot_room(PgrReport *to)
 {
+	ReplicationSlot slot;
 	int used = 0;
 	int room;
 
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-		if (ReplicationSlotCtl->replication_slots[i].in_use)
-			used++;
-	LWLockRelease(ReplicationSlotControlLock);
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+		used++;
 	room = max_replication_slots - used;
 	pgr_check_report(
 		to, "replication slots", psprintf("%d of %d", used, max_replication_slots), room >= pgr_node_count(),

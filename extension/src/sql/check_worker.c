@@ -12,7 +12,6 @@
 #include "sql/check.h"
 #include "sql/differences.h"
 #include "state/published_tables.h"
-#include "state/table_writer.h"
 
 extern PGDLLEXPORT void pgr_check_main(Datum argument);
 

@@ -87,9 +87,7 @@ is_true(FunctionCallInfo fcinfo, int argument)
 Datum
 pgr_sql_failover(PG_FUNCTION_ARGS)
 {
-	const char *allow_loss = "allow_loss";
-
-	return request("failover", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
+	return request("failover", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"allow_loss"});
 }
 
 Datum
@@ -119,9 +117,7 @@ pgr_sql_discard_and_follow(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_promote_cluster(PG_FUNCTION_ARGS)
 {
-	const char *allow_loss = "allow_loss";
-
-	return request("promote_cluster", is_true(fcinfo, 0) ? 1 : 0, &allow_loss);
+	return request("promote_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"allow_loss"});
 }
 
 Datum
@@ -165,22 +161,13 @@ pgr_sql_resume(PG_FUNCTION_ARGS)
 	return request("resume", 0, NULL);
 }
 
-/* A request about the node that is the function's only argument. */
-static Datum
-request_about_node(const char *verb, FunctionCallInfo fcinfo)
-{
-	const char *node = node_named(fcinfo, 0);
-
-	return request(verb, 1, &node);
-}
-
 Datum
 pgr_sql_reinit(PG_FUNCTION_ARGS)
 {
-	return request_about_node("reinit", fcinfo);
+	return request("reinit", 1, (const char *[]){node_named(fcinfo, 0)});
 }
 
-/* The core knows also those that are on no list any more. */
+/* Any valid name goes on to the core, which also knows nodes that are on no list any more. */
 static Datum
 request_about_member(const char *verb, FunctionCallInfo fcinfo)
 {
@@ -206,7 +193,5 @@ pgr_sql_add_node(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_force_new_cluster(PG_FUNCTION_ARGS)
 {
-	const char *carry_out = "carry_out";
-
-	return request("force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, &carry_out);
+	return request("force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"carry_out"});
 }

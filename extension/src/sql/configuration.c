@@ -1,8 +1,7 @@
 /*
  * sql/configuration.c
- *		What is wrong with the configuration of this node: every mistake at
- *		once, each with what to do about it.  The server log at start and the
- *		SQL function check() tell the same list.
+ *		Finds the mistakes in the configuration of this node, all at once, each with what to do about it.
+ *		The server log at start and the SQL function check() tell the same list.
  *
  * Nothing in here raises an error, so it runs in any process.
  */
@@ -34,7 +33,7 @@ static struct
 	char less[32];
 } overridden;
 
-/* Of workers and WAL senders there are more than the operator planned, anyway. */
+/* Notes a setting that is lower than the data needs. */
 static void
 note_what_is_too_little(void)
 {
@@ -46,7 +45,7 @@ note_what_is_too_little(void)
 	{
 		const char *value = GetConfigOption(needs[i].setting, false, false);
 
-		if (i == 1 || i == 2 || atoi(value) >= needs[i].least)
+		if (needs[i].raised || atoi(value) >= needs[i].least)
 			continue;
 		overridden.need = needs[i];
 		strlcpy(overridden.less, value, sizeof(overridden.less));
@@ -213,9 +212,7 @@ check_encryption(PgrProblems *problems)
 static void
 check_http(PgrProblems *problems)
 {
-	PgrHttpAddress addresses[PGR_HTTP_ADDRESSES];
-
-	if (pgr_http_listen_at[0] != '\0' && pgr_http_addresses(pgr_http_listen_at, addresses) == 0)
+	if (pgr_http_listen_at[0] != '\0' && !pgr_http_listen_is_valid())
 		pgr_problem_add(
 			problems, false, "pg_replica.http_listen", pgr_http_listen_at,
 			"Write *:8008, or this server's numeric address and a port: 10.0.0.1:8008, [fd00::1]:8008. Then reload.",
@@ -337,7 +334,7 @@ examine(PgrConfig *config, PgrProblem *out, int max)
 	return problems.n;
 }
 
-/* What an operator writes there may hold a password. */
+/* A command or a connection string may hold a password. */
 static bool
 may_hold_secret(const char *setting)
 {

@@ -53,30 +53,20 @@ greatest_holder(void)
 {
 	TransactionId next = XidFromFullTransactionId(ReadNextFullTransactionId());
 	Held greatest = {0};
+	ReplicationSlot slot;
 
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
+	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		uint32 rows;
-		uint32 catalog_rows;
-		bool away;
+		uint32 rows = age_of(slot.data.xmin, next);
+		uint32 catalog_rows = age_of(slot.data.catalog_xmin, next);
 
-		if (!slot->in_use || !pgr_slot_is_ours(slot))
-			continue;
-		SpinLockAcquire(&slot->mutex);
-		rows = age_of(slot->data.xmin, next);
-		catalog_rows = age_of(slot->data.catalog_xmin, next);
-		away = slot->active_pid == 0;
-		SpinLockRelease(&slot->mutex);
-		if (Max(rows, catalog_rows) <= greatest.age)
+		if (!pgr_slot_is_ours(&slot) || Max(rows, catalog_rows) <= greatest.age)
 			continue;
 		greatest.age = Max(rows, catalog_rows);
 		greatest.by_slot = catalog_rows > rows;
-		greatest.away = away;
-		strlcpy(greatest.node, NameStr(slot->data.name) + strlen(PGR_SLOT_PREFIX), sizeof(greatest.node));
+		greatest.away = slot.active_pid == 0;
+		strlcpy(greatest.node, NameStr(slot.data.name) + strlen(PGR_SLOT_PREFIX), sizeof(greatest.node));
 	}
-	LWLockRelease(ReplicationSlotControlLock);
 	return greatest;
 }
 

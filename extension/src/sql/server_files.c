@@ -21,7 +21,7 @@
 #include "base/process.h"
 #include "sql/differences.h"
 #include "state/facts.h"
-#include "state/mailbox.h"
+#include "state/published_tables.h"
 
 extern PGDLLEXPORT void pgr_server_files_main(Datum argument);
 

@@ -17,7 +17,6 @@
 #include "settings/settings.h"
 #include "state/extension_files.h"
 #include "state/facts.h"
-#include "state/mailbox.h"
 #include "state/published_tables.h"
 
 void

@@ -1,6 +1,6 @@
 /*
  * state/mailbox.h
- *		Requests of SQL sessions to the node worker, and what it publishes.
+ *		Requests of SQL sessions to the node worker.
  */
 #ifndef PGR_MAILBOX_H
 #define PGR_MAILBOX_H
@@ -15,23 +15,12 @@
 #define PGR_ARGUMENTS_MAX 8
 #define PGR_ARGUMENTS_SIZE 1024
 #define PGR_REPLY_SIZE 2048
-#define PGR_PUBLISHED_SIZE (128 * 1024)
-#define PGR_PUBLISHED_PAGES 2	 /* what moves, what is settled */
-#define PGR_PUBLISHED_MOVING 0	 /* written once per election timeout at least */
-#define PGR_PUBLISHED_SETTLED 1	 /* written when it changes */
-#define PGR_PUBLISHED_FINDINGS 2 /* what check() found last, by its own worker */
-#define PGR_PUBLISHED_TABLES 3
-/* Texts, for the comparison of nodes (state/facts.h). */
-#define PGR_PUBLISHED_SETTINGS 3
-#define PGR_PUBLISHED_FILES 4
-#define PGR_PUBLISHED_EXTENSIONS 5
-#define PGR_PUBLISHED_ALL 6
 
 typedef enum PgrRequestState
 {
 	PGR_REQUEST_FREE = 0,
 	PGR_REQUEST_WRITING, /* a session fills it */
-	PGR_REQUEST_ASKED,	 /* the worker has not seen it yet */
+	PGR_REQUEST_POSTED,	 /* the worker has not seen it yet */
 	PGR_REQUEST_TAKEN,	 /* the core has it */
 	PGR_REQUEST_ANSWERED /* the session reads it */
 } PgrRequestState;
@@ -50,28 +39,6 @@ typedef struct PgrRequest
 	char reply[PGR_REPLY_SIZE];
 } PgrRequest;
 
-typedef struct PgrMailbox
-{
-	pg_atomic_uint64 next_id;
-	pg_atomic_uint64 asked; /* how many requests were put into slots */
-	PgrRequest slots[PGR_MAILBOX_SLOTS];
-} PgrMailbox;
-
-/*
- * The tables of the last Publish action for one page, as the core encoded
- * them.  "version" is odd while the worker writes.
- */
-typedef struct PgrPublished
-{
-	pg_atomic_uint64 version;
-	pg_atomic_uint64 at_ms; /* 0: nothing was ever published */
-	uint32 length;
-	uint8 data[PGR_PUBLISHED_SIZE];
-} PgrPublished;
-
-extern PgrMailbox *pgr_mailbox;
-extern PgrPublished *pgr_published; /* PGR_PUBLISHED_ALL of them; PGR_PUBLISHED_PAGES are the core's */
-
 /* In _PG_init. */
 extern void pgr_mailbox_init(void);
 
@@ -81,7 +48,7 @@ extern bool pgr_mailbox_ask(const char *verb, int n_arguments, const char **argu
 
 /* Worker side: the next unseen request, or NULL. */
 extern PgrRequest *pgr_mailbox_take(void);
-extern void pgr_mailbox_answer(uint64 id, bool ok, const char *text, int32 length);
+extern void pgr_mailbox_answer(uint64 id, bool ok, const char *text);
 
 /*
  * A client that asked lately does not have its answer yet.  Takes no lock, so
@@ -91,10 +58,5 @@ extern bool pgr_mailbox_owes_answer(void);
 
 /* At the start of a worker: nobody will answer what the last one took. */
 extern void pgr_mailbox_disown(void);
-
-extern void pgr_published_write(PgrPublished *published, const uint8 *data, int32 length);
-
-/* A consistent copy in a palloc'd buffer; NULL if there is none. */
-extern uint8 *pgr_published_read(PgrPublished *published, int32 *length);
 
 #endif /* PGR_MAILBOX_H */

@@ -1,15 +1,68 @@
 /*
  * state/published_tables.c
- *		The tables that the node worker publishes, taken apart.
+ *		Writes and reads the published pages, and the tables on them.
  */
 #include "postgres.h"
 
 #include "base/compat.h"
 
+#include "miscadmin.h"
+
 #include "base/bytes.h"
+#include "base/clock.h"
+#include "base/shared_text.h"
 #include "settings/settings.h"
-#include "state/mailbox.h"
 #include "state/published_tables.h"
+#include "state/shared_memory.h"
+
+#define READ_ATTEMPTS 1000
+
+PgrPublished *pgr_published = NULL;
+
+void
+pgr_published_init(void)
+{
+	pgr_published = pgr_shared_part(PGR_PUBLISHED_ALL * sizeof(PgrPublished));
+}
+
+void
+pgr_published_write(PgrPublished *page, const uint8 *data, int32 length)
+{
+	static bool said = false;
+
+	if (length > PGR_PUBLISHED_SIZE)
+	{
+		if (!said)
+			ereport(LOG, (errmsg("pg_replica cannot show its state: it takes %d bytes, more than %d", (int) length,
+								 PGR_PUBLISHED_SIZE)));
+		said = true;
+		return;
+	}
+	pgr_shared_text_begin(&page->version);
+	memcpy(page->data, data, length);
+	page->length = (uint32) length;
+	pg_atomic_write_u64(&page->at_ms, (uint64) pgr_now_ms());
+	pgr_shared_text_end(&page->version);
+}
+
+uint8 *
+pgr_published_read(PgrPublished *page, int32 *length)
+{
+	uint8 *copy = palloc(PGR_PUBLISHED_SIZE);
+
+	for (int i = 0; i < READ_ATTEMPTS; i++)
+	{
+		uint32 version = pgr_shared_text_version(&page->version);
+
+		*length = (int32) Min(page->length, PGR_PUBLISHED_SIZE);
+		memcpy(copy, page->data, *length);
+		if (pgr_shared_text_is_whole(&page->version, version))
+			return pg_atomic_read_u64(&page->at_ms) != 0 ? copy : NULL;
+		CHECK_FOR_INTERRUPTS();
+		pg_usleep(100);
+	}
+	return NULL;
+}
 
 static char *
 take_string(PgrReader *from)
@@ -72,4 +125,47 @@ pgr_table_find(const char *name, PgrTable *table)
 			return true;
 	memset(table, 0, sizeof(*table));
 	return false;
+}
+
+static void
+put_text(PgrTableWriter *to, const char *text)
+{
+	pgr_put_bytes(&to->bytes, text, (int32) strlen(text));
+}
+
+void
+pgr_table_begin(PgrTableWriter *to, const char *name, const char *const *columns, int n_columns)
+{
+	to->bytes = (PgrWriter){.data = palloc(PGR_PUBLISHED_SIZE), .capacity = PGR_PUBLISHED_SIZE};
+	to->n_columns = n_columns;
+	to->n_rows = 0;
+	pgr_put_u32(&to->bytes, 1);
+	put_text(to, name);
+	pgr_put_u32(&to->bytes, n_columns);
+	for (int i = 0; i < n_columns; i++)
+		put_text(to, columns[i]);
+	to->count_at = to->bytes.length;
+	pgr_put_u32(&to->bytes, 0);
+}
+
+void
+pgr_table_add(PgrTableWriter *to, char *const *values)
+{
+	PgrWriter before = to->bytes;
+
+	pgr_put_u32(&to->bytes, to->n_columns);
+	for (int i = 0; i < to->n_columns; i++)
+		put_text(to, values[i] != NULL ? values[i] : "");
+	if (to->bytes.full)
+		to->bytes = before;
+	else
+		to->n_rows++;
+}
+
+void
+pgr_table_publish(PgrTableWriter *to, PgrPublished *page)
+{
+	pgr_store_u32(to->bytes.data + to->count_at, to->n_rows);
+	pgr_published_write(page, to->bytes.data, to->bytes.length);
+	pfree(to->bytes.data);
 }

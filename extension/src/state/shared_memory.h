@@ -12,7 +12,7 @@
 #ifndef PGR_SHARED_H
 #define PGR_SHARED_H
 
-/* In _PG_init: the part of one module, all zero; FATAL if there is no memory. */
+/* In _PG_init: the part of one module, all zero, so an atomic that begins with 0 needs no pg_atomic_init. */
 extern void *pgr_shared_part(size_t size);
 
 /* The same for a part that keeps its content through a crash. */
