@@ -36,15 +36,6 @@
 #define LINES_PER_WINDOW 60
 #define WINDOW_MS 10000
 
-void
-pgr_loop_fail(PgrLoop *loop, const char *problem)
-{
-	if (loop->broken)
-		return;
-	loop->broken = true;
-	strlcpy(loop->problem, problem, sizeof(loop->problem));
-}
-
 static void
 answer(PgrLoop *loop, int task, bool ok, const char *detail)
 {

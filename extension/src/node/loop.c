@@ -18,7 +18,6 @@
 #include "base/clock.h"
 #include "fence/fence.h"
 #include "node/border.h"
-#include "node/core.h"
 #include "node/core_guard.h"
 #include "node/loop.h"
 #include "node/sync_setting.h"
@@ -41,46 +40,6 @@
 #define PROGRESS_EVERY_MS 200
 #define MESSAGES_PER_TURN 64
 
-/* The event in the writer goes in, its actions are carried out. */
-void
-pgr_loop_step(PgrLoop *loop)
-{
-	char problem[sizeof(loop->problem)];
-	int32 length;
-
-	if (loop->broken)
-		return;
-	loop->stepped_ms = pgr_now_ms();
-	if (loop->event.full)
-	{
-		pgr_loop_fail(loop, "an event for the core is larger than its buffer");
-		return;
-	}
-	pgr_trace_event(loop->event.data, loop->event.length);
-	length = pgr_core_guard_step(loop->event.data, loop->event.length, loop->actions, PGR_CORE_MAX_ACTIONS, problem,
-								 sizeof(problem));
-	if (length < 0)
-	{
-		pgr_trace_refusal(problem);
-		pgr_finding_set(PGR_FINDING_CORE, problem);
-		pgr_loop_fail(loop, problem);
-		return;
-	}
-	pgr_trace_actions(loop->actions, length);
-	pgr_actions_run(loop, loop->actions, length);
-	if (!loop->broken && pgr_trace_wants_state())
-	{
-		/* The actions are carried out, so their buffer is free again. */
-		length = pgr_core_guard_state(loop->actions, PGR_CORE_MAX_ACTIONS, problem, sizeof(problem));
-		if (length < 0)
-			pgr_loop_fail(loop, problem);
-		else
-			pgr_trace_state(loop->actions, length);
-	}
-	if (!loop->broken && !pgr_core_guard_tidy(false, problem, sizeof(problem)))
-		pgr_loop_fail(loop, problem);
-}
-
 /*
  * The observation of each tick is made when the loop is awake anyway, a little early
  * or a little late: a wake-up costs more than most turns.
@@ -100,9 +59,12 @@ tell_observation(PgrLoop *loop, int64 now)
 
 	if (now < next_observation(loop, -SLACK_MS))
 		return;
-	/* First: what was confirmed by another setting than the one in force is in what is seen after it. */
 	if (!loop->child)
+	{
+		pgr_gate_tend();
+		/* The setting is read first, so that the observation covers all that a former setting confirmed. */
 		pgr_sync_look(&sync);
+	}
 	pgr_observe(&seen);
 	loop->observed_ms = now;
 	news = !pgr_sync_looks_the_same(&sync, &loop->sync);
@@ -164,11 +126,11 @@ tell_answers(PgrLoop *loop)
 static void
 tell_requests(PgrLoop *loop)
 {
-	PgrRequest *slot;
+	PgrRequest *request;
 
-	while (!loop->child && !loop->broken && (slot = pgr_mailbox_take()) != NULL)
+	while (!loop->child && !loop->broken && (request = pgr_mailbox_take()) != NULL)
 	{
-		pgr_event_requested(&loop->event, slot);
+		pgr_event_requested(&loop->event, request);
 		pgr_loop_step(loop);
 	}
 }
@@ -418,7 +380,6 @@ turn(PgrLoop *loop)
 	wait_for_something(loop, more);
 }
 
-/* Of this process. */
 static PgrLoop loop;
 
 /*

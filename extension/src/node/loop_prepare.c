@@ -6,7 +6,6 @@
 #include "postgres.h"
 
 #include <poll.h>
-#include <sys/timerfd.h>
 
 #include "base/clock.h"
 #include "base/text.h"
@@ -26,17 +25,6 @@
 #define LOCK_RETRY_MS 50
 #define LOCK_LOG_AFTER_MS 2000
 #define LOCK_LOG_EVERY_MS 60000
-
-/* Whoever gets stuck between the two is found by the timer. */
-void
-pgr_loop_heartbeat(int64 now)
-{
-	int ms = PGR_STUCK_AFTER_MS;
-	struct itimerspec alarm = {.it_value = {ms / 1000, (ms % 1000) * 1000000L}};
-
-	(void) timerfd_settime(pgr_stuck_fd, 0, &alarm, NULL);
-	pg_atomic_write_u64(&pgr_worker->heartbeat_ms, (uint64) now);
-}
 
 /* The process that voted before this one may need a moment to leave. */
 static bool

@@ -405,7 +405,6 @@ pgr_observe(PgrObservation *out)
 	look_at_identity(out);
 	if (!pgr_is_before_start)
 	{
-		pgr_gate_tend();
 		if (!pgr_guarded(observe_server, out, error, sizeof(error)))
 			ereport(LOG, (errmsg("pg_replica could not observe its server: %s", error)));
 		if (pgr_gate_upstream(&upstream))

@@ -39,9 +39,6 @@
 #define BACK_OFF_MAX_MS 30000
 #define FAREWELL_MAX_S 1
 
-PgrWorkerShared *pgr_worker = NULL;
-int pgr_stuck_fd = -1;
-
 static volatile sig_atomic_t leave = false;
 static volatile sig_atomic_t reload = false;
 static volatile sig_atomic_t crashed = false;

@@ -14,7 +14,6 @@ class HostLayersTest {
     /** The first are the files beside the folders. */
     private static final List<String> FROM_THE_TOP = List.of("", "sql", "http", "node", "receiver", "rejoin",
             "assistant", "peers", "restart", "fence", "state", "wal", "settings", "base");
-    private static final int MOST_IN_A_CYCLE = 5;
 
     private final HostSources host = HostSources.in(Path.of("../extension/src"));
 
@@ -31,8 +30,20 @@ class HostLayersTest {
     }
 
     @Test
-    void fewFilesCallEachOther() {
-        assertThat(host.cycles()).allSatisfy(cycle -> assertThat(cycle).hasSizeLessThanOrEqualTo(MOST_IN_A_CYCLE));
+    void noFilesCallEachOther() {
+        assertThat(host.cycles()).isEmpty();
+    }
+
+    @Test
+    void eachFunctionHasAWordOfItsFileOrFolder() {
+        assertThat(host.misnamed()).isEmpty();
+    }
+
+    @Test
+    void aFunctionWithAStrangeNameIsNoticed() {
+        var sources = new HostSources(Map.of("wal/histories.c",
+                "int\npgr_history_read(void)\n{\n}\nint\npgr_wal_end(void)\n{\n}\nint\npgr_box_step(void)\n{\n}\n"));
+        assertThat(sources.misnamed()).containsExactly("wal/histories.c: pgr_box_step");
     }
 
     /** The rules above are able to fail. */

@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -64,6 +65,21 @@ record HostSources(Map<String, String> files) {
                 .map(file -> reached.get(file).stream().filter(other -> reached.get(other).contains(file))
                         .collect(toCollection(TreeSet::new)))
                 .filter(cycle -> !cycle.isEmpty())
+                .collect(toSet());
+    }
+
+    /** External functions that have no word of their file or folder in their name, each as "file: function". */
+    List<String> misnamed() {
+        return files.entrySet().stream().filter(file -> file.getKey().endsWith(".c"))
+                .flatMap(file -> DEFINITION.matcher(code(file.getValue())).results().map(found -> found.group(1))
+                        .filter(name -> name != null && Collections.disjoint(stems(name), stems(file.getKey())))
+                        .map(name -> file.getKey() + ": " + name))
+                .sorted().toList();
+    }
+
+    /** Five letters of each word, without a plural's s: "history" and "histories" are one word. */
+    private static Set<String> stems(String name) {
+        return Stream.of(name.split("[/_.]")).map(word -> word.replaceFirst("(?<=^.{5}).*", "").replaceFirst("s$", ""))
                 .collect(toSet());
     }
 

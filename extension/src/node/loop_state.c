@@ -1,0 +1,33 @@
+/*
+ * node/loop_state.c
+ *		How the loop shows that it turns, or that it has to end.
+ */
+#include "postgres.h"
+
+#include <sys/timerfd.h>
+
+#include "node/loop.h"
+#include "node/worker.h"
+
+PgrWorkerShared *pgr_worker = NULL;
+int pgr_stuck_fd = -1;
+
+/* The timer is set first, so that it also finds a loop that gets stuck between the two lines. */
+void
+pgr_loop_heartbeat(int64 now)
+{
+	int ms = PGR_STUCK_AFTER_MS;
+	struct itimerspec alarm = {.it_value = {ms / 1000, (ms % 1000) * 1000000L}};
+
+	(void) timerfd_settime(pgr_stuck_fd, 0, &alarm, NULL);
+	pg_atomic_write_u64(&pgr_worker->heartbeat_ms, (uint64) now);
+}
+
+void
+pgr_loop_fail(PgrLoop *loop, const char *problem)
+{
+	if (loop->broken)
+		return;
+	loop->broken = true;
+	strlcpy(loop->problem, problem, sizeof(loop->problem));
+}
