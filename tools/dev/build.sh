@@ -121,16 +121,18 @@ versions_in() {
     done | tr ',' '\n'
 }
 
-# Extensions that only tests want, made from that for the server of the major version $1.
+# Extensions that only tests want, made from that for the server of the major version $1. With $2: only those that
+# the essential tests want.
 build_variants() {
     local build=$BUILD
     [ "$1" = "$OWN" ] || build=$BUILD/$1
+    build_retracting "$build" "$(pg_config_of "$1")"
+    build_for_tests shared_setting "$build" "$(pg_config_of "$1")"
+    [ -z "${2:-}" ] || return 0
     build_breakable "$build" "$(pg_config_of "$1")"
     build_later "$build" "$(pg_config_of "$1")"
     build_other_extension "$build" "$(pg_config_of "$1")"
-    build_retracting "$build" "$(pg_config_of "$1")"
     build_for_tests lost_writes "$build" "$(pg_config_of "$1")"
-    build_for_tests shared_setting "$build" "$(pg_config_of "$1")"
 }
 
 # Whether the variant $1 is not older than the library $2 nor than what else it is made from.

@@ -321,7 +321,7 @@ cluster_tests() {
     version=$(versions_in "$@")
     [ "${version%%[!0-9]*}" = "$version" ] || die "cluster-tests takes one version at a time, not ${version//$'\n'/ }"
     build_for ${version:+"$version"}
-    [ -n "$groups" ] || build_variants "${version:-$PGREPLICA_PG}"
+    build_variants "${version:-$PGREPLICA_PG}" "$groups"
     # Tests are left out without them.
     command -v haproxy >/dev/null || (install_packages haproxy) || true
     (need_browser) || say "NOT TESTED: the health port's page, without Chromium"
