@@ -52,6 +52,11 @@ lint_java() {
 }
 
 lint_c() {
+    # Both compile on PostgreSQL 19, and do harm there.
+    if grep -HnE '\(struct config_(bool|int|real|string|enum) \*\)|sa_handler\(' "$@" >&2; then
+        say "use PgrSettingAs() for a setting's struct, and pgr_process_call_handler() for a former handler"
+        return 1
+    fi
     command -v cppcheck >/dev/null || install_packages cppcheck
     nice cppcheck --quiet --std=c11 --language=c --library=posix --enable=warning,performance,portability \
         --inline-suppr --suppressions-list=tools/lint/cppcheck --template=gcc --error-exitcode=1 -j 2 \

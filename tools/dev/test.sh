@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Part of ./dev: all tests, in their short form, in their long form, and those that a change can break.
 
-SUPPORTED="15 16 17 18"
+SUPPORTED="15 16 17 18 19"
 STAGES_PASSED=0
 BESIDE_FAILED=$BUILD/beside.failed
 BESIDE_PIDS=()

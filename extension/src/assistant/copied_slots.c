@@ -219,7 +219,7 @@ pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread)
 	names[0] = '\0';
 	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
-		if (slot.active_pid != 0 || pgr_slot_is_ours(&slot) || slot.data.persistency != RS_PERSISTENT ||
+		if (PgrSlotReader(&slot) != 0 || pgr_slot_is_ours(&slot) || slot.data.persistency != RS_PERSISTENT ||
 			PgrSlotIsSynced(&slot) || (RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name))))
 			continue;
 		if (!XLogRecPtrIsInvalid(unread) &&

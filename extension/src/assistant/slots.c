@@ -158,7 +158,7 @@ end_reader(void *argument)
 		pid_t reader;
 
 		SpinLockAcquire(&slot->mutex);
-		reader = slot->active_pid;
+		reader = PgrSlotReader(slot);
 		SpinLockRelease(&slot->mutex);
 		if (reader == 0)
 			break;
@@ -180,7 +180,7 @@ pgr_slot_next(int *index, ReplicationSlot *copy)
 	bool found = false;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	while (!found && *index < max_replication_slots)
+	while (!found && *index < PGR_ALL_SLOTS)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[(*index)++];
 
@@ -203,7 +203,7 @@ pgr_slot_ensure(const PgrSlotWish *wish, char *detail, size_t size)
 
 	for (int i = 0; !exists && pgr_slot_next(&i, &slot);)
 		exists = strcmp(NameStr(slot.data.name), wish->name) == 0;
-	if (exists && slot.active_pid != 0)
+	if (exists && PgrSlotReader(&slot) != 0)
 		return true;
 	/* Without WAL reserved it was created half, or lost its WAL, or had no reader yet. */
 	if (exists && (PgrSlotIsLost(&slot) || XLogRecPtrIsInvalid(slot.data.restart_lsn)))

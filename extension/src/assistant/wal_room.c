@@ -84,7 +84,7 @@ greatest_keeper(uint64 most_of_connected)
 	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
 		XLogRecPtr begin = slot.data.restart_lsn;
-		bool active = slot.active_pid != 0;
+		bool active = PgrSlotReader(&slot) != 0;
 		bool copied = RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name));
 
 		/* The slot with this node's own name keeps WAL for the archive. */

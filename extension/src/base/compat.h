@@ -1,6 +1,6 @@
 /*
  * base/compat.h
- *		Everything that differs between PostgreSQL 15, 16, 17 and 18.
+ *		Everything that differs between PostgreSQL 15, 16, 17, 18 and 19.
  *
  * Include it directly after postgres.h.
  */
@@ -26,6 +26,22 @@
 
 #if PG_VERSION_NUM >= 180000
 #include "storage/waiteventset.h"
+#endif
+
+/* What 19 has moved, renamed or given an argument. */
+#if PG_VERSION_NUM >= 190000
+#include "catalog/pg_database.h"
+#include "replication/slot.h"
+#include "utils/lsyscache.h"
+#define CHECKPOINT_IMMEDIATE CHECKPOINT_FAST
+#define InvalidRepOriginId InvalidReplOriginId
+#define PG_WAIT_BUFFERPIN PG_WAIT_BUFFER
+#define ReplicationSlotCreate(name, logical, persistency, two_phase, failover, synced) \
+	ReplicationSlotCreate(name, logical, persistency, two_phase, /* repack */ false, failover, synced)
+#define WalRcvForceReply WalRcvRequestApplyReply
+#define PgrJumbleState const JumbleState
+#else
+#define PgrJumbleState JumbleState
 #endif
 
 /* 18 says pg_noreturn in front of a declaration; this goes behind it. */
@@ -102,6 +118,16 @@ pgr_find_setting(const char *name)
 #endif
 }
 
+/*
+ * The part of a setting that depends on its type: PgrSettingAs(int, setting).
+ * Since 19 it lies at the end, so a cast compiles and points at other fields.
+ */
+#if PG_VERSION_NUM >= 190000
+#define PgrSettingAs(type, setting) (&(setting)->_##type)
+#else
+#define PgrSettingAs(type, setting) ((struct config_##type *) (setting))
+#endif
+
 /* The value of a text setting, as a check hook may replace it. */
 #if PG_VERSION_NUM >= 160000
 #define PgrSettingCopy(text) guc_strdup(LOG, (text))
@@ -131,11 +157,34 @@ pgr_find_setting(const char *name)
 #define PGR_WALRCV_IS_SQL (false)
 #endif
 
+#if PG_VERSION_NUM >= 190000
+#define PGR_WALRCV_IDENTIFY_ARGUMENTS WalReceiverConn *conn, TimeLineID *primary_tli, XLogRecPtr *server_lsn
+#define PGR_WALRCV_IDENTIFY_VALUES conn, primary_tli, server_lsn
+#else
+#define PGR_WALRCV_IDENTIFY_ARGUMENTS WalReceiverConn *conn, TimeLineID *primary_tli
+#define PGR_WALRCV_IDENTIFY_VALUES conn, primary_tli
+#endif
+
 /* In the WAL receiver: leave if somebody asked for it. */
 #if PG_VERSION_NUM >= 180000
 #define PgrWalReceiverInterrupts() CHECK_FOR_INTERRUPTS()
 #else
 #define PgrWalReceiverInterrupts() ProcessWalRcvInterrupts()
+#endif
+
+/*
+ * The pid of the process that holds a slot, or 0; the number of all slots, with
+ * those of REPACK behind the others; and the least wal_level for a logical slot.
+ */
+#if PG_VERSION_NUM >= 190000
+#define PgrSlotReader(slot) \
+	((slot)->active_proc == INVALID_PROC_NUMBER ? 0 : GetPGProcByNumber((slot)->active_proc)->pid)
+#define PGR_ALL_SLOTS (max_replication_slots + max_repack_replication_slots)
+#define PGR_WAL_LEVEL_TO_DECODE WAL_LEVEL_REPLICA
+#else
+#define PgrSlotReader(slot) ((slot)->active_pid)
+#define PGR_ALL_SLOTS max_replication_slots
+#define PGR_WAL_LEVEL_TO_DECODE WAL_LEVEL_LOGICAL
 #endif
 
 /* Has the slot lost WAL that its user needs?  ("lost" in pg_replication_slots) */

@@ -37,6 +37,21 @@ extern bool pgr_process_has_ended(PgrChild *child, int *status);
 #define PGR_REFORK_MS 1000
 extern bool pgr_process_fork_again(PgrChild *child);
 
+/*
+ * Calls a signal's former handler.  Those of Postgres take three arguments since
+ * 19, and read "info".  It is NULL here when no signal is being delivered.
+ */
+static inline void
+pgr_process_call_handler(const struct sigaction *former, int number, siginfo_t *info)
+{
+	siginfo_t from_nobody = {.si_signo = number};
+
+	if (former->sa_flags & SA_SIGINFO)
+		former->sa_sigaction(number, info != NULL ? info : &from_nobody, NULL);
+	else
+		(*former->sa_handler)(number);
+}
+
 /* In a new child: resets all signals, and has the child get "death_signal" when its parent ends. */
 static inline void
 pgr_child_begins(pid_t parent, int death_signal)

@@ -12,6 +12,7 @@
  * (rejoin/common_wal.c).  Files that are only prepared for future WAL are of no use to it.
  */
 #include "postgres.h"
+#include "base/compat.h"
 
 #include <dirent.h>
 #include <sys/stat.h>
@@ -154,7 +155,7 @@ leave_out(Node *node, void *argument)
 }
 
 static void
-analyze(ParseState *state, Query *query, JumbleState *jumble)
+analyze(ParseState *state, Query *query, PgrJumbleState *jumble)
 {
 	LeftOut left_out = {0};
 

@@ -46,7 +46,7 @@ report_again(const char *name, GucContext context)
 {
 	struct config_generic *setting = pgr_find_setting(name);
 
-	(void) set_config_option(name, *((struct config_bool *) setting)->variable ? "on" : "off", context, setting->source,
+	(void) set_config_option(name, *PgrSettingAs(bool, setting)->variable ? "on" : "off", context, setting->source,
 							 GUC_ACTION_SET, true, DEBUG5, false);
 }
 
@@ -244,13 +244,13 @@ show_hot_standby(void)
 static GucShowHook
 replace_show_hook(const char *name, GucShowHook show)
 {
-	struct config_bool *setting = (struct config_bool *) pgr_find_setting(name);
+	struct config_generic *setting = pgr_find_setting(name);
 	GucShowHook previous;
 
-	if (setting == NULL || setting->gen.vartype != PGC_BOOL)
+	if (setting == NULL || setting->vartype != PGC_BOOL)
 		elog(FATAL, "pg_replica does not know this server's setting \"%s\"", name);
-	previous = setting->show_hook;
-	setting->show_hook = show;
+	previous = PgrSettingAs(bool, setting)->show_hook;
+	PgrSettingAs(bool, setting)->show_hook = show;
 	return previous;
 }
 

@@ -252,11 +252,10 @@ pgr_sync_reset(void)
 void
 pgr_sync_init(void)
 {
-	struct config_string *setting = (struct config_string *) pgr_find_setting("synchronous_standby_names");
-	struct config_int *generation = (struct config_int *) pgr_find_setting("pg_replica.sync_generation");
+	struct config_string *setting = PgrSettingAs(string, pgr_find_setting("synchronous_standby_names"));
+	struct config_int *generation = PgrSettingAs(int, pgr_find_setting("pg_replica.sync_generation"));
 
-	if (setting == NULL || setting->gen.vartype != PGC_STRING || setting->check_hook == NULL ||
-		setting->assign_hook == NULL)
+	if (setting->check_hook == NULL || setting->assign_hook == NULL)
 		elog(FATAL, "pg_replica does not know this server's setting \"%s\"", "synchronous_standby_names");
 	original_check = setting->check_hook;
 	setting->check_hook = check_names;

@@ -31,6 +31,7 @@
 
 #include "base/clock.h"
 #include "base/hot.h"
+#include "base/process.h"
 #include "fence/fence.h"
 #include "settings/settings.h"
 
@@ -50,7 +51,7 @@ static volatile sig_atomic_t committing PGR_HOT_DATA = 0;
 static volatile sig_atomic_t hung_up PGR_HOT_DATA = 0;
 
 static void
-on_signal(int number)
+on_signal(int number, siginfo_t *info, void *context)
 {
 	Deferred *which = number == deferred[0].number ? &deferred[0] : &deferred[1];
 	int saved = errno;
@@ -60,7 +61,7 @@ on_signal(int number)
 	 * that waits.  There it is still rolled back.
 	 */
 	if (!committing || MyProc->waitLock != NULL)
-		which->original.sa_handler(number);
+		pgr_process_call_handler(&which->original, number, info);
 	else
 	{
 		if (!which->arrived)
@@ -89,7 +90,8 @@ install(void)
 			deferred[i].original.sa_handler == SIG_DFL || deferred[i].original.sa_handler == SIG_IGN)
 			continue;
 		action = deferred[i].original;
-		action.sa_handler = on_signal;
+		action.sa_sigaction = on_signal;
+		action.sa_flags |= SA_SIGINFO;
 		(void) sigaction(deferred[i].number, &action, NULL);
 	}
 	installed = true;
@@ -131,7 +133,7 @@ pgr_wait_ends(void)
 			continue;
 		deferred[i].arrived = 0;
 		pg_atomic_fetch_sub_u32(&pgr_fence->commits, 1);
-		deferred[i].original.sa_handler(deferred[i].number);
+		pgr_process_call_handler(&deferred[i].original, deferred[i].number, NULL);
 	}
 }
 

@@ -67,19 +67,23 @@ pgr_worker_register(void)
  * nobody would look at a flag: leave from here, in order, as Postgres's own
  * background workers do by default.
  */
+/* Without SIGNAL_ARGS, which are more since 19: the voter child installs this handler by sigaction(). */
+static void
+leave_soon(int signal_number)
+{
+	leave = true;
+	pgr_worker_wake();
+}
+
 static void
 on_terminate(SIGNAL_ARGS)
 {
-	int saved = errno;
-
-	if (parent == 0 && pg_atomic_read_u32(&pgr_worker->leave_now) != 0)
+	if (pg_atomic_read_u32(&pgr_worker->leave_now) != 0)
 	{
 		pgr_core_guard_abandon();
 		proc_exit(1);
 	}
-	leave = true;
-	pgr_worker_wake();
-	errno = saved;
+	leave_soon(postgres_signal_arg);
 }
 
 static void
@@ -282,7 +286,7 @@ pgr_worker_voter_child_main(void)
 
 	parent = getppid();
 	for (size_t i = 0; i < lengthof(ending); i++)
-		(void) sigaction(ending[i], &(struct sigaction){.sa_handler = on_terminate}, NULL);
+		(void) sigaction(ending[i], &(struct sigaction){.sa_handler = leave_soon}, NULL);
 	for (size_t i = 0; i < lengthof(ignored); i++)
 		(void) signal(ignored[i], SIG_IGN);
 	if (child_goes_on() && pgr_config.valid && !pgr_loop_run(true, child_goes_on, problem, sizeof(problem)))

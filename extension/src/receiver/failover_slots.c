@@ -107,8 +107,8 @@ confirmed_by_majority(void)
 	if (needed == 0)
 		return own;
 	for (int i = 0; n < n_voters && pgr_slot_next(&i, &slot);)
-		if (slot.active_pid != 0 && is_listed(voters, n_voters, NameStr(slot.data.name)))
-			others[n++] = flushed_by(slot.active_pid);
+		if (PgrSlotReader(&slot) != 0 && is_listed(voters, n_voters, NameStr(slot.data.name)))
+			others[n++] = flushed_by(PgrSlotReader(&slot));
 	if (n < needed)
 		return InvalidXLogRecPtr;
 	qsort(others, n, sizeof(XLogRecPtr), newest_first);

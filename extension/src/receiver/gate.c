@@ -145,6 +145,7 @@ pgr_gate_tend(void)
 	pgr_replay_tend(pgr_gate_is_open(), pgr_gate_is_streaming());
 	if (pgr_is_before_start || WalRcv == NULL || pg_atomic_read_u32(&pgr_gate->connecting_pid) == 0)
 		return;
+	pg_read_barrier(); /* connecting_ms was set before connecting_pid */
 	if (epoch != pg_atomic_read_u64(&pgr_gate->epoch))
 	{
 		epoch = pg_atomic_read_u64(&pgr_gate->epoch);

@@ -198,6 +198,26 @@ tells_the_end_of_startup(const ErrorData *message)
  * fatal or panic that would be too few, so Postgres is told to log more, and what
  * the operator does not want is taken out here.
  */
+#if PG_VERSION_NUM >= 190000
+static int log_levels_of_operator[BACKEND_NUM_TYPES];
+#define log_level_of_operator log_levels_of_operator[MyBackendType]
+
+/* Postgres's check hook has made "levels" of the text: one for each kind of process. */
+static void
+assign_log_levels(const char *text, void *levels)
+{
+	memcpy(log_levels_of_operator, levels, sizeof(log_levels_of_operator));
+	for (int i = 0; i < BACKEND_NUM_TYPES; i++)
+		log_min_messages[i] = log_levels_of_operator[i] > ERROR ? LOG : log_levels_of_operator[i];
+}
+
+static void
+see_all_messages(void)
+{
+	PgrSettingAs(string, pgr_find_setting("log_min_messages"))->assign_hook = assign_log_levels;
+	assign_log_levels(NULL, log_min_messages);
+}
+#else
 static int log_level_of_operator;
 
 static void
@@ -209,13 +229,14 @@ assign_log_level(int level, void *extra)
 static void
 see_all_messages(void)
 {
-	struct config_enum *setting = (struct config_enum *) pgr_find_setting("log_min_messages");
+	struct config_enum *setting = PgrSettingAs(enum, pgr_find_setting("log_min_messages"));
 
 	log_level_of_operator = log_min_messages;
 	setting->variable = &log_level_of_operator;
 	setting->assign_hook = assign_log_level;
 	assign_log_level(log_level_of_operator, NULL);
 }
+#endif
 
 static void
 on_message(ErrorData *message)

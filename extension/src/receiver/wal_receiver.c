@@ -219,6 +219,7 @@ gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 			continue;
 
 		pg_atomic_write_u64(&pgr_gate->connecting_ms, pgr_now_ms());
+		pg_write_barrier();
 		pg_atomic_write_u32(&pgr_gate->connecting_pid, MyProcPid);
 		*err = NULL;
 		connection = connect_to_upstream(PGR_WALRCV_CONNECT_VALUES(conninfo));
@@ -240,14 +241,14 @@ gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 }
 
 static char *
-gate_identify_system(WalReceiverConn *conn, TimeLineID *primary_tli)
+gate_identify_system(PGR_WALRCV_IDENTIFY_ARGUMENTS)
 {
 	char *identifier;
 
 	if (!PgrAmWalReceiver())
-		return (original.walrcv_identify_system)(conn, primary_tli);
+		return (original.walrcv_identify_system)(PGR_WALRCV_IDENTIFY_VALUES);
 	leave_if_closed();
-	identifier = (original.walrcv_identify_system)(conn, primary_tli);
+	identifier = (original.walrcv_identify_system)(PGR_WALRCV_IDENTIFY_VALUES);
 	upstream_timeline = *primary_tli;
 	if (upstream_timeline != my_upstream.timeline)
 		ereport(FATAL, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -110,14 +110,15 @@ check_needs(char *why, size_t size)
 	}
 }
 
-/* No server starts with a logical slot and a wal_level below logical.  A former primary often has such a slot left. */
+/* Before 19, a server with a logical slot starts only with wal_level = logical.  Former primaries often have one. */
 static void
 check_slots(char *why, size_t size)
 {
 	char value[64];
 
-	if (ReplicationSlotCtl == NULL || !is_waiting(pgr_find_setting("wal_level")) ||
-		!pgr_trial_setting("wal_level", value, sizeof(value)) || strcmp(value, "logical") == 0)
+	if (PGR_WAL_LEVEL_TO_DECODE != WAL_LEVEL_LOGICAL || ReplicationSlotCtl == NULL ||
+		!is_waiting(pgr_find_setting("wal_level")) || !pgr_trial_setting("wal_level", value, sizeof(value)) ||
+		strcmp(value, "logical") == 0)
 		return;
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)

@@ -46,7 +46,7 @@ on_operator_stop(int signal_number, siginfo_t *info, void *context)
 			(void) alarm(FAST_LIMIT_MS / 1000);
 	}
 	if (old->sa_handler != SIG_DFL && old->sa_handler != SIG_IGN)
-		old->sa_handler(signal_number);
+		pgr_process_call_handler(old, signal_number, info);
 }
 
 /* Spoils the socket's name, so that Postgres cannot tell systemd that the service stops. */
@@ -65,10 +65,10 @@ shut_down(PgrRestartMode mode)
 	if (mode == PGR_RESTART_FAST)
 	{
 		(void) alarm(FAST_LIMIT_MS / 1000);
-		old_int.sa_handler(SIGINT);
+		pgr_process_call_handler(&old_int, SIGINT, NULL);
 	}
 	else
-		old_quit.sa_handler(SIGQUIT);
+		pgr_process_call_handler(&old_quit, SIGQUIT, NULL);
 }
 
 /*
@@ -104,7 +104,7 @@ on_fast_limit(int signal_number, siginfo_t *info, void *context)
 		shut_down(PGR_RESTART_IMMEDIATE);
 	}
 	else if (getpid() == postmaster_pid && pgr_commits_wait() && pg_atomic_read_u32(&restart->operator_stop) == SIGINT)
-		old_quit.sa_handler(SIGQUIT);
+		pgr_process_call_handler(&old_quit, SIGQUIT, NULL);
 	errno = saved;
 }
 

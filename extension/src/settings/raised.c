@@ -54,7 +54,7 @@ static const GucIntCheckHook checks[lengthof(numbers)] = {check_0, check_1, chec
 void
 pgr_number_is_raised(const char *name, int planned, int more)
 {
-	struct config_int *setting = (struct config_int *) pgr_find_setting(name);
+	struct config_int *setting = PgrSettingAs(int, pgr_find_setting(name));
 
 	Assert(n_numbers < lengthof(numbers));
 	numbers[n_numbers] = (Number){name, planned, more, *setting->variable, setting->check_hook};
@@ -82,7 +82,7 @@ pgr_raised_numbers_to_report(void)
 {
 	for (int i = 0; i < n_numbers; i++)
 	{
-		struct config_int *setting = (struct config_int *) pgr_find_setting(numbers[i].name);
+		struct config_int *setting = PgrSettingAs(int, pgr_find_setting(numbers[i].name));
 
 		if (strcmp(numbers[i].name, "max_wal_senders") == 0 || strcmp(numbers[i].name, "max_worker_processes") == 0)
 			*setting->variable = numbers[i].planned;
@@ -99,7 +99,7 @@ check_wal_level(int *value, void **extra, GucSource source)
 void
 pgr_wal_level_is_raised(void)
 {
-	struct config_enum *setting = (struct config_enum *) pgr_find_setting("wal_level");
+	struct config_enum *setting = PgrSettingAs(enum, pgr_find_setting("wal_level"));
 
 	if (setting->check_hook == NULL)
 		setting->check_hook = check_wal_level;

@@ -15,6 +15,7 @@
 
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
+#include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "utils/guc.h"
 
@@ -240,7 +241,7 @@ pgr_settings_define(void)
 bool
 pgr_settings_allow_failover_slots(void)
 {
-	return PG_VERSION_NUM >= 170000 && strcmp(GetConfigOption("wal_level", false, false), "logical") == 0;
+	return PG_VERSION_NUM >= 170000 && Max(wal_level, WAL_LEVEL_REPLICA) >= PGR_WAL_LEVEL_TO_DECODE;
 }
 
 bool
@@ -339,7 +340,7 @@ keep_wal_by_default(const char *name, uint64 megabytes, int part)
 	if (pgr_disk_space(XLOGDIR, &disk))
 		megabytes = Min(megabytes, disk.size / part / (1024 * 1024));
 	/* What a reload gives to a setting that has left the file. */
-	((struct config_int *) setting)->boot_val = (int) megabytes;
+	PgrSettingAs(int, setting)->boot_val = (int) megabytes;
 	SetConfigOption(name, psprintf(UINT64_FORMAT "MB", megabytes), PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
 }
 

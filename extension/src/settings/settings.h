@@ -103,7 +103,7 @@ typedef struct PgrNeed
 /* False if the control file cannot be read. */
 extern bool pgr_settings_needed(PgrNeed *needs);
 
-/* Postgres from 17 on, with wal_level = logical, can have logical slots that survive a failover. */
+/* Logical slots can survive a failover: on 17 and 18 with wal_level = logical, and since 19 always. */
 extern bool pgr_settings_allow_failover_slots(void);
 
 extern const char *pgr_settings_sync_mode_name(void);

@@ -221,7 +221,8 @@ report_slot_room(PgrReport *to)
 	int used = 0;
 	int room;
 
-	for (int i = 0; pgr_slot_next(&i, &slot);)
+	/* The slots of REPACK come last, and have room of their own. */
+	for (int i = 0; pgr_slot_next(&i, &slot) && i <= max_replication_slots;)
 		used++;
 	room = max_replication_slots - used;
 	pgr_check_report(

@@ -64,7 +64,7 @@ greatest_holder(void)
 			continue;
 		greatest.age = Max(rows, catalog_rows);
 		greatest.by_slot = catalog_rows > rows;
-		greatest.away = slot.active_pid == 0;
+		greatest.away = PgrSlotReader(&slot) == 0;
 		strlcpy(greatest.node, NameStr(slot.data.name) + strlen(PGR_SLOT_PREFIX), sizeof(greatest.node));
 	}
 	return greatest;

@@ -28,6 +28,12 @@
 #include "storage/bufpage.h"
 #include "utils/builtins.h"
 
+#if PG_VERSION_NUM >= 190000
+#define FIND_NEXT_RECORD(reader, from) XLogFindNextRecord(reader, from, &(char *){NULL})
+#else
+#define FIND_NEXT_RECORD(reader, from) XLogFindNextRecord(reader, from)
+#endif
+
 #define DIFFERENCES_MAX 8
 #define OFFSETS_PER_PAGE (BLCKSZ / sizeof(uint32))
 #define HINTS (HEAP_XMIN_COMMITTED | HEAP_XMIN_INVALID | HEAP_XMAX_COMMITTED | HEAP_XMAX_INVALID | HEAP_COMBOCID)
@@ -137,7 +143,7 @@ is_image_for_hint(const Comparison *comparison, XLogRecPtr mine, XLogRecPtr othe
 	reader = XLogReaderAllocate(wal_segment_size, NULL, &routine, NULL);
 	PG_TRY();
 	{
-		only_images = XLogFindNextRecord(reader, mine) != InvalidXLogRecPtr;
+		only_images = FIND_NEXT_RECORD(reader, mine) != InvalidXLogRecPtr;
 		while (only_images && last < others && XLogReadRecord(reader, &why) != NULL && reader->EndRecPtr <= others)
 		{
 			if (!names_block(reader, comparison))

@@ -137,10 +137,11 @@ class FailoverSlotsTest {
     }
 
     private static ClusterBuilder publisher(String syncMode) {
-        var builder = Cluster.of(3).syncMode(syncMode).set("wal_level", "logical").set("hot_standby_feedback", "on")
+        var builder = Cluster.of(3).syncMode(syncMode).set("hot_standby_feedback", "on")
                 .set("sync_replication_slots", "on");
         assumeTrue(builder.majorVersion() >= 17, "slots survive a failover since 17");
-        return builder;
+        // Since 19 the first logical slot turns logical decoding on.
+        return builder.set("wal_level", builder.majorVersion() >= 19 ? "replica" : "logical");
     }
 
     private static Node subscribe(Cluster subscriber, Cluster cluster) {

@@ -37,7 +37,7 @@ public record ServerCopy(Path root) {
     private static boolean isFor(String version, Path build) {
         try {
             return Files.isReadable(build.resolve(LIBRARY))
-                    && Files.readString(build.resolve("SERVER")).startsWith("PostgreSQL " + version + ".");
+                    && Files.readString(build.resolve("SERVER")).matches("(?s)PostgreSQL " + version + "\\D.*");
         } catch (IOException neverBuilt) {
             return false;
         }
