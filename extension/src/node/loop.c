@@ -193,6 +193,7 @@ tell_who_waits_to_start(PgrLoop *loop)
 
 	if (!loop->child || loop->broken || ended_on == 0 || pg_atomic_read_u32(&pgr_work->answered) != 0)
 		return;
+	pg_read_barrier(); /* cannot_cut was set before "answered" was taken back */
 	pgr_event_waits_to_start(&loop->event, ended_on,
 							 pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_work->waits_since_ms),
 							 pg_atomic_read_u32(&pgr_work->cannot_cut) != 0);
