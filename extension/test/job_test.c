@@ -1,10 +1,10 @@
 /*
  * job_test.c
- *		Work that gets another source asks that one soon, and brings along
- *		nothing that is only true of the one before.
+ *		The helper carries out what the core decides after a failed attempt, and
+ *		brings along nothing that is only true of the attempt before.
  *
- * A plain program: it links rejoin/job.c and rejoin/order.c, plays the attempts and the clock,
- * and needs no server.  See run.sh beside it.
+ * A plain program: it links rejoin/job.c and rejoin/order.c, plays the attempts,
+ * the voter child and the clock, and needs no server.  See run.sh beside it.
  */
 #include "postgres.h"
 
@@ -15,14 +15,10 @@
 
 #include "check.h"
 #include "peers/conninfo.h"
-#include "peers/other_cluster.h"
 #include "rejoin/former_primary.h"
 #include "rejoin/job.h"
 #include "rejoin/work.h"
-#include "state/node_table.h"
 #include "state/state_directory.h"
-
-#define ATTEMPTS_MAX 50
 
 /* Stand-ins for the rest of the host and for the server. */
 PgrRefusal pgr_source_refusal = PGR_REFUSAL_NONE;
@@ -31,14 +27,15 @@ static PgrWorkShared work;
 static int64 now_ms;
 static sigjmp_buf at_end;
 static PgrJob begun;
-static bool order_comes;
 
-static struct
-{
-	int64 at_ms;
-	PgrJob job;
-} attempts[ATTEMPTS_MAX];
+/* What the voter child answers, and about how old an attempt. */
+static PgrWork answered_work;
+static const char *answered_source;
+static int answers_late;
+
 static int n_attempts;
+static PgrJob last;
+static bool job_file_is_gone;
 
 int
 s_lock(volatile slock_t *lock, const char *file, int line, const char *func)
@@ -66,19 +63,11 @@ __wrap__exit(int status)
 void
 pg_usleep(long microseconds)
 {
+	PgrAttempt failed = pgr_order_attempt();
+
 	now_ms += microseconds / 1000;
-}
-
-int
-pgr_node_number(const char *name)
-{
-	return name[1] - '1';
-}
-
-bool
-pgr_is_other_cluster(const char *name)
-{
-	return strcmp(name, PGR_OTHER_CLUSTER) == 0;
+	if (failed.awaits_answer)
+		pgr_order_try_again(failed.id - answers_late, answered_work, answered_source, 7, 0, 2000);
 }
 
 bool
@@ -104,6 +93,7 @@ pgr_label_accept(void)
 bool
 pgr_state_directory_remove(const char *name, char *problem, size_t size)
 {
+	job_file_is_gone = true;
 	return true;
 }
 
@@ -117,12 +107,6 @@ bool
 pgr_identity_write(const uint8 *content, size_t length, char *problem, size_t size)
 {
 	return true;
-}
-
-int
-errdetail(const char *fmt, ...)
-{
-	return 0;
 }
 
 bool
@@ -141,24 +125,12 @@ pgr_progress_phase(PgrWorkPhase phase)
 {
 }
 
-/* Only node n3 is there. */
+/* The second one succeeds. */
 static bool
 attempt(const PgrJob *job)
 {
-	if (n_attempts == ATTEMPTS_MAX)
-		siglongjmp(at_end, 1);
-	attempts[n_attempts].at_ms = now_ms;
-	attempts[n_attempts++].job = *job;
-	if (strcmp(job->source, "n3") == 0)
-		return true;
-	pgr_source_refusal = PGR_REFUSAL_LOST;
-	if (order_comes)
-	{
-		strlcpy(work.order.source, "n3", sizeof(work.order.source));
-		work.order.work = PGR_WORK_REWIND;
-		work.order_number++;
-	}
-	return false;
+	last = *job;
+	return ++n_attempts == 2;
 }
 
 bool
@@ -173,77 +145,34 @@ pgr_clone_attempt(PgrJob *job)
 	return attempt(job);
 }
 
+/* A rewind from node n2 fails at this step, and gets this answer. */
 static void
-begin(const char *source, uint32 failures)
+fail_once(PgrStep step, PgrWork next, const char *source, int late)
 {
-	memset(&begun, 0, sizeof(begun));
-	begun.work = PGR_WORK_REWIND;
-	begun.step = PGR_STEP_STAGED;
-	begun.failures = failures;
-	begun.timeline = 1;
-	begun.fork = 0x3000028;
-	strlcpy(begun.source, source, sizeof(begun.source));
-	n_attempts = 0;
+	begun = (PgrJob){.work = PGR_WORK_REWIND, .step = step, .source = "n2", .standby = "n4", .fork = 0x3000028};
+	answered_work = next;
+	answered_source = source;
+	answers_late = late;
+	now_ms = n_attempts = 0;
+	job_file_is_gone = false;
 	if (sigsetjmp(at_end, 0) == 0)
 		pgr_job_main();
-}
-
-/* The first attempt with node n3 as the source, of a rewind that was begun from node n2. */
-static int
-attempt_elsewhere(uint32 failures)
-{
-	begin("n2", failures);
-	CHECK_OR_SAY(n_attempts > 1 && n_attempts < ATTEMPTS_MAX, " after %d attempts", n_attempts);
-	return n_attempts - 1;
-}
-
-static int64
-pause_before(int number)
-{
-	return attempts[number].at_ms - attempts[number - 1].at_ms;
-}
-
-static void
-another_source_is_asked_soon(uint32 failures)
-{
-	int64 pause = pause_before(attempt_elsewhere(failures));
-
-	CHECK_OR_SAY(pause >= 1000 && pause < 1500, ": %d ms after %u failures", (int) pause, failures);
-}
-
-/* There is no other one to go to. */
-static void
-another_cluster_is_asked_less_and_less(void)
-{
-	begin(PGR_OTHER_CLUSTER, 0);
-	CHECK_OR_SAY(n_attempts == ATTEMPTS_MAX, ": %d", n_attempts);
-	for (int i = 2; i < n_attempts; i++)
-		CHECK_OR_SAY(pause_before(i) >= pause_before(i - 1) && pause_before(i) < 11000, ": %d ms before attempt %d",
-					 (int) pause_before(i), i + 1);
-}
-
-static void
-another_source_has_a_fork_of_its_own(void)
-{
-	for (int i = 0; i < 2; i++)
-	{
-		int last;
-
-		order_comes = i == 1;
-		last = attempt_elsewhere(0);
-		CHECK_OR_SAY(!XLogRecPtrIsInvalid(attempts[last - 1].job.fork), " for the first source");
-		CHECK_OR_SAY(XLogRecPtrIsInvalid(attempts[last].job.fork), " %s", order_comes ? "as ordered" : "by itself");
-	}
-	order_comes = false;
 }
 
 int
 main(int argc, char **argv)
 {
 	pgr_work = &work;
-	another_source_is_asked_soon(0);
-	another_source_is_asked_soon(5);
-	another_cluster_is_asked_less_and_less();
-	another_source_has_a_fork_of_its_own();
+	fail_once(PGR_STEP_STAGED, PGR_WORK_REWIND, "n2", 0);
+	CHECK_OR_SAY(last.fork == begun.fork && last.failures == 7 && last.standby[0] == '\0', " from the same source");
+	CHECK_OR_SAY(now_ms == 2000, ": a pause of %d ms", (int) now_ms);
+	fail_once(PGR_STEP_STAGED, PGR_WORK_REWIND, "n3", 0);
+	CHECK_OR_SAY(strcmp(last.source, "n3") == 0 && XLogRecPtrIsInvalid(last.fork), " from another source");
+	fail_once(PGR_STEP_REWINDING, PGR_WORK_CLONE, "n2", 0);
+	CHECK_OR_SAY(last.work == PGR_WORK_CLONE && last.step == PGR_STEP_STAGED, " for a clone instead");
+	fail_once(PGR_STEP_ORDERED, PGR_WORK_NONE, "", 0);
+	CHECK_OR_SAY(n_attempts == 1 && job_file_is_gone, " when it is given up");
+	fail_once(PGR_STEP_STAGED, PGR_WORK_NONE, "", 1);
+	CHECK_OR_SAY(n_attempts == 2 && last.work == PGR_WORK_REWIND && now_ms == 10000, " after an answer to another");
 	return verdict("job_test");
 }

@@ -40,10 +40,18 @@ s_lock(volatile slock_t *lock, const char *file, int line, const char *func)
 	abort();
 }
 
+static volatile sig_atomic_t is_told;
+
 static void
 give_order(int signal_number)
 {
-	work.order_number++;
+	is_told = true;
+}
+
+static const char *
+reason_to_end(void)
+{
+	return is_told ? "told to end" : NULL;
 }
 
 /* Runs this text as pg_basebackup.  How long that took, in ms. */
@@ -67,7 +75,8 @@ run(const char *script, bool order, bool *good, PgrProgram *tool)
 	memset(tool, 0, sizeof(*tool));
 	tool->name = "pg_basebackup";
 	tool->arguments = none;
-	pgr_order_to_job(&(PgrJob){0});
+	tool->reason_to_end = reason_to_end;
+	is_told = false;
 	(void) setitimer(ITIMER_REAL, &soon, NULL);
 	began = pgr_now_ms();
 	*good = pgr_tools_run(tool);
@@ -96,7 +105,7 @@ ends_when_it_is_told(void)
 	int64 took = run("exec sleep 100", true, &good, &tool);
 
 	CHECK_OR_SAY(took >= ORDER_AFTER_MS && took < SOON_MS, ": %d ms", (int) took);
-	CHECK_OR_SAY(!good && strstr(tool.last_line, "newer order") != NULL, ": \"%s\"", tool.last_line);
+	CHECK_OR_SAY(!good && strstr(tool.last_line, "told to end") != NULL, ": \"%s\"", tool.last_line);
 }
 
 /* The program's own words are in English; the server's message behind them may contain anything. */

@@ -374,6 +374,10 @@ run(PgrLoop *loop, const PgrAction *action)
 			/* In the pre-start child: other work than the one under way. */
 			restart(loop, &action->Restart);
 			break;
+		case PGR_ACTION_TryAgain:
+			pgr_order_try_again(action->TryAgain.attempt_id, (PgrWork) action->TryAgain.work, action->TryAgain.source,
+								action->TryAgain.failures, action->TryAgain.refusals, action->TryAgain.after_ms);
+			break;
 		case PGR_ACTION_StartAfter:
 			pgr_order_answer((PgrWork) action->StartAfter.work, action->StartAfter.source,
 							 (XLogRecPtr) action->StartAfter.fork_lsn, action->StartAfter.identity,

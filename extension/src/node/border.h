@@ -270,6 +270,22 @@ pgr_event_other_seen(PgrWriter *to, const PgrOtherCluster *seen)
 	pgr_put_u8(to, seen->checkpointed);
 }
 
+static inline void
+pgr_event_attempt_failed(PgrWriter *to, const PgrAttempt *failed)
+{
+	PgrStep step = failed->job.step;
+
+	pgr_event_begin(to, 20);
+	pgr_put_i64(to, failed->id);
+	pgr_put_u8(to, (uint8) failed->job.work);
+	pgr_put_u8(to, step == PGR_STEP_ORDERED ? 0 : step <= PGR_STEP_STAGED ? 1 : step == PGR_STEP_REWINDING ? 2 : 3);
+	pgr_put_u8(to, (uint8) failed->refusal);
+	pgr_put_str(to, failed->job.source);
+	pgr_put_str(to, failed->job.standby);
+	pgr_put_u32(to, Min(failed->job.failures, PG_INT32_MAX));
+	pgr_put_u32(to, failed->refusals);
+}
+
 /* False: the state directory's files could not be read, or are too large. */
 extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
 
@@ -321,7 +337,8 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(25, CopySlots, SLOTS(slots))                                                            \
 	ACTION(26, ReadFiles, )                                                                        \
 	ACTION(27, WarnOfSync, TEXT(laggard))                                                          \
-	ACTION(28, LookOften, I64(until_ms))
+	ACTION(28, LookOften, I64(until_ms))                                                           \
+	ACTION(29, TryAgain, I64(attempt_id) WORK STR(source) U32(failures) U32(refusals) I64(after_ms))
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

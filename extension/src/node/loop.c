@@ -185,6 +185,20 @@ tell_progress(PgrLoop *loop, int64 now)
 	pgr_loop_step(loop);
 }
 
+static void
+tell_failed_attempt(PgrLoop *loop)
+{
+	PgrAttempt attempt;
+
+	if (!loop->child || loop->broken)
+		return;
+	attempt = pgr_order_attempt();
+	if (!attempt.awaits_answer)
+		return;
+	pgr_event_attempt_failed(&loop->event, &attempt);
+	pgr_loop_step(loop);
+}
+
 /* The core is asked at each turn, since any message may have brought the answer. */
 static void
 tell_who_waits_to_start(PgrLoop *loop)
@@ -364,6 +378,7 @@ turn(PgrLoop *loop)
 	tell_observation(loop, now);
 	pgr_loop_tell_slots(loop, now);
 	tell_progress(loop, now);
+	tell_failed_attempt(loop);
 	tell_who_waits_to_start(loop);
 	tell_time(loop, pgr_now_ms());
 	/* Last, so that a vote of this turn leaves with it. */

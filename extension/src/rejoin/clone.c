@@ -67,9 +67,7 @@ watch_for_links(const char *line, void *argument)
 static const char *
 reason_to_end(void)
 {
-	if (useless[0] != '\0')
-		return useless;
-	return pgr_order_is_new() ? "ended for a newer order" : NULL;
+	return useless[0] != '\0' ? useless : NULL;
 }
 
 static bool
@@ -139,8 +137,7 @@ copy_data(const PgrJob *job, const char *from, const PgrTablespaces *tablespaces
 	/* Why the command's copy was of no use says nothing about this one. */
 	pgr_source_refusal = PGR_REFUSAL_NONE;
 	/* A standby has what is not replicated only as it was when it was cloned itself. */
-	return !pgr_order_is_new() && copy_from(from, tablespaces) &&
-		   pgr_linked_files_fetch(job->source, from != job->source);
+	return copy_from(from, tablespaces) && pgr_linked_files_fetch(job->source, from != job->source);
 }
 
 bool

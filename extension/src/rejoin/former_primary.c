@@ -79,7 +79,7 @@ pgr_former_primary_needs_rewind(PgrJob *job)
 
 	while (await_answer())
 	{
-		pgr_order_to_job(job);
+		*job = pgr_order_attempt().job;
 		if (job->work != PGR_WORK_NONE)
 		{
 			if (!pgr_job_file_write(job, problem, sizeof(problem)))

@@ -4,7 +4,7 @@
  *
  * While the server runs, the order is the job file in the state directory,
  * and is carried out before the next start.  While work is going on, the
- * helper owns that file, and takes another order from shared memory.
+ * helper owns that file, and takes the core's answers from shared memory.
  */
 #include "postgres.h"
 
@@ -21,9 +21,6 @@ PgrWorkShared *pgr_work = NULL;
 
 /* PgrWork that is ordered, as far as this process knows; -1: look. */
 static int pending = -1;
-
-/* In the helper: the number of the last order that it has taken. */
-static uint32 order_taken = 0;
 
 void
 pgr_order_init(void)
@@ -44,16 +41,6 @@ new_job(PgrWork work, const char *source, const uint8 *identity, size_t identity
 	return job;
 }
 
-/* The voter child cannot write the job file: the helper owns it. */
-static void
-hand_to_helper(const PgrJob *job)
-{
-	SpinLockAcquire(&pgr_work->mutex);
-	pgr_work->order = *job;
-	pgr_work->order_number++;
-	SpinLockRelease(&pgr_work->mutex);
-}
-
 void
 pgr_order_answer(PgrWork work, const char *source, XLogRecPtr fork, const uint8 *identity, size_t identity_length,
 				 const char *why)
@@ -62,17 +49,52 @@ pgr_order_answer(PgrWork work, const char *source, XLogRecPtr fork, const uint8 
 
 	job.timeline = pg_atomic_read_u32(&pgr_work->ended_on);
 	job.fork = fork;
-	hand_to_helper(&job);
+	SpinLockAcquire(&pgr_work->mutex);
+	pgr_work->next.job = job;
+	SpinLockRelease(&pgr_work->mutex);
 	pg_atomic_write_u32(&pgr_work->answered, 1);
 }
 
 void
-pgr_order_to_job(PgrJob *job)
+pgr_order_ask(const PgrJob *job, PgrRefusal refusal)
 {
+	PgrAttempt *next = &pgr_work->next;
+
 	SpinLockAcquire(&pgr_work->mutex);
-	*job = pgr_work->order;
-	order_taken = pgr_work->order_number;
+	next->id++;
+	next->awaits_answer = true;
+	next->job = *job;
+	next->refusal = refusal;
 	SpinLockRelease(&pgr_work->mutex);
+}
+
+void
+pgr_order_try_again(int64 id, PgrWork work, const char *source, uint32 failures, uint32 refusals, int64 after_ms)
+{
+	PgrAttempt *next = &pgr_work->next;
+
+	SpinLockAcquire(&pgr_work->mutex);
+	if (next->id == id)
+	{
+		next->awaits_answer = false;
+		next->job.work = work;
+		strlcpy(next->job.source, source, sizeof(next->job.source));
+		next->job.failures = failures;
+		next->refusals = refusals;
+		next->after_ms = after_ms;
+	}
+	SpinLockRelease(&pgr_work->mutex);
+}
+
+PgrAttempt
+pgr_order_attempt(void)
+{
+	PgrAttempt copy;
+
+	SpinLockAcquire(&pgr_work->mutex);
+	copy = pgr_work->next;
+	SpinLockRelease(&pgr_work->mutex);
+	return copy;
 }
 
 bool
@@ -87,10 +109,7 @@ pgr_order_give(PgrWork work, const char *source, const char *standby, const uint
 	if (pgr_node_number(source) < 0 && !pgr_is_other_cluster(source))
 		return pgr_fail(error, error_size, "node \"%s\" is not in pg_replica.nodes", source);
 	if (pgr_is_before_start)
-	{
-		hand_to_helper(&job);
-		return true;
-	}
+		return pgr_fail(error, error_size, "the server is down, and the job file belongs to the helper");
 	strlcpy(job.standby, standby, sizeof(job.standby));
 	if (!pgr_job_file_write(&job, error, error_size))
 		return false;
@@ -118,15 +137,4 @@ void
 pgr_order_note_pending(PgrWork work)
 {
 	pending = work;
-}
-
-bool
-pgr_order_is_new(void)
-{
-	uint32 number;
-
-	SpinLockAcquire(&pgr_work->mutex);
-	number = pgr_work->order_number;
-	SpinLockRelease(&pgr_work->mutex);
-	return number != order_taken;
 }

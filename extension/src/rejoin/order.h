@@ -9,6 +9,7 @@
 #include "port/atomics.h"
 #include "storage/spin.h"
 
+#include "peers/query.h"
 #include "settings/settings.h"
 #include "state/identity.h"
 
@@ -61,6 +62,17 @@ typedef struct PgrJob
 	XLogRecPtr fork; /* 0: not known */
 } PgrJob;
 
+/* The helper owns the job file, so the voter child's answers reach it in here. */
+typedef struct PgrAttempt
+{
+	int64 id;
+	bool awaits_answer; /* it has failed, and the core has not said yet what follows */
+	PgrJob job;
+	PgrRefusal refusal;
+	uint32 refusals; /* counted by the core */
+	int64 after_ms;	 /* the pause before the next one */
+} PgrAttempt;
+
 /*
  * Progress, written by the helper and its parent, read by the voter child.
  */
@@ -82,16 +94,11 @@ typedef struct PgrWorkShared
 	pg_atomic_uint32 ended_on; /* its timeline; 0: nobody waits */
 	pg_atomic_uint64 waits_since_ms;
 	pg_atomic_uint32 cannot_cut; /* the WAL behind the fork that was answered */
-	pg_atomic_uint32 answered;	 /* by the order below; PGR_WORK_NONE: it may start */
+	pg_atomic_uint32 answered;	 /* by next.job below; PGR_WORK_NONE: it may start */
 
-	/*
-	 * An order the voter child gave while work is going on.  The helper owns
-	 * the job file, so it takes the order from here.
-	 */
 	slock_t mutex;				/* protects all below */
 	char failure[PGR_WHY_SIZE]; /* why the last attempt failed */
-	uint32 order_number;		/* raised by each order */
-	PgrJob order;
+	PgrAttempt next;
 } PgrWorkShared;
 
 extern PgrWorkShared *pgr_work;
@@ -118,9 +125,15 @@ extern void pgr_order_note_pending(PgrWork work);
 extern void pgr_order_answer(PgrWork work, const char *source, XLogRecPtr fork, const uint8 *identity,
 							 size_t identity_length, const char *why);
 
-/* For the helper: whether the voter child has given an order since the last one was taken, and taking it. */
-extern bool pgr_order_is_new(void);
-extern void pgr_order_to_job(PgrJob *job);
+/* In the helper: has the voter child ask the core what follows this attempt. */
+extern void pgr_order_ask(const PgrJob *job, PgrRefusal refusal);
+
+/* In the voter child: the core's answer to that. */
+extern void pgr_order_try_again(int64 id, PgrWork work, const char *source, uint32 failures, uint32 refusals,
+								int64 after_ms);
+
+/* The attempt that was asked about, or the answer. */
+extern PgrAttempt pgr_order_attempt(void);
 
 /* rejoin/progress.c: "copying", for WorkProgress; what is waited for after a failure comes with it. */
 extern const char *pgr_progress_phase_name(PgrWorkPhase phase);

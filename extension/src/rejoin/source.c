@@ -38,7 +38,6 @@ pgr_source_connect(PgrQuery *query, const char *source, PgrConnectionKind kind)
 	char server[PGR_CONNINFO_SIZE + 64];
 
 	memset(query, 0, sizeof(*query));
-	query->is_over = pgr_order_is_new;
 	query->keeps_password = pgr_is_other_cluster(source);
 	if (!pgr_other_cluster_conninfo(server, PGR_CONNINFO_SIZE, source, kind == PGR_WAL_SENDER ? NULL : PGR_DATABASE,
 									kind == PGR_SESSION ? "pg_replica_rewind" : "pg_replica_clone"))
@@ -93,7 +92,7 @@ pgr_source_has_left(const char *source, TimeLineID timeline)
 		return false;
 	while (pgr_query_ask(&query, "select timeline_id from pg_catalog.pg_control_checkpoint()", take_timeline, &last))
 	{
-		if (last > timeline || pgr_now_ms() >= until || pgr_order_is_new())
+		if (last > timeline || pgr_now_ms() >= until)
 		{
 			pgr_query_close(&query);
 			if (last > timeline)

@@ -1,7 +1,6 @@
 /*
  * rejoin/tools.c
- *		The programs that do the work before a start: how far they have come,
- *		and when they are to end.
+ *		The programs that do the work before a start: how far they have come.
  */
 #include "postgres.h"
 
@@ -9,12 +8,6 @@
 #include "rejoin/order.h"
 #include "rejoin/work.h"
 #include "restart/restart.h"
-
-static const char *
-reason_to_end(void)
-{
-	return pgr_order_is_new() ? "ended for a newer order" : NULL;
-}
 
 /* "  1234/5678 kB (21%) copied", as pg_rewind and pg_basebackup say it. */
 static bool
@@ -33,8 +26,6 @@ bool
 pgr_tools_run(PgrProgram *tool)
 {
 	tool->progress = is_progress;
-	if (tool->reason_to_end == NULL)
-		tool->reason_to_end = reason_to_end;
 	tool->lock_fd = &pgr_data_lock_fd;
 	return pgr_program_run(tool);
 }

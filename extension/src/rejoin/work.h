@@ -50,7 +50,7 @@ extern bool pgr_label_is_accepted(const char *path);
 /* In the postmaster, before a start: is it of a backup? */
 extern void pgr_label_look(void);
 
-/* rejoin/tools.c: runs a program for the work, which ends early if there is a newer order. */
+/* rejoin/tools.c: runs a program for the work, and shows how far it has come. */
 extern bool pgr_tools_run(PgrProgram *tool);
 
 /* rejoin/source.c: why the source was not of use in this attempt. */

@@ -122,6 +122,7 @@ public final class HostActionCodec {
                 out.str(summary);
             }
             case Action.StartAfter start -> writeStartAfter(out, start);
+            case Action.TryAgain next -> writeTryAgain(out, next);
             case Action.ListNodes(var nodes) -> {
                 out.u8(23);
                 out.list(nodes, HostEventCodec::writeListed);
@@ -160,6 +161,16 @@ public final class HostActionCodec {
         out.str(restart.standby());
         out.bytes(InstanceCodec.identityBytes(restart.identity()));
         out.str(restart.why());
+    }
+
+    private static void writeTryAgain(ByteWriter out, Action.TryAgain next) {
+        out.u8(29);
+        out.i64(next.attemptId());
+        out.u8(HostEventCodec.workNumber(next.work()));
+        out.str(next.source());
+        out.u32(next.failures());
+        out.u32(next.refusals());
+        out.i64(next.afterMillis());
     }
 
     private static void writeStartAfter(ByteWriter out, Action.StartAfter start) {
@@ -249,6 +260,8 @@ public final class HostActionCodec {
             case 26 -> new Action.ReadFiles();
             case 27 -> new Action.WarnOfSync(in.str());
             case 28 -> new Action.LookOften(in.i64());
+            case 29 -> new Action.TryAgain(in.i64(), HostEventCodec.workOf(in.u8()), in.str(), in.number(), in.number(),
+                    in.i64());
             default -> throw new Malformed("unknown action " + tag);
         };
     }

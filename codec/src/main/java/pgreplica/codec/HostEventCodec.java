@@ -1,5 +1,6 @@
 package pgreplica.codec;
 
+import java.util.List;
 import pgreplica.base.InvariantViolation;
 import pgreplica.node.Collation;
 import pgreplica.node.Event;
@@ -14,6 +15,10 @@ public final class HostEventCodec {
     static final int MOST_NODES = 64;
     private static final int MOST_FILES = 1000;
     private static final int MOST_ARGUMENTS = 100;
+    private static final List<Event.Reached> REACHED = List.of(Event.Reached.NOTHING, Event.Reached.ASIDE,
+            Event.Reached.HALF_REWOUND, Event.Reached.COPIED);
+    private static final List<Event.Refusal> REFUSALS = List.of(Event.Refusal.NONE, Event.Refusal.LOST,
+            Event.Refusal.DENIED);
 
     private HostEventCodec() {}
 
@@ -58,6 +63,8 @@ public final class HostEventCodec {
             case 17 -> new Event.SlotsSeen(in.list(HostActionCodec.MOST_SLOTS, HostActionCodec::readSlot));
             case 18 -> new Event.OtherClusterSeen(readOther(in));
             case 19 -> new Event.StreamFailed(in.str());
+            case 20 -> new Event.AttemptFailed(in.i64(), workOf(in.u8()), oneOf(REACHED, in.u8()),
+                    oneOf(REFUSALS, in.u8()), in.str(), in.str(), in.number(), in.number());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -165,6 +172,22 @@ public final class HostEventCodec {
             case IDENTITY -> 5;
             case SYNC -> 6;
         };
+    }
+
+    private static <T> T oneOf(List<T> values, int number) {
+        if (number >= values.size()) throw new Malformed("unknown value " + number);
+        return values.get(number);
+    }
+
+    private static void writeFailed(ByteWriter out, Event.AttemptFailed failed) {
+        out.i64(failed.attemptId());
+        out.u8(workNumber(failed.work()));
+        out.u8(REACHED.indexOf(failed.reached()));
+        out.u8(REFUSALS.indexOf(failed.refusal()));
+        out.str(failed.source());
+        out.str(failed.standby());
+        out.u32(failed.failures());
+        out.u32(failed.refusals());
     }
 
     static Event.Work workOf(int number) {
@@ -319,6 +342,10 @@ public final class HostEventCodec {
             case Event.StreamFailed(var why) -> {
                 begin(out, 19, now);
                 out.str(why);
+            }
+            case Event.AttemptFailed failed -> {
+                begin(out, 20, now);
+                writeFailed(out, failed);
             }
             case Event.WaitsToStart(var timeline, var waitedMillis, var cannotCut) -> {
                 begin(out, 14, now);

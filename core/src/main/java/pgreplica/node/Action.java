@@ -80,6 +80,15 @@ public sealed interface Action {
     record StartAfter(Event.Work work, String source, Timeline timeline, Lsn fork, DataIdentity identity, String why)
             implements Plain {}
 
+    /**
+     * The answer to {@link Event.AttemptFailed}. No standby is asked for a copy again. The host keeps the two counts,
+     * and tells them with the next failure.
+     *
+     * @param work {@link Event.Work#NONE}: the work is given up, and the server starts with the data that it has
+     */
+    record TryAgain(long attemptId, Event.Work work, String source, int failures, int refusals, long afterMillis)
+            implements Plain {}
+
     record Checkpoint() implements Plain {}
 
     /**

@@ -80,6 +80,38 @@ public sealed interface Event {
     /** Why the standby here receives nothing from the node that it was told to follow; empty: no reason is known. */
     record StreamFailed(String why) implements Event {}
 
+    /**
+     * Only in the voter child: an attempt to rewind or clone this node has failed. Answered by {@link Action.TryAgain}.
+     *
+     * @param standby  the node that a clone took its copy from in place of the source; empty: none
+     * @param failures how many attempts of this kind of work had failed before, without those that were refused
+     * @param refusals how many attempts in a row the source had refused before
+     */
+    record AttemptFailed(long attemptId, Work work, Reached reached, Refusal refusal, String source, String standby,
+            int failures, int refusals) implements Event {}
+
+    /** What a rewind or clone has done to the data so far. */
+    enum Reached {
+        /** The data is as it was, and the server can start with it. */
+        NOTHING,
+        /** The data is moved aside for a rewind, and is nobody's any more (A9). */
+        ASIDE,
+        /** {@code pg_rewind} has begun to change it. */
+        HALF_REWOUND,
+        /** The new data is complete, and only has to be moved into its place. */
+        COPIED
+    }
+
+    /** Why a source was of no use. */
+    enum Refusal {
+        /** It let this node in, or was not asked. */
+        NONE,
+        /** There is no server, or it is no primary. */
+        LOST,
+        /** An operator has to mend something there. */
+        DENIED
+    }
+
     enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC }
 
     /** The kind of a job: a change of the data directory that needs Postgres down. */

@@ -61,6 +61,7 @@ public final class Node {
             case Event.Requested(var id, var verb, var arguments) -> OperatorCommands.ask(turn, id, verb, arguments);
             case Event.WorkProgress(var work, var phase, var done, var total) ->
                 OwnServer.workProgress(turn, work, phase, done, total);
+            case Event.AttemptFailed failed -> Rejoining.failed(turn, failed);
             case Event.SlotsSeen(var slots) -> SlotsOfOthers.tell(turn, slots);
             case Event.ServerWaits(var server) -> PendingRestarts.learn(turn, turn.self(), server);
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);

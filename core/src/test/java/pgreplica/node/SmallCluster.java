@@ -362,7 +362,7 @@ final class SmallCluster {
             case Action.NoteFloor _, Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _,
                     Action.PersistInstance _,
                     Action.Checkpoint _, Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _,
-                    Action.StartAfter _,
+                    Action.StartAfter _, Action.TryAgain _,
                     Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.ForUsers _ ->
                 {}
             case Action.ReadSettings() -> member.waiting = List.of();

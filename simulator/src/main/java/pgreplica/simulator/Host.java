@@ -456,6 +456,7 @@ final class Host {
             case Action.Follow follow -> postgres.receiver.follow(follow);
             case Action.Promote(var timeline) -> postgres.promote(timeline.number());
             case Action.Restart restart -> postgres.restart(restart);
+            case Action.TryAgain next -> postgres.rejoin.tryAgain(next);
             case Action.StartAfter answer -> postgres.former.startAfter(answer);
             case Action.Checkpoint() -> postgres.checkpoint();
             case Action.EnsureSlots(var slots, _) -> postgres.ensureSlots(slots);

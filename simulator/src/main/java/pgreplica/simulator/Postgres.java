@@ -31,7 +31,7 @@ final class Postgres {
     final FormerPrimary former;
     final Promotion promotion;
     private final WalBuffers buffers;
-    private final RejoinWork rejoin;
+    final RejoinWork rejoin;
     final Observer observer;
 
     // This survives a loss of power.
@@ -125,6 +125,10 @@ final class Postgres {
     /** The incarnation in the data's identity. */
     long incarnation() {
         return data.identity.incarnation();
+    }
+
+    boolean diskFails() {
+        return diskFails;
     }
 
     boolean hasUnfinishedWork() {
