@@ -5,7 +5,9 @@ cd "$(dirname "$0")"
 PG_CONFIG=${PG_CONFIG:-pg_config}
 only=${1:-}
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+# For a test that makes and removes some hundred thousand files.
+memory=$(mktemp -d -p /dev/shm 2>/dev/null || mktemp -d)
+trap 'rm -rf "$work" "$memory"' EXIT
 
 # Code that a test includes but does not reach may refer to symbols that are missing.
 build() {
@@ -57,6 +59,10 @@ build conninfo_test conninfo_test.c ../fuzz/host.c
 build swap_test swap_test.c ../fuzz/host.c ../src/rejoin/swap_data.c ../src/rejoin/own_files.c ../src/base/files.c \
     ../src/base/text.c "$(through fsync)"
 "$work/swap_test" "$work"
+build killed_test killed_test.c ../src/base/{files,text}.c ../src/state/{identity,state_directory}.c \
+    ../src/rejoin/{job,job_file,order,rewind,clone,swap_data,own_files,tablespaces,common_wal,backup_label}.c \
+    "$(through rename renameat renameat2 unlink unlinkat rmdir mkdir symlink link chmod write fsync fdatasync)"
+"$work/killed_test" "$memory"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"
 "$work/job_test"
 build paused_test paused_test.c ../fuzz/host.c "$(through clock_gettime)"

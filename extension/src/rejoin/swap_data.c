@@ -14,6 +14,7 @@
  */
 #include "postgres.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -176,7 +177,13 @@ move_directory_out(const char *name, const char *to)
 	snprintf(path, sizeof(path), "%s/%s", to, name);
 	if (!is_moved_as_a_whole(name) || (is_base && !pgr_file_exists(PGR_FIRST_DATABASE)))
 		return true;
-	return move(name, path) && (!is_base || make_directory(name));
+	if (!is_base)
+		return move(name, path);
+	/* In one step where the file system can, so that "base" is never missing. */
+	if (make_directory(path) && renameat2(AT_FDCWD, name, AT_FDCWD, path, RENAME_EXCHANGE) == 0)
+		return true;
+	(void) rmdir(path);
+	return move(name, path) && make_directory(name);
 }
 
 bool
@@ -308,6 +315,8 @@ remove_old_directory(const char *name)
 	snprintf(path, sizeof(path), "%s/.", name);
 	if (is_directory(name) && !remove_entries(path, NULL))
 		return pgr_progress_failed_to("empty", name);
+	if (strcmp(name, "base") == 0 && !is_symlink(name))
+		return true;
 	if ((is_symlink(name) ? unlink(name) : rmdir(name)) != 0 && errno != EBUSY)
 		return pgr_progress_failed_to("remove", name);
 	return strcmp(name, "base") != 0 || make_directory(name);
