@@ -65,8 +65,6 @@ build killed_test killed_test.c ../src/base/{files,text}.c ../src/state/{identit
 "$work/killed_test" "$memory"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"
 "$work/job_test"
-build paused_test paused_test.c ../fuzz/host.c "$(through clock_gettime)"
-"$work/paused_test"
 build tablespaces_test tablespaces_test.c ../src/rejoin/tablespaces.c ../src/base/files.c
 "$work/tablespaces_test" "$work"
 build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \

@@ -78,6 +78,24 @@ typedef struct PgrWalQuestion
 	char words[PGR_WAL_WORDS_SIZE];
 } PgrWalQuestion;
 
+typedef struct PgrKeptWal
+{
+	char name[PGR_NAME_SIZE]; /* of the slot */
+	uint64 bytes;
+	bool connected; /* somebody reads from it */
+} PgrKeptWal;
+
+/* The disk of pg_wal, and the slots that may be given up for room there. */
+typedef struct PgrRoomLook
+{
+	int64 id; /* a later look has a higher one */
+	uint64 available;
+	uint64 least;
+	int segment_size;
+	int n_slots;
+	PgrKeptWal slots[PGR_SLOT_WISHES + PGR_COPIED_SLOTS];
+} PgrRoomLook;
+
 typedef struct PgrAssistantShared
 {
 	slock_t mutex; /* protects what follows */
@@ -90,7 +108,12 @@ typedef struct PgrAssistantShared
 	bool copies_asked;
 	uint32 n_copies;
 	PgrSlotWish copies[PGR_COPIED_SLOTS]; /* as the core wants them */
-	PgrSlotNames copied; /* as they are; the assistant alone writes them, and reads them without the lock */
+	PgrSlotNames copied;	/* as they are; the assistant alone writes them, and reads them without the lock */
+	PgrRoomLook short_room; /* id 0: there is enough */
+	int64 give_up_look;		/* on which the core wants this slot given up */
+	char give_up[PGR_NAME_SIZE];
+	int64 replay_stopped_ms; /* since when a setting is too low for replay; 0: none is */
+	char replay_needs[160];
 	PgrWalQuestion wal_questions[PGR_WAL_QUESTIONS];
 	uint32 file_length; /* 0: nothing to store */
 	char file_name[PGR_NAME_SIZE];
@@ -133,6 +156,7 @@ extern void pgr_assistant_checkpoint(void);
 extern void pgr_assistant_flush(void); /* all WAL that is written by now */
 extern void pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majority);
 extern void pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n);
+extern void pgr_assistant_give_up_slot(int64 look_id, const char *name);
 extern void pgr_assistant_store(const char *name, const void *content, uint32 length);
 extern bool pgr_assistant_result(PgrTaskResult *out);
 extern void pgr_assistant_compare_wal(int64 question_id, const char *summary);

@@ -13,32 +13,6 @@
 #include "base/clock.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
-#include "state/published_tables.h"
-
-/*
- * All standbys stop at the same record.  They take turns, which are longer than
- * this worker sleeps, and a restart takes.
- */
-#define TURN_OF_A_NODE_MS 10000
-
-/* How many standbys come before this one. */
-static int
-turn_of_this_node(void)
-{
-	PgrTable members;
-	int before = 0;
-
-	if (!pgr_table_find("members", &members))
-		return pgr_config.self;
-	for (int row = 0; row < members.n_rows; row++)
-	{
-		if (strcmp(pgr_table_value(&members, row, "node"), pgr_node_name) == 0)
-			return before;
-		if (strstr(pgr_table_value(&members, row, "state"), "primary") == NULL)
-			before++;
-	}
-	return before;
-}
 
 /* The setting of which this server has too little for its data, or NULL. */
 static const char *
@@ -60,30 +34,28 @@ find_need(PgrNeed *need)
 }
 
 /*
- * pgr_replay_resume
- *		A standby with less room than its primary pauses, until somebody restarts
- *		it with more.  It cannot be promoted meanwhile, nor follow another
- *		primary.  Every start gives it what its data needs by then (settings/settings.c).
+ * A standby with less room than its primary pauses, until somebody restarts it
+ * with more.  It cannot be promoted meanwhile, nor follow another primary.  Every
+ * start gives it what its data needs by then (settings/settings.c), and the core
+ * decides when it is this node's turn (StoppedReplay.java).
  */
 void
 pgr_replay_resume(void)
 {
-	static int64 restarts_ms = 0;
+	PgrAssistantShared *shared = pgr_assistant;
 	PgrNeed need;
-	const char *value;
+	const char *value = NULL;
+	char why[sizeof(shared->replay_needs)] = "";
+	int64 now = pgr_now_ms();
 
-	if (!RecoveryInProgress() || GetRecoveryPauseState() != RECOVERY_PAUSED || pgr_restart_is_under_way() ||
-		(value = find_need(&need)) == NULL)
-	{
-		restarts_ms = 0;
-		return;
-	}
-	if (restarts_ms == 0)
-		restarts_ms = pgr_now_ms() + turn_of_this_node() * TURN_OF_A_NODE_MS;
-	if (pgr_now_ms() < restarts_ms)
-		return;
-	ereport(LOG,
-			(errmsg("pg_replica restarts this server: its primary has %s = %d, and with %s here replay has stopped",
-					need.setting, need.least, value)));
-	(void) pgr_restart_request(PGR_RESTART_FAST);
+	if (RecoveryInProgress() && GetRecoveryPauseState() == RECOVERY_PAUSED && !pgr_restart_is_under_way())
+		value = find_need(&need);
+	if (value != NULL)
+		snprintf(why, sizeof(why), "its primary has %s = %d, and with %s here replay has stopped", need.setting,
+				 need.least, value);
+	SpinLockAcquire(&shared->mutex);
+	if (value == NULL || shared->replay_stopped_ms == 0)
+		shared->replay_stopped_ms = value == NULL ? 0 : now;
+	strlcpy(shared->replay_needs, why, sizeof(why));
+	SpinLockRelease(&shared->mutex);
 }

@@ -75,6 +75,16 @@ pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n)
 
 /* Nobody waits for this file of the state directory.  The core never sends one that is too large. */
 void
+pgr_assistant_give_up_slot(int64 look_id, const char *name)
+{
+	SpinLockAcquire(&pgr_assistant->mutex);
+	pgr_assistant->give_up_look = look_id;
+	strlcpy(pgr_assistant->give_up, name, sizeof(pgr_assistant->give_up));
+	SpinLockRelease(&pgr_assistant->mutex);
+	pgr_assistant_wake();
+}
+
+void
 pgr_assistant_store(const char *name, const void *content, uint32 length)
 {
 	Assert(length > 0 && length <= PGR_LATER_FILE_SIZE);

@@ -5,7 +5,7 @@
  * max_slot_wal_keep_size bounds it, by default to a part of the disk
  * (settings/settings.c).  But the disk may hold other things too, and a server
  * that cannot write WAL is lost, while a node that missed some is only cloned.
- * So when room becomes short, the slot that keeps the most is given up.
+ * So when room becomes short, the core chooses a slot to give up (WalRoom.java).
  */
 #include "postgres.h"
 #include "base/compat.h"
@@ -20,11 +20,13 @@
 #include "assistant/archive_backlog.h"
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
+#include "base/clock.h"
 #include "base/control_file.h"
 #include "base/disk_space.h"
 #include "base/guard.h"
 #include "settings/settings.h"
 #include "state/shared_memory.h"
+#include "state/wake.h"
 #include "wal/archive_status.h"
 
 #define MEGABYTE (UINT64CONST(1024) * 1024)
@@ -59,46 +61,31 @@ pgr_wal_room_is_short(int segments)
 	return pgr_disk_space(XLOGDIR, &disk) && disk.available < least_room(&disk) + segments * (uint64) wal_segment_size;
 }
 
-typedef struct Keeper
-{
-	char name[PGR_NAME_SIZE];
-	uint64 bytes;
-	bool copied;	/* from the primary, where it is somebody else's than a node's */
-	bool connected; /* and slower than the primary writes */
-} Keeper;
-
-/*
- * Finds the slot of another node that keeps the most WAL.  A slot in use counts only
- * when it keeps more than "most_of_connected": a standby that is a moment behind
- * is not to blame for a disk that other things fill.
- */
-static Keeper
-greatest_keeper(uint64 most_of_connected)
+/* The slots of other nodes and the copied ones, if they keep WAL. */
+static PgrRoomLook
+look_at_room(const PgrDiskSpace *disk)
 {
 	XLogRecPtr end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
 	char own[PGR_NAME_SIZE];
-	Keeper greatest = {0};
+	PgrRoomLook look = {pgr_now_ms(), disk->available, least_room(disk), wal_segment_size};
 	ReplicationSlot slot;
 
 	snprintf(own, sizeof(own), PGR_SLOT_PREFIX "%s", pgr_node_name);
-	for (int i = 0; pgr_slot_next(&i, &slot);)
+	for (int i = 0; look.n_slots < lengthof(look.slots) && pgr_slot_next(&i, &slot);)
 	{
+		PgrKeptWal *kept = &look.slots[look.n_slots];
 		XLogRecPtr begin = slot.data.restart_lsn;
-		bool active = PgrSlotReader(&slot) != 0;
 		bool copied = RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name));
 
 		/* The slot with this node's own name keeps WAL for the archive. */
-		if (!(copied || pgr_slot_is_ours(&slot)) || strcmp(NameStr(slot.data.name), own) == 0)
+		if (!(copied || pgr_slot_is_ours(&slot)) || strcmp(NameStr(slot.data.name), own) == 0 ||
+			XLogRecPtrIsInvalid(begin) || begin >= end)
 			continue;
-		if (XLogRecPtrIsInvalid(begin) || begin >= end || end - begin <= greatest.bytes ||
-			(active && end - begin <= most_of_connected))
-			continue;
-		greatest.bytes = end - begin;
-		greatest.connected = active;
-		greatest.copied = copied;
-		strlcpy(greatest.name, NameStr(slot.data.name), sizeof(greatest.name));
+		*kept = (PgrKeptWal){.bytes = end - begin, .connected = slot.active_pid != 0};
+		strlcpy(kept->name, NameStr(slot.data.name), sizeof(kept->name));
+		look.n_slots++;
 	}
-	return greatest;
+	return look;
 }
 
 /*
@@ -107,34 +94,53 @@ greatest_keeper(uint64 most_of_connected)
  * the WAL kept again.  It needs a new slot, which this process makes after that.
  */
 static void
-remove_wal(void *argument)
+remove_wal(void *connected)
 {
-	const Keeper *keeper = argument;
-
 	RequestCheckpoint(CHECKPOINT_IMMEDIATE | (RecoveryInProgress() ? 0 : CHECKPOINT_FORCE) |
-					  (keeper->connected ? CHECKPOINT_WAIT : 0));
+					  (*(bool *) connected ? CHECKPOINT_WAIT : 0));
 }
 
+/* Gives up the slot that the core has chosen.  A choice by a look from before the last such change is void. */
 static void
-make_room(const PgrDiskSpace *disk)
+give_up_chosen_slot(void)
 {
-	Keeper keeper = greatest_keeper(least_room(disk));
+	static int64 given_up_ms = 0;
+	char name[PGR_NAME_SIZE];
 	char problem[PGR_TASK_DETAIL_SIZE];
+	ReplicationSlot *slot;
+	bool chosen, connected;
 
-	/* A new slot for the node begins here: without this it would be given up each time. */
-	if (keeper.bytes < 2 * (uint64) wal_segment_size)
+	SpinLockAcquire(&pgr_assistant->mutex);
+	chosen = pgr_assistant->give_up_look > given_up_ms;
+	pgr_assistant->give_up_look = 0;
+	strlcpy(name, pgr_assistant->give_up, sizeof(name));
+	SpinLockRelease(&pgr_assistant->mutex);
+	if (!chosen || (slot = SearchNamedReplicationSlot(name, true)) == NULL)
 		return;
-	ereport(
-		LOG,
-		(errmsg("pg_replica gives up " UINT64_FORMAT
-				" MB of WAL that slot \"%s\" keeps for somebody who is %s: " UINT64_FORMAT " MB are left for \"%s\"",
-				keeper.bytes / MEGABYTE, keeper.name, keeper.connected ? "too slow" : "away",
-				disk->available / MEGABYTE, XLOGDIR),
-		 keeper.copied ? errdetail("Should this server become the primary, whoever reads from the slot misses WAL.")
-					   : errdetail("The node is cloned when it is back.")));
-	if (!pgr_slot_give_up(keeper.name, problem, sizeof(problem)) ||
-		!pgr_guarded(remove_wal, &keeper, problem, sizeof(problem)))
-		ereport(LOG, (errmsg("pg_replica could not remove the WAL of slot \"%s\": %s", keeper.name, problem)));
+	connected = slot->active_pid != 0;
+	if (!pgr_slot_give_up(name, problem, sizeof(problem)) ||
+		!pgr_guarded(remove_wal, &connected, problem, sizeof(problem)))
+		ereport(LOG, (errmsg("pg_replica could not remove the WAL of slot \"%s\": %s", name, problem)));
+	given_up_ms = pgr_now_ms();
+}
+
+/* The answer wakes this process, and the next look must not follow at once if the slot could not be dropped. */
+static void
+tell_core(const PgrDiskSpace *disk)
+{
+	static int64 told_ms = 0;
+	PgrRoomLook look = {0};
+
+	if (pgr_now_ms() - told_ms < OFTEN_MS / 2)
+		return;
+	told_ms = pgr_now_ms();
+	if (disk->available < least_room(disk))
+		look = look_at_room(disk);
+	SpinLockAcquire(&pgr_assistant->mutex);
+	pgr_assistant->short_room = look;
+	SpinLockRelease(&pgr_assistant->mutex);
+	if (look.id != 0)
+		pgr_worker_wake();
 }
 
 /* The oldest position that any slot keeps, or "end". */
@@ -196,15 +202,14 @@ pgr_wal_room_tend(void)
 	PgrDiskSpace disk;
 	char problem[PGR_TASK_DETAIL_SIZE];
 
+	give_up_chosen_slot();
 	if (!pgr_disk_space(XLOGDIR, &disk))
 		return;
 	pg_atomic_write_u32(&room->promotion_fits, disk.available >= 2 * (uint64) wal_segment_size);
-	if (disk.available < least_room(&disk))
-	{
-		make_room(&disk);
-		if (RecoveryInProgress() && !pgr_guarded(remove_old_wal, NULL, problem, sizeof(problem)))
-			ereport(LOG, (errmsg("pg_replica could not remove old WAL: %s", problem)));
-	}
+	tell_core(&disk);
+	if (disk.available < least_room(&disk) && RecoveryInProgress() &&
+		!pgr_guarded(remove_old_wal, NULL, problem, sizeof(problem)))
+		ereport(LOG, (errmsg("pg_replica could not remove old WAL: %s", problem)));
 	if (disk.available < 3 * least_room(&disk))
 		pgr_assistant_turn_within(OFTEN_MS);
 }
@@ -236,7 +241,8 @@ bool
 pgr_wal_room_is_enough(char *value, size_t value_size, char *why, size_t why_size)
 {
 	PgrDiskSpace disk;
-	Keeper keeper;
+	PgrRoomLook look;
+	PgrKeptWal keeper = {0};
 
 	why[0] = '\0';
 	snprintf(value, value_size, "unknown");
@@ -244,7 +250,10 @@ pgr_wal_room_is_enough(char *value, size_t value_size, char *why, size_t why_siz
 		return true;
 	snprintf(value, value_size, UINT64_FORMAT " of " UINT64_FORMAT " MB free", disk.available / MEGABYTE,
 			 disk.size / MEGABYTE);
-	keeper = greatest_keeper(0);
+	look = look_at_room(&disk);
+	for (int i = 0; i < look.n_slots; i++)
+		if (look.slots[i].bytes > keeper.bytes)
+			keeper = look.slots[i];
 	if (disk.available < least_room(&disk) && keeper.bytes > 0)
 		snprintf(why, why_size,
 				 "the disk of pg_wal is nearly full; slot \"%s\" keeps " UINT64_FORMAT " MB for a node that is %s",

@@ -374,6 +374,9 @@ run(PgrLoop *loop, const PgrAction *action)
 			/* In the pre-start child: other work than the one under way. */
 			restart(loop, &action->Restart);
 			break;
+		case PGR_ACTION_GiveUpSlot:
+			pgr_assistant_give_up_slot(action->GiveUpSlot.look_id, action->GiveUpSlot.slot);
+			break;
 		case PGR_ACTION_TryAgain:
 			pgr_order_try_again(action->TryAgain.attempt_id, (PgrWork) action->TryAgain.work, action->TryAgain.source,
 								action->TryAgain.failures, action->TryAgain.refusals, action->TryAgain.after_ms);

@@ -286,6 +286,31 @@ pgr_event_attempt_failed(PgrWriter *to, const PgrAttempt *failed)
 	pgr_put_u32(to, failed->refusals);
 }
 
+static inline void
+pgr_event_room_is_short(PgrWriter *to, const PgrRoomLook *look)
+{
+	pgr_event_begin(to, 21);
+	pgr_put_i64(to, look->id);
+	pgr_put_i64(to, (int64) look->available);
+	pgr_put_i64(to, (int64) look->least);
+	pgr_put_i64(to, look->segment_size);
+	pgr_put_u32(to, look->n_slots);
+	for (int i = 0; i < look->n_slots; i++)
+	{
+		pgr_put_str(to, look->slots[i].name);
+		pgr_put_i64(to, (int64) look->slots[i].bytes);
+		pgr_put_u8(to, look->slots[i].connected);
+	}
+}
+
+static inline void
+pgr_event_replay_stopped(PgrWriter *to, int64 waited_ms, const char *why)
+{
+	pgr_event_begin(to, 22);
+	pgr_put_i64(to, waited_ms);
+	pgr_put_str(to, why);
+}
+
 /* False: the state directory's files could not be read, or are too large. */
 extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
 
@@ -309,36 +334,37 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 #define WORK U8(work, 0, PGR_WORK_CLONE)
 
 /* The actions: number, name, and fields in the order of their bytes. */
-#define PGR_ACTIONS(ACTION)                                                                        \
-	ACTION(1, StoreReplace, STR(file) BYTES(content))                                              \
-	ACTION(2, StoreAppend, STR(file) I64(offset) BYTES(content))                                   \
-	ACTION(3, Send, STR(node) BYTES(payload))                                                      \
-	ACTION(4, SetLease, I64(deadline_ms) I64(term) TEXT(why) BOOL(quorum))                         \
-	ACTION(5, Seal, I64(term))                                                                     \
-	ACTION(6, Follow, STR(upstream) U32(timeline) I64(term) STR(application_name) STR(slot))       \
-	ACTION(7, StoreLater, STR(file) BYTES(content))                                                \
-	ACTION(8, Promote, U32(timeline))                                                              \
-	ACTION(9, Restart, U8(mode, 1, 2) WORK STR(source) STR(standby) BYTES(identity) TEXT(why))     \
-	ACTION(10, Checkpoint, )                                                                       \
-	ACTION(11, EnsureSlots, SLOTS(slots) U32(majority))                                            \
-	ACTION(12, Publish, U8(page, 1, PGR_PUBLISHED_PAGES) TABLES(tables))                           \
-	ACTION(13, Reply, I64(request_id) BOOL(ok) TEXT(text))                                         \
-	ACTION(14, Log, U8(level, 1, 3) TEXT(text))                                                    \
-	ACTION(15, WakeAt, I64(at_ms) I64(rests_until_ms) STR(leader) BOOL(routine))                   \
-	ACTION(16, AllowReplication, NAMES(names))                                                     \
-	ACTION(17, WriteIdentity, BYTES(content))                                                      \
-	ACTION(18, SetSync, SETTING(setting) BOOL(again))                                              \
-	ACTION(19, AllowReads, BOOL(allowed))                                                          \
-	ACTION(20, FlushWal, )                                                                         \
-	ACTION(21, CompareWal, I64(question_id) TEXT(summary))                                         \
-	ACTION(22, StartAfter, WORK STR(source) U32(timeline) I64(fork_lsn) BYTES(identity) TEXT(why)) \
-	ACTION(23, ListNodes, NODES(nodes))                                                            \
-	ACTION(24, ReadSettings, )                                                                     \
-	ACTION(25, CopySlots, SLOTS(slots))                                                            \
-	ACTION(26, ReadFiles, )                                                                        \
-	ACTION(27, WarnOfSync, TEXT(laggard))                                                          \
-	ACTION(28, LookOften, I64(until_ms))                                                           \
-	ACTION(29, TryAgain, I64(attempt_id) WORK STR(source) U32(failures) U32(refusals) I64(after_ms))
+#define PGR_ACTIONS(ACTION)                                                                          \
+	ACTION(1, StoreReplace, STR(file) BYTES(content))                                                \
+	ACTION(2, StoreAppend, STR(file) I64(offset) BYTES(content))                                     \
+	ACTION(3, Send, STR(node) BYTES(payload))                                                        \
+	ACTION(4, SetLease, I64(deadline_ms) I64(term) TEXT(why) BOOL(quorum))                           \
+	ACTION(5, Seal, I64(term))                                                                       \
+	ACTION(6, Follow, STR(upstream) U32(timeline) I64(term) STR(application_name) STR(slot))         \
+	ACTION(7, StoreLater, STR(file) BYTES(content))                                                  \
+	ACTION(8, Promote, U32(timeline))                                                                \
+	ACTION(9, Restart, U8(mode, 1, 2) WORK STR(source) STR(standby) BYTES(identity) TEXT(why))       \
+	ACTION(10, Checkpoint, )                                                                         \
+	ACTION(11, EnsureSlots, SLOTS(slots) U32(majority))                                              \
+	ACTION(12, Publish, U8(page, 1, PGR_PUBLISHED_PAGES) TABLES(tables))                             \
+	ACTION(13, Reply, I64(request_id) BOOL(ok) TEXT(text))                                           \
+	ACTION(14, Log, U8(level, 1, 3) TEXT(text))                                                      \
+	ACTION(15, WakeAt, I64(at_ms) I64(rests_until_ms) STR(leader) BOOL(routine))                     \
+	ACTION(16, AllowReplication, NAMES(names))                                                       \
+	ACTION(17, WriteIdentity, BYTES(content))                                                        \
+	ACTION(18, SetSync, SETTING(setting) BOOL(again))                                                \
+	ACTION(19, AllowReads, BOOL(allowed))                                                            \
+	ACTION(20, FlushWal, )                                                                           \
+	ACTION(21, CompareWal, I64(question_id) TEXT(summary))                                           \
+	ACTION(22, StartAfter, WORK STR(source) U32(timeline) I64(fork_lsn) BYTES(identity) TEXT(why))   \
+	ACTION(23, ListNodes, NODES(nodes))                                                              \
+	ACTION(24, ReadSettings, )                                                                       \
+	ACTION(25, CopySlots, SLOTS(slots))                                                              \
+	ACTION(26, ReadFiles, )                                                                          \
+	ACTION(27, WarnOfSync, TEXT(laggard))                                                            \
+	ACTION(28, LookOften, I64(until_ms))                                                             \
+	ACTION(29, TryAgain, I64(attempt_id) WORK STR(source) U32(failures) U32(refusals) I64(after_ms)) \
+	ACTION(30, GiveUpSlot, I64(look_id) STR(slot))
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

@@ -377,6 +377,7 @@ turn(PgrLoop *loop)
 	pgr_loop_tell_stream_failure(loop);
 	tell_observation(loop, now);
 	pgr_loop_tell_slots(loop, now);
+	pgr_loop_tell_shortages(loop);
 	tell_progress(loop, now);
 	tell_failed_attempt(loop);
 	tell_who_waits_to_start(loop);

@@ -93,6 +93,7 @@ extern void pgr_loop_step(PgrLoop *loop);
 
 /* node/loop_news.c: at each turn, told when it is another. */
 extern void pgr_loop_tell_next_start(PgrLoop *loop);
+extern void pgr_loop_tell_shortages(PgrLoop *loop);
 extern void pgr_loop_tell_other_cluster(PgrLoop *loop);
 extern void pgr_loop_tell_stream_failure(PgrLoop *loop);
 extern void pgr_loop_tell_slots(PgrLoop *loop, int64 now);

@@ -1,7 +1,7 @@
 /*
  * node/loop_news.c
- *		What the core is told for other nodes: slots of others, what waits for a
- *		restart here, why this standby does not stream, and how another cluster is.
+ *		What the core is told now and then: slots of others, what waits for a restart
+ *		here, what this server is short of, and how another cluster is.
  */
 #include "postgres.h"
 
@@ -73,4 +73,35 @@ pgr_loop_tell_slots(PgrLoop *loop, int64 now)
 	loop->n_slots_told = loop->seen.n_slots;
 	pgr_event_slots_seen(&loop->event, slots, n);
 	pgr_loop_step(loop);
+}
+
+/* The assistant has found too little room for WAL, or a setting that is too low for replay. */
+void
+pgr_loop_tell_shortages(PgrLoop *loop)
+{
+	PgrAssistantShared *shared = pgr_assistant;
+	static PgrRoomLook look;
+	char why[sizeof(shared->replay_needs)];
+	int64 stopped_ms;
+	bool is_new;
+
+	if (loop->child || loop->broken)
+		return;
+	SpinLockAcquire(&shared->mutex);
+	is_new = shared->short_room.id != look.id;
+	if (is_new)
+		look = shared->short_room;
+	stopped_ms = shared->replay_stopped_ms;
+	strlcpy(why, shared->replay_needs, sizeof(why));
+	SpinLockRelease(&shared->mutex);
+	if (is_new && look.id != 0)
+	{
+		pgr_event_room_is_short(&loop->event, &look);
+		pgr_loop_step(loop);
+	}
+	if (stopped_ms != 0 && !loop->broken)
+	{
+		pgr_event_replay_stopped(&loop->event, pgr_now_ms() - stopped_ms, why);
+		pgr_loop_step(loop);
+	}
 }

@@ -122,6 +122,11 @@ public final class HostActionCodec {
                 out.str(summary);
             }
             case Action.StartAfter start -> writeStartAfter(out, start);
+            case Action.GiveUpSlot(var lookId, var slot) -> {
+                out.u8(30);
+                out.i64(lookId);
+                out.str(slot);
+            }
             case Action.TryAgain next -> writeTryAgain(out, next);
             case Action.ListNodes(var nodes) -> {
                 out.u8(23);
@@ -262,6 +267,7 @@ public final class HostActionCodec {
             case 28 -> new Action.LookOften(in.i64());
             case 29 -> new Action.TryAgain(in.i64(), HostEventCodec.workOf(in.u8()), in.str(), in.number(), in.number(),
                     in.i64());
+            case 30 -> new Action.GiveUpSlot(in.i64(), in.str());
             default -> throw new Malformed("unknown action " + tag);
         };
     }

@@ -65,6 +65,9 @@ public final class HostEventCodec {
             case 19 -> new Event.StreamFailed(in.str());
             case 20 -> new Event.AttemptFailed(in.i64(), workOf(in.u8()), oneOf(REACHED, in.u8()),
                     oneOf(REFUSALS, in.u8()), in.str(), in.str(), in.number(), in.number());
+            case 21 -> new Event.RoomIsShort(in.i64(), in.notNegative(), in.notNegative(), in.notNegative(),
+                    in.list(HostActionCodec.MOST_SLOTS, HostEventCodec::readKept));
+            case 22 -> new Event.ReplayStopped(in.notNegative(), in.str());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -177,6 +180,22 @@ public final class HostEventCodec {
     private static <T> T oneOf(List<T> values, int number) {
         if (number >= values.size()) throw new Malformed("unknown value " + number);
         return values.get(number);
+    }
+
+    private static Event.KeptWal readKept(ByteReader in) {
+        return new Event.KeptWal(in.str(), in.notNegative(), in.bool());
+    }
+
+    private static void writeRoom(ByteWriter out, Event.RoomIsShort room) {
+        out.i64(room.lookId());
+        out.i64(room.availableBytes());
+        out.i64(room.leastBytes());
+        out.i64(room.segmentBytes());
+        out.list(room.slots(), (to, kept) -> {
+            to.str(kept.slot());
+            to.i64(kept.bytes());
+            to.bool(kept.connected());
+        });
     }
 
     private static void writeFailed(ByteWriter out, Event.AttemptFailed failed) {
@@ -341,6 +360,15 @@ public final class HostEventCodec {
             }
             case Event.StreamFailed(var why) -> {
                 begin(out, 19, now);
+                out.str(why);
+            }
+            case Event.RoomIsShort room -> {
+                begin(out, 21, now);
+                writeRoom(out, room);
+            }
+            case Event.ReplayStopped(var waitedMillis, var why) -> {
+                begin(out, 22, now);
+                out.i64(waitedMillis);
                 out.str(why);
             }
             case Event.AttemptFailed failed -> {

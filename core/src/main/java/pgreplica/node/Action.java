@@ -104,6 +104,9 @@ public sealed interface Action {
      */
     record CopySlots(List<Slot> slots) implements ForUsers {}
 
+    /** The answer to {@link Event.RoomIsShort}: the slot is dropped, whoever reads from it, and its WAL removed. */
+    record GiveUpSlot(long lookId, String slot) implements ForUsers {}
+
     /** Replaces all tables of one page. */
     record Publish(Page page, List<Table> tables) implements ForUsers {}
 

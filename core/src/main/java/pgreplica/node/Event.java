@@ -90,6 +90,29 @@ public sealed interface Event {
     record AttemptFailed(long attemptId, Work work, Reached reached, Refusal refusal, String source, String standby,
             int failures, int refusals) implements Event {}
 
+    /**
+     * Several times a second while the disk of {@code pg_wal} has less room than it should.
+     *
+     * @param leastBytes the room that it should have
+     * @param slots      those of other nodes, and the copies of the primary's other slots
+     */
+    record RoomIsShort(long lookId, long availableBytes, long leastBytes, long segmentBytes, List<KeptWal> slots)
+            implements Event {}
+
+    /**
+     * The WAL that a slot keeps.
+     *
+     * @param connected somebody reads from the slot
+     */
+    record KeptWal(String slot, long bytes, boolean connected) {}
+
+    /**
+     * Again and again while replay here has stopped at a setting that is higher on the primary.
+     *
+     * @param why the setting and its two values, in words
+     */
+    record ReplayStopped(long waitedMillis, String why) implements Event {}
+
     /** What a rewind or clone has done to the data so far. */
     enum Reached {
         /** The data is as it was, and the server can start with it. */

@@ -62,6 +62,8 @@ public final class Node {
             case Event.WorkProgress(var work, var phase, var done, var total) ->
                 OwnServer.workProgress(turn, work, phase, done, total);
             case Event.AttemptFailed failed -> Rejoining.failed(turn, failed);
+            case Event.RoomIsShort room -> WalRoom.isShort(turn, room);
+            case Event.ReplayStopped(var waited, var why) -> StoppedReplay.told(turn, waited, why);
             case Event.SlotsSeen(var slots) -> SlotsOfOthers.tell(turn, slots);
             case Event.ServerWaits(var server) -> PendingRestarts.learn(turn, turn.self(), server);
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);
