@@ -69,6 +69,11 @@ main(void)
 				 " of its user");
 	(void) session_request(packet, sizeof(packet));
 	CHECK_OR_SAY(strcmp(packet + 8 + 5, "replicator") == 0, ": %s", packet + 8 + 5);
-	CHECK_OR_SAY(AFTER(PASSWORD)[0] == '\0' && session.refusals == 2, " of who has no password");
+
+	/* A server that wants a password is tried as often as any other, and hands over when its sessions fail. */
+	is_primary = true;
+	pg_atomic_write_u64(&fence.term, 8);
+	CHECK_OR_SAY(AFTER(PASSWORD)[0] == '\0' && session.due_ms <= pgr_now_ms() + SESSION_EVERY_MS, " of a password");
+	CHECK_OR_SAY(AFTER(REFUSAL("58P01"))[0] != '\0' && session.leaves, " of a file that is missing since");
 	return verdict("session_test");
 }

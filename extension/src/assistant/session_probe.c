@@ -174,7 +174,8 @@ what_refuses(const char *verdict)
 		snprintf(text, sizeof(text), "it lets no new session in: %s", field_of(verdict, 'M'));
 		return text;
 	}
-	if (verdict != NULL && *verdict == 'Z')
+	/* A session that asks for a password has come as far as this trial can, and leaves nothing in the log. */
+	if (verdict != NULL && *verdict != 'E')
 	{
 		session.refusals %= 2;
 		session.has_passed = true;
