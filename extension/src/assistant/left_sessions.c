@@ -33,8 +33,10 @@ end_those_before(TimestampTz moment)
 	{
 		PgBackendStatus *status = &PgrBackendStatus(i)->backendStatus;
 
-		if (status->st_backendType == B_BACKEND && status->st_proc_start_timestamp < moment &&
-			kill(status->st_procpid, SIGTERM) == 0)
+		/* A WAL sender with a database serves a subscriber. */
+		if ((status->st_backendType == B_BACKEND ||
+			 (status->st_backendType == B_WAL_SENDER && OidIsValid(status->st_databaseid))) &&
+			status->st_proc_start_timestamp < moment && kill(status->st_procpid, SIGTERM) == 0)
 			ended++;
 	}
 	pgstat_clear_backend_activity_snapshot();

@@ -11,6 +11,7 @@ import static pgreplica.clustertests.Guarantee.P2;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Map;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -51,6 +52,10 @@ class FencingTest {
             var pinned = cluster.startWriter(Writer.Options.pinnedTo(former)).awaitRows(50);
             var writer = cluster.startWriter().awaitRows(50);
             var listener = Session.open(former.application(), LIMIT);
+            // A connection as a subscriber makes it. psql ends when its input does.
+            var subscriber = Exec.builder(former.command("psql", "-X", "host=" + former.files().socket() + " port="
+                    + former.spec().port() + " user=postgres dbname=app replication=database"), Map.of()).start();
+            Await.condition("the subscriber is connected", LIMIT, () -> subscribers(former) == 1, former::describe);
 
             long cut = cluster.isolate(former);
             var promoted = cluster.awaitPrimaryOtherThan(former);
@@ -62,6 +67,9 @@ class FencingTest {
                     "select count(*) from pg_stat_activity where pid = " + listener.backendPid()).single().equals("0"),
                     former::describe);
             listener.abandon();
+            Await.condition("the subscriber's session has ended", LIMIT, () -> subscribers(former) == 0,
+                    former::describe);
+            subscriber.getOutputStream().close();
 
             cluster.heal();
             former.awaitStreaming(Cluster.WHOLE_LIMIT);
@@ -222,5 +230,10 @@ class FencingTest {
             Checks.nothingAcknowledgedByBoth(writer.stop(), pinned.stop(), former, promoted);
             Checks.allNodesIdentical(cluster);
         }
+    }
+
+    private static int subscribers(Node node) {
+        return Integer.parseInt(node.sql(
+                "select count(*) from pg_stat_activity where backend_type = 'walsender' and datname = 'app'").single());
     }
 }
