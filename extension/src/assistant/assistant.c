@@ -255,6 +255,7 @@ static const struct
 	void (*at_start)(void);
 	void (*after_reload)(void);
 } tasks[] = {
+	{pgr_standby_signal_tend},
 	{tend_readiness},
 	/* A failover may wait for the next five. */
 	{tend_flush},
@@ -262,7 +263,6 @@ static const struct
 	{tend_slots},
 	{pgr_slots_tend_copies, .at_start = pgr_slots_recall_copied},
 	{tend_checkpoint},
-	{pgr_standby_signal_tend},
 	{tend_chores},
 	{store_file},
 	{pgr_assistant_tend_wal_questions},
