@@ -137,22 +137,37 @@ pgr_wait_ends(void)
 	}
 }
 
-/* If no standby has confirmed anything for so long, the standbys count as away. */
+/* Whether the standbys have confirmed nothing of this kind (SYNC_REP_WAIT_...) for an election timeout. */
+static bool
+is_stalled(int kind)
+{
+	static XLogRecPtr confirmed[NUM_SYNC_REP_WAIT_MODE];
+	static int64 confirmed_ms[NUM_SYNC_REP_WAIT_MODE];
+	XLogRecPtr before = confirmed[kind];
+
+	confirmed[kind] = *(volatile XLogRecPtr *) &WalSndCtl->lsn[kind];
+	if (confirmed[kind] != before)
+		confirmed_ms[kind] = pgr_now_ms();
+	return pgr_now_ms() - confirmed_ms[kind] > pgr_election_timeout;
+}
+
+/* Counts the commits that wait in vain.  One that is flushed on the standbys and still waits, waits for their replay.
+ */
 void
 pgr_wait_look(void)
 {
-	static XLogRecPtr confirmed = InvalidXLogRecPtr;
-	static int64 confirmed_ms = 0;
-	XLogRecPtr before = confirmed;
+	bool no_flush = is_stalled(SYNC_REP_WAIT_FLUSH);
+	bool no_replay = is_stalled(SYNC_REP_WAIT_APPLY);
 	int n = 0;
 
-	confirmed = *(volatile XLogRecPtr *) &WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH];
-	if (confirmed != before)
-		confirmed_ms = pgr_now_ms();
-	if (pgr_now_ms() - confirmed_ms > pgr_election_timeout)
-		for (int i = 0; i < MaxBackends; i++)
-			if (((volatile PGPROC *) &ProcGlobal->allProcs[i])->syncRepState == SYNC_REP_WAITING)
-				n++;
+	for (int i = 0; (no_flush || no_replay) && i < MaxBackends; i++)
+	{
+		volatile PGPROC *proc = &ProcGlobal->allProcs[i];
+
+		if (proc->syncRepState == SYNC_REP_WAITING &&
+			(no_flush || proc->waitLSN <= WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH]))
+			n++;
+	}
 	pg_atomic_write_u32(&pgr_fence->crowded, n > MaxConnections / 2);
 }
 

@@ -149,16 +149,27 @@ class QuorumCommitTest {
             primary.sql("app", "insert into t values (1); grant insert on t to app", SOON);
 
             receivers(cluster, primary, "STOP");
-            var waiting = new ArrayList<SentStatement>();
+            var sessions = new ArrayList<Session>();
             int most = Integer.parseInt(primary.sql("show max_connections").single());
-            while (waiting.size() <= most / 2) waiting.add(SentStatement.send(primary, "insert into t values (2)"));
-            Await.condition("no more commits are taken", LIMIT, () -> isRefused(primary), primary::describe);
+            while (sessions.size() <= most / 2) sessions.add(SentStatement.open(primary));
+            var waiting = crowd(primary, sessions, "insert into t values (2)");
             assertThat(read(primary.application(), "select count(*) from t")).as("a reader").isEqualTo("1");
 
             receivers(cluster, primary, "CONT");
             for (var statement : waiting) assertThat(statement.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
+
+            Await.condition("commits are taken again", LIMIT, () -> !isRefused(primary), primary::describe);
+            waiting = crowd(primary, sessions, "set synchronous_commit = remote_apply; insert into t values (2)");
             cluster.others(primary).forEach(standby -> standby.sql("select pg_wal_replay_resume()"));
+            for (var statement : waiting) assertThat(statement.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
         }
+    }
+
+    /** Has the sessions wait with this statement, until the server refuses further commits. */
+    private static List<SentStatement> crowd(Node primary, List<Session> sessions, String sql) {
+        var waiting = sessions.stream().map(session -> SentStatement.send(primary, session, sql)).toList();
+        Await.condition("no more commits are taken", LIMIT, () -> isRefused(primary), primary::describe);
+        return waiting;
     }
 
     /** Whether a commit is refused. If it waits instead, its client gives up. */
@@ -168,7 +179,9 @@ class QuorumCommitTest {
             Await.condition("it waits or is answered", LIMIT, () -> commit.isAnswered() || commit.isWaiting(),
                     primary::describe);
             if (!commit.isAnswered()) commit.cancel();
-            return commit.await() == SentStatement.Outcome.REFUSED;
+            var outcome = commit.await();
+            commit.abandon();
+            return outcome == SentStatement.Outcome.REFUSED;
         } catch (IOException | SqlFailure failure) {
             throw new AssertionError("no session is left", failure);
         }
