@@ -9,6 +9,7 @@
 #include "storage/latch.h"
 
 #include "assistant/assistant.h"
+#include "state/consent.h"
 #include "state/wake.h"
 #include "wal/comparison.h"
 
@@ -63,8 +64,9 @@ pgr_assistant_tend_wal_questions(void)
 	SpinLockRelease(&pgr_assistant->mutex);
 	if (slot == NULL)
 		return;
-	question.yes = question.text[0] == '\0' ? pgr_wal_sum_up(question.words, sizeof(question.words))
-											: pgr_wal_has_all(question.text, question.words, sizeof(question.words));
+	question.yes = question.text[0] == '\0'
+					   ? pgr_wal_sum_up(pgr_consent_keeps_data(), question.words, sizeof(question.words))
+					   : pgr_wal_has_all(question.text, question.words, sizeof(question.words));
 	SpinLockAcquire(&pgr_assistant->mutex);
 	if (slot->question_id == question.question_id && !slot->asked)
 	{

@@ -360,12 +360,12 @@ check_data(PgrInstallation *it, bool discard)
 
 /* Answers until when the data may be replaced, in words. */
 static char *
-permit(void)
+permit(bool keeps_data)
 {
 	pg_time_t end;
 	char *text = palloc(64);
 
-	if (!pgr_consent_write(GetSystemIdentifier()))
+	if (!pgr_consent_write(GetSystemIdentifier(), keeps_data))
 		ereport(ERROR, (errcode_for_file_access(),
 						errmsg("could not record the permission to replace the data of this server: %m")));
 	end = pgr_consent_end();
@@ -389,11 +389,14 @@ answer_of_node(const PgrInstallation *it, bool discard, bool write)
 	if (!write || it->witness || pgr_identity_read(identity, sizeof(identity)) > 0 ||
 		!pgr_consent_given(GetSystemIdentifier(), 0))
 		return "This server is a node of the cluster already.";
-	if (!discard && !(pgr_secret_facts(it->secret, &major, &theirs) && theirs == GetSystemIdentifier()))
+	if (!discard && pgr_secret_facts(it->secret, &major, &theirs) && theirs == GetSystemIdentifier() &&
+		users_data(it) != NULL)
+		return "This server is a node already, and keeps its data if the cluster has all of it.";
+	if (!discard)
 		refuse_users_data(it);
 	return psprintf("This server is a node already, and waits for its cluster. Its data may be replaced until %s.\n\n"
 					"Restart it once more by then, %s",
-					permit(), pgr_restart_command());
+					permit(false), pgr_restart_command());
 }
 
 static char *
@@ -455,7 +458,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 		if (!pgr_install_is_complete(it))
 			pgr_install_write(it, &by_hand);
 		if (!it->witness)
-			until = permit();
+			until = permit(keeps_data && !flag_argument(fcinfo, 2));
 		pgr_reception_begin(it, false);
 	}
 	if (!write && it->witness)

@@ -17,6 +17,8 @@
 
 #define CONSENT_FILE "pg_replica.consent"
 #define FORMAT 1
+#define KEEPS_DATA "keeps its data\n"
+#define TEXT_SIZE 128
 
 /* From join() to the restart that it asks for. */
 #define VALID_S (24 * 60 * 60)
@@ -34,11 +36,22 @@ text_for(uint64 system_identifier, char *out, size_t size)
 }
 
 bool
-pgr_consent_write(uint64 system_identifier)
+pgr_consent_write(uint64 system_identifier, bool keeps_data)
 {
-	char text[128];
+	char text[TEXT_SIZE];
 
-	return text_for(system_identifier, text, sizeof(text)) && pgr_file_write(CONSENT_FILE, text, strlen(text));
+	return text_for(system_identifier, text, sizeof(text)) &&
+		   pgr_file_write(CONSENT_FILE, text, strlcat(text, keeps_data ? KEEPS_DATA : "", sizeof(text)));
+}
+
+bool
+pgr_consent_keeps_data(void)
+{
+	char *text = pgr_file_read(CONSENT_FILE, TEXT_SIZE, NULL);
+	bool keeps = text != NULL && strstr(text, KEEPS_DATA) != NULL;
+
+	free(text);
+	return keeps;
 }
 
 pg_time_t
@@ -52,14 +65,15 @@ pgr_consent_end(void)
 bool
 pgr_consent_given(uint64 system_identifier, pg_time_t last_use)
 {
-	char expected[128];
+	char expected[TEXT_SIZE];
 	char *text;
 	bool given;
 
 	if (last_use > pgr_consent_end())
 		return false;
 	text = pgr_file_read(CONSENT_FILE, sizeof(expected), NULL);
-	given = text != NULL && text_for(system_identifier, expected, sizeof(expected)) && strcmp(text, expected) == 0;
+	given = text != NULL && text_for(system_identifier, expected, sizeof(expected)) &&
+			strncmp(text, expected, strlen(expected)) == 0;
 	free(text);
 	return given;
 }

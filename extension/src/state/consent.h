@@ -6,8 +6,9 @@
 #ifndef PGR_CONSENT_H
 #define PGR_CONSENT_H
 
-/* False, with errno set: it could not be noted. */
-extern bool pgr_consent_write(uint64 system_identifier);
+/* False, with errno set: it could not be noted.  With keeps_data the server joins, and gives nothing up. */
+extern bool pgr_consent_write(uint64 system_identifier, bool keeps_data);
+extern bool pgr_consent_keeps_data(void);
 
 /* The moment after which any use of the server takes the consent back; 0: there is none. */
 extern pg_time_t pgr_consent_end(void);

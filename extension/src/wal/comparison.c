@@ -3,8 +3,8 @@
  *		Whether this server has all the WAL of another one (decision 33).
  *
  * One server sums its WAL up: timeline, end of the last complete record, time
- * of the last checkpoint, what it was before it became a node, and digests of
- * the last pieces, newest first:
+ * of the last checkpoint, what it was before it became a node (with ",kept" if
+ * join() gave nothing up), and digests of the last pieces, newest first:
  *
  *		3 0/1C006190 2026-01-31T12:00:00Z standby 6f1e... 09ab...
  *
@@ -172,7 +172,7 @@ end_of_wal(TimeLineID *timeline)
 }
 
 bool
-pgr_wal_sum_up(char *words, size_t size)
+pgr_wal_sum_up(bool keeps_data, char *words, size_t size)
 {
 	TimeLineID timeline = 0;
 	XLogRecPtr end = end_of_wal(&timeline);
@@ -181,8 +181,8 @@ pgr_wal_sum_up(char *words, size_t size)
 	int n = 0;
 
 	last_checkpoint(time_text, sizeof(time_text));
-	snprintf(words, size, "%u %X/%X %s %s", timeline, LSN_FORMAT_ARGS(end), time_text,
-			 pgr_standby_signal_is_of_a_primary() ? "primary" : "standby");
+	snprintf(words, size, "%u %X/%X %s %s%s", timeline, LSN_FORMAT_ARGS(end), time_text,
+			 pgr_standby_signal_is_of_a_primary() ? "primary" : "standby", keeps_data ? ",kept" : "");
 	for (; n < PIECES && !XLogRecPtrIsInvalid(to); n++)
 	{
 		XLogRecPtr from = piece_before(to);

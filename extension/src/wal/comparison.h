@@ -14,7 +14,7 @@
  * The end of the WAL here in one line of printable text, which another server
  * compares.  False: "words" say why there is none, as what follows a name.
  */
-extern bool pgr_wal_sum_up(char *words, size_t size);
+extern bool pgr_wal_sum_up(bool keeps_data, char *words, size_t size);
 
 /* Whether all that was summed up is here; otherwise "words" say what is not. */
 extern bool pgr_wal_has_all(const char *summary, char *words, size_t size);

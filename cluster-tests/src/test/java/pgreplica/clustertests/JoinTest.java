@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -27,6 +28,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
+import pgreplica.harness.PlainReplication;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
@@ -93,6 +95,42 @@ class JoinTest {
                     .contains("The cluster runs already. Restart this server alone");
             last.restart();
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 witness, n4 streaming");
+        }
+    }
+
+    /** found() is called on an older copy of the data, and join() on a standby that has more. */
+    @Test
+    @Guards(P8)
+    @Tag("long")
+    void aStandbyWithMoreThanTheFounderIsClonedOnlyWithDiscard() {
+        try (var cluster = ordinaryServers(4)) {
+            cluster.startAll();
+            cluster.awaitWhole();
+            var nodes = cluster.nodes().subList(0, 3);
+            var copy = nodes.getFirst();
+            var standby = nodes.get(1);
+            var production = cluster.nodes().getLast();
+            production.sql("create extension pg_replica");
+            PlainReplication.clone(production, copy);
+            copy.awaitAccepting(Cluster.WHOLE_LIMIT);
+            copy.sql("postgres", "select pg_promote()", Cluster.WHOLE_LIMIT);
+            production.sql("create table orders as select 1");
+            PlainReplication.clone(production, standby);
+            standby.awaitAccepting(Cluster.WHOLE_LIMIT);
+
+            var join = joinIn(install(copy, "found('" + listOf(nodes) + "')"));
+            for (var node : nodes.subList(1, 3)) install(node, join + ")");
+            nodes.forEach(Node::restart);
+            awaitStates(cluster, "n3 streaming");
+            assertThat(install(standby, join + ")")).as("called again").contains("keeps its data");
+            Await.condition("the operator is asked", Cluster.WHOLE_LIMIT, () -> standby
+                    .sql("select reason from pg_replica.members() where node = 'n2'").values().toString()
+                    .contains("discard => true"), cluster::describe);
+            assertThat(standby.sql("table orders").single()).isEqualTo("1");
+
+            install(standby, join + ", discard => true)");
+            standby.restart();
+            awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
         }
     }
 

@@ -78,11 +78,6 @@ final class FollowedCluster {
         return "";
     }
 
-    /** Whether data that was just copied is on this timeline because the other cluster has gone on to it meanwhile. */
-    static boolean explains(Turn turn) {
-        return isFollowed(turn) && turn.other.cluster().ancestry().timelines().contains(turn.observed.timeline());
-    }
-
     /** Names a node that still receives WAL from the other cluster after promote_cluster(): its report can change. */
     static String receiver(Turn turn) {
         if (turn.cluster.following() != Following.ENDS) return "";

@@ -1,6 +1,8 @@
 package pgreplica.node;
 
+import java.util.Optional;
 import pgreplica.base.Lsn;
+import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.WalReport;
@@ -44,7 +46,27 @@ final class OwnData {
         if (neverOurs) return observed.pristine() ? DataCondition.PRISTINE : DataCondition.UNCLAIMED;
         boolean known = identity.incarnation() != 0 && identity.equals(turn.instance.identity());
         boolean explained = turn.instance.explained().contains(observed.timeline());
+        if (known && !explained && wentOnAlone(turn)) return DataCondition.UNCLAIMED;
         return known && explained ? DataCondition.OURS : DataCondition.UNEXPLAINED;
+    }
+
+    /** Whether the cluster that this one follows has the timeline of the data here, as after a copy from there. */
+    static boolean isOnTimelineOfFollowedCluster(Turn turn) {
+        return turn.cluster.following() == Following.YES
+                && turn.other.cluster().ancestry().timelines().contains(turn.observed.timeline());
+    }
+
+    /**
+     * Whether data that has served the cluster is now on a timeline that the cluster did not begin. Then its server was
+     * promoted while it ran without pg_replica, and may have the only copy of what it took since (P8).
+     */
+    private static boolean wentOnAlone(Turn turn) {
+        var own = turn.observed;
+        var appointment = turn.cluster.appointmentOf(own.timeline());
+        boolean appointed = appointment.isPresent() && (appointment.get().node().equals(turn.self())
+                || appointment.get().fork().equals(Optional.of(own.fork())));
+        return turn.instance.floor().isAfter(Lsn.ZERO) && !appointed && !isOnTimelineOfFollowedCluster(turn)
+                && own.timeline().isAfter(turn.cluster.founding().get().highestTimeline());
     }
 
     /**

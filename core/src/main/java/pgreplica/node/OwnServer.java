@@ -176,7 +176,8 @@ final class OwnServer {
             // The source was lost during the job, and the data is from the next primary: no deposed one admits a copy
             // (B18).
             if (!turn.knowsWhatWasDecided()) return;
-            boolean later = turn.cluster.appointmentOf(timeline).isPresent() || FollowedCluster.explains(turn);
+            boolean later = turn.cluster.appointmentOf(timeline).isPresent()
+                    || OwnData.isOnTimelineOfFollowedCluster(turn);
             if (later) settled = settled.explaining(only(timeline));
         }
         turn.remember(settled);
@@ -192,6 +193,9 @@ final class OwnServer {
     private static void giveUpIfDeposed(Turn turn) {
         if (!turn.observed.isPrimary() || turn.operation.restarting() || !turn.isMember()) return;
         var timeline = turn.observed.timeline();
+        // Promoted by hand, but behind a closed fence: it took no writes, so its data is unexplained, and is cloned.
+        if (OwnData.condition(turn) == DataCondition.UNCLAIMED && turn.instance.identity().incarnation() != 0)
+            turn.remember(InstanceRecord.EMPTY);
         var latest = turn.cluster.latest();
         boolean superseded = latest.isPresent() && latest.get().timeline().isAfter(timeline);
         boolean never = latest.isPresent() && !superseded && !turn.cluster.isAppointed(turn.self(), timeline)

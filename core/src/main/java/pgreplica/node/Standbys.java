@@ -95,7 +95,7 @@ final class Standbys {
         var timeline = turn.observed.timeline();
         boolean sameSystem = status.systemIdentifier() == turn.observed.systemIdentifier();
         if (sameSystem && wasNeverOurs(status)) {
-            return judgeUsed(turn, peer.voter().get().node(), status, ancestry);
+            return judgeUsed(turn, peer.voter().get().node(), status, ancestry, OwnData.START_ANEW);
         }
         return switch (status.data()) {
             case UNKNOWN, WORKING, WITNESS, REMOVED -> new Directive.Hold("");
@@ -125,7 +125,7 @@ final class Standbys {
     }
 
     /** A standby from before the cluster keeps its data if all its WAL is here; otherwise an operator decides (P8). */
-    private static Directive judgeUsed(Turn turn, NodeId node, NodeStatus status, Ancestry ancestry) {
+    private static Directive judgeUsed(Turn turn, NodeId node, NodeStatus status, Ancestry ancestry, String giveUp) {
         if (!status.endProven() || status.report().isEmpty()) return new Directive.Hold("");
         // Only the first fork is where this data became the cluster's; no other server can have ended at a later one.
         boolean first = turn.cluster.isFoundingTimeline(turn.observed.parentTimeline());
@@ -134,21 +134,23 @@ final class Standbys {
         if (!result.contained()) {
             return new Directive.Hold(result.isOpen() ? comparing(turn)
                     : "it holds data that was in use, and " + turn.self() + " is not known to have all of it ("
-                            + result.why()
-                            + "); to have it cloned, " + OwnData.START_ANEW);
+                            + result.why() + "); to have it cloned, " + giveUp);
         }
         boolean goesOn = ancestry.relationOf(status.timeline(), status.replayed()) == Ancestry.Relation.PREFIX;
         return goesOn ? new Directive.Follow(turn.self(), turn.observed.timeline(), ancestry)
                 : new Directive.Hold(
                         turn.self() + " has all of its data, which is on a timeline from before the cluster; to have it"
-                                + " cloned, " + OwnData.START_ANEW);
+                                + " cloned, " + giveUp);
     }
 
-    /** A standby whose operator called {@code join()} need not be copied either. */
+    /**
+     * A standby whose operator called {@code join()} need not be copied either. Without {@code discard} it never is,
+     * because the cluster may have been founded on an older copy of its data (P8).
+     */
     private static Directive judgeGivenUp(Turn turn, NodeId node, NodeStatus status, Ancestry ancestry) {
-        var kept = judgeUsed(turn, node, status, ancestry);
+        var kept = judgeUsed(turn, node, status, ancestry, "call join() on it with discard => true, and restart it");
         boolean waits = kept instanceof Directive.Hold(var why) && (why.isEmpty() || why.equals(comparing(turn)));
-        return waits || kept instanceof Directive.Follow ? kept
+        return waits || kept instanceof Directive.Follow || WalComparison.isToBeKept(turn, node) ? kept
                 : new Directive.Clone(turn.self(), turn.observed.timeline(), ancestry, "its data may be replaced");
     }
 

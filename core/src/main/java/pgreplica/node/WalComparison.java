@@ -25,7 +25,9 @@ final class WalComparison {
     private static final String SUM_UP = "";
     private static final int TIME_LENGTH = "2026-01-31T12:00:00Z".length();
     /** Stands behind the time in the summary of a server that was a primary. */
-    private static final String PRIMARY = " primary ";
+    private static final String PRIMARY = " primary";
+    /** Stands in the summary of a standby on which {@code join()} was called without {@code discard}. */
+    private static final String KEPT = ",kept ";
     private static final int MOST = 64;
 
     private WalComparison() {}
@@ -63,6 +65,11 @@ final class WalComparison {
         var summary = summary(turn, node);
         if (summary.isEmpty() || !isYes(summary.get())) return false;
         return reason(summary.get()).startsWith(PRIMARY, end(OwnStatus.of(turn, node)).length() + TIME_LENGTH);
+    }
+
+    /** Whether the operator who had this server join expects the cluster to have its data, and has given none up. */
+    static boolean isToBeKept(Turn turn, NodeId node) {
+        return summary(turn, node).orElse("").contains(KEPT);
     }
 
     /** Whether the node's summary of its WAL is missing, and still waited for. */

@@ -249,6 +249,48 @@ class DataRulesTest {
         assertThat(reportOf("n2").isValid()).as(reportOf("n2").voidReason()).isTrue();
     }
 
+    /** P8: a server is taken out, is promoted without pg_replica, takes writes, and is added again. */
+    @Test
+    void aServerThatWentOnAloneKeepsItsData() {
+        var n3 = served("n3");
+        cluster.kill("n3");
+        cluster.give("n1", new Event.Requested(7, "remove_node", List.of("n3")));
+        cluster.run(2000);
+        assertThat(cluster.member("n1").state.cluster().removed()).isNotEmpty();
+        promote(n3);
+        n3.writer = "its own clients";
+        cluster.start("n3");
+        cluster.give("n1", new Event.Requested(8, "add_node", List.of("n3")));
+        cluster.run(8000);
+        assertThat(copiesOf("n3")).isEmpty();
+        assertThat(statusOf("n3").reason()).contains("n1 is not known to have all of it").endsWith(OwnData.START_ANEW);
+    }
+
+    /** A3: the fence was closed, so nothing is lost. */
+    @Test
+    void aNodeThatIsPromotedByHandWhileItRunsIsCloned() {
+        var n3 = served("n3");
+        promote(n3);
+        n3.phase = Observation.Phase.PRIMARY;
+        cluster.run(3000);
+        assertThat(copiesOf("n3")).hasSize(1);
+    }
+
+    /** The node has reported a position, as each does that has run for a second. */
+    private SmallCluster.Member served(String name) {
+        cluster.start(name);
+        cluster.run(1000);
+        assertThat(cluster.member(name).state.instance().floor()).isNotEqualTo(Lsn.ZERO);
+        return cluster.member(name);
+    }
+
+    private static void promote(SmallCluster.Member member) {
+        member.upstream = Optional.empty();
+        member.parent = member.timeline;
+        member.fork = member.end;
+        member.timeline = member.timeline.next();
+    }
+
     private void orderedBeforeTheTimelineBegan() {
         var first = new Ancestry(List.of(new Ancestry.Step(new Timeline(1), Optional.empty())));
         hear("n2", "n1", new PeerMessage.StandbyInstruction(term(),

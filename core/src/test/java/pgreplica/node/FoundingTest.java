@@ -115,6 +115,28 @@ class FoundingTest {
         assertThat(cluster.open()).isNotEmpty().isNotEqualTo(Optional.of(new NodeId("n1")));
     }
 
+    /** P8: found() was called on an older copy, and join() on two standbys of the server that people work with. */
+    @Test
+    void aStandbyWithMoreThanTheFounderIsClonedOnlyWithDiscard() {
+        used("n1", 9000, 1, 0x2000000);
+        for (var name : List.of("n2", "n3")) {
+            used(name, 9000, 1, 0x3000000);
+            cluster.member(name).pristine = true;
+        }
+        cluster.member("n2").writer += ",kept "; // The mark of join() without discard in its summary.
+        foundedWith("n1");
+        assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
+        assertThat(cluster.member("n2").state.hold()).contains("n1 is not known to have all of it")
+                .endsWith("call join() on it with discard => true, and restart it");
+        assertThat(cluster.last("n3", Action.Restart.class)).isPresent();
+
+        cluster.member("n2").writer = "n2";
+        cluster.kill("n2");
+        cluster.start("n2");
+        cluster.run(3000);
+        assertThat(cluster.member("n2").upstream).contains(new NodeId("n1"));
+    }
+
     /** A standby gives its data up with join(), and yet need not be cloned; a server with other data is. */
     @Test
     void aStandbyThatWasToldToJoinIsKept() {
