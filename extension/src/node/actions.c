@@ -367,9 +367,6 @@ run(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_Reply:
 			pgr_mailbox_answer(action->Reply.request_id, action->Reply.ok, action->Reply.text);
 			break;
-		case PGR_ACTION_ReadSettings:
-			/* Every restart in place reads the files. */
-			break;
 		case PGR_ACTION_Restart:
 			/* In the pre-start child: other work than the one under way. */
 			restart(loop, &action->Restart);

@@ -358,7 +358,6 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(21, CompareWal, I64(question_id) TEXT(summary))                                           \
 	ACTION(22, StartAfter, WORK STR(source) U32(timeline) I64(fork_lsn) BYTES(identity) TEXT(why))   \
 	ACTION(23, ListNodes, NODES(nodes))                                                              \
-	ACTION(24, ReadSettings, )                                                                       \
 	ACTION(25, CopySlots, SLOTS(slots))                                                              \
 	ACTION(26, ReadFiles, )                                                                          \
 	ACTION(27, WarnOfSync, TEXT(laggard))                                                            \

@@ -132,7 +132,6 @@ public final class HostActionCodec {
                 out.u8(23);
                 out.list(nodes, HostEventCodec::writeListed);
             }
-            case Action.ReadSettings() -> out.u8(24);
             case Action.CopySlots(var slots) -> {
                 out.u8(25);
                 out.list(slots, HostActionCodec::writeSlot);
@@ -260,7 +259,6 @@ public final class HostActionCodec {
                     Words.readLsn(in),
                     InstanceCodec.identityOf(in.bytes()), in.str());
             case 23 -> new Action.ListNodes(in.list(HostEventCodec.MOST_NODES, HostEventCodec::readListed));
-            case 24 -> new Action.ReadSettings();
             case 25 -> new Action.CopySlots(in.list(MOST_SLOTS, HostActionCodec::readSlot));
             case 26 -> new Action.ReadFiles();
             case 27 -> new Action.WarnOfSync(in.str());

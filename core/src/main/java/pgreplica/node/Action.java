@@ -66,9 +66,6 @@ public sealed interface Action {
         }
     }
 
-    /** The {@link Restart} that follows brings the configuration files into force, as an operator's restart would. */
-    record ReadSettings() implements Plain {}
-
     /**
      * The answer to {@link Event.WaitsToStart}: the server may start, after this job. With a fork and no job, its WAL
      * is cut off at the fork.

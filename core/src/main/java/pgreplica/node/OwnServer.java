@@ -217,7 +217,6 @@ final class OwnServer {
         turn.log("restarting Postgres as a standby: " + why);
         Lease.close(turn, why);
         turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
-        if (turn.restarts.isTurnOf(turn.self())) turn.act(new Action.ReadSettings());
         turn.act(Action.Restart.of(immediate, why));
     }
 
@@ -312,7 +311,6 @@ final class OwnServer {
         turn.remember(turn.instance.replacedBy(renewed, ancestry.timelines()));
         Lease.close(turn, why);
         turn.operation = PendingOperation.restart(work, turn.now);
-        if (turn.restarts.isTurnOf(turn.self())) turn.act(new Action.ReadSettings());
         turn.act(new Action.Restart(turn.observed.isPrimary(), work, source.name(),
                 standby.map(NodeId::name).orElse(""), renewed, why));
     }

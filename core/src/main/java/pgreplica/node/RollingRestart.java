@@ -34,7 +34,6 @@ final class RollingRestart {
         boolean meant = turn.leaderNode().equals(Optional.of(from))
                 && words.equals(List.of(Long.toString(turn.restarts.server(turn.self()).startedMillis())));
         if (!free || !meant || turn.settings.beforeStart()) return;
-        turn.act(new Action.ReadSettings());
         OwnServer.restart(turn, false, "an operator wants its settings in force");
     }
 

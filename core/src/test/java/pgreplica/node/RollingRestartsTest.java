@@ -128,9 +128,9 @@ class RollingRestartsTest {
         return cluster.last(asked, Action.Reply.class).orElseThrow().text();
     }
 
-    /** The nodes that have read their settings for a restart. */
+    /** The nodes that have restarted, in that order. */
     private List<String> restarted() {
-        return cluster.done.stream().filter(one -> one.action() instanceof Action.ReadSettings)
+        return cluster.done.stream().filter(one -> one.action() instanceof Action.Restart)
                 .map(one -> one.node().name()).toList();
     }
 

@@ -365,7 +365,6 @@ final class SmallCluster {
                     Action.StartAfter _, Action.TryAgain _,
                     Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.ForUsers _ ->
                 {}
-            case Action.ReadSettings() -> member.waiting = List.of();
         }
     }
 
@@ -384,6 +383,7 @@ final class SmallCluster {
     }
 
     private void restart(Member member, Action.Restart restart) {
+        member.waiting = List.of();
         member.phase = Phase.STANDBY;
         startWorker(member, restart);
     }

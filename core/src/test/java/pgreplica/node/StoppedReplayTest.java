@@ -24,10 +24,9 @@ class StoppedReplayTest {
     }
 
     @Test
-    void theFirstRestartsAtOnceWithTheSettingsThatItHas() {
+    void theFirstRestartsAtOnce() {
         assertThat(restarts("n3", 0)).isFalse();
         assertThat(restarts("n2", 0)).isTrue();
-        assertThat(cluster.last("n2", Action.ReadSettings.class)).isEmpty();
     }
 
     @Test

@@ -464,7 +464,7 @@ final class Host {
             case Action.AllowReplication(var names) -> postgres.admit(names);
             case Action.SetSync(var setting, var again) -> postgres.sync.set(setting, again);
             case Action.ReadFiles() -> postgres.sync.readers.hangUp();
-            case Action.ReadSettings _, Action.ForUsers _ -> {}
+            case Action.ForUsers _ -> {}
             case Action.FlushWal() -> postgres.flushWal();
             case Action.ListNodes(var nodes) -> take(nodes);
             case Action.CompareWal(var questionId, var summary) -> postgres.compareWal(questionId, summary);
