@@ -104,7 +104,8 @@ test_all() {
     for version in $versions; do stage cluster-tests --pg "$version"; done
     if [ -z "$versions" ]; then
         stage cluster-tests --short
-        on_others $((17 + seed % 2)) --essential
+        # The newer versions take turns.
+        on_others $((17 + seed % 3)) --essential
         on_others 16 -Dtest=KilledPrimaryTest
     fi
     joined
