@@ -46,7 +46,9 @@ final class OwnData {
         if (neverOurs) return observed.pristine() ? DataCondition.PRISTINE : DataCondition.UNCLAIMED;
         boolean known = identity.incarnation() != 0 && identity.equals(turn.instance.identity());
         boolean explained = turn.instance.explained().contains(observed.timeline());
-        if (known && !explained && wentOnAlone(turn)) return DataCondition.UNCLAIMED;
+        // It has served, and was promoted while it ran without pg_replica: it may have the only copy of commits (P8).
+        boolean wentOnAlone = known && turn.instance.floor().isAfter(Lsn.ZERO) && wasPromotedByHand(turn);
+        if (wentOnAlone) return DataCondition.UNCLAIMED;
         return known && explained ? DataCondition.OURS : DataCondition.UNEXPLAINED;
     }
 
@@ -56,16 +58,13 @@ final class OwnData {
                 && turn.other.cluster().ancestry().timelines().contains(turn.observed.timeline());
     }
 
-    /**
-     * Whether data that has served the cluster is now on a timeline that the cluster did not begin. Then its server was
-     * promoted while it ran without pg_replica, and may have the only copy of what it took since (P8).
-     */
-    private static boolean wentOnAlone(Turn turn) {
+    /** Whether the data of this node is on a timeline that the cluster did not begin. */
+    static boolean wasPromotedByHand(Turn turn) {
         var own = turn.observed;
         var appointment = turn.cluster.appointmentOf(own.timeline());
         boolean appointed = appointment.isPresent() && (appointment.get().node().equals(turn.self())
                 || appointment.get().fork().equals(Optional.of(own.fork())));
-        return turn.instance.floor().isAfter(Lsn.ZERO) && !appointed && !isOnTimelineOfFollowedCluster(turn)
+        return !turn.instance.explained().contains(own.timeline()) && !appointed && !isOnTimelineOfFollowedCluster(turn)
                 && own.timeline().isAfter(turn.cluster.founding().get().highestTimeline());
     }
 

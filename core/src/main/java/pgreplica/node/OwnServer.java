@@ -194,8 +194,9 @@ final class OwnServer {
         if (!turn.observed.isPrimary() || turn.operation.restarting() || !turn.isMember()) return;
         var timeline = turn.observed.timeline();
         // Promoted by hand, but behind a closed fence: it took no writes, so its data is unexplained, and is cloned.
-        if (OwnData.condition(turn) == DataCondition.UNCLAIMED && turn.instance.identity().incarnation() != 0)
-            turn.remember(InstanceRecord.EMPTY);
+        var data = OwnData.condition(turn);
+        boolean notOurs = data == DataCondition.UNCLAIMED || data == DataCondition.UNEXPLAINED;
+        if (notOurs && OwnData.wasPromotedByHand(turn)) turn.remember(InstanceRecord.EMPTY);
         var latest = turn.cluster.latest();
         boolean superseded = latest.isPresent() && latest.get().timeline().isAfter(timeline);
         boolean never = latest.isPresent() && !superseded && !turn.cluster.isAppointed(turn.self(), timeline)

@@ -13,6 +13,7 @@ import pgreplica.base.Timeline;
 import pgreplica.base.VoterId;
 import pgreplica.cluster.Ancestry;
 import pgreplica.instance.DataIdentity;
+import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
 import pgreplica.instance.WalReport;
 import pgreplica.raft.Message;
@@ -274,6 +275,18 @@ class DataRulesTest {
         n3.phase = Observation.Phase.PRIMARY;
         cluster.run(3000);
         assertThat(copiesOf("n3")).hasSize(1);
+    }
+
+    /** A floor that the host has only noted is read at the next start, and must not make the data look used then. */
+    @Test
+    void aNodeThatIsPromotedByHandGivesItsDataUpAlsoBeforeItHasAFloor() {
+        var n3 = cluster.member("n3");
+        assertThat(n3.state.instance().floor()).isEqualTo(Lsn.ZERO);
+        promote(n3);
+        n3.phase = Observation.Phase.PRIMARY;
+        cluster.run(3000);
+        assertThat(cluster.done).anyMatch(done -> done.node().name().equals("n3")
+                && done.action().equals(new Action.PersistInstance(InstanceRecord.EMPTY)));
     }
 
     /** The node has reported a position, as each does that has run for a second. */

@@ -95,7 +95,7 @@ class SetBackTest {
         assertThirdFollowsAfter(Event.Work.CLONE);
     }
 
-    /** What the others told n3 was from before their promotion. */
+    /** The others had told n3 of their appointments before their promotion. */
     @Test
     void bothSidesLearnOfTheDifference() {
         setBackTwo(1);
