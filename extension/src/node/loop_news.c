@@ -56,7 +56,7 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 	pgr_loop_step(loop);
 }
 
-/* Who reads from them moves them all the time: that is told now and then. */
+/* Readers move these slots all the time, so their positions are told only now and then. */
 void
 pgr_loop_tell_slots(PgrLoop *loop, int64 now)
 {

@@ -16,6 +16,6 @@ final class Deck {
 
     <T> T draw(List<T> cards) {
         if (left.isEmpty()) IntStream.range(0, cards.size()).forEach(left::add);
-        return cards.get(left.remove(random.nextInt(left.size())));
+        return cards.get(left.remove(/* index */ random.nextInt(left.size())));
     }
 }
