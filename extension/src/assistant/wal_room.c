@@ -81,7 +81,7 @@ look_at_room(const PgrDiskSpace *disk)
 		if (!(copied || pgr_slot_is_ours(&slot)) || strcmp(NameStr(slot.data.name), own) == 0 ||
 			XLogRecPtrIsInvalid(begin) || begin >= end)
 			continue;
-		*kept = (PgrKeptWal){.bytes = end - begin, .connected = slot.active_pid != 0};
+		*kept = (PgrKeptWal){.bytes = end - begin, .connected = PgrSlotReader(&slot) != 0};
 		strlcpy(kept->name, NameStr(slot.data.name), sizeof(kept->name));
 		look.n_slots++;
 	}
@@ -117,7 +117,7 @@ give_up_chosen_slot(void)
 	SpinLockRelease(&pgr_assistant->mutex);
 	if (!chosen || (slot = SearchNamedReplicationSlot(name, true)) == NULL)
 		return;
-	connected = slot->active_pid != 0;
+	connected = PgrSlotReader(slot) != 0;
 	if (!pgr_slot_give_up(name, problem, sizeof(problem)) ||
 		!pgr_guarded(remove_wal, &connected, problem, sizeof(problem)))
 		ereport(LOG, (errmsg("pg_replica could not remove the WAL of slot \"%s\": %s", name, problem)));
