@@ -81,3 +81,9 @@ void
 pgr_nodes_refresh(void)
 {
 }
+
+void *
+pgr_shared_lasting_part(size_t size)
+{
+	return calloc(1, size);
+}
