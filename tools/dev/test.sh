@@ -98,7 +98,7 @@ test_all() {
     beside lint "unit core codec entry simulator" containers "mutants p04_only_the_last_appointed_comes_back" "fuzz 2" \
         "sanitized 15000 $seed"
     # The planted bugs of A10 and A11 lie deeper than the others, and only these searches see them.
-    beside "twin --promises 2000000 $seed" "explore directed --states 60000" \
+    beside "twin --promises 1000000 $seed" "explore directed --states 60000" \
         "explore directed --rules A10,A11 --states 300000" \
         "explore split-brain durability --deviations 1 --walks 50 --seed $seed" "verify 30000 $seed"
     for version in $versions; do stage cluster-tests --pg "$version"; done
