@@ -8,6 +8,8 @@
  */
 #include "postgres.h"
 
+#include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -74,11 +76,17 @@ run_voter(void)
 	pgr_worker_voter_child_main();
 }
 
+#define ROLE_TOLD_WITHIN_MS 1000
+
+/* The resolver's child closes this pipe when it has begun pg_replica.role_change_command. */
+static int role_told[2] = {-1, -1};
+
 static void
 run_resolver(void)
 {
 	close(pgr_data_lock_fd);
 	pgr_role_tell_before_start();
+	close(role_told[1]);
 	pgr_resolver_loop();
 }
 
@@ -86,6 +94,7 @@ static void
 fork_child(PgrChild *child)
 {
 	pid_t parent = getpid();
+	bool tells = child->run == run_resolver && pgr_role_change_command[0] != '\0' && pipe2(role_told, O_CLOEXEC) == 0;
 
 	if (pgr_process_fork_again(child))
 	{
@@ -93,6 +102,16 @@ fork_child(PgrChild *child)
 		become_child(parent, child->run == run_helper ? SIGTERM : SIGKILL);
 		child->run();
 		_exit(1);
+	}
+	if (tells)
+	{
+		/* The start may go on within milliseconds, and would end the child before it has told anything. */
+		struct pollfd told = {.fd = role_told[0], .events = POLLIN};
+
+		close(role_told[1]);
+		(void) poll(&told, 1, ROLE_TOLD_WITHIN_MS);
+		close(role_told[0]);
+		role_told[0] = role_told[1] = -1;
 	}
 	if (child->pid < 0)
 		ereport(FATAL, (errmsg("pg_replica could not fork: %m")));
