@@ -95,8 +95,8 @@ test_all() {
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on nothing is compiled that another stage runs.
     quiet_maven test-compile
-    beside lint "unit core codec entry simulator" containers "mutants p04_only_the_last_appointed_comes_back"
-    beside "fuzz 2" "sanitized 15000 $seed"
+    beside lint "unit core codec entry simulator" containers "mutants p04_only_the_last_appointed_comes_back" "fuzz 2" \
+        "sanitized 15000 $seed"
     # The planted bugs of A10 and A11 lie deeper than the others, and only these searches see them.
     beside "twin --promises 1000000 $seed" "explore directed --states 60000" \
         "explore directed --rules A10,A11 --states 300000" \
