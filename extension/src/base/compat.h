@@ -187,6 +187,15 @@ pgr_find_setting(const char *name)
 #define PGR_WAL_LEVEL_TO_DECODE WAL_LEVEL_LOGICAL
 #endif
 
+/* Sleeps until replay has reached the LSN, for so many milliseconds at most; false if the server cannot do that. */
+#if PG_VERSION_NUM >= 190000
+#include "access/xlogwait.h"
+#define PgrWaitForReplay(lsn, ms) \
+	(WaitLSNCleanup(), WaitForLSN(WAIT_LSN_TYPE_STANDBY_REPLAY, (lsn), (ms)) != WAIT_LSN_RESULT_NOT_IN_RECOVERY)
+#else
+#define PgrWaitForReplay(lsn, ms) (false)
+#endif
+
 /* Has the slot lost WAL that its user needs?  ("lost" in pg_replication_slots) */
 #if PG_VERSION_NUM >= 160000
 #define PgrSlotIsLost(slot) ((slot)->data.invalidated != RS_INVAL_NONE)
