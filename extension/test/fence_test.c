@@ -20,6 +20,12 @@ pgr_assistant_wake(void)
 {
 }
 
+/* Nor is there a watchdog. */
+void
+pgr_loop_heartbeat(int64 now)
+{
+}
+
 static bool
 waits_after(int64 deadline_ms, bool quorum)
 {

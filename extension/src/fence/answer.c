@@ -56,7 +56,7 @@ look_again(void)
 {
 	if (!answer_waits)
 		return;
-	if (!pgr_fence_is_open())
+	if (!pgr_fence_is_open() && !pgr_fence_reopens())
 	{
 		answer_waits = false;
 		pgr_fence_suppress_answer("The lease of this node ran out before the answer was sent.");

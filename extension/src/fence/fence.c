@@ -48,7 +48,7 @@ static PGR_HOT bool
 is_still_open(void)
 {
 	pg_memory_barrier();
-	return pgr_fence_is_open();
+	return pgr_fence_is_open() || pgr_fence_reopens();
 }
 
 static PGR_HOT void
@@ -59,6 +59,10 @@ after_commit(bool prepare)
 	/* nobody waits for autovacuum's answer */
 	if ((!has_xid && !pgr_commit_ended_prepared()) || PgrAmAutovacuum())
 		return;
+
+	/* Every backend reads this cache line, so it is written only for a change. */
+	if (pg_atomic_read_u32(&pgr_fence->committed) == 0)
+		pg_atomic_write_u32(&pgr_fence->committed, 1);
 
 	if (!pgr_commit_is_confirmed(prepare))
 		pgr_fence_suppress_answer("The wait for a synchronous standby ended without its confirmation.");

@@ -21,6 +21,9 @@ typedef struct PgrFenceShared
 	/* raised at each change between open and closed that the worker makes */
 	pg_atomic_uint32 changes;
 
+	/* a client has committed since the node worker last looked */
+	pg_atomic_uint32 committed;
+
 	/* a commit is acknowledged only when standbys have confirmed it */
 	pg_atomic_uint32 quorum;
 	/* those that a session's synchronous_commit spared, since the start */
@@ -62,6 +65,9 @@ extern void pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, 
 extern void pgr_fence_reset(void);
 
 extern bool pgr_fence_is_open(void);
+
+/* Gives a lease that has run out a moment to be renewed, without serving interrupts.  True: the fence is open. */
+extern bool pgr_fence_reopens(void);
 
 /* It is closed, and not only for a moment in which the lease is late. */
 extern bool pgr_fence_stays_closed(void);

@@ -130,9 +130,10 @@ pgr_fence_reason(char *out, size_t size)
  *		A stall of the machine freezes the worker and the backend alike, and
  *		the backend may be the first to run again.  So a lease that has just run
  *		out gets a bounded moment; one that was closed on purpose does not.
+ *		After a commit no error may be raised, so nothing interrupts the wait.
  */
 static bool
-wait_for_renewal(void)
+wait_for_renewal(bool interruptible)
 {
 	static uint32 wait_event = 0;
 	int64 patience = (int64) pgr_election_timeout * 1000000;
@@ -140,7 +141,7 @@ wait_for_renewal(void)
 	int64 least_wait = patience / 5;
 	int64 begin = pgr_now_ns();
 
-	if (wait_event == 0)
+	if (interruptible && wait_event == 0)
 		wait_event = WaitEventExtensionNew("PgReplicaLeaseRenewal");
 
 	for (;;)
@@ -154,11 +155,21 @@ wait_for_renewal(void)
 			return false;
 		if (now > (int64) deadline + patience && now > begin + least_wait)
 			return false;
-
+		if (!interruptible)
+		{
+			pg_usleep(POLL_MS * 1000L);
+			continue;
+		}
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, wait_event);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
+}
+
+bool
+pgr_fence_reopens(void)
+{
+	return !pgr_fence_stays_closed() && wait_for_renewal(false);
 }
 
 /*
@@ -176,7 +187,7 @@ pgr_fence_require(void)
 	if (RecoveryInProgress())
 		return;
 	/* autovacuum comes again by itself */
-	if (!PgrAmAutovacuum() && wait_for_renewal())
+	if (!PgrAmAutovacuum() && wait_for_renewal(true))
 		return;
 
 	pgr_fence_reason(why, sizeof(why));

@@ -204,10 +204,11 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		previous_object_access(access, class_id, object_id, sub_id, arg);
 }
 
+/* A client that connects during a short stall waits, as a commit does: it would find no other primary. */
 static bool
 is_shut(void)
 {
-	return IsUnderPostmaster && !pgr_fence_is_open();
+	return IsUnderPostmaster && !pgr_fence_reopens();
 }
 
 /*

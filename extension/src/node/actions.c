@@ -194,6 +194,7 @@ set_lease(PgrLoop *loop, const PgrSetLeaseAction *action)
 	bool open = pg_atomic_read_u64(&pgr_fence->deadline) != 0;
 
 	pgr_fence_set_lease(action->deadline_ms, action->term, action->why, action->quorum);
+	pgr_loop_heartbeat(pgr_now_ms()); /* the watchdog's limit follows the lease */
 	loop->quorum = action->quorum;
 	if (open != (action->deadline_ms > 0))
 		pgr_assistant_wake();

@@ -311,6 +311,12 @@ pgr_event_replay_stopped(PgrWriter *to, int64 waited_ms, const char *why)
 	pgr_put_str(to, why);
 }
 
+static inline void
+pgr_event_commits_seen(PgrWriter *to)
+{
+	pgr_event_begin(to, 23);
+}
+
 /* False: the state directory's files could not be read, or are too large. */
 extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
 

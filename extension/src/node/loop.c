@@ -38,6 +38,7 @@
 #define CALM_AFTER_MS 2000
 #define ADDRESSES_EVERY_MS 1000
 #define PROGRESS_EVERY_MS 200
+#define COMMITS_EVERY_MS 250
 #define MESSAGES_PER_TURN 64
 
 /*
@@ -77,6 +78,16 @@ tell_observation(PgrLoop *loop, int64 now)
 		pgr_event_observed(&loop->event, &loop->seen, news ? &loop->sync : NULL);
 		pgr_loop_step(loop);
 	}
+}
+
+static void
+tell_commits(PgrLoop *loop, int64 now)
+{
+	if (loop->child || now < loop->commits_ms + COMMITS_EVERY_MS || !pg_atomic_exchange_u32(&pgr_fence->committed, 0))
+		return;
+	loop->commits_ms = now;
+	pgr_event_commits_seen(&loop->event);
+	pgr_loop_step(loop);
 }
 
 static void
@@ -366,6 +377,8 @@ turn(PgrLoop *loop)
 	pgr_loop_heartbeat(now);
 	refresh_addresses(loop, now);
 	pgr_connections_tick(now);
+	/* First, so that a heartbeat of this turn asks for a short promise already. */
+	tell_commits(loop, now);
 	more = tell_network(loop);
 	tell_answers(loop);
 	tell_requests(loop);

@@ -38,6 +38,7 @@ typedef struct PgrLoop
 	int64 observed_ms;
 	int64 addresses_ms;
 	int64 progress_ms;
+	int64 commits_ms;
 
 	int sync_mode;	   /* as told */
 	int sync_standbys; /* as read; what is wrong is not told */

@@ -6,17 +6,27 @@
 
 #include <sys/timerfd.h>
 
+#include "fence/fence.h"
 #include "node/loop.h"
 #include "node/worker.h"
 
 PgrWorkerShared *pgr_worker = NULL;
 int pgr_stuck_fd = -1;
 
+/* A worker with a short lease turns ten times a second, and has to be woken before that lease ends. */
+int
+pgr_worker_stuck_after_ms(int64 turned_ms)
+{
+	int64 left = (int64) pg_atomic_read_u64(&pgr_fence->deadline) / 1000000 - turned_ms;
+
+	return left > 0 && left < pgr_election_timeout / 3 ? Max(pgr_election_timeout * 3 / 20, 150) : PGR_STUCK_AFTER_MS;
+}
+
 /* The timer is set first, so that it also finds a loop that gets stuck between the two lines. */
 void
 pgr_loop_heartbeat(int64 now)
 {
-	int ms = PGR_STUCK_AFTER_MS;
+	int ms = pgr_worker_stuck_after_ms(now);
 	struct itimerspec alarm = {.it_value = {ms / 1000, (ms % 1000) * 1000000L}};
 
 	(void) timerfd_settime(pgr_stuck_fd, 0, &alarm, NULL);

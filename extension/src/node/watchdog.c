@@ -73,7 +73,8 @@ escalate(Watch *watch, int64 now, int64 period)
 						watch->pid, (long long) (now - watch->heartbeat_ms))));
 		send_signal(watch->pid, SIGCONT);
 	}
-	else if (watch->thawed_ms != 0 && watch->told_ms == 0 && now - watch->thawed_ms >= period)
+	else if (watch->thawed_ms != 0 && watch->told_ms == 0 &&
+			 now - Max(watch->thawed_ms, watch->heartbeat_ms + period) >= period)
 		tell_to_leave(watch, now);
 	else if (watch->told_ms != 0 && now - watch->told_ms >= REPEAT_MS)
 		tell_to_leave(watch, now);
@@ -91,7 +92,7 @@ look(Watch *watch, int64 begun)
 	int64 now = pgr_now_ms();
 	int64 period = PGR_STUCK_AFTER_MS;
 	bool storing = pg_atomic_read_u32(&pgr_worker->storing) != 0;
-	int64 limit = storing ? Max(PATIENCE_WITH_DISK_MS, period) : period;
+	int64 limit = storing ? Max(PATIENCE_WITH_DISK_MS, period) : pgr_worker_stuck_after_ms(heartbeat);
 
 	pg_read_barrier();
 	pid = pg_atomic_read_u32(&pgr_worker->pid);

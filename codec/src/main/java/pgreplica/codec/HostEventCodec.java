@@ -68,6 +68,7 @@ public final class HostEventCodec {
             case 21 -> new Event.RoomIsShort(in.i64(), in.notNegative(), in.notNegative(), in.notNegative(),
                     in.list(HostActionCodec.MOST_SLOTS, HostEventCodec::readKept));
             case 22 -> new Event.ReplayStopped(in.notNegative(), in.str());
+            case 23 -> new Event.CommitsSeen();
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -358,6 +359,7 @@ public final class HostEventCodec {
                 begin(out, 18, now);
                 writeOther(out, cluster);
             }
+            case Event.CommitsSeen() -> begin(out, 23, now);
             case Event.StreamFailed(var why) -> {
                 begin(out, 19, now);
                 out.str(why);

@@ -99,6 +99,8 @@ final class RaftStateCodec {
         out.i64(leader.othersLeaseOverAtMillis());
         out.bool(leader.released());
         out.optional(leader.handover(), RaftStateCodec::writeHandover);
+        out.i64(leader.pace().shortUntilMillis());
+        out.i64(leader.pace().longUntilMillis());
     }
 
     private static void writeGrant(ByteWriter out, Grant grant) {

@@ -39,6 +39,17 @@ final class Consensus {
         if (gone && !turn.raft.gone().contains(node)) feed(turn, new Input.ProcessGone(node));
     }
 
+    /**
+     * The lease stays long during an upgrade. Release 1.1.0 stores the length of its last promise, so after a restart
+     * it would have forgotten a long one that still runs.
+     */
+    static void commitsSeen(Turn turn) {
+        for (var voter : turn.raft.configuration().voters()) {
+            if (turn.peer(voter.node()).runsOtherThan(turn.settings.version())) return;
+        }
+        feed(turn, new Input.CommitsSeen());
+    }
+
     static void propose(Turn turn, ClusterCommand command) {
         feed(turn, new Input.Propose(command));
     }
@@ -63,7 +74,7 @@ final class Consensus {
                 if (turn.gate.isSealedIn(term) && turn.gate.following().number() == 0) grant(turn);
                 else OwnWal.seal(turn);
             }
-            case Output.CloseFence() -> Lease.close(turn, "another node may become primary");
+            case Output.CloseFence() -> Lease.closeForOthers(turn);
             case Output.Committed(var entry) -> apply(turn, entry);
             case Output.SnapshotInstalled(var image) -> {
                 turn.cluster = (ClusterState) image.snapshot();

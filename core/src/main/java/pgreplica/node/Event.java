@@ -14,6 +14,9 @@ public sealed interface Event {
 
     record MessageReceived(NodeId from, Envelope envelope) implements Event {}
 
+    /** Clients have committed here since this was last told. A few times a second at most. */
+    record CommitsSeen() implements Event {}
+
     record PeerConnected(NodeId node) implements Event {}
 
     /**

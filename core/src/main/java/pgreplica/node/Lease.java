@@ -6,8 +6,17 @@ final class Lease {
 
     static void openOrClose(Turn turn) {
         String obstacle = Primary.obstacleToWrites(turn);
-        if (obstacle.isEmpty()) set(turn, turn.raft.leaseUntilMillis(), "");
+        // A lease that has run out is not closed while this node leads: backends wait for its renewal, and a closed
+        // fence would refuse them.
+        boolean late = obstacle.equals(Primary.LEASE_RAN_OUT) && turn.lastSent.leaseUntilMillis > 0;
+        if (obstacle.isEmpty() || late) set(turn, turn.raft.leaseUntilMillis(), "");
         else close(turn, Membership.forPeople(turn, obstacle));
+    }
+
+    /** This node votes, or leads no more. If its lease had run out by then, that is what people need to know. */
+    static void closeForOthers(Turn turn) {
+        boolean ranOut = turn.lastSent.leaseUntilMillis > 0 && turn.lastSent.leaseUntilMillis <= turn.now;
+        close(turn, ranOut ? Primary.LEASE_RAN_OUT : "another node may become primary");
     }
 
     static void close(Turn turn, String why) {

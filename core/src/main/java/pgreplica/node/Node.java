@@ -52,6 +52,7 @@ public final class Node {
                 Consensus.feed(turn, new Input.Reached(node));
             }
             case Event.PeerLost(var node, var refusedMillis) -> Consensus.lost(turn, node, refusedMillis);
+            case Event.CommitsSeen() -> Consensus.commitsSeen(turn);
             case Event.Observed(var observation, var sync) -> OwnServer.observe(turn, observation, sync);
             case Event.Sealed(var term, var closed, var observation) ->
                 OwnServer.sealed(turn, term, closed, observation);

@@ -99,6 +99,11 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
                 && status.equals(before.status) && heardAtMillis - before.heardAtMillis <= patienceMillis;
     }
 
+    /** Whether the node was last heard with another release of pg_replica. */
+    boolean runsOtherThan(String version) {
+        return status.isPresent() && !status.get().version().equals(version);
+    }
+
     boolean isWitness() {
         return status.isPresent() && status.get().data() == DataCondition.WITNESS;
     }

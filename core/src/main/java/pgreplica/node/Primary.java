@@ -11,6 +11,8 @@ import pgreplica.node.PeerMessage.NodeStatus;
 /** Which node is primary, or was last, and whether the one here may accept writes. */
 @OnlyReads
 final class Primary {
+    static final String LEASE_RAN_OUT = "no majority of the cluster answers";
+
     private Primary() {}
 
     /** A primary runs here, appointed for its timeline, and nobody was appointed after it (A10). */
@@ -75,7 +77,7 @@ final class Primary {
         var leaving = turn.leadership.leaving;
         if (leaving.isPresent()) return "the primary is handing over to " + leaving.get().target();
         if (turn.now < turn.raft.othersLeaseOverAtMillis()) return "an earlier primary's lease may still run";
-        if (turn.raft.leaseUntilMillis() <= turn.now) return "no majority of the cluster answers";
+        if (turn.raft.leaseUntilMillis() <= turn.now) return LEASE_RAN_OUT;
         return "";
     }
 

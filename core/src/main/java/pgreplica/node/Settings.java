@@ -107,8 +107,6 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
     /** Raft's times. */
     RaftSettings timing() {
         long lease = Division.quotient(electionTimeoutMillis * 4L, 5);
-        // A promise is longer than the lease by 1 %, the stated bound on how much two clocks' rates may differ.
-        long promise = lease + Division.quotient(lease, 100) + 1;
-        return new RaftSettings(electionTimeoutMillis, heartbeatMillis(), lease, promise);
+        return new RaftSettings(electionTimeoutMillis, heartbeatMillis(), lease, RaftSettings.promiseFor(lease));
     }
 }

@@ -330,7 +330,7 @@ final class Election {
         }
         long over = othersLeaseOverAt(turn.state, votes);
         turn.state = turn.state.withRole(new Role.Leader(
-                progress, votes, turn.nowMillis, firstIndex, 0, over, false, Optional.empty()));
+                progress, votes, turn.nowMillis, firstIndex, 0, over, false, Optional.empty(), Pace.LONG));
         Replication.append(turn, new Payload.NoOp());
     }
 

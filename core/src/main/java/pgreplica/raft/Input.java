@@ -30,6 +30,9 @@ public sealed interface Input {
     /** Stand for election now, without waiting for a timeout. */
     record Campaign() implements Input {}
 
+    /** Clients have committed on this leader: its lease is short for a while. */
+    record CommitsSeen() implements Input {}
+
     /** The application's state after the committed entry {@code index}: the entries up to it may go. */
     record Compact(long index, Snapshot snapshot) implements Input {}
 }

@@ -32,8 +32,38 @@ final class Lease {
     /** A lease only grows within a term, and never comes back once it was released (A6). */
     static void renew(Turn turn) {
         if (!(turn.state.role() instanceof Role.Leader leader) || leader.released()) return;
-        long until = majoritySentAt(turn, leader) + turn.state.settings().leaseMillis();
+        long sentAt = majoritySentAt(turn, leader);
+        long until = sentAt + leader.pace().at(sentAt, turn.state.settings()).leaseMillis();
         if (until > leader.leaseUntilMillis()) turn.state = turn.state.withRole(leader.withLease(until));
+    }
+
+    /**
+     * Asks for short promises for two election timeouts. The first round of a term always asks for long ones: they
+     * cover late answers to what this node sent in an earlier term. Of fewer than three voters none can take over.
+     */
+    static void shorten(Turn turn) {
+        if (!(turn.state.role() instanceof Role.Leader leader) || !turn.state.committedOwnTerm()) return;
+        if (turn.state.configuration().voters().size() < 3) return;
+        var pace = leader.pace().shortened(turn.nowMillis, 2 * turn.state.settings().electionTimeoutMillis());
+        turn.state = turn.state.withRole(leader.withPace(pace));
+    }
+
+    /**
+     * Goes back to the long lease where the short one would run out again and again: between far sites, or on an
+     * overloaded machine. Called for each answer, before it renews the lease.
+     *
+     * @param before the leader before it noted the answer
+     */
+    static void lengthenIfLate(Turn turn, Role.Leader before) {
+        if (!(turn.state.role() instanceof Role.Leader leader)) return;
+        var settings = turn.state.settings();
+        long sentAt = majoritySentAt(turn, leader);
+        boolean slow = sentAt > majoritySentAt(turn, before)
+                && 2 * (turn.nowMillis - sentAt) > settings.shortened().leaseMillis();
+        boolean ranOut = leader.leaseUntilMillis() > 0 && leader.leaseUntilMillis() <= turn.nowMillis;
+        if (!slow && !ranOut) return;
+        var pace = leader.pace().lengthened(turn.nowMillis, (ranOut ? 10 : 1) * settings.electionTimeoutMillis());
+        turn.state = turn.state.withRole(leader.withPace(pace));
     }
 
     /**
@@ -48,12 +78,16 @@ final class Lease {
     }
 
     /**
-     * Stores the length of the longest running promise, for a restart. It changes only if leaders have other settings.
+     * Stores the length of the longest running promise, for a restart. It is never less than this voter's own setting
+     * asks for, so it changes only if leaders have other settings, and not with the length of their lease.
      */
     private static void remember(Turn turn, VoterId leader, long millis) {
         var ballot = turn.state.ballot();
-        boolean othersRun = turn.state.promises().toOthersUntilMillis(leader.node(), Optional.empty()) > turn.nowMillis;
-        long longest = othersRun ? Math.max(millis, ballot.promisedMillis()) : millis;
+        var promises = turn.state.promises();
+        long least = Math.max(millis, turn.state.settings().promiseMillis());
+        boolean longerRuns = promises.toOthersUntilMillis(leader.node(), Optional.empty()) > turn.nowMillis
+                || promises.toUntilMillis(leader.node()) > turn.nowMillis + least;
+        long longest = longerRuns ? Math.max(least, ballot.promisedMillis()) : least;
         if (longest != ballot.promisedMillis()) {
             turn.state = turn.state.withBallot(ballot.promising(longest), turn.state.role());
         }

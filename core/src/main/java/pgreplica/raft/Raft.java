@@ -45,6 +45,7 @@ public final class Raft {
             case Input.ProposeConfiguration(var configuration) -> Membership.onPropose(turn, configuration);
             case Input.Transfer transfer -> Transfer.onTransfer(turn, transfer);
             case Input.Campaign() -> Election.onCampaign(turn);
+            case Input.CommitsSeen() -> Lease.shorten(turn);
             case Input.Compact(var index, var snapshot) -> Replication.onCompact(turn, index, snapshot);
         }
         return turn.finish();

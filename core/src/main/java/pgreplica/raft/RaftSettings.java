@@ -16,6 +16,21 @@ public record RaftSettings(long electionTimeoutMillis, long heartbeatMillis, lon
         check(electionTimeoutMillis > leaseMillis, "a lease ends before others campaign for want of heartbeats");
     }
 
+    /**
+     * The times of the short lease: ten heartbeats in an election timeout, and a lease of three. A lease below 300 ms
+     * would gain nothing, because an election and a promotion take about as long.
+     */
+    RaftSettings shortened() {
+        long heartbeat = Math.min(heartbeatMillis, Math.max(100, Division.quotient(electionTimeoutMillis, 10)));
+        long lease = Math.min(leaseMillis, 3 * heartbeat);
+        return new RaftSettings(electionTimeoutMillis, heartbeat, lease, Math.min(promiseMillis, promiseFor(lease)));
+    }
+
+    /** A promise is longer than the lease by 1 %, the stated bound on how much two clocks' rates may differ. */
+    public static long promiseFor(long leaseMillis) {
+        return leaseMillis + Division.quotient(leaseMillis, 100) + 1;
+    }
+
     /** The time after which a request for a vote or pre-vote is repeated. */
     long askAgainMillis() {
         return Math.max(1, Division.quotient(electionTimeoutMillis, 20));

@@ -36,6 +36,10 @@ final class Replication {
         return (Role.Leader) turn.state.role();
     }
 
+    private static RaftSettings timesAt(Turn turn, long sentAtMillis) {
+        return leaderIn(turn).pace().at(sentAtMillis, turn.state.settings());
+    }
+
     static void onPropose(Turn turn, Command command) {
         if (turn.state.mayPropose()) append(turn, new Payload.Application(command));
     }
@@ -52,7 +56,7 @@ final class Replication {
 
     /** Sends each peer the entries that it lacks, or only the heartbeat. */
     static void sendToAll(Turn turn) {
-        long soon = Math.max(1, Division.quotient(turn.state.settings().heartbeatMillis(), 2));
+        long soon = Math.max(1, Division.quotient(timesAt(turn, turn.nowMillis).heartbeatMillis(), 2));
         turn.state = turn.state.withDeadline(turn.nowMillis + soon);
         putOffHeartbeat(turn);
         for (var peer : leaderIn(turn).progress().keySet()) sendTo(turn, peer);
@@ -62,7 +66,8 @@ final class Replication {
      * The next heartbeat waits a whole interval only if a majority has answered the last one; otherwise it comes soon.
      */
     private static void putOffHeartbeat(Turn turn) {
-        long due = Lease.majoritySentAt(turn, leaderIn(turn)) + turn.state.settings().heartbeatMillis();
+        long answered = Lease.majoritySentAt(turn, leaderIn(turn));
+        long due = answered + timesAt(turn, answered).heartbeatMillis();
         if (due > turn.state.nextDeadlineMillis()) turn.state = turn.state.withDeadline(due);
     }
 
@@ -77,7 +82,7 @@ final class Replication {
     /** Assumes that the message arrives, so the next one continues after it. A peer that missed it says so. */
     private static void sendTo(Turn turn, VoterId peer) {
         var progress = leaderIn(turn).progress().get(peer);
-        long promise = turn.state.settings().promiseMillis();
+        long promise = timesAt(turn, turn.nowMillis).promiseMillis();
         var log = turn.state.log();
         var previous = log.positionAt(progress.nextIndex() - 1);
         if (previous.isEmpty()) {
@@ -112,11 +117,12 @@ final class Replication {
             // A peer that was set back to a snapshot lacks what it has confirmed (B12). Within one round of messages
             // a refusal may just have been overtaken.
             long apart = reply.sentAtMillis() - known.answeredSentAtMillis();
-            boolean laterRound = 2 * apart >= turn.state.settings().heartbeatMillis();
+            boolean laterRound = 2 * apart >= timesAt(turn, reply.sentAtMillis()).heartbeatMillis();
             long match = laterRound ? Math.min(known.matchIndex(), reply.matchIndex()) : known.matchIndex();
             long next = Math.max(match, Math.min(reply.matchIndex(), last)) + 1;
             setProgress(turn, from, new Progress(next, match, answered));
         }
+        Lease.lengthenIfLate(turn, leader);
         Lease.renew(turn);
         putOffHeartbeat(turn);
         advanceCommit(turn);

@@ -60,7 +60,8 @@ public sealed interface Role {
             long leaseUntilMillis,
             long othersLeaseOverAtMillis,
             boolean released,
-            Optional<Handover> handover)
+            Optional<Handover> handover,
+            Pace pace)
             implements Role {
         public Leader {
             progress = FrozenMap.of(progress);
@@ -70,32 +71,38 @@ public sealed interface Role {
         Leader withProgress(SortedMap<VoterId, Progress> progress) {
             return new Leader(
                     progress, grants, sinceMillis, firstIndex, leaseUntilMillis,
-                    othersLeaseOverAtMillis, released, handover);
+                    othersLeaseOverAtMillis, released, handover, pace);
         }
 
         Leader withGrants(SortedMap<VoterId, Grant> grants, long othersLeaseOverAtMillis) {
             return new Leader(
                     progress, grants, sinceMillis, firstIndex, leaseUntilMillis,
-                    othersLeaseOverAtMillis, released, handover);
+                    othersLeaseOverAtMillis, released, handover, pace);
         }
 
         Leader withLease(long leaseUntilMillis) {
             return new Leader(
                     progress, grants, sinceMillis, firstIndex, leaseUntilMillis,
-                    othersLeaseOverAtMillis, released, handover);
+                    othersLeaseOverAtMillis, released, handover, pace);
         }
 
         Leader withHandover(Optional<Handover> handover) {
             return new Leader(
                     progress, grants, sinceMillis, firstIndex, leaseUntilMillis,
-                    othersLeaseOverAtMillis, released, handover);
+                    othersLeaseOverAtMillis, released, handover, pace);
+        }
+
+        Leader withPace(Pace pace) {
+            return new Leader(
+                    progress, grants, sinceMillis, firstIndex, leaseUntilMillis,
+                    othersLeaseOverAtMillis, released, handover, pace);
         }
 
         /** This leader without a lease for the rest of the term. */
         Leader releasing() {
             return new Leader(
                     progress, grants, sinceMillis, firstIndex, 0,
-                    othersLeaseOverAtMillis, true, handover);
+                    othersLeaseOverAtMillis, true, handover, pace);
         }
     }
 }

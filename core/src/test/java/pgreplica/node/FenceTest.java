@@ -57,7 +57,10 @@ class FenceTest {
         assertThat(cluster.open()).contains(N1);
         cluster.run(20);
         assertThat(cluster.open()).isEmpty();
-        cluster.run(2000);
+        assertThat(refusals(cluster, "n1")).as("commits wait while it leads").isEmpty();
+        cluster.run(400);
+        assertThat(cluster.member("n1").lease).as("and no longer").isZero();
+        cluster.run(1600);
         assertThat(cluster.open()).isEmpty();
         assertThat(refusals(cluster, "n1")).contains("no majority of the cluster answers");
         assertThat(refusals(cluster, "n1").getLast())
@@ -83,6 +86,51 @@ class FenceTest {
         var turn = new Turn(state, state.raft().othersLeaseOverAtMillis());
         Lease.openOrClose(turn);
         assertThat(turn.lastSent.leaseWhy).as("to the millisecond").isEmpty();
+    }
+
+    private static void commit(SmallCluster cluster, long millis) {
+        for (long passed = 0; passed < millis; passed += 250) {
+            cluster.give("n1", new Event.CommitsSeen());
+            cluster.run(250);
+        }
+    }
+
+    @Test
+    void aPrimaryWhoseClientsCommitIsReplacedSooner() {
+        var cluster = SmallCluster.founded(3);
+        commit(cluster, 1000);
+        cluster.kill("n1");
+        cluster.run(340);
+        assertThat(cluster.open()).isPresent().get().isNotEqualTo(N1);
+    }
+
+    /** P14. */
+    @Test
+    void aShortLeaseThatIsLateIsNeverClosed() {
+        var cluster = SmallCluster.founded(3);
+        commit(cluster, 1000);
+        cluster.loses = (from, sent) -> true;
+        commit(cluster, 750);
+        assertThat(cluster.open()).isEmpty();
+        cluster.loses = (from, sent) -> false;
+        cluster.run(60);
+        assertThat(cluster.open()).contains(N1);
+        assertThat(refusals(cluster, "n1")).isEmpty();
+    }
+
+    static Settings ofRelease(String version, Settings had) {
+        return new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), had.priority(),
+                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(), version,
+                had.collation(), had.beforeStart(), had.wallClockOffsetMillis());
+    }
+
+    @Test
+    void theLeaseStaysLongDuringAnUpgrade() {
+        var cluster = SmallCluster.founded(3);
+        cluster.inside("n3", turn -> turn.settings = ofRelease("1.1.0", turn.settings));
+        cluster.run(2000);
+        commit(cluster, 1000);
+        assertThat(cluster.member("n1").lease - cluster.now).isGreaterThan(400);
     }
 
     @Test

@@ -99,7 +99,7 @@ class QuorumBeginsTest {
     }
 
     /**
-     * Postgres waits for more standbys than the log says. A primary that lost its lease for a moment may go on like
+     * Postgres waits for more standbys than the log says. A primary whose fence was closed for a moment may go on like
      * that.
      */
     @Test
@@ -116,11 +116,7 @@ class QuorumBeginsTest {
         assertThat(committed(cluster).standbys()).isEqualTo(1);
 
         var term = primary.state.raft().term();
-        cluster.loses = (from, sent) -> true;
-        // The lease runs out. The heartbeat to a node that is back is answered, and that renews the lease.
-        while (primary.lease > 0) cluster.run(5);
-        cluster.loses = (from, sent) -> false;
-        cluster.give("n1", new Event.PeerConnected(new NodeId("n2")));
+        cluster.inside("n1", turn -> Lease.close(turn, "for a handover that is given up"));
         cluster.run(300);
         assertThat(primary.state.raft().term()).isEqualTo(term);
         assertThat(cluster.last("n1", Action.SetLease.class, lease -> lease.untilMillis() == 0)).isPresent();

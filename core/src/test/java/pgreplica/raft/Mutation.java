@@ -63,7 +63,7 @@ enum Mutation {
         RaftState afterStep(RaftState before, RaftState after) {
             if (!(after.role() instanceof Role.Leader leader) || !leader.released()) return after;
             return after.withRole(new Role.Leader(leader.progress(), leader.grants(), leader.sinceMillis(),
-                    leader.firstIndex(), 0, leader.othersLeaseOverAtMillis(), false, Optional.empty()));
+                    leader.firstIndex(), 0, leader.othersLeaseOverAtMillis(), false, Optional.empty(), leader.pace()));
         }
     },
 

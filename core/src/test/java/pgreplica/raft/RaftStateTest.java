@@ -34,7 +34,7 @@ class RaftStateTest {
     private static Role.Leader leader(int grantedBy, int peer, long leaseUntil, boolean released) {
         var progress = new TreeMap<>(Map.of(Sample.voter(peer), Progress.unknown(2)));
         var grants = new TreeMap<>(Map.of(Sample.voter(grantedBy), GRANT));
-        return new Role.Leader(progress, grants, 0, 2, leaseUntil, 0, released, Optional.empty());
+        return new Role.Leader(progress, grants, 0, 2, leaseUntil, 0, released, Optional.empty(), Pace.LONG);
     }
 
     @Test

@@ -266,6 +266,7 @@ final class World {
     void operate(Host host, int choice) {
         if (!host.leads() || host.frozen) return;
         feed(host, new Input.Propose(new Sample.Cmd(++commandNumber)));
+        if (choice < 4) feed(host, new Input.CommitsSeen());
         if (!host.leads()) return;
         var next = nextConfiguration(host, choice);
         if (next.isPresent()) feed(host, new Input.ProposeConfiguration(next.get()));

@@ -18,6 +18,7 @@ final class Observer {
     private SyncReading lastRead = SyncReading.NONE;
     private int lastReadIn;
     private boolean due;
+    private long commitsToldMillis;
     /** The end of the frequent looks that the core asked for, by true time. */
     long oftenUntilMillis;
 
@@ -67,6 +68,14 @@ final class Observer {
         lastSeen = seen;
         lastRead = read.orElse(lastRead);
         host.give(new Event.Observed(seen, read));
+    }
+
+    /** A client has committed. */
+    void committed() {
+        long now = host.world.nowMillis;
+        if (now % 6000 >= host.world.busySeconds * 1000 || now < commitsToldMillis + 250) return;
+        commitsToldMillis = now;
+        host.world.in(0, () -> host.give(new Event.CommitsSeen()));
     }
 
     /** The present observation, for an event that carries one. */

@@ -442,6 +442,7 @@ final class Postgres {
         if (dice.chance(0.02)) buffers.write((int) dice.between(30, 200));
         if (!isOpen() || !dice.chance(0.7)) return;
         buffers.write((int) dice.between(40, 3000));
+        observer.committed();
         if (!sync.isDemanded() && buffers.isNotWaitedFor()) {
             world.promises.acknowledged(host, data.wal.branch(), buffers.endBehind(data.wal), false);
             return;

@@ -55,6 +55,8 @@ final class World {
     double slowReadings;
     /** On an idle host, messages that call for no answer wait until it wakes up, as on a real one. */
     boolean hostsRest;
+    /** In so many of each six seconds a primary's host tells its core that clients commit, which shortens the lease. */
+    long busySeconds;
     long nowMillis;
     long events;
     Optional<Recorder> recorder = Optional.empty();

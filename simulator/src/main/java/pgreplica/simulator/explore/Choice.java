@@ -34,6 +34,8 @@ record Choice(Kind kind, int a, int b) {
         ISOLATE,
         /** A client writes on node {@code a}. */
         WRITE,
+        /** Node {@code a} is told that clients commit, and shortens its lease. */
+        SHORTEN,
         /** The WAL receiver of node {@code a} tries again. */
         FLOW,
         /** An operator asks for a failover. */
@@ -80,7 +82,7 @@ record Choice(Kind kind, int a, int b) {
             case JOIN -> "join";
             case CONFIGURE -> "configure " + first + " " + Machine.WISHES.get(b);
             case ISOLATE, FREEZE, THAW, POWER_OFF, BOOT, KILL_POSTMASTER, CRASH_BACKEND, KILL_WORKER, START_WORKER,
-                    WRITE, FLOW,
+                    WRITE, SHORTEN, FLOW,
                     REQUEST, LOSE_DATA, LOSE_STATE ->
                 kind.name().toLowerCase(Locale.ROOT).replace('_', ' ') + " " + first;
         };

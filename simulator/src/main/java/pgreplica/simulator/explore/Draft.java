@@ -82,6 +82,7 @@ final class Draft {
             }
             case JOIN -> join();
             case WRITE -> write(a);
+            case SHORTEN -> step(a, new Event.CommitsSeen(), 0);
             case FLOW -> enqueue(new Item.Flow(a));
             case REQUEST -> step(a, new Event.Requested(1, "failover", List.of()), 0);
             case CONFIGURE -> step(a, new Event.Configured(Machine.WISHES.get(choice.b()), false), 0);
