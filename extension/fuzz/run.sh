@@ -45,7 +45,8 @@ build() {
         handshake) set -- handshake.c host.c ../src/peers/handshake.c ../src/peers/auth.c ../src/base/files.c ;;
         http)
             sed -f ../src/http/page.sed ../src/http/page.html >"$work/page.c"
-            set -- http.c host.c ../src/http/{request,answer,json,metrics,page}.c "$work/page.c"
+            core_object
+            set -- http.c host.c ../src/http/{answer,verdict}.c "$work/page.c" "${with_core[@]}"
             ;;
         actions) set -- actions.c host.c ../src/node/border_actions.c ;;
         files)

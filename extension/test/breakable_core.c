@@ -4,7 +4,8 @@
  *		servers of what becomes of the server then.
  *
  * A file "core_breaks" in the data directory names the way; it is gone before
- * the core dies of it.  Whatever the core does before and after is its own.
+ * the core dies of it.  For the health port's worker the file is "answer_breaks".
+ * Whatever the core does before and after is its own.
  */
 #define pgr_core_step real_core_step
 #define pgr_core_collect real_core_collect
@@ -16,7 +17,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define ORDER "core_breaks"
+/* The first byte of what the health port's worker asks. */
+#define QUESTION_TAG 128
 
 extern int pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity);
 extern int pgr_core_collect(void);
@@ -35,9 +37,9 @@ recurse(int depth)
 
 /* Reads and removes the file that names the way to die; empty: there is none. */
 static void
-take_order(char *order, size_t size)
+take_order(const char *file, char *order, size_t size)
 {
-	int fd = open(ORDER, O_RDONLY | O_CLOEXEC);
+	int fd = open(file, O_RDONLY | O_CLOEXEC);
 	ssize_t n;
 
 	order[0] = '\0';
@@ -47,7 +49,7 @@ take_order(char *order, size_t size)
 	order[n > 0 ? n : 0] = '\0';
 	order[strcspn(order, "\n")] = '\0';
 	close(fd);
-	unlink(ORDER);
+	unlink(file);
 }
 
 int
@@ -55,7 +57,7 @@ pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capac
 {
 	char order[64];
 
-	take_order(order, sizeof(order));
+	take_order(event[0] == QUESTION_TAG ? "answer_breaks" : "core_breaks", order, sizeof(order));
 	if (strcmp(order, "division by zero") == 0)
 		zero = 1000 / zero;
 	else if (strcmp(order, "endless recursion") == 0)

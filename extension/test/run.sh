@@ -39,8 +39,7 @@ build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/
 "$work/golden_test" "$work" "$PWD/goldens"
 build sync_test sync_test.c ../src/node/sync_setting.c ../src/base/text.c
 "$work/sync_test"
-sed -f ../src/http/page.sed ../src/http/page.html >"$work/page.c"
-build http_test http_test.c ../src/http/{request,answer,json,metrics,page}.c "$work/page.c"
+build http_test http_test.c ../src/http/verdict.c
 "$work/http_test"
 build disk_test disk_test.c "$(through open pwrite fdatasync nanosleep)"
 "$work/disk_test" "$work"

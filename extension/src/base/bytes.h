@@ -116,6 +116,13 @@ pgr_put_bytes(PgrWriter *to, const void *value, int32 length)
 		memcpy(room, value, length);
 }
 
+/* A text in any encoding, as bytes. */
+static inline void
+pgr_put_text(PgrWriter *to, const char *text)
+{
+	pgr_put_bytes(to, text, (int32) strlen(text));
+}
+
 /* A byte that is not printable ASCII arrives as a question mark. */
 static inline void
 pgr_put_str(PgrWriter *to, const char *value)

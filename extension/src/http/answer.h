@@ -1,19 +1,16 @@
 /*
  * http/answer.h
  *		The answers of the health port, and the facts that they are made from.
+ *
+ * None of this needs a server, so tests and a fuzzer try strangers' bytes on it.
  */
 #ifndef PGR_HTTP_ANSWER_H
 #define PGR_HTTP_ANSWER_H
 
-#include "lib/stringinfo.h"
+/* The request line and all headers.  Request.java refuses a request that is not complete with so many bytes. */
+#define PGR_HTTP_REQUEST_MAX 8192
 
-#include "http/request.h"
-#include "state/published_tables.h"
-
-/*
- * This server at this moment, from shared memory, not from what was published;
- * only the tables are the node worker's last word.
- */
+/* This server at this moment, from shared memory. */
 typedef struct PgrHttpFacts
 {
 	const char *node;
@@ -42,24 +39,38 @@ typedef struct PgrHttpFacts
 	uint64 flushed_lsn;
 	uint64 replayed_lsn;
 
-	PgrTable status; /* as the SQL functions of these names */
-	PgrTable members;
-	PgrTable history;
-	PgrTable findings;	   /* what check() said when it was looked at last */
-	int64 findings_age_ms; /* -1: it was not yet */
-	PgrTable rules;
+	int64 findings_age_ms; /* since the check worker published its table */
 } PgrHttpFacts;
 
+/* The second word of a request.  Whether the request is valid is decided in Java. */
+typedef struct PgrHttpTarget
+{
+	char text[256];
+	char *path;
+	char *query; /* what follows the question mark; NULL: nothing does */
+} PgrHttpTarget;
+
+/* http/verdict.c */
+extern void pgr_http_target(const char *request, PgrHttpTarget *target);
+
 /*
- * Does the answer need the tables?  To read them may take a moment when the
+ * Does the answer need the published tables?  To read them may take a moment when the
  * node worker was frozen while it wrote them, and a no must not wait for that.
  */
-extern bool pgr_http_needs_tables(const PgrHttpRequest *request);
+extern bool pgr_http_needs_tables(const PgrHttpTarget *target);
 
-/* The whole answer, headers and all, into an empty text. */
-extern void pgr_http_answer(StringInfo out, const PgrHttpRequest *request, const PgrHttpFacts *facts);
+/* The status of a health check, and why it is not 200.  0: the path is not that of a health check. */
+extern int pgr_http_verdict(const PgrHttpTarget *target, const PgrHttpFacts *facts, const char **why);
 
-/* http/metrics.c */
-extern void pgr_http_metrics(StringInfo out, const PgrHttpFacts *facts);
+/* http/answer.c: starts the Java runtime, and collects its garbage between requests. */
+extern void pgr_http_answers_start(void);
+extern void pgr_http_answers_tidy(void);
+
+/* True when Java has failed in this process.  Only health checks are answered then, without a body. */
+extern bool pgr_http_answers_are_bare(void);
+
+/* The whole response and its length, valid until the next call.  0: the request is not complete yet. */
+extern int32 pgr_http_answer(const char *request, int32 length, const PgrHttpTarget *target, const PgrHttpFacts *facts,
+							 const char **response);
 
 #endif /* PGR_HTTP_ANSWER_H */

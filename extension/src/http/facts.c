@@ -25,7 +25,7 @@
 #include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/findings.h"
-#include "state/mailbox.h"
+#include "state/published_tables.h"
 
 /* A disk may take its time before the loop turns again. */
 #define HEARTBEAT_LIMIT_MS 10000
@@ -62,57 +62,53 @@ look_at_fence(PgrHttpFacts *facts)
 
 /* Where the primary's WAL ended when this node last heard of it, by streaming or from the other nodes. */
 static XLogRecPtr
-end_of_primary(const PgrHttpFacts *facts)
+end_of_primary(bool streaming, const char *primary, const PgrTable *members)
 {
-	const char *primary = pgr_table_value(&facts->status, 0, "primary");
 	XLogRecPtr end = InvalidXLogRecPtr;
 	uint32 high, low;
 
-	if (facts->streaming)
+	if (streaming)
 	{
 		SpinLockAcquire(&WalRcv->mutex);
 		end = WalRcv->latestWalEnd;
 		SpinLockRelease(&WalRcv->mutex);
 	}
-	for (int row = 0; primary[0] != '\0' && row < facts->members.n_rows; row++)
-		if (strcmp(pgr_table_value(&facts->members, row, "node"), primary) == 0 &&
-			sscanf(pgr_table_value(&facts->members, row, "received_lsn"), "%X/%X", &high, &low) == 2)
+	for (int row = 0; primary[0] != '\0' && row < members->n_rows; row++)
+		if (strcmp(pgr_table_value(members, row, "node"), primary) == 0 &&
+			sscanf(pgr_table_value(members, row, "received_lsn"), "%X/%X", &high, &low) == 2)
 			end = Max(end, (XLogRecPtr) high << 32 | low);
 	return end;
 }
 
 static void
-look_at_standby(PgrHttpFacts *facts)
+look_at_standby(PgrHttpFacts *facts, bool with_tables)
 {
+	PgrTable status = {0};
+	PgrTable members = {0};
 	PgrUpstream upstream;
 	char quoted[PGR_NAME_SIZE + 2];
 	XLogRecPtr end;
 
+	if (with_tables && pgr_table_find("status", &status))
+		(void) pgr_table_find("members", &members);
 	facts->replayed_lsn = GetXLogReplayRecPtr(&facts->timeline);
 	facts->flushed_lsn = Max(facts->replayed_lsn, GetWalRcvFlushRecPtr(NULL, NULL));
 	facts->streaming = pgr_gate_is_streaming();
 	if (facts->streaming && pgr_gate_upstream(&upstream))
 	{
 		snprintf(quoted, sizeof(quoted), "\"%s\"", upstream.application_name);
-		facts->synchronous = strstr(pgr_table_value(&facts->status, 0, "sync_state"), quoted) != NULL;
+		facts->synchronous = strstr(pgr_table_value(&status, 0, "sync_state"), quoted) != NULL;
 	}
-	end = end_of_primary(facts);
+	end = end_of_primary(facts->streaming, pgr_table_value(&status, 0, "primary"), &members);
 	facts->lag_bytes = XLogRecPtrIsInvalid(end)	   ? -1
 					   : end > facts->replayed_lsn ? (int64) (end - facts->replayed_lsn)
 												   : 0;
 }
 
-static void
-look_at_findings(PgrHttpFacts *facts)
-{
-	int64 at = (int64) pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_FINDINGS].at_ms);
-
-	facts->findings_age_ms = pgr_table_find("findings", &facts->findings) ? Max(pgr_now_ms() - at, 0) : -1;
-}
-
 void
 pgr_http_look(PgrHttpFacts *facts, bool with_tables)
 {
+	int64 checked_ms = (int64) pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_FINDINGS].at_ms);
 	char why[256];
 	struct timespec wall;
 
@@ -123,14 +119,7 @@ pgr_http_look(PgrHttpFacts *facts, bool with_tables)
 	facts->version = PGR_VERSION;
 	facts->server_version = GetConfigOption("server_version", false, false);
 	facts->sync_mode = pgr_settings_sync_mode_name();
-	if (with_tables)
-	{
-		(void) pgr_table_find("status", &facts->status);
-		(void) pgr_table_find("members", &facts->members);
-		(void) pgr_table_find("history", &facts->history);
-		look_at_findings(facts);
-		(void) pgr_table_find("rules", &facts->rules);
-	}
+	facts->findings_age_ms = Max(pgr_now_ms() - checked_ms, 0);
 	look_at_worker(facts);
 	facts->stopping = is_stopping();
 	facts->reads_allowed = pgr_reads_are_allowed();
@@ -138,7 +127,7 @@ pgr_http_look(PgrHttpFacts *facts, bool with_tables)
 	pgr_finding_get(PGR_FINDING_SESSIONS, why, sizeof(why));
 	facts->takes_sessions = !facts->stopping && (!facts->recovering || HotStandbyActive()) && why[0] == '\0';
 	if (facts->recovering)
-		look_at_standby(facts);
+		look_at_standby(facts, with_tables);
 	else
 		facts->replayed_lsn = facts->flushed_lsn = GetFlushRecPtr(&facts->timeline);
 

@@ -14,6 +14,7 @@
 
 #include "base/compat.h"
 
+#include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
@@ -49,7 +50,7 @@ typedef struct Connection
 	int64 since_ms;
 	int64 deadline_ms;
 	size_t length;
-	char *request; /* PGR_HTTP_REQUEST_MAX bytes */
+	char *request; /* PGR_HTTP_REQUEST_MAX bytes, and a zero byte behind them */
 	StringInfoData answer;
 } Connection;
 
@@ -164,26 +165,34 @@ send_on(Connection *c)
 		drop(c);
 }
 
+/* Answers, if the request is complete. */
 static void
-answer(Connection *c, const PgrHttpRequest *request)
+answer(Connection *c)
 {
+	MemoryContext before = MemoryContextSwitchTo(scratch);
+	PgrHttpTarget target;
 	PgrHttpFacts facts;
-	MemoryContext before;
+	const char *response;
+	int32 length;
 
-	initStringInfo(&c->answer);
-	before = MemoryContextSwitchTo(scratch);
-	pgr_http_look(&facts, pgr_http_needs_tables(request));
-	pgr_http_answer(&c->answer, request, &facts);
+	pgr_http_target(c->request, &target);
+	pgr_http_look(&facts, pgr_http_needs_tables(&target));
+	length = pgr_http_answer(c->request, (int32) c->length, &target, &facts, &response);
 	MemoryContextSwitchTo(before);
 	MemoryContextReset(scratch);
-	c->stage = ANSWERED;
-	send_on(c);
+	if (length > 0)
+	{
+		initStringInfo(&c->answer);
+		appendBinaryStringInfo(&c->answer, response, length);
+		c->stage = ANSWERED;
+		send_on(c);
+	}
+	pgr_http_answers_tidy();
 }
 
 static void
 listen_to(Connection *c)
 {
-	PgrHttpRequest request;
 	ssize_t got = recv(c->fd, c->request + c->length, PGR_HTTP_REQUEST_MAX - c->length, 0);
 
 	if (got < 0 && (errno == EAGAIN || errno == EINTR))
@@ -194,8 +203,8 @@ listen_to(Connection *c)
 		return;
 	}
 	c->length += got;
-	if (pgr_http_request_read(c->request, c->length, &request))
-		answer(c, &request);
+	c->request[c->length] = '\0';
+	answer(c);
 }
 
 static void
@@ -250,18 +259,19 @@ static void
 set_up(void)
 {
 	/* Pages that no request has touched take no memory. */
-	char *room = MemoryContextAlloc(TopMemoryContext, CONNECTIONS * PGR_HTTP_REQUEST_MAX);
+	char *room = MemoryContextAlloc(TopMemoryContext, CONNECTIONS * (PGR_HTTP_REQUEST_MAX + 1));
 
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
 
 	for (int i = 0; i < CONNECTIONS; i++)
-		connections[i].request = room + i * PGR_HTTP_REQUEST_MAX;
+		connections[i].request = room + i * (PGR_HTTP_REQUEST_MAX + 1);
 	scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica http", ALLOCSET_DEFAULT_SIZES);
 	epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (epoll_fd < 0)
 		ereport(ERROR, (errmsg("pg_replica cannot wait for health checks: %m")));
+	pgr_http_answers_start();
 }
 
 static void
@@ -273,11 +283,15 @@ follow_setting(void)
 	if (strcmp(before, pgr_http_listen_at) != 0)
 		pgr_http_listen_anew();
 	pfree(before);
-	if (pgr_http_listen_is_valid())
-		return;
-	/* 0 means: never start it again, until the assistant does. */
-	pg_atomic_write_u32(begun, 0);
-	proc_exit(0);
+	if (!pgr_http_listen_is_valid())
+	{
+		/* 0 means: never start it again, until the assistant does. */
+		pg_atomic_write_u32(begun, 0);
+		proc_exit(0);
+	}
+	/* The next worker has a new Java runtime. */
+	if (pgr_http_answers_are_bare())
+		proc_exit(1);
 }
 
 void

@@ -127,12 +127,6 @@ pgr_table_find(const char *name, PgrTable *table)
 	return false;
 }
 
-static void
-put_text(PgrTableWriter *to, const char *text)
-{
-	pgr_put_bytes(&to->bytes, text, (int32) strlen(text));
-}
-
 void
 pgr_table_begin(PgrTableWriter *to, const char *name, const char *const *columns, int n_columns)
 {
@@ -140,10 +134,10 @@ pgr_table_begin(PgrTableWriter *to, const char *name, const char *const *columns
 	to->n_columns = n_columns;
 	to->n_rows = 0;
 	pgr_put_u32(&to->bytes, 1);
-	put_text(to, name);
+	pgr_put_text(&to->bytes, name);
 	pgr_put_u32(&to->bytes, n_columns);
 	for (int i = 0; i < n_columns; i++)
-		put_text(to, columns[i]);
+		pgr_put_text(&to->bytes, columns[i]);
 	to->count_at = to->bytes.length;
 	pgr_put_u32(&to->bytes, 0);
 }
@@ -155,7 +149,7 @@ pgr_table_add(PgrTableWriter *to, char *const *values)
 
 	pgr_put_u32(&to->bytes, to->n_columns);
 	for (int i = 0; i < to->n_columns; i++)
-		put_text(to, values[i] != NULL ? values[i] : "");
+		pgr_put_text(&to->bytes, values[i] != NULL ? values[i] : "");
 	if (to->bytes.full)
 		to->bytes = before;
 	else

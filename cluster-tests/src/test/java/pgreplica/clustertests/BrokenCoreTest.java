@@ -2,11 +2,15 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
 import static pgreplica.clustertests.Guarantee.P14;
 import static pgreplica.clustertests.Guarantee.P2;
 import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
+import java.net.HttpURLConnection;
+import java.net.Proxy;
+import java.net.URI;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -19,6 +23,7 @@ import org.junit.jupiter.api.Timeout;
 
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.HealthPorts;
 import pgreplica.harness.Node;
 import pgreplica.harness.Writer;
 import pgreplica.harness.run.Account;
@@ -86,6 +91,50 @@ class BrokenCoreTest {
             // primary.
             Await.condition("the new worker of " + node + " speaks after " + way, LIMIT,
                     () -> node.logSince(mark).split("worker leaves: ", 2)[1].contains("[term "), node::describe);
+        }
+    }
+
+    /** A load balancer that got no answer would take a healthy primary away. */
+    @Test
+    @Guards({P14, P13})
+    @Timeout(120)
+    void healthChecksGoOnWhenTheJavaOfTheHealthPortDies() throws Exception {
+        try (var cluster = Cluster.of(1).breakable().create()) {
+            var page = URI.create(HealthPorts.give(cluster).getFirst());
+            cluster.startAll();
+            var node = cluster.awaitPrimary();
+            awaitStatus(node, page.resolve("/primary"), 200);
+            var worker = node.processesTitled("pg_replica http");
+
+            Account.forServers()
+                    .own(Files.writeString(node.files().data().resolve("answer_breaks"), "endless recursion"));
+            assertThat(status(page.resolve("/health"))).as("the request at which Java dies").isEqualTo(200);
+            node.awaitLog("answers only health checks from now on: the core died of a bad memory access", 0, LIMIT);
+            awaitStatus(node, page.resolve("/primary"), 200);
+            assertThat(status(page.resolve("/replica"))).isEqualTo(503);
+            assertThat(status(page.resolve("/metrics"))).isEqualTo(503);
+            assertThat(node.processesTitled("pg_replica http")).isEqualTo(worker);
+
+            node.sql("select pg_reload_conf()");
+            awaitStatus(node, page.resolve("/metrics"), 200);
+            assertThat(node.logSince(0)).doesNotContain("terminating any other active server processes");
+        }
+    }
+
+    private static void awaitStatus(Node node, URI address, int status) {
+        Await.condition(address + " answers " + status, LIMIT, () -> status(address) == status, node::describe);
+    }
+
+    /** 0: nobody answers. */
+    private static int status(URI address) {
+        try {
+            var connection = (HttpURLConnection) address.toURL().openConnection(Proxy.NO_PROXY);
+            connection.setReadTimeout((int) LIMIT.toMillis());
+            int status = connection.getResponseCode();
+            connection.disconnect();
+            return status;
+        } catch (IOException nobody) {
+            return 0;
         }
     }
 

@@ -4,6 +4,7 @@ import java.util.Arrays;
 import org.teavm.interop.Address;
 import org.teavm.interop.Export;
 import org.teavm.interop.Function;
+import pgreplica.codec.HttpCodec;
 import pgreplica.codec.Malformed;
 import pgreplica.codec.Session;
 
@@ -48,11 +49,13 @@ public final class NativeEntry {
         abstract long call();
     }
 
-    /** Returns the length of the encoded actions, or one of the negative codes above. */
+    /** Returns the length of the encoded actions or of the health port's answer, or one of the negative codes above. */
     @Export(name = "pgr_java_step")
     static int step(Address event, int eventLength, Address actions, int capacity) {
         try {
-            return write(SESSION.step(read(event, eventLength)), actions, capacity);
+            var bytes = read(event, eventLength);
+            return write(HttpCodec.isQuestion(bytes) ? HttpCodec.answer(bytes) : SESSION.step(bytes), actions,
+                    capacity);
         } catch (Malformed malformed) {
             return failed(MALFORMED_EVENT, malformed);
         } catch (Throwable broken) {

@@ -1,0 +1,96 @@
+package pgreplica.http;
+
+/**
+ * The answers of the health port. It runs in that port's worker, and remembers nothing from one request to the next.
+ *
+ * <p>Each {@code char} of a text in this package is one byte, because a server's messages may be in any encoding.
+ *
+ * @param verdict  the host's answer, if the request is a health check
+ * @param readable its answer to /read-only, which the page shows
+ */
+public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page page) {
+    /** The whole response to what a client has sent so far; empty while the request is not complete. */
+    public String respond(String received) {
+        return switch (Request.read(received)) {
+            case Request.Incomplete _ -> "";
+            case Request.Refused(var method, var status, var reason) -> Answer.refusal(status, reason).text(method);
+            case Request.Valid(var method, var path) -> answer(path).text(method);
+        };
+    }
+
+    private Answer answer(String path) {
+        if (verdict.status() == 400) return Answer.refusal(400, verdict.reason());
+        if (!verdict.equals(Verdict.NONE)) return Answer.json(verdict.status(), health(verdict));
+        return switch (path) {
+            case "/cluster" -> Answer.json(200, "{\"members\": " + new Json().table(facts.table("members")) + "}");
+            case "/history" -> Answer.json(200, new Json().table(facts.table("history")).toString());
+            case "/metrics" -> Metrics.of(facts);
+            case "/overview" -> Answer.json(200, overview());
+            case "/ui" -> page.answer();
+            default -> Answer.refusal(404, "there is /primary, /replica, /read-only, /synchronous, /asynchronous, "
+                    + "/health, /readiness, /liveness, /cluster, /history, /overview and /metrics, and for people /ui");
+        };
+    }
+
+    private String health(Verdict shown) {
+        boolean standby = facts.server().recovering();
+        var wal = facts.wal();
+        var json = new Json().raw("{\"node\": ").text(facts.names().node());
+        json.raw(", \"role\": ").text(standby ? "standby" : "primary");
+        json.raw(", \"state\": ").text(state(facts.server()));
+        json.raw(", \"timeline\": ").number(wal.timeline());
+        json.raw(", \"flushed_lsn\": ").text(wal.flushed().toString());
+        json.raw(", \"replayed_lsn\": ").text(wal.replayed().toString());
+        if (standby && wal.lagBytes() >= 0) json.raw(", \"lag_bytes\": ").number(wal.lagBytes());
+        if (!standby) json.raw(", \"lease_left_ms\": ").number(facts.server().leaseLeftMillis());
+        if (shown.status() != 200) json.raw(", \"reason\": ").text(shown.reason());
+        return json.raw("}").toString();
+    }
+
+    private static String state(Facts.Server server) {
+        if (server.stopping()) return "stopping";
+        if (!server.recovering()) return server.fenceOpen() ? "primary" : "fenced primary";
+        if (server.streaming()) return "streaming";
+        return server.takesSessions() ? "waiting" : "starting";
+    }
+
+    /** All that the page shows, in one answer, so that its parts fit together. */
+    private String overview() {
+        var status = facts.table("status");
+        var json = new Json().raw("{\"at\": ").text(Numbers.moment(facts.nowMillis()));
+        json.raw(", \"version\": ").text(facts.names().version());
+        json.raw(", \"server_version\": ").text(facts.names().serverVersion());
+        json.raw(", \"worker_alive\": " + facts.worker().alive());
+        json.raw(", \"worker_heartbeat_age_ms\": ").number(facts.worker().heartbeatAgeMillis());
+        json.raw(",\n\"status\": ");
+        json.raw(status.rows().isEmpty() ? "null" : new Json().row(status, status.rows().get(0)).toString());
+        json.raw(",\n\"members\": ").table(facts.table("members"));
+        json.raw(",\n\"history\": ").table(facts.table("history"));
+        json.raw(",\n\"rule\": ").raw(currentRule(facts.table("rules")));
+        json.raw(",\n\"problems\": ").raw(problems(facts.table("findings")));
+        json.raw(", \"check_age_ms\": ").number(facts.checkAgeMillis());
+        return json.raw(",\n\"server\": ").raw(health(readable)).raw("\n}").toString();
+    }
+
+    /** The rule by which this node decides, if it is the one that does. */
+    private static String currentRule(Table rules) {
+        for (var row : rules.rows()) {
+            if (rules.is(row, "current")) return new Json().row(rules, row).toString();
+        }
+        return "null";
+    }
+
+    /** The problems that check() has found, without their values: strangers must not see paths and options. */
+    private static String problems(Table findings) {
+        var json = new Json().raw("[");
+        var separator = "";
+        for (var row : findings.rows()) {
+            if (findings.is(row, "ok")) continue;
+            json.raw(separator).raw("{\"setting\": ").text(findings.value(row, "setting"));
+            json.raw(", \"problem\": ").text(findings.value(row, "problem"));
+            json.raw(", \"fix\": ").text(findings.value(row, "fix")).raw("}");
+            separator = ",\n ";
+        }
+        return json.raw("]").toString();
+    }
+}

@@ -1,0 +1,137 @@
+package pgreplica.http;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.LongFunction;
+
+/** This server in the text format of Prometheus (0.0.4). */
+final class Metrics {
+    private final StringBuilder out = new StringBuilder();
+
+    private Metrics() {}
+
+    static Answer of(Facts facts) {
+        var metrics = new Metrics();
+        metrics.info(facts.names());
+        metrics.server(facts.server());
+        // The published state of consensus counts only while the node worker is alive to update it.
+        metrics.consensus(facts.worker().alive() ? facts.table("status") : Table.NONE);
+        metrics.wal(facts.wal());
+        metrics.members(facts.table("members"));
+        metrics.worker(facts.worker());
+        metrics.number("weaker_commits_total", facts.server().weakerCommits(),
+                "Commits that a session's synchronous_commit spared the wait for standbys.");
+        if (facts.checkAgeMillis() >= 0) metrics.findings(facts.table("findings"), facts.checkAgeMillis());
+        return new Answer(200, "text/plain; version=0.0.4; charset=utf-8", "", metrics.out.toString());
+    }
+
+    private void info(Facts.Names names) {
+        begin("info", "Which node this is, and what runs there.");
+        sample("info", label("node", names.node()) + "," + label("version", names.version()) + ","
+                + label("server_version", names.serverVersion()) + "," + label("sync_mode", names.syncMode()), "1");
+    }
+
+    private void server(Facts.Server server) {
+        boolean primary = !server.recovering();
+        flag("primary", primary && server.fenceOpen() && !server.stopping(), "Whether this server can commit now.");
+        flag("standby", !primary, "Whether this server is a standby, or still starting.");
+        flag("fenced", primary && !server.fenceOpen(),
+                "Whether this server is no standby and refuses writes all the same.");
+        seconds("lease_left_seconds", server.leaseLeftMillis(),
+                "For how long this server may commit, unless the lease is renewed.");
+        flag("takes_sessions", server.takesSessions(), "Whether this server takes new sessions.");
+        flag("streaming", server.streaming(), "Whether this standby receives WAL from the primary.");
+        flag("synchronous", server.synchronous(), "Whether commits may wait for this standby.");
+    }
+
+    private void consensus(Table status) {
+        number("term", Numbers.leading(status.first("term")), "Term of consensus; 0: not known.");
+        flag("leader_known", !status.first("leader").isEmpty(), "Whether this node knows a leader of consensus.");
+        flag("leader", status.first("raft_role").equals("leader"), "Whether this node leads the consensus.");
+        flag("following", status.first("state").equals("following"),
+                "Whether this server receives WAL from another cluster, which has the primary.");
+        flag("paused", status.first("paused").equals("true"), "Whether an operator has paused automatic failover.");
+    }
+
+    private void wal(Facts.Wal wal) {
+        number("timeline", wal.timeline(), "Timeline of this server.");
+        number("flushed_lsn_bytes", wal.flushed().value(), "End of the WAL that is on disk here.");
+        number("replayed_lsn_bytes", wal.replayed().value(), "End of the WAL that is replayed here.");
+        if (wal.lagBytes() >= 0) number("lag_bytes", wal.lagBytes(), "WAL of the primary that is not replayed here.");
+    }
+
+    private void members(Table members) {
+        ofMembers("member_last_heard_seconds", members, "last_heard_ms", Numbers::shortSeconds,
+                "Since when nothing was heard from a node.");
+        ofMembers("member_lag_bytes", members, "lag_bytes", Numbers::unsigned,
+                "WAL of the primary that a node has not received.");
+        // Marks the nodes that need an operator if they stay as they are, like the query in docs/monitoring.md.
+        begin("member_problem", "Whether a node is not as it should be.");
+        for (var row : members.rows()) {
+            boolean well = List.of("primary", "streaming", "following", "witness").contains(members.value(row, "state"))
+                    && members.value(row, "reason").isEmpty();
+            sample("member_problem", label("member", members.value(row, "node")), well ? "0" : "1");
+        }
+    }
+
+    /** A column of members(), for the nodes that have a value in it. */
+    private void ofMembers(String name, Table members, String column, LongFunction<String> shown, String help) {
+        begin(name, help);
+        for (var row : members.rows()) {
+            var value = members.value(row, column);
+            if (value.isEmpty()) continue;
+            sample(name, label("member", members.value(row, "node")), shown.apply(Numbers.leading(value)));
+        }
+    }
+
+    private void worker(Facts.Worker worker) {
+        flag("worker_alive", worker.alive(), "Whether the node worker turns its loop.");
+        seconds("worker_heartbeat_age_seconds", worker.heartbeatAgeMillis(),
+                "Since when the node worker has not turned its loop.");
+        number("worker_starts_total", worker.starts(), "Starts of the node worker since the server started.");
+    }
+
+    /** Several rows of check() may have one name, and Prometheus wants one sample for it: that of the worst. */
+    private void findings(Table findings, long ageMillis) {
+        var names = new ArrayList<String>();
+        var problems = new ArrayList<String>();
+        for (var row : findings.rows()) {
+            var name = findings.value(row, "setting");
+            if (!names.contains(name)) names.add(name);
+            if (!findings.is(row, "ok")) problems.add(name);
+        }
+        number("problems", problems.size(), "How many problems check() named here when it was looked at last.");
+        seconds("check_age_seconds", ageMillis, "Since when check() was not looked at.");
+        begin("check_problem", "Whether check() named a problem here, for each thing that it looks at.");
+        for (var name : names) sample("check_problem", label("check", name), problems.contains(name) ? "1" : "0");
+    }
+
+    private void flag(String name, boolean value, String help) {
+        number(name, value ? 1 : 0, help);
+    }
+
+    private void number(String name, long value, String help) {
+        begin(name, help);
+        sample(name, "", Numbers.unsigned(value));
+    }
+
+    private void seconds(String name, long millis, String help) {
+        begin(name, help);
+        sample(name, "", Numbers.seconds(millis));
+    }
+
+    private void begin(String name, String help) {
+        out.append("# HELP pg_replica_").append(name).append(' ').append(help);
+        out.append("\n# TYPE pg_replica_").append(name).append(name.endsWith("_total") ? " counter\n" : " gauge\n");
+    }
+
+    private void sample(String name, String labels, String value) {
+        out.append("pg_replica_").append(name);
+        if (!labels.isEmpty()) out.append('{').append(labels).append('}');
+        out.append(' ').append(value).append('\n');
+    }
+
+    private static String label(String name, String value) {
+        return name + "=\"" + value.replace("\\", "\\\\").replace("\"", "\\\"").replace('\n', ' ') + "\"";
+    }
+}
