@@ -225,6 +225,33 @@ ask(void)
 	REQUIRE(pgr_mailbox_ask(verb, 0, NULL, LATER_MS, reply, sizeof(reply)) && reply[0] == verb[0]);
 }
 
+/* This session has no patience: it leaves as soon as it has asked, unless the answer is there already. */
+static void
+ask_and_withdraw(void)
+{
+	char reply[PGR_REPLY_SIZE];
+
+	if (pgr_mailbox_ask("w", 0, NULL, 0, reply, sizeof(reply)))
+		REQUIRE(reply[0] == 'w');
+}
+
+static void
+answer_until_the_patient_one(void)
+{
+	for (char verb = 'w'; verb == 'w';)
+	{
+		PgrRequest *request = pgr_mailbox_take();
+
+		if (request == NULL)
+			weak_sleep();
+		else
+		{
+			verb = request->verb[0];
+			pgr_mailbox_answer(request->id, true, request->verb);
+		}
+	}
+}
+
 /* For what PG_TRY names. */
 sigjmp_buf *PG_exception_stack;
 ErrorContextCallback *error_context_stack;
@@ -261,5 +288,10 @@ main(void)
 	explore((WeakStory){"a page is whole", pgr_published_init, {publish_pages, read_page}, 3}, WEAK_READ | WEAK_WRITE);
 	explore((WeakStory){"each session gets its answer", begin_mailbox, {answer_two, ask, ask}, 2},
 			WEAK_READ | WEAK_FULL);
+	explore((WeakStory){"a withdrawn request is not overwritten while it is read",
+						begin_mailbox,
+						{answer_until_the_patient_one, ask_and_withdraw, ask},
+						2},
+			WEAK_FULL);
 	return verdict("memory_order_test");
 }

@@ -3,7 +3,7 @@
  *		Requests of SQL sessions to the node worker.
  *
  * Each slot belongs to one side at a time, as its state says; the worker never
- * waits for a session, and a session that leaves early frees its slot.
+ * waits for a session, and a session never for the worker to let go of a slot.
  */
 #include "postgres.h"
 
@@ -58,8 +58,10 @@ claim(int64 expires_ms)
 
 		/* While a session writes the slot, expires_ms may still be that of the request before. */
 		pg_read_barrier();
-		if (state == PGR_REQUEST_WRITING ||
-			(state != PGR_REQUEST_FREE && now < (int64) pg_atomic_read_u64(&request->expires_ms)))
+		if (state == PGR_REQUEST_WRITING || state == PGR_REQUEST_HELD || state == PGR_REQUEST_WITHDRAWN)
+			continue;
+		if (state != PGR_REQUEST_FREE &&
+			(now < (int64) pg_atomic_read_u64(&request->expires_ms) || kill(request->asker_pid, 0) == 0))
 			continue;
 		if (!move(request, (PgrRequestState) state, PGR_REQUEST_WRITING))
 			continue;
@@ -88,6 +90,7 @@ post(PgrRequest *request, const char *verb, int n_arguments, const char **argume
 		at += size;
 	}
 	request->n_arguments = n_arguments;
+	request->arguments_size = at;
 	request->asker = (int) (MyProc - ProcGlobal->allProcs);
 	request->asker_pid = MyProcPid;
 	request->id = pg_atomic_fetch_add_u64(&mailbox->next_id, 1);
@@ -118,6 +121,17 @@ wait_for_answer(PgrRequest *request, int64 until)
 	return true;
 }
 
+/* Each move is a barrier: this session is done with the slot before the next one fills it. */
+static void
+leave(PgrRequest *request)
+{
+	PgrRequestState state;
+
+	do
+		state = pg_atomic_read_u32(&request->state);
+	while (!move(request, state, state == PGR_REQUEST_HELD ? PGR_REQUEST_WITHDRAWN : PGR_REQUEST_FREE));
+}
+
 bool
 pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments, int timeout_ms, char *reply, size_t size)
 {
@@ -144,16 +158,23 @@ pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments, int t
 	}
 	PG_FINALLY();
 	{
-		/* The exchange is a barrier: this session is done with the slot before the next one fills it. */
-		(void) pg_atomic_exchange_u32(&request->state, PGR_REQUEST_FREE);
+		leave(request);
 	}
 	PG_END_TRY();
 	return ok;
 }
 
+static void
+let_go(PgrRequest *request, PgrRequestState state)
+{
+	if (!move(request, PGR_REQUEST_HELD, state))
+		(void) move(request, PGR_REQUEST_WITHDRAWN, PGR_REQUEST_FREE);
+}
+
 PgrRequest *
 pgr_mailbox_take(void)
 {
+	static PgrRequest copy;
 	static uint64 seen = 0;
 	uint64 posted = pg_atomic_read_u64(&mailbox->posted);
 
@@ -166,10 +187,14 @@ pgr_mailbox_take(void)
 		PgrRequest *request = &mailbox->slots[i];
 
 		if (pg_atomic_read_u32(&request->state) == PGR_REQUEST_POSTED &&
-			move(request, PGR_REQUEST_POSTED, PGR_REQUEST_TAKEN))
+			move(request, PGR_REQUEST_POSTED, PGR_REQUEST_HELD))
 		{
-			pg_read_barrier();
-			return request;
+			copy.id = request->id;
+			copy.n_arguments = request->n_arguments;
+			strlcpy(copy.verb, request->verb, sizeof(copy.verb));
+			memcpy(copy.arguments, request->arguments, request->arguments_size);
+			let_go(request, PGR_REQUEST_TAKEN);
+			return &copy;
 		}
 	}
 	seen = posted;
@@ -179,12 +204,15 @@ pgr_mailbox_take(void)
 static void
 answer(PgrRequest *request, bool ok, const char *text)
 {
+	int asker;
+
+	if (!move(request, PGR_REQUEST_TAKEN, PGR_REQUEST_HELD))
+		return;
+	asker = request->asker;
 	strlcpy(request->reply, text, sizeof(request->reply));
 	request->ok = ok;
-	pg_write_barrier();
-	/* A session that left meanwhile has freed the slot: then nobody reads it. */
-	if (move(request, PGR_REQUEST_TAKEN, PGR_REQUEST_ANSWERED))
-		SetLatch(&ProcGlobal->allProcs[request->asker].procLatch);
+	let_go(request, PGR_REQUEST_ANSWERED);
+	SetLatch(&ProcGlobal->allProcs[asker].procLatch);
 }
 
 void
@@ -228,7 +256,7 @@ pgr_mailbox_disown(void)
 	{
 		PgrRequest *request = &mailbox->slots[i];
 
-		if (pg_atomic_read_u32(&request->state) == PGR_REQUEST_TAKEN)
-			answer(request, false, text);
+		let_go(request, PGR_REQUEST_TAKEN);
+		answer(request, false, text);
 	}
 }

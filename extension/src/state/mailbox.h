@@ -19,20 +19,23 @@
 typedef enum PgrRequestState
 {
 	PGR_REQUEST_FREE = 0,
-	PGR_REQUEST_WRITING, /* a session fills it */
-	PGR_REQUEST_POSTED,	 /* the worker has not seen it yet */
-	PGR_REQUEST_TAKEN,	 /* the core has it */
-	PGR_REQUEST_ANSWERED /* the session reads it */
+	PGR_REQUEST_WRITING,   /* a session fills it */
+	PGR_REQUEST_POSTED,	   /* the worker has not seen it yet */
+	PGR_REQUEST_HELD,	   /* the worker copies the request out, or the answer in */
+	PGR_REQUEST_WITHDRAWN, /* the same, and the session has left: the worker frees the slot */
+	PGR_REQUEST_TAKEN,	   /* the core has it */
+	PGR_REQUEST_ANSWERED   /* the session reads it */
 } PgrRequestState;
 
 typedef struct PgrRequest
 {
 	pg_atomic_uint32 state;		 /* PgrRequestState */
-	pg_atomic_uint64 expires_ms; /* later, anybody may free the slot */
+	pg_atomic_uint64 expires_ms; /* later, anybody may free the slot of a session that has died */
 	uint64 id;
 	int asker; /* index of the session's PGPROC */
 	int asker_pid;
 	int n_arguments;
+	size_t arguments_size;
 	char verb[PGR_VERB_SIZE];
 	char arguments[PGR_ARGUMENTS_SIZE]; /* each ended by a zero byte */
 	bool ok;
@@ -46,7 +49,7 @@ extern void pgr_mailbox_init(void);
 extern bool pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments, int timeout_ms, char *reply,
 							size_t size);
 
-/* Worker side: the next unseen request, or NULL. */
+/* Worker side: a copy of the next unseen request, valid until the next call; or NULL. */
 extern PgrRequest *pgr_mailbox_take(void);
 extern void pgr_mailbox_answer(uint64 id, bool ok, const char *text);
 
