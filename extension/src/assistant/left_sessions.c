@@ -46,23 +46,21 @@ end_those_before(TimestampTz moment)
 void
 pgr_left_sessions_tend(void)
 {
-	static bool was_open = false;
+	static uint32 served = 0; /* the fence's count of changes when sessions were last ended */
 	static int64 closed_ms;
 	static TimestampTz closed_at;
+	uint32 changes = pg_atomic_read_u32(&pgr_fence->changes);
 
 	if (pgr_fence_is_open())
-	{
-		was_open = true;
 		closed_ms = 0;
-	}
 	else if (closed_ms == 0)
 	{
 		closed_ms = pgr_now_ms();
 		closed_at = GetCurrentTimestamp();
 	}
-	else if (was_open && pgr_now_ms() - closed_ms >= (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout)
+	else if (changes != served && pgr_now_ms() - closed_ms >= (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout)
 	{
-		was_open = false;
+		served = changes;
 		if (!RecoveryInProgress())
 			ereport(LOG, (errmsg("pg_replica has ended %d sessions that began while this node was the primary",
 								 end_those_before(closed_at)),
