@@ -15,6 +15,7 @@
 #include "libpq/scram.h"
 #include "postmaster/bgworker.h"
 #include "utils/builtins.h"
+#include "utils/guc.h"
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
@@ -54,7 +55,21 @@ is_in_force(const char *password)
 	return stored != NULL && plain_crypt_verify(pgr_replication_user, stored, password, &detail) == STATUS_OK;
 }
 
-/* In a worker of its own, because it is a transaction, and may wait for standbys. */
+/*
+ * Standbys that cannot log in confirm no commit, and keep a new primary's fence closed.  So this process gets a fence
+ * of its own, which is open.  No client is told of its commit, and the next primary repeats it if it is lost.
+ */
+static void
+commit_alone(void)
+{
+	static PgrFenceShared own_fence;
+
+	pg_atomic_init_u64(&own_fence.deadline, PG_INT64_MAX);
+	pgr_fence = &own_fence;
+	SetConfigOption("synchronous_commit", "local", PGC_SUSET, PGC_S_OVERRIDE);
+}
+
+/* In a worker of its own, because it is a transaction, and may wait for a lock. */
 void
 pgr_role_password_main(Datum argument)
 {
@@ -63,14 +78,15 @@ pgr_role_password_main(Datum argument)
 	pgr_session_begin(PGR_DATABASE, InvalidOid);
 	if (!follows_from_secret(password))
 		return;
+	commit_alone();
 	pgr_session_transaction_begin();
 	if (!is_in_force(password))
 	{
 		(void) SPI_execute(psprintf("ALTER ROLE %s PASSWORD %s", quote_identifier(pgr_replication_user),
 									quote_literal_cstr(pg_be_scram_build_secret(password))),
 						   false, 0);
-		ereport(LOG,
-				(errmsg("pg_replica gives \"%s\" the password of the cluster's new secret", pgr_replication_user)));
+		ereport(LOG, (errmsg("pg_replica gives \"%s\" the password that follows from the cluster's secret",
+							 pgr_replication_user)));
 	}
 	pgr_session_transaction_end();
 	if (pgr_password_write(password))
@@ -103,7 +119,7 @@ pgr_role_password_tend(void)
 
 	if (RecoveryInProgress())
 		pgr_role_password_reloaded(); /* a change can be lost with the former primary */
-	else if (pg_atomic_read_u32(&pgr_assistant->password_of) == secret || !pgr_fence_is_open())
+	else if (pg_atomic_read_u32(&pgr_assistant->password_of) == secret)
 		return;
 	else if (follows_from_secret(password))
 		start_worker(secret);

@@ -102,6 +102,29 @@ class SecretTest {
         });
     }
 
+    /** No standby can log in to confirm the commit that mends the role, or to let a new primary open. */
+    @Test
+    @Guards(P11)
+    void aLostPasswordComesBackWhileCommitsWaitForStandbys() throws IOException {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var standbys = cluster.others(primary);
+            primary.sql("alter role replicator password '" + passwordOf(primary) + "'");
+            for (var node : cluster.nodes()) Files.writeString(node.files().passfile(), lineWith(passwordOf(node)));
+            primary.sql("alter role replicator password null");
+            standbys.forEach(Quorums::endReceiving);
+            reload(primary);
+            Await.condition("the role has its password", LIMIT, () -> passwordProblem(primary).isEmpty(),
+                    primary::describe);
+            cluster.awaitWhole();
+
+            primary.sql("alter role replicator password null");
+            cluster.nodes().forEach(Node::kill);
+            cluster.startAll();
+            cluster.awaitWhole().awaitPrimary().sql("create table written ()");
+        }
+    }
+
     private static String passwordProblem(Node node) {
         return String.join("", node.sql("set role none; select problem from pg_replica.check()"
                 + " where setting = 'replication password' and not ok").column(0));
