@@ -174,6 +174,27 @@ assert_standby(void)
 		ereport(LOG, (errmsg("pg_replica completed %d WAL segments from those of older timelines", completed)));
 }
 
+/*
+ * Such a server has written on a timeline of the cluster.  Nothing in its WAL tells that from what a former primary or
+ * a standby has, so the cluster would rewind it, or let it follow with other data (P7, P8).
+ */
+static void
+refuse_data_written_alone(void)
+{
+	uint8 identity[PGR_IDENTITY_MAX];
+
+	if (pgr_standby_signal_was_evaded() &&
+		(pgr_identity_read(identity, sizeof(identity)) > 0 || pgr_file_exists(psprintf("%s/instance", pgr_state_dir))))
+		ereport(
+			FATAL,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("this server has run as a primary without pg_replica, and may have writes that its cluster lacks"),
+			 errdetail("It was started without file \"%s\". Its data was not changed now.", STANDBY_SIGNAL_FILE),
+			 errhint("To look at the data or to keep it, start the server without pg_replica again. To give it up, "
+					 "put the data directory aside, run initdb, copy the *.conf files of the old data directory to "
+					 "the new one, and start the server; it is cloned.")));
+}
+
 /* Damaged data, or a full disk, costs the node its server, not its vote. */
 static void
 pause_after_failures(void)
@@ -227,6 +248,8 @@ pgr_before_start_run(void)
 							errhint("Give each node a state directory of its own.")));
 		do_work(&job);
 	}
+	if (by_operator)
+		refuse_data_written_alone();
 	/* Postgres has read its arguments and pg_control already, so a change of either needs a new start. */
 	if (pgr_promotion_end_forget() || pgr_former_release_arguments)
 		start_anew();

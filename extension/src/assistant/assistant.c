@@ -245,6 +245,15 @@ tend_next_start(void)
 	pgr_restart_failure_tend(RecoveryInProgress(), GetXLogReplayRecPtr(NULL));
 }
 
+static void
+tend_guarded_timeline(void)
+{
+	TimeLineID timeline = 0;
+
+	(void) (RecoveryInProgress() ? GetXLogReplayRecPtr(&timeline) : GetFlushRecPtr(&timeline));
+	pgr_standby_signal_guards(Max(timeline, pg_atomic_read_u32(&pgr_assistant->followed)));
+}
+
 /*
  * The tasks, in the order in which they run.  Each function may be NULL.  A task that needs its next turn sooner than
  * in TURN_MS calls pgr_assistant_turn_within().
@@ -276,6 +285,7 @@ static const struct
 	{pgr_replay_resume},
 	{tend_next_start, .at_start = pgr_next_start_look, .after_reload = pgr_next_start_look},
 	{pgr_wal_room_tend},
+	{tend_guarded_timeline},
 };
 
 #define RUN_TASKS(when)                          \

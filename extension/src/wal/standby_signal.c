@@ -11,6 +11,10 @@
  * it at a promotion.  That of a primary is a socket: base backups leave it out, and
  * a copy that has it would never end its recovery.  That of a standby is an empty
  * file, as Postgres's programs make it.
+ *
+ * An operator can remove the file, and start the server without pg_replica.  A
+ * second file, which names the timeline that the first one guards, tells that
+ * from a promotion: a promotion leaves the timeline.
  */
 #include "postgres.h"
 
@@ -28,6 +32,8 @@
 
 /* A primary's file has this content where no socket can be made, and in former releases. */
 #define OF_A_PRIMARY "This server was a primary.\n"
+
+#define GUARDED_FILE "pg_replica.guarded"
 
 static bool
 make_signal(bool of_a_primary)
@@ -61,6 +67,8 @@ pgr_standby_signal_ensure(bool is_node)
 {
 	if (pgr_file_exists(STANDBY_SIGNAL_FILE) && !(is_node && pgr_standby_signal_is_of_a_primary()))
 		return true;
+	/* Until replay begins, a primary's data beside a standby's file would look as if it had run without pg_replica. */
+	(void) unlink(GUARDED_FILE);
 	return make_signal(!is_node && data_is_of_a_primary());
 }
 
@@ -76,6 +84,41 @@ pgr_standby_signal_tend(void)
 				(errcode_for_file_access(), errmsg("pg_replica could not create file \"%s\": %m", STANDBY_SIGNAL_FILE),
 				 errdetail("If this server started without pg_replica now, it would be a second primary.")));
 	failed = !pgr_file_exists(STANDBY_SIGNAL_FILE);
+}
+
+void
+pgr_standby_signal_guards(TimeLineID timeline)
+{
+	static TimeLineID noted = 0;
+	char text[16];
+
+	if (timeline > noted && pgr_file_exists(STANDBY_SIGNAL_FILE) &&
+		pgr_file_write(GUARDED_FILE, text, snprintf(text, sizeof(text), "%u\n", timeline)))
+		noted = timeline;
+}
+
+/* Each start writes postmaster.opts, and one with pg_replica writes GUARDED_FILE afterwards. */
+static bool
+was_started_without_pg_replica(void)
+{
+	struct stat start, note;
+
+	return stat("postmaster.opts", &start) == 0 && stat(GUARDED_FILE, &note) == 0 &&
+		   (start.st_mtime - note.st_mtime) * INT64CONST(1000000000) + start.st_mtim.tv_nsec > note.st_mtim.tv_nsec;
+}
+
+bool
+pgr_standby_signal_was_evaded(void)
+{
+	ControlFileData control;
+	char *guarded = pgr_file_read(GUARDED_FILE, 16, NULL);
+	bool evaded = guarded != NULL && was_started_without_pg_replica() && !pgr_standby_signal_is_of_a_primary() &&
+				  data_is_of_a_primary() && pgr_control_read(XLOG_CONTROL_FILE, &control) &&
+				  control.state != DB_IN_CRASH_RECOVERY &&
+				  Max(control.checkPointCopy.ThisTimeLineID, control.minRecoveryPointTLI) <= strtoul(guarded, NULL, 10);
+
+	free(guarded);
+	return evaded;
 }
 
 static void

@@ -5,6 +5,8 @@
 #ifndef PGR_STANDBY_SIGNAL_H
 #define PGR_STANDBY_SIGNAL_H
 
+#include "access/xlogdefs.h"
+
 /*
  * In the postmaster, before recovery: the file is there.  "is_node" says whether
  * this data belongs to a cluster already.  False: errno says why it is not there.
@@ -16,6 +18,12 @@ extern bool pgr_standby_signal_ensure(bool is_node);
  * start needs it, also one without pg_replica.
  */
 extern void pgr_standby_signal_tend(void);
+
+/* In the assistant: notes that the data is on this timeline, or is about to be, and that the file is there. */
+extern void pgr_standby_signal_guards(TimeLineID timeline);
+
+/* Before a start: whether the server has last run as a primary without pg_replica, because the file was removed. */
+extern bool pgr_standby_signal_was_evaded(void);
 
 /*
  * For a server that cannot be a standby, as pg_upgrade and "postgres --single"

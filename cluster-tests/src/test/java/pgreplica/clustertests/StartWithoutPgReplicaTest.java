@@ -3,7 +3,12 @@ package pgreplica.clustertests;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.Guarantee.P2;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -12,6 +17,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.NodeStatus;
+import pgreplica.harness.run.Account;
 
 /** Another extension is installed by its instructions, or a tool replaces the settings, and the primary restarts. */
 @Tag("cluster")
@@ -46,5 +54,73 @@ class StartWithoutPgReplicaTest {
             assertThat(cluster.awaitPrimary()).isEqualTo(primary);
             former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
         });
+    }
+
+    /** The operator needs a server for something else, and takes it back later. */
+    @Test
+    @Guards({P7, P8})
+    void aNodeThatHasTakenWritesAloneIsRefused() throws Exception {
+        SharedCluster.use(cluster -> {
+            // The removal of the file alone does no harm.
+            var first = awaitGuarded(cluster.awaitPrimary());
+            first.stop();
+            Files.delete(signalOf(first));
+            var former = cluster.awaitPrimaryOtherThan(first);
+            first.start();
+            cluster.awaitWhole();
+
+            awaitGuarded(former).kill();
+            var primary = cluster.awaitPrimaryOtherThan(former);
+            var standby = cluster.others(primary).stream().filter(node -> node != former).findFirst().orElseThrow();
+            writeAlone(former);
+            assertRefusedUntilItHasFreshData(former);
+            cluster.awaitWhole();
+
+            primary.sql("select pg_replica.remove_node('" + standby + "')");
+            awaitGuarded(standby).stop();
+            writeAlone(standby);
+            Account.forServers().own(Files.createFile(signalOf(standby)));
+            primary.sql("select pg_replica.add_node('" + standby + "')");
+            assertRefusedUntilItHasFreshData(standby);
+        });
+    }
+
+    /** The assistant notes each timeline a moment after it has begun. */
+    private static Node awaitGuarded(Node node) {
+        var noted = "select pg_read_file('pg_replica.guarded', 0, 16, true)::int = max(timeline)"
+                + " from pg_replica.history()";
+        Await.condition(node + " has noted its timeline", LIMIT, () -> "t".equals(node.sql(noted).single()),
+                node::describe);
+        return node;
+    }
+
+    private static Path signalOf(Node node) {
+        return node.files().data().resolve("standby.signal");
+    }
+
+    private static void writeAlone(Node node) throws IOException {
+        Files.deleteIfExists(signalOf(node));
+        startWithoutLibrary(node).sql("create table written_alone as select 1");
+        node.stop();
+    }
+
+    private static Node startWithoutLibrary(Node node) {
+        node.reconfigure(Map.of("shared_preload_libraries", "plpgsql"));
+        return node.start().awaitAccepting(LIMIT);
+    }
+
+    private static void assertRefusedUntilItHasFreshData(Node node) throws IOException {
+        node.reconfigure(Map.of());
+        for (int start = 0; start < 2; start++) {
+            long mark = node.logMark();
+            node.start().awaitLog("has run as a primary without pg_replica", mark, LIMIT);
+            Await.condition(node + " has ended", LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
+        }
+        Files.deleteIfExists(signalOf(node));
+        assertThat(startWithoutLibrary(node).sql("table written_alone").single()).isEqualTo("1");
+        node.stop();
+        node.wipeData();
+        node.reconfigure(Map.of());
+        node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
     }
 }
