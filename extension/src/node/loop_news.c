@@ -31,8 +31,10 @@ void
 pgr_loop_tell_other_cluster(PgrLoop *loop)
 {
 	static PgrOtherCluster seen;
+	PgrReplayed here = {loop->seen.system_identifier,
+						loop->seen.phase == PGR_POSTGRES_PRIMARY ? 0 : loop->seen.timeline, loop->seen.replayed_lsn};
 
-	if (loop->child || loop->broken || !pgr_other_seen(&loop->other_cluster, &seen))
+	if (loop->child || loop->broken || !pgr_other_seen(here, &loop->other_cluster, &seen))
 		return;
 	pgr_event_other_seen(&loop->event, &seen);
 	pgr_loop_step(loop);

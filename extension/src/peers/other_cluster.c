@@ -19,6 +19,8 @@
 #include "state/node_table.h"
 #include "state/shared_memory.h"
 #include "state/wake.h"
+#include "wal/timeline_history.h"
+#include "wal/wal_position.h"
 
 #define LOOK_EVERY_MS 1000
 /* While nothing depends on it: a primary that is there, and one that may come. */
@@ -27,6 +29,7 @@
 #define STEP_MS 200
 #define CONNECT_WITHIN_MS 60000
 #define ANSWER_WITHIN_MS 4000
+#define SAMPLE_BYTES 4096
 
 typedef struct PgrOtherShared
 {
@@ -36,6 +39,11 @@ typedef struct PgrOtherShared
 	bool follows;
 	char conninfo[PGR_CONNINFO_SIZE]; /* as it was named */
 	PgrOtherCluster seen;
+	PgrReplayed here;
+
+	/* not under the mutex */
+	pg_atomic_uint64 asked;	   /* how many looks the WAL receiver has asked for */
+	pg_atomic_uint64 same_wal; /* the last of them that has found the same WAL */
 } PgrOtherShared;
 
 static PgrOtherShared *shared = NULL;
@@ -43,6 +51,8 @@ static PgrOtherShared *shared = NULL;
 /* Only the child that asks the other cluster uses these. */
 static int64 patience_ends_ms = 0;
 static uint32 looks_at = 0;
+static uint64 this_look = 0;
+static bool other_wal = false; /* stays when there is nothing to compare any more */
 
 void
 pgr_other_init(void)
@@ -58,17 +68,30 @@ pgr_is_other_cluster(const char *name)
 }
 
 bool
-pgr_other_seen(uint32 *version, PgrOtherCluster *out)
+pgr_other_seen(PgrReplayed here, uint32 *version, PgrOtherCluster *out)
 {
 	bool another;
 
 	SpinLockAcquire(&shared->mutex);
+	shared->here = here;
 	another = *version != shared->version;
 	if (another)
 		*out = shared->seen;
 	*version = shared->version;
 	SpinLockRelease(&shared->mutex);
 	return another;
+}
+
+uint64
+pgr_other_ask_for_look(void)
+{
+	return pg_atomic_add_fetch_u64(&shared->asked, 1);
+}
+
+bool
+pgr_other_has_same_wal(uint64 look)
+{
+	return pg_atomic_read_u64(&shared->same_wal) >= look;
 }
 
 int
@@ -235,6 +258,74 @@ ensure_slot(PgrQuery *query)
 	return pgr_query_ask(query, sql, NULL, NULL);
 }
 
+static void
+take_sample(char *const *values, void *here)
+{
+	if (strlen(values[0]) == strlen(here))
+		other_wal = strcmp(values[0], here) != 0;
+}
+
+/* Compares WAL of both servers within one segment.  False if the query failed. */
+static bool
+compare_sample(PgrQuery *query, const PgrOtherCluster *seen, TimeLineID own, XLogRecPtr from, int length)
+{
+	XLogSegNo segment = from / wal_segment_size;
+	uint32 step = seen->n_steps - 1;
+	uint8 bytes[SAMPLE_BYTES];
+	char hex[2 * SAMPLE_BYTES + 1], path[MAXPGPATH], sql[MAXPGPATH + 128];
+	TimeLineID parent;
+	XLogRecPtr fork;
+	int fd;
+
+	/* On each side the file is that of the latest timeline which has begun before the end of the segment. */
+	while (pgr_history_read(own, &parent, &fork) == PGR_HISTORY_REAL && fork / wal_segment_size > segment)
+		own = parent;
+	while (step > 0 && seen->steps[step - 1].end / wal_segment_size > segment)
+		step--;
+	if ((fd = pgr_wal_open(own, from, O_RDONLY)) < 0)
+		return true;
+	length = (int) pread(fd, bytes, length, from % wal_segment_size);
+	close(fd);
+	if (length <= 0)
+		return true;
+	(void) pgr_text_to_hex(bytes, length, hex);
+	XLogFilePath(path, seen->steps[step].timeline, segment, wal_segment_size);
+	snprintf(sql, sizeof(sql), "select encode(pg_read_binary_file('%s', %d, %d, true), 'hex')", path,
+			 (int) (from % wal_segment_size), length);
+	return pgr_query_ask(query, sql, take_sample, hex);
+}
+
+/*
+ * A cluster that was set back to snapshots gives a timeline number again, perhaps at the same fork.  Only the WAL shows
+ * that, so this compares the last bytes that both histories claim to share.  False if the query failed.
+ */
+static bool
+compare_wal(PgrQuery *query, PgrOtherCluster *seen, PgrReplayed here)
+{
+	const PgrOtherStep *step = seen->steps + seen->n_steps - 1;
+	TimeLineID timeline = here.timeline;
+	XLogRecPtr to = here.end, from;
+
+	while (step >= seen->steps && step->timeline != timeline)
+		if (step->timeline > timeline)
+			step--;
+		else
+			(void) pgr_history_read(timeline, &timeline, &to);
+	if (step < seen->steps || to == 0)
+		return true;
+	if (step->end == 0 && to > seen->end)
+		return other_wal = true;
+	if (step->end != 0 && to > step->end)
+		to = step->end;
+	else if (timeline == here.timeline)
+		seen->checkpointed = false; /* replay may get past a fork, and a rewind must wait for the next look then */
+
+	/* After a switch a segment ends with zeros, which may not have arrived.  Then the sample is from its start. */
+	from = to % wal_segment_size != 0 ? to - SAMPLE_BYTES : step > seen->steps ? step[-1].end : 0;
+	from = Max(from, to - 1 - (to - 1) % wal_segment_size);
+	return compare_sample(query, seen, here.timeline, from, (int) Min(to - from, SAMPLE_BYTES));
+}
+
 static bool
 connect_to_primary(PgrQuery *query)
 {
@@ -258,15 +349,28 @@ connect_to_primary(PgrQuery *query)
 static bool
 look(PgrQuery *query, PgrOtherCluster *seen)
 {
+	PgrReplayed here;
+
+	this_look = pg_atomic_read_u64(&shared->asked);
+	SpinLockAcquire(&shared->mutex);
+	here = shared->here;
+	SpinLockRelease(&shared->mutex);
 	seen->reached = false;
 	if (query->connection == NULL && !connect_to_primary(query))
 		return false;
 	patience_ends_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
 	if ((is_followed() && !ensure_slot(query)) || !pgr_query_ask(query, facts_sql, take_facts, seen))
 		return false;
+	if (here.timeline == 0 || here.system_identifier != seen->system_identifier)
+		seen->checkpointed = false;
+	else if (seen->reached && !compare_wal(query, seen, here))
+		return seen->reached = false;
+	else if (seen->reached && !other_wal)
+		pg_atomic_write_u64(&shared->same_wal, this_look);
 	pgr_query_server(query, seen->host, sizeof(seen->host), seen->port, sizeof(seen->port));
 	if (seen->reached)
-		snprintf(seen->words, sizeof(seen->words), "at %s:%s", seen->host, seen->port);
+		snprintf(seen->words, sizeof(seen->words), "at %s:%s%s", seen->host, seen->port,
+				 other_wal ? ", with other WAL" : "");
 	else
 		strlcpy(query->problem, "has a primary that accepts no writes", sizeof(query->problem));
 	return seen->reached;
@@ -282,15 +386,16 @@ take_problem(PgrOtherCluster *seen, const char *problem)
 		seen->words[end - 1] = '\0';
 }
 
-/* Ends early when another cluster is named, or this one is followed from now on. */
+/* Ends early when a look is asked for, another cluster is named, or this one is followed from now on. */
 static void
 pause_after(const PgrOtherCluster *seen)
 {
 	int64 begun = pgr_now_ms();
 
-	while (how_often_named() == looks_at && pgr_now_ms() - begun < (is_followed()	? LOOK_EVERY_MS
-																	: seen->reached ? LOOK_AGAIN_MS
-																					: LOOK_RARELY_MS))
+	while (how_often_named() == looks_at && pg_atomic_read_u64(&shared->asked) == this_look &&
+		   pgr_now_ms() - begun < (is_followed()   ? LOOK_EVERY_MS
+								   : seen->reached ? LOOK_AGAIN_MS
+												   : LOOK_RARELY_MS))
 		pg_usleep(STEP_MS * 1000L);
 }
 

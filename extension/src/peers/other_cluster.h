@@ -34,10 +34,18 @@ typedef struct PgrOtherCluster
 	PgrOtherStep steps[PGR_OTHER_STEPS];
 	XLogRecPtr end;
 	XLogRecPtr oldest;
-	bool checkpointed;
+	bool checkpointed; /* and the WAL here was compared up to where a rewind would go back */
 	char host[PGR_HOST_SIZE];
 	char port[16];
 } PgrOtherCluster;
+
+/* How far this server has replayed, as a standby; timeline 0: it is none. */
+typedef struct PgrReplayed
+{
+	uint64 system_identifier;
+	TimeLineID timeline;
+	XLogRecPtr end;
+} PgrReplayed;
 
 /* In _PG_init. */
 extern void pgr_other_init(void);
@@ -45,7 +53,11 @@ extern void pgr_other_init(void);
 extern bool pgr_is_other_cluster(const char *name);
 
 /* For the node worker: what was found since "version", which is then raised. */
-extern bool pgr_other_seen(uint32 *version, PgrOtherCluster *out);
+extern bool pgr_other_seen(PgrReplayed here, uint32 *version, PgrOtherCluster *out);
+
+/* For the WAL receiver: asks for a new look, and whether that or a later one has found the same WAL there as here. */
+extern uint64 pgr_other_ask_for_look(void);
+extern bool pgr_other_has_same_wal(uint64 look);
 
 /* The timelines of its primary's history, in their order; how many. */
 extern int pgr_other_line(TimeLineID line[PGR_OTHER_STEPS]);

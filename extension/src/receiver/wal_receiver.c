@@ -20,6 +20,7 @@
 #include "storage/latch.h"
 #include "utils/memutils.h"
 
+#include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "peers/addresses.h"
@@ -201,6 +202,14 @@ connect_to_upstream(PGR_WALRCV_CONNECT_ARGUMENTS)
 	return connection;
 }
 
+/* The other cluster may have been set back to snapshots since the gate was opened, and have other WAL by now (B21). */
+static void
+wait_for_comparison(void)
+{
+	for (uint64 look = pgr_other_ask_for_look(); !pgr_other_has_same_wal(look); pause_ms(WAIT_STEP_MS))
+		leave_if_closed();
+}
+
 static WalReceiverConn *
 gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 {
@@ -227,6 +236,8 @@ gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 		if (connection != NULL)
 		{
 			pgr_finding_set(PGR_FINDING_UPSTREAM, "");
+			if (pgr_is_other_cluster(my_upstream.node))
+				wait_for_comparison();
 			leave_if_closed();
 			return connection;
 		}
@@ -254,6 +265,8 @@ gate_identify_system(PGR_WALRCV_IDENTIFY_ARGUMENTS)
 		ereport(FATAL, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 						errmsg("node \"%s\" is on timeline %u, but it was confirmed for timeline %u", my_upstream.node,
 							   upstream_timeline, my_upstream.timeline)));
+	pg_atomic_write_u32(&pgr_assistant->followed, upstream_timeline);
+	pgr_assistant_wake();
 	return identifier;
 }
 

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P2;
 import static pgreplica.clustertests.Guarantee.P4;
+import static pgreplica.clustertests.Guarantee.P7;
+import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
 import java.net.URI;
@@ -20,6 +22,7 @@ import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
+import pgreplica.harness.chaos.Snapshots;
 import pgreplica.harness.run.Ports;
 
 /** A cluster follows another one, takes its place, and gives it back, by the commands of docs/second-site.md. */
@@ -64,6 +67,61 @@ class SecondSiteTest {
             insert(first, 4);
             assertThat(rows(first.awaitPrimary())).as("without the third").isEqualTo(3);
         }
+    }
+
+    /**
+     * The first site starts from the same snapshot again and again, so each time it begins one timeline at one fork.
+     */
+    @Test
+    @Guards({P7, P8})
+    void aTimelineThatWasGivenTwiceIsNotFollowed() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = found(1)) {
+            var source = first.nodes().getFirst();
+            var follower = second.nodes().getFirst();
+            name(second, "host=a1,a2,a3", first);
+            follow("Let the second site follow", 0, second);
+            awaitFollowing(second, first);
+            insert(first, 1);
+            source.stop();
+            Snapshots.take(source);
+            source.start();
+            first.awaitPrimary().sql("create table forgotten as select generate_series(1, 1000)");
+            insert(first, 2);
+            awaitRows(second, 2);
+            var timeline = "select max(timeline) from pg_replica.history()";
+            var given = source.sql(timeline).single();
+
+            // The second site sees nothing until the first one has more WAL than before.
+            follower.freeze();
+            source.kill();
+            Snapshots.restore(source);
+            source.start();
+            first.awaitPrimary().sql("create table more as select generate_series(1, 10000)");
+            assertThat(source.sql(timeline).single()).isEqualTo(given);
+            long mark = follower.logMark();
+            follower.thaw();
+            awaitRefusal(second);
+            assertThat(follower.logSince(mark)).doesNotContain("started streaming");
+            assertThat(rows(follower)).isEqualTo(2);
+
+            // This time the first site leaves the timeline before the end of the follower's WAL.
+            follower.stop();
+            source.kill();
+            Snapshots.restore(source);
+            source.start();
+            first.awaitPrimary();
+            source.restart();
+            first.awaitPrimary().sql("checkpoint");
+            follower.start();
+            awaitRefusal(second);
+            assertThat(rows(follower)).isEqualTo(2);
+        }
+    }
+
+    private static void awaitRefusal(Cluster cluster) {
+        Await.condition("members() says why it does not follow", Cluster.WHOLE_LIMIT, () -> count(cluster.nodes(),
+                "select count(*) from pg_replica.members() where reason like '%has another timeline%'") == 1,
+                cluster::describe);
     }
 
     @Test

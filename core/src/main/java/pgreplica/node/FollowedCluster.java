@@ -45,8 +45,9 @@ final class FollowedCluster {
                     + ", and this one follows " + followed;
         }
         var own = turn.observed;
-        if (own.systemIdentifier() == followed
-                && other.ancestry().contradicts(own.timeline(), own.parentTimeline(), own.fork())) {
+        boolean otherFork = other.ancestry().contradicts(own.timeline(), own.parentTimeline(), own.fork());
+        boolean otherWal = other.hasOtherWal() && OwnData.condition(turn) == DataCondition.OURS;
+        if (own.systemIdentifier() == followed && (otherFork || otherWal)) {
             return "the other cluster has another timeline " + own.timeline() + ", as after a return to snapshots;"
                     + " promote_cluster() goes on with the data here; to have it cloned, " + OwnData.START_ANEW;
         }

@@ -15,7 +15,8 @@ import pgreplica.cluster.Ancestry;
  * @param ancestry     of the timeline that its primary is on
  * @param end          up to where it had flushed WAL
  * @param oldest       where the WAL begins that it still has
- * @param checkpointed it has had a checkpoint on this timeline, which pg_rewind needs
+ * @param checkpointed it has had a checkpoint on this timeline, which pg_rewind needs, and the host has compared the
+ *                     WAL up to where a rewind would go back
  */
 public record OtherCluster(boolean reached, String words, long systemIdentifier, Ancestry ancestry, Lsn end, Lsn oldest,
         boolean checkpointed) {
@@ -27,6 +28,11 @@ public record OtherCluster(boolean reached, String words, long systemIdentifier,
 
     boolean isSought() {
         return words.isEmpty();
+    }
+
+    /** Whether its WAL differs from that here, where the two timelines' histories say that it is the same. */
+    boolean hasOtherWal() {
+        return words.endsWith(", with other WAL");
     }
 
     /** This state after the cluster has stopped answering. */

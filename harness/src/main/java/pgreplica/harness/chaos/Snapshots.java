@@ -8,14 +8,14 @@ import pgreplica.harness.Trees;
 import pgreplica.harness.run.Exec;
 
 /** Snapshots of a machine's disk: the data directory and the state directory at one moment. Each node has one. */
-final class Snapshots {
+public final class Snapshots {
     private Snapshots() {}
 
     static boolean exists(Node node) {
         return place(node).toFile().exists();
     }
 
-    static void take(Node node) {
+    public static void take(Node node) {
         discard(node);
         Exec.run(List.of("mkdir", place(node).toString()));
         node.freeze();
@@ -28,7 +28,7 @@ final class Snapshots {
     }
 
     /** The two directories keep their inodes, as on a disk that is set back: the node cannot tell. */
-    static void restore(Node node) {
+    public static void restore(Node node) {
         for (var directory : List.of(node.files().data(), node.files().state())) {
             Exec.run(List.of("find", directory.toString(), "-mindepth", "1", "-delete"));
             Exec.run(List.of("cp", "-a", place(node).resolve(directory.getFileName()) + "/.", directory.toString()));
