@@ -89,6 +89,7 @@ class LongWorkTest {
                 held.letGoOn();
                 assertReloadChangesNothing(rewinding, "pg_rewind");
                 SlowWork.awaitReason(other, rewinding, "rewind: rewinding", cluster);
+                SlowWork.makeCopiesLong(source);
                 held.freeze();
                 SlowWork.awaitBytesOfRewind(other, rewinding, source);
             }

@@ -30,8 +30,9 @@ final class SlowWork {
     private SlowWork() {}
 
     /**
-     * A copy ends, as it begins, with a new WAL file (do_pg_backup_stop), and a process that is frozen while it fills
-     * up the old one keeps every commit waiting. A copy of this source takes so long that none gets there.
+     * Gives the source a sparse file that no clone or rewind finishes, however late the signal that freezes it comes. A
+     * clone must not even come near its end: it switches to a new WAL file there (do_pg_backup_stop), and a process
+     * that is frozen while it fills up the old one keeps every commit waiting.
      */
     static void makeCopiesLong(Node source) {
         source.sql("copy (select 1) to program 'cat >/dev/null; truncate -s 16G nothing'");
