@@ -17,7 +17,8 @@ import pgreplica.harness.HarnessException;
 
 /**
  * Free ports and subnets for clusters of this machine. A port stays reserved while its node is down, by a file that
- * names the cluster's home; a reservation whose home is gone is void.
+ * names the cluster's home and the process that made it. It is void when both are gone: the home alone tells too
+ * little, because ./dev test keeps its homes in a file system that other commands do not see.
  */
 public final class Ports {
     private static final Path RESERVATIONS = Path.of("/var/tmp/pg_replica-ports");
@@ -64,7 +65,7 @@ public final class Ports {
         if (!Files.isDirectory(RESERVATIONS)) return;
         try (var files = Files.list(RESERVATIONS)) {
             for (var file : files.toList()) {
-                if (ownerOf(file).equals(home.toString())) Files.deleteIfExists(file);
+                if (ownerOf(file).contains(home.toString())) Files.deleteIfExists(file);
             }
         } catch (IOException failure) {
             throw new HarnessException("cannot release ports in " + RESERVATIONS + ": " + failure.getMessage(),
@@ -81,15 +82,18 @@ public final class Ports {
     }
 
     private static boolean claim(Path file, Path home) throws IOException {
-        if (Files.exists(file) && !ownerOf(file).isEmpty() && !Files.exists(Path.of(ownerOf(file)))) {
-            Files.deleteIfExists(file);
-        }
+        if (isVoid(ownerOf(file))) Files.deleteIfExists(file);
         try {
-            Files.writeString(file, home.toString(), StandardOpenOption.CREATE_NEW);
+            Files.writeString(file, home + "\n" + ProcessHandle.current().pid(), StandardOpenOption.CREATE_NEW);
             return true;
         } catch (FileAlreadyExistsException taken) {
             return false;
         }
+    }
+
+    private static boolean isVoid(List<String> owner) {
+        return !owner.isEmpty() && !Files.exists(Path.of(owner.getFirst()))
+                && owner.stream().skip(1).noneMatch(pid -> Files.exists(Path.of("/proc", pid)));
     }
 
     private static boolean isFree(int port) {
@@ -102,11 +106,12 @@ public final class Ports {
         }
     }
 
-    private static String ownerOf(Path file) throws IOException {
+    /** The home and the process id; nothing if the file is gone or not written yet. */
+    private static List<String> ownerOf(Path file) throws IOException {
         try {
-            return Files.isReadable(file) ? Files.readString(file) : "";
+            return Files.isReadable(file) ? Files.readAllLines(file) : List.of();
         } catch (NoSuchFileException givenBack) {
-            return "";
+            return List.of();
         }
     }
 
