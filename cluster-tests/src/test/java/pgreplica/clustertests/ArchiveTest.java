@@ -31,7 +31,6 @@ import pgreplica.harness.run.Account;
 @Timeout(200)
 class ArchiveTest {
     private static final int SEGMENTS = 5;
-    private static final int SEGMENT_BYTES = 16 * 1024 * 1024;
 
     /**
      * As a standby the former primary removes WAL that is older than needed, archived or not, unless pg_replica keeps
@@ -175,7 +174,8 @@ class ArchiveTest {
     private static void awaitArchived(Cluster cluster, Node former, List<String> segments, Path archive) {
         Await.condition("nothing is left, and nothing is tried again", Quorums.LIMIT,
                 () -> unarchived(former).equals("t: none") && !isLeft(former), former::describe);
-        for (var segment : segments) assertThat(archive.resolve(segment)).hasSize(SEGMENT_BYTES);
+        long bytes = Long.parseLong(former.sql("select bytes_per_wal_segment from pg_control_init()").single());
+        for (var segment : segments) assertThat(archive.resolve(segment)).hasSize(bytes);
         cluster.awaitWhole();
     }
 

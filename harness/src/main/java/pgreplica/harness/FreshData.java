@@ -27,8 +27,10 @@ final class FreshData {
     /** The system identifier is the first field of pg_control, and in a WAL segment it is in XLogLongPageHeaderData. */
     private static final int IDENTIFIER_IN_CONTROL = 0;
     private static final int IDENTIFIER_IN_SEGMENT = 24;
+    private static final int DEFAULT_SEGMENT_MEGABYTES = 16;
 
-    private record Kind(PgInstall install, String superuser, boolean checksums, List<String> statements) {}
+    private record Kind(PgInstall install, String superuser, boolean checksums, int segmentMegabytes,
+            List<String> statements) {}
 
     private static final Map<Kind, Path> MADE = new ConcurrentHashMap<>();
 
@@ -38,9 +40,11 @@ final class FreshData {
     static void create(Path data, Blueprint blueprint, List<String> statements) {
         // Use the installed programs, not the cluster's own, which are a copy of them and end with the cluster.
         var kind = new Kind(PgInstall.find(blueprint.version()), blueprint.options().superuser(),
-                blueprint.options().checksums(), List.copyOf(statements));
-        Exec.run(List.of("cp", "-a", "--reflink=auto", MADE.computeIfAbsent(kind, FreshData::make).toString(),
-                data.toString()));
+                blueprint.options().checksums(), segmentMegabytes(blueprint), List.copyOf(statements));
+        var plain = MADE.computeIfAbsent(
+                new Kind(kind.install(), kind.superuser(), kind.checksums(), kind.segmentMegabytes(), List.of()),
+                FreshData::initdb);
+        copy(MADE.computeIfAbsent(kind, _ -> prepare(kind, plain)), data);
         try {
             identify(data);
         } catch (IOException failure) {
@@ -49,33 +53,48 @@ final class FreshData {
         }
     }
 
-    private static Path make(Kind kind) {
-        var account = Account.forServers();
-        var home = makeHome();
-        Runtime.getRuntime().addShutdownHook(new Thread(() -> Trees.delete(home)));
-        account.own(home);
-        var data = home.resolve("data");
+    /**
+     * Every start, clone and promotion writes whole WAL segments, so small ones (-Dpgreplica.segment=1) make a test
+     * cheaper. A cluster that sets an amount of WAL counts on PostgreSQL's default, and keeps it.
+     */
+    private static int segmentMegabytes(Blueprint blueprint) {
+        boolean counts = blueprint.settings().keySet().stream().anyMatch(name -> name.matches(".*wal_.*size"));
+        return counts ? DEFAULT_SEGMENT_MEGABYTES : Integer.getInteger("pgreplica.segment", DEFAULT_SEGMENT_MEGABYTES);
+    }
+
+    private static void copy(Path from, Path to) {
+        Exec.run(List.of("cp", "-a", "--reflink=auto", from.toString(), to.toString()));
+    }
+
+    private static Path initdb(Kind kind) {
+        var data = makeHome().resolve("data");
         var command = new ArrayList<>(List.of(kind.install().program("initdb"), "-D", data.toString(),
-                "-U", kind.superuser(), "-E", "UTF8", "--locale=C.UTF-8", "--no-sync", "-A", "trust"));
+                "-U", kind.superuser(), "-E", "UTF8", "--locale=C.UTF-8", "--no-sync", "-A", "trust",
+                "--wal-segsize=" + kind.segmentMegabytes()));
         if (kind.checksums()) command.add("--data-checksums");
-        Exec.run(kind.install().inItsSystem(account.command(command)));
-        if (!kind.statements().isEmpty()) execute(kind, account, data);
+        Exec.run(kind.install().inItsSystem(Account.forServers().command(command)));
         return data;
     }
 
-    private static void execute(Kind kind, Account account, Path data) {
+    private static Path prepare(Kind kind, Path plain) {
+        var data = makeHome().resolve("data");
+        copy(plain, data);
         var command = List.of(kind.install().program("postgres"), "--single", "-D", data.toString(), "postgres");
-        var output = Exec.run(kind.install().inItsSystem(account.command(command)), Map.of(),
+        var output = Exec.run(kind.install().inItsSystem(Account.forServers().command(command)), Map.of(),
                 String.join("\n", kind.statements()) + "\n");
         if (output.contains("ERROR:") || output.contains("FATAL:")) {
             throw new HarnessException("preparing " + data + " failed:\n" + output);
         }
+        return data;
     }
 
     private static Path makeHome() {
         var homes = Homes.ofName("").getParent();
         try {
-            return Files.createTempDirectory(homes, "pg_replica-initdb");
+            var home = Files.createTempDirectory(homes, "pg_replica-initdb");
+            Runtime.getRuntime().addShutdownHook(new Thread(() -> Trees.delete(home)));
+            Account.forServers().own(home);
+            return home;
         } catch (IOException failure) {
             throw new HarnessException("cannot make a directory in " + homes + ": " + failure.getMessage(), failure);
         }

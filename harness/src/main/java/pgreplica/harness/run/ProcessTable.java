@@ -32,6 +32,7 @@ public final class ProcessTable {
     }
 
     private static final Set<String> SERVER_PROGRAMS = Set.of("postgres", "pg_rewind", "pg_basebackup");
+    private static final long PF_KTHREAD = 0x200000;
 
     private final NavigableMap<Long, Entry> entries;
 
@@ -39,7 +40,7 @@ public final class ProcessTable {
         this.entries = entries;
     }
 
-    /** Zombies are left out: they hold nothing and answer nobody. */
+    /** Zombies are left out, since they hold nothing and answer nobody, and so are the threads of the kernel. */
     public static ProcessTable look() {
         var names = Path.of("/proc").toFile().list((directory, name) -> Character.isDigit(name.charAt(0)));
         if (names == null) throw new HarnessException("/proc is not readable");
@@ -155,7 +156,7 @@ public final class ProcessTable {
             var name = stat.substring(stat.indexOf('(') + 1, stat.lastIndexOf(')'));
             var fields = stat.substring(stat.lastIndexOf(')') + 2).split(" ");
             char state = fields[0].charAt(0);
-            if (state == 'Z' || state == 'X') return Optional.empty();
+            if (state == 'Z' || state == 'X' || (Long.parseLong(fields[6]) & PF_KTHREAD) != 0) return Optional.empty();
             return Optional
                     .of(new Entry(pid, Long.parseLong(fields[1]), name, state, commandLine(pid), directory(pid)));
         } catch (IOException gone) {
