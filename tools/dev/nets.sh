@@ -1,13 +1,16 @@
 # shellcheck shell=bash
 # Part of ./dev: everything that tests, each by itself.
 
+# For a JVM that ends before its optimising compiler has paid off.
+QUICK_JIT=-XX:TieredStopAtLevel=1
+
 # Runs the main class $2 of the module $1.
 java_main() {
     local module=$1 class=$2
     shift 2
     need_java
     build_java
-    exec "$JAVA_HOME/bin/java" -XX:+UseSerialGC ${JAVA_MEMORY:+"$JAVA_MEMORY"} \
+    exec "$JAVA_HOME/bin/java" -XX:+UseSerialGC ${JAVA_MEMORY:+"$JAVA_MEMORY"} ${JAVA_JIT:+"$JAVA_JIT"} \
         -cp "$module/target/classes:$(cat "$module/target/classpath")" "$class" "$@"
 }
 
@@ -71,6 +74,7 @@ verify() {
 run_twin() {
     local program=$1
     shift
+    [[ ! ${1:-} =~ ^[0-9]{1,5}$ ]] || local JAVA_JIT=$QUICK_JIT
     (java_main simulator pgreplica.simulator.twin.TwinMain "$BUILD/$program" "$@")
 }
 
@@ -122,7 +126,7 @@ fuzz() {
     [ $# = 0 ] || shift
     build
     need_clang
-    (java_main simulator pgreplica.simulator.trace.TraceMain fuzz-inputs "$BUILD/fuzz-inputs")
+    (JAVA_JIT=$QUICK_JIT java_main simulator pgreplica.simulator.trace.TraceMain fuzz-inputs "$BUILD/fuzz-inputs")
     CLANG=$CLANG PG_CONFIG=$PG_CONFIG extension/fuzz/run.sh "$BUILD/fuzz" "$BUILD/generated" "$BUILD/fuzz-inputs" \
         "$seconds" "$@"
 }
@@ -205,7 +209,7 @@ mutants() {
     mkdir -p target # jqwik keeps its notes there, and fails without it.
     local classes
     classes=$(printf "%s:" {simulator,core,codec}/target/{classes,test-classes})
-    exec nice "$JAVA_HOME/bin/java" -XX:+UseSerialGC -cp "$classes$(cat simulator/target/test.classpath)" \
+    exec nice "$JAVA_HOME/bin/java" -XX:+UseSerialGC "$QUICK_JIT" -cp "$classes$(cat simulator/target/test.classpath)" \
         pgreplica.simulator.mutants.MutantsMain "$BUILD/twin" "$BUILD/mutants" "$@"
 }
 
@@ -363,5 +367,5 @@ replay_kept_traces() {
     traces=$(find "$1" -type f 2>/dev/null) || return 0
     [ -n "$traces" ] || return 0
     # shellcheck disable=SC2086
-    (java_main simulator pgreplica.simulator.trace.TraceMain replay --brief $traces)
+    (JAVA_JIT=$QUICK_JIT java_main simulator pgreplica.simulator.trace.TraceMain replay --brief $traces)
 }

@@ -95,12 +95,10 @@ test_all() {
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on nothing is compiled that another stage runs.
     quiet_maven test-compile
-    beside lint "unit core codec entry simulator" containers "mutants p04_only_the_last_appointed_comes_back" "fuzz 2" \
-        "sanitized 15000 $seed"
-    # The planted bugs of A10 and A11 lie deeper than the others, and only these searches see them.
-    beside "twin --promises 1000000 $seed" "explore directed --states 60000" \
-        "explore directed --rules A10,A11 --states 300000" \
-        "explore split-brain durability --deviations 1 --walks 50 --seed $seed" "verify 30000 $seed"
+    beside lint "unit core codec entry simulator" containers "fuzz 2" "verify 30000 $seed"
+    beside "twin --promises 1000000 $seed" \
+        "explore directed split-brain durability --short --deviations 1 --walks 50 --seed $seed" \
+        "sanitized 15000 $seed" "mutants --net scenario p04_only_the_last_appointed_comes_back"
     for version in $versions; do stage cluster-tests --pg "$version"; done
     if [ -z "$versions" ]; then
         stage cluster-tests --short

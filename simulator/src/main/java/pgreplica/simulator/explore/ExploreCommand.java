@@ -2,6 +2,7 @@ package pgreplica.simulator.explore;
 
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.function.Consumer;
@@ -14,6 +15,9 @@ import picocli.CommandLine.Parameters;
         description = "Searches whole clusters for a way to break a promise.")
 public final class ExploreCommand implements Callable<Integer> {
     private static final int STEPS_OF_A_WALK = 150;
+    /** With --short: enough for the planted bugs that the directed searches find. Those of two rules lie deeper. */
+    private static final long SHORT_STATES = 60_000;
+    private static final Map<String, Long> SHORT_STATES_OF_RULE = Map.of("A10", 300_000L, "A11", 300_000L);
 
     @Parameters(index = "0..*",
             description = "split-brain (P2), durability (P3): all within bounds, then random walks; "
@@ -38,6 +42,9 @@ public final class ExploreCommand implements Callable<Integer> {
 
     @Option(names = "--states", defaultValue = "40000000", description = "give up beyond this many")
     private long states;
+
+    @Option(names = "--short", description = "the directed searches give up early, as in ./dev test")
+    private boolean brief;
 
     @Option(names = "--seconds", defaultValue = "600", description = "for each search (default: ${DEFAULT-VALUE})")
     private long seconds;
@@ -72,7 +79,7 @@ public final class ExploreCommand implements Callable<Integer> {
 
     private boolean property(Property property) {
         return (deviations < 0 || search(property, nodes, everything(property), Plan.anything(deviations), "everything",
-                System.out::println))
+                states, System.out::println))
                 && walks(property, 3) && walks(property, 5);
     }
 
@@ -87,7 +94,10 @@ public final class ExploreCommand implements Callable<Integer> {
             var plan = directed.plan();
             var bounds = new Bounds(plan.deviations(), directed.terms(), directed.property().writes, plan.losses(),
                     directed.nodes() - 1);
-            if (!search(directed.property(), directed.nodes(), bounds, plan, directed.text(), _ -> {})) return false;
+            long most = brief ? SHORT_STATES_OF_RULE.getOrDefault(directed.rule(), SHORT_STATES) : states;
+            if (!search(directed.property(), directed.nodes(), bounds, plan, directed.text(), most, _ -> {})) {
+                return false;
+            }
         }
         return rules != null && !rules.contains("A13") || SettingSearch.all(System.out::println);
     }
@@ -100,12 +110,12 @@ public final class ExploreCommand implements Callable<Integer> {
     }
 
     private boolean search(
-            Property property, int size, Bounds bounds, Plan plan, String called, Consumer<String> report) {
+            Property property, int size, Bounds bounds, Plan plan, String called, long most, Consumer<String> report) {
         long start = System.nanoTime();
         var machine = new Machine(size, property);
         var first = founded(machine);
         report.accept(property + ", " + size + " nodes, " + called + " within " + bounds + ":");
-        var search = new Search(machine, bounds, plan, states, seconds, report);
+        var search = new Search(machine, bounds, plan, most, seconds, report);
         var found = search.from(first);
         String all = search.exhausted() ? "nothing found, all within the bounds"
                 : "nothing found, NOT all within the bounds";
