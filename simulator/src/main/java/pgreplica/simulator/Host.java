@@ -76,6 +76,7 @@ final class Host {
     /** When the host last read the operators' settings. */
     long wishedMillis;
     boolean witness;
+    String givenUpSlot = "";
     String collation = "libc 2.36";
     boolean mismatchAllowed;
     /** Chance that the machine was given other libraries while it was off. */
@@ -464,6 +465,7 @@ final class Host {
             case Action.AllowReplication(var names) -> postgres.admit(names);
             case Action.SetSync(var setting, var again) -> postgres.sync.set(setting, again);
             case Action.ReadFiles() -> postgres.sync.readers.hangUp();
+            case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
             case Action.ForUsers _ -> {}
             case Action.FlushWal() -> postgres.flushWal();
             case Action.ListNodes(var nodes) -> take(nodes);

@@ -45,6 +45,7 @@ final class Postgres {
     private long leaseUntil;
     private long orphansUntil;
     private boolean replaying;
+    long replayStopsAt = Long.MAX_VALUE;
     private boolean minimumRecoveryPending;
     private List<String> admitted = List.of();
 
@@ -201,6 +202,7 @@ final class Postgres {
         promotion.serverStarted(mine);
         phase = Phase.STARTING;
         replaying = true;
+        replayStopsAt = Long.MAX_VALUE;
         minimumRecoveryPending = dice.chance(0.3);
         after(dice.between(5, 40), mine, () -> host.startProcess(false));
         after(later + dice.between(50, 400), mine, () -> become(Phase.STANDBY));
@@ -477,8 +479,8 @@ final class Postgres {
         boolean primary = phase == Phase.PRIMARY;
         var branch = data.wal.branch();
         return new Observation(phase, data.systemIdentifier, new Timeline(branch.timeline()),
-                new Lsn(primary ? buffers.endBehind(data.wal) : data.wal.completeEnd()), new Lsn(data.wal.end()),
-                primary || !replaying, isStreaming(),
+                new Lsn(primary ? buffers.endBehind(data.wal) : Math.min(data.wal.completeEnd(), replayStopsAt)),
+                new Lsn(data.wal.end()), primary || !replaying, isStreaming(),
                 receiver.upstream(), new Timeline(branch.parentTimeline()),
                 branch.parentTimeline() == 0 ? Lsn.ZERO : new Lsn(branch.start()), data.checkpointBranch == branch.id(),
                 data.pristine, flags, data.identity, data.slots, primary ? receivers() : List.of(), Lsn.ZERO,

@@ -97,9 +97,20 @@ final class Run {
         }
         new LastingFault(world, new Dice(world.seed, "lasting fault")).strike();
         recoverWithin(RECOVERY_MILLIS, "after a fault that lasted");
+        runShort(new Dice(world.seed, "shortages"));
         followAnother(new Dice(world.seed, "second site"));
         loseTheMajority(new Dice(world.seed, "majority"));
         beClumsy(new Dice(world.seed, "clumsy operator"));
+    }
+
+    private void runShort(Dice dice) {
+        boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
+                && world.hosts.stream().filter(host -> !host.witness).count() > 1 && world.everyHostVotes();
+        if (!possible || !dice.chance(0.3)) return;
+        var shortages = new Shortages(world, dice);
+        if (dice.chance(0.5)) shortages.fillDiskWithWal();
+        else shortages.stopReplay();
+        recoverWithin(RECOVERY_MILLIS, "after a shortage");
     }
 
     /** Where the data of one node may be lost: there are three copies, and all could be promoted. */
