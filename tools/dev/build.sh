@@ -108,18 +108,20 @@ build_for() {
     done
 }
 
-# The versions that "--pg 15,17", "--pg=15" among the arguments name, one a line.
-versions_in() {
-    local before=
-    for argument in "$@"; do
+# The values of the option $1 among the other arguments, one a line: "--pg 15,17" and "--pg=15,17" have two.
+values_of() {
+    local argument before=
+    for argument in "${@:2}"; do
         case $before$argument in
-            --pg=*) echo "${argument#--pg=}" ;;
-            --pg?*) echo "$argument" ;;
+            "$1="*) echo "${argument#"$1="}" ;;
+            "$1"?*) echo "$argument" ;;
         esac
         before=
-        [ "$argument" != --pg ] || before=--pg
+        [ "$argument" != "$1" ] || before=$1
     done | tr ',' '\n'
 }
+
+versions_in() { values_of --pg "$@"; }
 
 # Extensions that only tests want, made from that for the server of the major version $1. With $2: only those that
 # the essential tests want.

@@ -111,10 +111,10 @@ servers() {
     for version in "$@"; do pg_config_of "$version" || return 1; done
 }
 
-# All of the Debian that has the server of the major version $1, in $SERVERS.
+# A whole Debian with the server of the major version $1, in $SERVERS: the suite $2, or the one that has this server.
 whole_debian() {
     command -v mmdebstrap >/dev/null || install_packages mmdebstrap
-    tools/servers "$SERVERS" "$1-debian"
+    tools/servers "$SERVERS" "$1-debian${2:+-$2}"
 }
 
 # Packages of Patroni, etcd and repmgr for machines that a test makes, in build/managers. This machine gets none of
