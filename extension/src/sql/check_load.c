@@ -26,6 +26,7 @@
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "utils/builtins.h"
+#include "utils/syscache.h"
 #include "utils/timestamp.h"
 
 #include "assistant/assistant.h"
@@ -194,10 +195,8 @@ report_locales(PgrReport *to)
 	while (problem[0] == '\0' && HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
 		bool null;
-		char *collate =
-			TextDatumGetCString(heap_getattr(tuple, Anum_pg_database_datcollate, RelationGetDescr(databases), &null));
-		char *ctype =
-			TextDatumGetCString(heap_getattr(tuple, Anum_pg_database_datctype, RelationGetDescr(databases), &null));
+		char *collate = TextDatumGetCString(SysCacheGetAttr(DATABASEOID, tuple, Anum_pg_database_datcollate, &null));
+		char *ctype = TextDatumGetCString(SysCacheGetAttr(DATABASEOID, tuple, Anum_pg_database_datctype, &null));
 		char *missing = !has_locale(LC_COLLATE_MASK, collate) ? collate
 						: !has_locale(LC_CTYPE_MASK, ctype)	  ? ctype
 															  : NULL;
