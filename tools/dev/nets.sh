@@ -275,9 +275,34 @@ containers() {
     packaging/docker/test-entrypoint "$BUILD" "$("$PG_CONFIG" --bindir)"
 }
 
+# Whether the compiler for arm64 takes the host, with this machine's headers of the server. There char is unsigned, and
+# -Wtype-limits finds code that takes it for signed. The precompiled header saves two thirds of the time.
+arm64_syntax() {
+    local header=$BUILD/arm64/common.h compile
+    need_c
+    command -v aarch64-linux-gnu-gcc >/dev/null || (install_packages gcc-aarch64-linux-gnu libc6-dev-arm64-cross) || {
+        say "NOT TESTED: whether the host compiles for arm64, without aarch64-linux-gnu-gcc"
+        return
+    }
+    compile=(nice aarch64-linux-gnu-gcc -Wall -Wtype-limits -Werror -D_GNU_SOURCE -Iextension/src
+        -isystem "$("$PG_CONFIG" --includedir-server)" -idirafter "/usr/include/$(gcc -dumpmachine)")
+    mkdir -p "${header%/*}"
+    printf '#include "%s"\n' postgres.h base/compat.h >"$header"
+    "${compile[@]}" "$header"
+    "${compile[@]}" -fsyntax-only -include "$header" extension/src/*.c extension/src/*/*.c
+}
+
 # The C tests, the twin test and a failover on arm64, by emulation. The command calls itself where gcc is for arm64.
 arm64() {
     local out=$BUILD/arm64
+    case $* in
+        '') ;;
+        --syntax)
+            arm64_syntax
+            return
+            ;;
+        *) die "arm64 does not know \"$*\". It takes: [--syntax]" ;;
+    esac
     if [[ $(gcc -dumpmachine 2>/dev/null) != aarch64-* ]]; then
         build
         command -v aarch64-linux-gnu-gcc >/dev/null || install_packages gcc-aarch64-linux-gnu

@@ -1,43 +1,79 @@
 # shellcheck shell=bash disable=SC2153
 # Part of ./dev: all that is handed out of a release, in build/release.
 
-# Makes a release for the versions of --pg, or for all that a Debian has.
+# The oldest comes first: what is compiled there from Java serves in the later ones, too.
+DEBIANS="bookworm trixie sid"
+ARCHITECTURES="amd64 arm64"
+
+# Makes a release for the versions of --pg and the suites of --debian, or for all.
 release() {
-    local out=$BUILD/release versions key version package debian suite
+    local out=$BUILD/release versions suites key version suite tree status built=() left_out=()
+    versions=$(versions_in "$@" | xargs) suites=$(values_of --debian "$@" | xargs)
+    for version in $versions; do [[ " $SUPPORTED " == *" $version "* ]] || die "--pg takes: $SUPPORTED"; done
+    for suite in $suites; do [[ " $DEBIANS " == *" $suite "* ]] || die "--debian takes: $DEBIANS"; done
     [ "$(id -u)" = 0 ] || die "release needs root: it builds each package in its own Debian"
-    mapfile -t versions < <(versions_in "$@")
-    # These are the versions that a Debian has.
-    [ ${#versions[@]} -gt 0 ] || versions=(15 17 18)
     command -v apt-ftparchive >/dev/null || install_packages apt-utils
     command -v gpg >/dev/null || install_packages gpg
-    command -v rpmbuild >/dev/null || install_packages rpm
     key=$(signing_key)
-    build
-    pack
-    rm -rf "$out"
+    rpm_package
+    rm -rf "$out" "$BUILD"/generated-*.o
     mkdir -p "$out/apt"
     cp "$BUILD/pg_replica-$VERSION.tar.gz" "$out"
     pgxn_archive "$out/pg_replica-$VERSION.tar.gz" "$out/pg_replica-$VERSION.zip"
     (cd "$out" && sha256sum -- *.tar.gz *.zip) | sign "$key" --clearsign >"$out/SHA256SUMS.asc"
-    try_rpm "$out/pg_replica-$VERSION.tar.gz"
 
-    for version in "${versions[@]}"; do
-        say "the package for PostgreSQL $version"
-        package=$(debs_of_its_debian "$version")
-        suite=$(suite_of "$version")
-        mkdir -p "$out/apt/pool/$suite"
-        cp "$BUILD/$package" "$out/apt/pool/$suite"
+    for suite in $DEBIANS; do
+        [[ " ${suites:-$DEBIANS} " == *" $suite "* ]] || continue
+        for version in ${versions:-$SUPPORTED}; do
+            status=0
+            whole_debian "$version" "$suite" || status=$?
+            case $status in
+                0) built+=("$version-debian-$suite") ;;
+                3) left_out+=("$version on $suite") ;;
+                *) die "Debian $suite with PostgreSQL $version cannot be installed" ;;
+            esac
+            [ "$status" != 0 ] || release_debs "${built[-1]}"
+        done
     done
+    [ ${#built[@]} != 0 ] || die "none of these servers can be had"
     apt_repository "$out/apt" "$key"
-    for package in "$out"/apt/pool/*/*.deb; do
-        debian=$(dpkg-deb --field "$package" Package | tr -dc 0-9)-debian
-        packaging/try-deb "$package" "$SERVERS/$debian" "$out/apt"
-    done
+    for tree in "${built[@]}"; do try_released "$tree"; done
     say "build/release: the source, PGXN's archive, and apt/ for a web server (docs/internals/releasing.md)"
+    [ ${#left_out[@]} = 0 ] || say "LEFT OUT, for want of the server: PostgreSQL $(with_commas "${left_out[@]}" |
+        sed 's/,/, /g')"
 }
 
-# The name that users of the Debian with the server of the major version $1 find in its /etc/os-release.
-suite_of() { sed -n 's/^VERSION_CODENAME=//p' "$SERVERS/$1-debian/etc/os-release"; }
+# The folder, below build/, for the packages of the tree $1. It has the name that users find in their /etc/os-release.
+pool_of() { echo "release/apt/pool/$(sed -n 's/^VERSION_CODENAME=//p' "$SERVERS/$1/etc/os-release")"; }
+
+# Builds the package for each processor in the tree $1 of $SERVERS.
+release_debs() {
+    local architecture
+    mkdir -p "$BUILD/builder"
+    for architecture in $ARCHITECTURES; do
+        say "the package for PostgreSQL ${1/-debian-/ on }, $architecture"
+        # shellcheck disable=SC2016 # The inner shell expands it.
+        nice tools/machine "$SERVERS/$1" "$BUILD/builder" "$ROOT" builder \
+            sh -ec '[ ! -d "/srv/$0" ] || cp -a "/srv/$0/usr" /; exec "$@"' "$architecture" \
+            /shared/packaging/test-deb "/shared/build/pg_replica-$VERSION.tar.gz" "/shared/build/$(pool_of "$1")" \
+            "$architecture" "/shared/build/generated-$architecture.o"
+    done
+}
+
+# Installs this processor's package for the tree $1 from the repository. A package that demands no minor release is held
+# against an early one.
+try_released() {
+    local version=${1%%-*} package library=$BUILD/released.so
+    package=$(echo "$BUILD/$(pool_of "$1")/postgresql-$version-"*"_$(dpkg --print-architecture).deb")
+    packaging/try-deb "$package" "$SERVERS/$1" "$BUILD/release/apt"
+    [[ $(dpkg-deb --field "$package" Depends) != *"postgresql-$version ("* ]] || return 0
+    if tools/servers "$SERVERS" "$version.1"; then
+        dpkg-deb --fsys-tarfile "$package" | tar -xO "./usr/lib/postgresql/$version/lib/pg_replica.so" >"$library"
+        packaging/test-symbols "$library" "$SERVERS/$version.1/bin/postgres"
+    else
+        say "NOT TESTED: whether PostgreSQL $version.1 can load the package, since it cannot be fetched here"
+    fi
+}
 
 # The key that PGREPLICA_SIGNING_KEY names, or gpg's default: its fingerprint.
 signing_key() {
@@ -61,38 +97,42 @@ pgxn_archive() {
     rm -rf "$work"
 }
 
-# The tarball has its specification inside. Debian's rpmbuild follows it with this server instead of a packaged one.
-try_rpm() {
-    local work file files
-    work=$(mktemp -d)
+# The tarball has its specification inside. Debian's rpmbuild follows it with this server instead of a packaged one, so
+# the package is only good for its test.
+rpm_package() {
+    local work=$BUILD/rpm
+    command -v rpmbuild >/dev/null || install_packages rpm
+    build
+    pack
     say "building an RPM package of the release"
+    rm -rf "$work"
     nice rpmbuild -tb --nodeps --define "_topdir $work" --define "pg $OWN" \
-        --define "pg_config $(command -v "$PG_CONFIG")" "$1" >"$work/log" 2>&1 || {
-        tail -30 "$work/log" >&2
+        --define "pg_config $(command -v "$PG_CONFIG")" "$BUILD/pg_replica-$VERSION.tar.gz" >"$work.log" 2>&1 || {
+        tail -30 "$work.log" >&2
         die "rpmbuild fails"
     }
-    files=$(rpm --query --list --package "$work"/RPMS/*/*.rpm)
-    for file in "$("$PG_CONFIG" --pkglibdir)/pg_replica.so" "$("$PG_CONFIG" --sharedir)/extension/pg_replica.control" \
-        "/usr/lib/systemd/system/postgresql-$OWN.service.d/10-pg_replica.conf"; do
-        grep -qxF "$file" <<<"$files" || die "the RPM package has no $file"
-    done
-    rm -rf "$work"
+    if [ "$(id -u)" = 0 ]; then
+        packaging/try-rpm "$work"/RPMS/*/*.rpm "$("$PG_CONFIG" --bindir)"
+    else
+        say "NOT TESTED: the package's installation, which needs root for its namespaces"
+    fi
 }
 
 # Makes $1, which has packages in pool/SUITE, a repository that the key $2 signs.
 apt_repository() {
     local root=$1 key=$2 architecture suite lists packages
-    architecture=$(dpkg --print-architecture)
     for suite in "$root"/pool/*; do
         suite=${suite##*/}
         lists=$root/dists/$suite
-        packages=$lists/main/binary-$architecture
-        mkdir -p "$packages"
-        (cd "$root" && apt-ftparchive packages "pool/$suite") >"$packages/Packages"
-        gzip --keep --no-name "$packages/Packages"
+        for architecture in $ARCHITECTURES; do
+            packages=$lists/main/binary-$architecture
+            mkdir -p "$packages"
+            (cd "$root" && apt-ftparchive --arch "$architecture" packages "pool/$suite") >"$packages/Packages"
+            gzip --keep --no-name "$packages/Packages"
+        done
         apt-ftparchive -o APT::FTPArchive::Release::Origin=pg_replica -o APT::FTPArchive::Release::Label=pg_replica \
             -o "APT::FTPArchive::Release::Suite=$suite" -o "APT::FTPArchive::Release::Codename=$suite" \
-            -o "APT::FTPArchive::Release::Architectures=$architecture" -o APT::FTPArchive::Release::Components=main \
+            -o "APT::FTPArchive::Release::Architectures=$ARCHITECTURES" -o APT::FTPArchive::Release::Components=main \
             release "$lists" >"$root/Release"
         mv "$root/Release" "$lists"
         sign "$key" --clearsign <"$lists/Release" >"$lists/InRelease"

@@ -90,7 +90,7 @@ test_all() {
     need_c
     rm -rf ./*/target/surefire-reports
     homes_in_memory test "$@"
-    beside alerts wire
+    beside alerts wire "arm64 --syntax"
     stage build
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on nothing is compiled that another stage runs.
@@ -106,6 +106,7 @@ test_all() {
         on_others $((17 + seed % 3)) --essential
         on_others 16 -Dtest=KilledPrimaryTest
     fi
+    ! concerns_arm64 || on_arm64
     joined
     say "all of it took $((SECONDS - start)) s"
     report
@@ -123,6 +124,18 @@ on_others() {
             say "NOT TESTED on PostgreSQL $version, which cannot be fetched here"
         fi
     done
+}
+
+# Whether a changed file says how the library is made or run for arm64, or has barriers or atomic operations.
+concerns_arm64() {
+    local file
+    while read -r file; do
+        case $file in
+            tools/on-arm64 | tools/GeneratedCode.java | extension/Makefile) return 0 ;;
+            extension/src/*.[ch]) ! grep -qE '_barrier\(|pg_atomic_|__atomic_' "$file" || return 0 ;;
+        esac
+    done < <(changed_files 2>/dev/null)
+    return 1
 }
 
 on_arm64() {
@@ -171,6 +184,7 @@ prove() {
     stage alerts
     stage dist
     deb_of_all
+    stage rpm
     stage heap-fixes
     stage mutants
     stage host-mutants
@@ -226,7 +240,7 @@ test_changed() {
         sed -nE 's,^(core|codec|entry|simulator|harness)/.*,\1,p' | sort -u)
     mapfile -t tests < <(tests_of_planted_bugs "${files[@]}")
     say "changed: ${files[*]}"
-    [[ " ${files[*]}" != *" extension/"* ]] || beside wire
+    [[ " ${files[*]}" != *" extension/"* ]] || beside wire "arm64 --syntax"
     stage build
     quiet_maven test-compile
     beside "lint ${files[*]}"
@@ -241,7 +255,7 @@ test_changed() {
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
-    [[ ! " ${files[*]} " =~ \ (tools/on-arm64|tools/GeneratedCode.java|extension/Makefile)\  ]] || on_arm64
+    ! concerns_arm64 || on_arm64
     joined
     say "all of it took $((SECONDS - start)) s"
     report
