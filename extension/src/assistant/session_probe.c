@@ -42,11 +42,7 @@
 
 #define SILENCE "the postmaster answers no new connection"
 
-#if PG_VERSION_NUM >= 170000
-#define NO_TRIGGERS "-c event_triggers=off"
-#else
-#define NO_TRIGGERS ""
-#endif
+#define NO_TRIGGERS "" PGR_SINCE_17("-c event_triggers=off")
 
 static struct
 {

@@ -55,6 +55,15 @@
 #define WaitEventExtensionNew(name) ((uint32) PG_WAIT_EXTENSION)
 #endif
 
+/* Its arguments since 17, and nothing before: for what came with that version, as login triggers did. */
+#if PG_VERSION_NUM >= 170000
+#define PGR_SINCE_17(...) __VA_ARGS__
+#define PGR_HAS_LOGIN_TRIGGERS MyDatabaseHasLoginEventTriggers
+#else
+#define PGR_SINCE_17(...)
+#define PGR_HAS_LOGIN_TRIGGERS false
+#endif
+
 /* The first argument of CreateWaitEventSet became the resource owner in 17. */
 #if PG_VERSION_NUM >= 170000
 #define PgrCreateWaitEventSet(n) CreateWaitEventSet(NULL, (n))
@@ -88,6 +97,15 @@
 #define PgrOldestUnsummarized() GetOldestUnsummarizedLSN(NULL, NULL)
 #else
 #define PgrOldestUnsummarized() InvalidXLogRecPtr
+#endif
+
+/* The column that orders pg_hba_file_rules, and the sessions that are kept for privileged roles. */
+#if PG_VERSION_NUM >= 160000
+#define PGR_RULE_NUMBER "rule_number"
+#define PgrReserveNoSessions() (SuperuserReservedConnections = ReservedConnections = 0)
+#else
+#define PGR_RULE_NUMBER "line_number"
+#define PgrReserveNoSessions() (ReservedBackends = 0)
 #endif
 
 /* The table of settings: exported in another form since 16. */

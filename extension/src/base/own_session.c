@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include "base/compat.h"
+
 #include "access/xact.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
@@ -16,17 +18,13 @@
 #include "base/own_session.h"
 
 /* A read-only server would keep its passwords, and a standby knows no serializable transactions. */
-static const char *const settings[][2] = {
-	{"default_transaction_read_only", "off"},
-	{"default_transaction_isolation", "read committed"},
-	{"default_transaction_deferrable", "off"},
-	{"search_path", "pg_catalog"},
-	{"role", "none"},
-	{"lock_timeout", "0"},
-#if PG_VERSION_NUM >= 170000
-	{"transaction_timeout", "0"},
-#endif
-};
+static const char *const settings[][2] = {{"default_transaction_read_only", "off"},
+										  {"default_transaction_isolation", "read committed"},
+										  {"default_transaction_deferrable", "off"},
+										  {"search_path", "pg_catalog"},
+										  {"role", "none"},
+										  {"lock_timeout", "0"},
+										  PGR_SINCE_17({"transaction_timeout", "0"}, )};
 
 void
 pgr_session_begin(const char *name, Oid number)

@@ -153,11 +153,7 @@ refuse(const char *name)
 static void
 admit_to_reserved_session(void)
 {
-#if PG_VERSION_NUM >= 160000
-	SuperuserReservedConnections = ReservedConnections = 0;
-#else
-	ReservedBackends = 0;
-#endif
+	PgrReserveNoSessions();
 }
 
 static void

@@ -35,17 +35,15 @@ pgr_login_is_of_a_node(void)
 void
 pgr_login_begins(void)
 {
-#if PG_VERSION_NUM >= 170000
 	static bool begun = false;
 
-	if (begun || !MyDatabaseHasLoginEventTriggers)
+	if (begun || !PGR_HAS_LOGIN_TRIGGERS)
 		return;
 	begun = true;
 	if (!of_a_node && (RecoveryInProgress() || !pgr_fence_stays_closed()))
 		return;
 	skipped = !of_a_node;
-	MyDatabaseHasLoginEventTriggers = false;
-#endif
+	PGR_SINCE_17(MyDatabaseHasLoginEventTriggers = false);
 }
 
 /* At a statement, when the fence has been opened or closed. */

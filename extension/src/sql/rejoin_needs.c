@@ -38,18 +38,12 @@
 /* So long before a password expires an operator is told. */
 #define NOTICE_DAYS 7
 
-#if PG_VERSION_NUM >= 160000
-#define RULE_NUMBER "rule_number"
-#else
-#define RULE_NUMBER "line_number"
-#endif
-
 /*
  * Postgres looks at a client's address first, whoever it is.  So it asks for each
  * host name above the line that lets the nodes in.
  */
 #define HOST_NAMES                                                                                            \
-	"WITH rules AS (SELECT " RULE_NUMBER " AS number, database, user_name, address, "                         \
+	"WITH rules AS (SELECT " PGR_RULE_NUMBER " AS number, database, user_name, address, "                     \
 	"address !~ '^[0-9.]+$' AND address !~ ':' AND address NOT IN ('all', 'samehost', 'samenet') AS is_name " \
 	"FROM pg_hba_file_rules WHERE error IS NULL AND type <> 'local') "                                        \
 	"SELECT address FROM rules WHERE is_name AND number < coalesce((SELECT min(number) FROM rules "           \

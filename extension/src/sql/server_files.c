@@ -28,18 +28,12 @@ extern PGDLLEXPORT void pgr_server_files_main(Datum argument);
 /* However often this server is reloaded, many databases are looked into less often. */
 #define PAUSE_PER_DATABASE_MS 500
 
-#if PG_VERSION_NUM >= 160000
-#define RULE_ORDER "rule_number"
-#else
-#define RULE_ORDER "line_number"
-#endif
-
 /* Whether the nodes let each other in is tried, not compared; and options can hold passwords. */
 #define RULES                                                                                                  \
 	"SELECT string_agg(concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), " \
 	"address, "                                                                                                \
 	"netmask, auth_method, (SELECT string_agg(o, ' ') FROM unnest(options) o WHERE o !~* 'passw|secret')), "   \
-	"chr(11) ORDER BY " RULE_ORDER ") FROM pg_hba_file_rules "                                                 \
+	"chr(11) ORDER BY " PGR_RULE_NUMBER ") FROM pg_hba_file_rules "                                            \
 	"WHERE error IS NULL AND database <> '{replication}' AND user_name <> ARRAY[%s]"
 
 #define DATABASES "SELECT oid FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid"
