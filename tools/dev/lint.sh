@@ -3,7 +3,8 @@
 
 # Every source file, one a line. Not by git: a copy without its history has the same.
 sources() {
-    find . \( -name .git -o -name target -o -path ./build \) -prune -o -type f -print | sed 's,^\./,,' | LC_ALL=C sort
+    find . \( -name .git -o -name target -o -name node_modules -o -path ./build \) -prune -o -type f -print |
+        sed 's,^\./,,' | LC_ALL=C sort
 }
 
 # The sources in the language $1: java, c or shell.

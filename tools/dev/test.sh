@@ -180,6 +180,7 @@ prove() {
     JAVA_TOOL_OPTIONS="-Djqwik.tries.default=1000" stage unit
     stage wire
     stage containers
+    stage clients
     on_arm64
     stage alerts
     stage dist
@@ -255,6 +256,7 @@ test_changed() {
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
+    [[ ! " ${files[*]} " =~ (\ clients/|/clients\.(md|sh)\ |/DriversTest\.java\ ) ]] || stage clients
     ! concerns_arm64 || on_arm64
     joined
     say "all of it took $((SECONDS - start)) s"

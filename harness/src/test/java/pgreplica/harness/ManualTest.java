@@ -23,7 +23,7 @@ class ManualTest {
     private static final Pattern LINK = Pattern.compile("]\\(([^)\\s#]*)(?:#([^)\\s]+))?\\)");
     private static final Pattern SETTING = Pattern
             .compile("(?:define_\\w+|DefineCustom\\w+)\\(\\s*\"(pg_replica\\.\\w+)\"");
-    private static final Pattern FUNCTION = Pattern.compile("CREATE FUNCTION pg_replica\\.(\\w+)");
+    private static final Pattern FUNCTION = Pattern.compile("CREATE (?:FUNCTION|PROCEDURE) pg_replica\\.(\\w+)");
     /** Finds the rows of check() in the host that are not settings. */
     private static final Pattern CHECKED = Pattern
             .compile("(?:pgr_check_report|report_judgement)\\(\\s*to, \"([^\"]+)\"");
@@ -168,7 +168,8 @@ class ManualTest {
     private static List<Path> files(String folder, String ending) throws IOException {
         try (var all = Files.walk(ROOT.resolve(folder))) {
             return all.filter(file -> file.toString().endsWith(ending))
-                    .filter(file -> !ROOT.relativize(file).toString().matches("(.*/)?(target|build|\\.git)/.*"))
+                    .filter(file -> !ROOT.relativize(file).toString()
+                            .matches("(.*/)?(target|build|node_modules|\\.git)/.*"))
                     .collect(Collectors.toCollection(ArrayList::new));
         }
     }

@@ -1,0 +1,97 @@
+import pg from 'pg';
+
+const READ_ONLY = '25006';
+const ignore = () => {};
+
+/**
+ * Splits a connection string that names several servers into one configuration for each.
+ * @param {pg.PoolConfig} config
+ * @returns {pg.ClientConfig[]}
+ */
+function servers(config) {
+    const [, before, hosts, after] =
+        /^(postgres(?:ql)?:\/\/(?:[^/?]*@)?)([^/?]+)(.*)$/.exec(config.connectionString ?? '') ?? [];
+    if (!hosts) throw new TypeError('connectionString must look like postgresql://db1,db2,db3/app');
+    return hosts.split(',').map((server) => {
+        const url = new URL(before + server + after);
+        if (!['read-write', 'primary'].includes(url.searchParams.get('target_session_attrs') ?? 'primary')) {
+            throw new TypeError('this pool connects to the primary: target_session_attrs must be read-write');
+        }
+        const connectionTimeoutMillis =
+            config.connectionTimeoutMillis || 1000 * (Number(url.searchParams.get('connect_timeout')) || 2);
+        // pg would take the brackets of an IPv6 address for a part of the name.
+        url.searchParams.set('host', decodeURIComponent(url.hostname.replace(/^\[|]$/g, '')));
+        // In pg the string wins over these options also where it has no user, as that of pg_replica.url().
+        if (config.user) url.searchParams.set('user', config.user);
+        if (typeof config.password === 'string') url.searchParams.set('password', config.password);
+        return { ...config, connectionString: url.href, connectionTimeoutMillis };
+    });
+}
+
+/**
+ * Resolves if this server takes writes.
+ * @param {pg.ClientConfig} server
+ */
+async function probe(server) {
+    const client = new pg.Client({ ...server, query_timeout: server.connectionTimeoutMillis }).on('error', ignore);
+    try {
+        await client.connect();
+        const { rows } = await client.query('SHOW in_hot_standby');
+        if (rows[0].in_hot_standby !== 'off') throw new Error('it is read-only');
+        return { host: client.host, port: client.port };
+    } catch (cause) {
+        throw new Error(`${client.host}:${client.port}: ${cause}`, { cause });
+    } finally {
+        client.end().catch(ignore);
+    }
+}
+
+/**
+ * Asks all servers at once, so that a frozen one delays nobody.
+ * @param {pg.ClientConfig[]} all
+ */
+function findPrimary(all) {
+    return Promise.any(all.map(probe)).catch((/** @type {AggregateError} */ { errors }) => {
+        throw new AggregateError(errors, `no server takes writes: ${errors.map((each) => each.message).join('; ')}`);
+    });
+}
+
+/** A pg.Pool whose new connections go to the server that takes writes. */
+export class Pool extends pg.Pool {
+    /** @param {pg.PoolConfig} config */
+    constructor(config) {
+        const all = servers(config);
+        /** @type {ReturnType<typeof findPrimary> | undefined} Connections that are made together share one search. */
+        let search;
+
+        class Client extends pg.Client {
+            constructor() {
+                super(all[0]);
+                // An 'error' event without a listener ends the process. The next statement reports the loss.
+                this.on('error', ignore);
+            }
+
+            /** @type {(callback?: (error: any, client?: any) => void) => any} */
+            connect(callback) {
+                search ??= findPrimary(all).finally(() => (search = undefined));
+                const connected = search.then((primary) => {
+                    Object.assign(this, primary);
+                    Object.assign(Object(this).connectionParameters, primary);
+                    return super.connect();
+                });
+                return callback ? connected.then(() => callback(null, this), callback) : connected;
+            }
+        }
+
+        super({ ...config, Client });
+        const refused = new WeakSet();
+        this.on('error', ignore);
+        this.on('connect', (client) => {
+            client.connection.on('errorMessage', ({ code }) => code === READ_ONLY && refused.add(client));
+        });
+        // Query builders give a connection back whatever happened on it, also when query_timeout gave up on a statement.
+        this.on('release', (_, client) => {
+            if (refused.has(client) || (config.query_timeout && Reflect.get(client, '_activeQuery'))) client.end();
+        });
+    }
+}

@@ -1,0 +1,115 @@
+// CLUSTER_URL names the servers of a running cluster, with a user and a password. ./dev clients starts one.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import net from 'node:net';
+import { test } from 'node:test';
+import { Pool } from 'pg-replica-pool';
+
+const [, before, list, after] = /^(.*@)([^/]+)(.*)$/.exec(process.env.CLUSTER_URL ?? '') ?? [];
+assert(list, 'CLUSTER_URL must name a cluster');
+const hosts = list.split(',');
+
+/**
+ * A pool that ends with the test.
+ * @param {import('node:test').TestContext} t
+ * @param {string[]} servers
+ * @param {import('pg').PoolConfig} [config]
+ */
+function poolOf(t, servers, config) {
+    const pool = new Pool({
+        connectionString: before + servers.join(',') + after,
+        connectionTimeoutMillis: 60_000,
+        ...config,
+    });
+    t.after(() => pool.end());
+    return pool;
+}
+
+/** @param {Pick<Pool, 'query'>} on */
+async function session(on) {
+    const { rows } = await on.query(
+        "SELECT pg_backend_pid() AS pid, pg_is_in_recovery() AS standby, host(inet_server_addr()) || ':' || inet_server_port() AS server",
+    );
+    return rows[0];
+}
+
+/**
+ * Listens on a loopback address, and returns the port.
+ * @param {import('node:test').TestContext} t
+ * @param {string} address
+ * @param {(socket: net.Socket) => void} serve
+ */
+async function listen(t, address, serve) {
+    const server = net.createServer((socket) => serve(socket.on('error', () => {}).unref()));
+    await once(server.listen(0, address), 'listening');
+    t.after(() => server.close());
+    return /** @type {net.AddressInfo} */ (server.address()).port;
+}
+
+test('finds the primary at each place in the list', async (t) => {
+    for (const first of hosts.keys()) {
+        const pool = poolOf(t, [...hosts.slice(first), ...hosts.slice(0, first)]);
+        for (const { standby } of await Promise.all([session(pool), session(pool)])) assert.equal(standby, false);
+    }
+});
+
+test('does not wait for a server that never answers', async (t) => {
+    /** @type {net.Socket[]} */
+    const held = [];
+    const silent = await listen(t, '127.0.0.1', (socket) => held.push(socket));
+    await session(poolOf(t, [`127.0.0.1:${silent}`, ...hosts], { connectionTimeoutMillis: 3_600_000 }));
+    for (const socket of held) socket.destroy();
+});
+
+test('says what each server answered when none takes writes', async (t) => {
+    const { server } = await session(poolOf(t, hosts));
+    const silent = await listen(t, '127.0.0.1', () => {});
+    await assert.rejects(session(poolOf(t, [`127.0.0.1:${silent}`], { connectionTimeoutMillis: 0 })), /timeout/);
+    const standbys = hosts.filter((host) => host !== server);
+    await assert.rejects(session(poolOf(t, standbys)), /no server takes writes: .*read-only; .*read-only/);
+    const connectionString = before.replace(/:[^:]*@$/, ':wrong@') + list + after;
+    await assert.rejects(session(poolOf(t, hosts, { connectionString })), /password authentication failed/);
+});
+
+test('takes an IPv6 address, and user and password beside the string', async (t) => {
+    const [host, port] = (await session(poolOf(t, hosts))).server.split(':');
+    const relay = await listen(t, '::1', (socket) => socket.pipe(net.connect(port, host)).pipe(socket)).catch(() => 0);
+    if (!relay) return t.skip('this machine has no IPv6');
+    const { username: user, password } = new URL(`${before}host`);
+    await session(poolOf(t, [], { connectionString: `postgresql://[::1]:${relay}${after}`, user, password }));
+});
+
+test('survives the end of idle and of borrowed connections', async (t) => {
+    const pool = poolOf(t, hosts);
+    const clients = await Promise.all([pool.connect(), pool.connect()]);
+    const pids = (await Promise.all(clients.map(session))).map(({ pid }) => pid);
+    const ended = clients.map((client) => new Promise((resolve) => client.once('end', () => resolve(null))));
+    clients[0].release();
+    await poolOf(t, hosts).query('SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) pid', [pids]);
+    await Promise.all(ended);
+    clients[1].release();
+    assert(!pids.includes((await session(pool)).pid));
+});
+
+/** @type {[{ text: string, query_timeout?: number }, RegExp, boolean][]} */
+const failures = [
+    [{ text: 'SELECT 1 / 0' }, /division by zero/, true],
+    [{ text: 'SET TRANSACTION READ ONLY; CREATE TABLE refused ()' }, /read-only/, false],
+    [{ text: 'SELECT pg_sleep(60)', query_timeout: 50 }, /Query read timeout/, false],
+];
+for (const [statement, error, kept] of failures) {
+    test(`${kept ? 'keeps' : 'closes'} a connection that is given back after ${error}`, async (t) => {
+        const pool = poolOf(t, hosts, { query_timeout: 60_000 });
+        const client = await pool.connect();
+        const { pid } = await session(client);
+        await assert.rejects(client.query(statement), error);
+        client.release();
+        assert.equal((await session(pool)).pid === pid, kept);
+    });
+}
+
+test('refuses a string that it cannot follow', () => {
+    for (const connectionString of [undefined, 'host=db1', 'postgresql://db1,db2/app?target_session_attrs=standby']) {
+        assert.throws(() => new Pool({ connectionString }), TypeError);
+    }
+});

@@ -1,0 +1,17 @@
+# Writes rows until it is ended, and goes on after each error. DriversTest runs this.
+import os
+import time
+
+import psycopg
+from sqlalchemy import create_engine, exc, text
+
+url = os.environ["CLUSTER_URL"]
+engine = create_engine("postgresql+psycopg://", creator=lambda: psycopg.connect(url), pool_pre_ping=True)
+
+while True:
+    try:
+        with engine.begin() as connection:
+            connection.execute(text("INSERT INTO followed (client) VALUES ('sqlalchemy')"))
+    except exc.DBAPIError as error:
+        print(error, flush=True)
+    time.sleep(0.05)

@@ -1,0 +1,34 @@
+# shellcheck shell=bash
+# Part of ./dev: the package in clients/node, and the recipes of docs/clients.md, on a cluster that fails over.
+
+# A copy of the package with its dependencies, so that the sources have no node_modules. $1: its directory.
+fetch_node_package() {
+    command -v npm >/dev/null && node -e 'process.exit(process.features.require_module ? 0 : 1)' || return 1
+    mkdir -p "$1"
+    find "$1" -mindepth 1 -maxdepth 1 ! -name node_modules -exec rm -rf {} +
+    tar -C clients/node --exclude=node_modules -cf - . | tar -C "$1" -xf -
+    cmp -s "$1/package-lock.json" "$1/node_modules/installed.json" ||
+        (cd "$1" && npm ci --ignore-scripts --loglevel=error >&2 && cp package-lock.json node_modules/installed.json)
+}
+
+clients() {
+    local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=()
+    mkdir -p "$work"
+    if fetch_node_package "$work/node"; then
+        # Prisma would download an engine that only migrations need, and report its use.
+        PRISMA_SCHEMA_ENGINE_BINARY=/bin/true CHECKPOINT_DISABLE=1 npm --prefix "$work/node" --silent run generate
+        npm --prefix "$work/node" --silent run lint || die "lint of clients/node found what is above"
+        properties+=("-Dpgreplica.node=$work/node")
+    else
+        say "NOT TESTED: clients/node and what builds on it, without Node.js 20.19 or later and npm's registry"
+    fi
+    if tools/servers "$SERVERS" drivers && "$drivers" true; then
+        "$drivers" env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE="$work/go" CGO_ENABLED=0 \
+            go build -o "$work/with_pgx" clients/recipes/with_pgx.go
+        properties+=("-Dpgreplica.drivers=$drivers" "-Dpgreplica.pgx=$work/with_pgx")
+    else
+        say "NOT TESTED: SQLAlchemy, Django, Rails and pgx, which cannot be fetched here"
+    fi
+    say "NOT TESTED: Npgsql, which neither Debian nor conda-forge has"
+    [ ${#properties[@]} = 0 ] || cluster_tests -Dtest=DriversTest "${properties[@]}"
+}
