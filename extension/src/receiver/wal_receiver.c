@@ -206,6 +206,7 @@ connect_to_upstream(PGR_WALRCV_CONNECT_ARGUMENTS)
 static void
 wait_for_comparison(void)
 {
+	pgr_finding_set(PGR_FINDING_UPSTREAM, "");
 	for (uint64 look = pgr_other_ask_for_look(); !pgr_other_has_same_wal(look); pause_ms(WAIT_STEP_MS))
 		leave_if_closed();
 }
@@ -235,7 +236,6 @@ gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 		pg_atomic_write_u32(&pgr_gate->connecting_pid, 0);
 		if (connection != NULL)
 		{
-			pgr_finding_set(PGR_FINDING_UPSTREAM, "");
 			if (pgr_is_other_cluster(my_upstream.node))
 				wait_for_comparison();
 			leave_if_closed();
@@ -395,6 +395,7 @@ static bool
 gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 {
 	WalRcvStreamOptions own = *options;
+	bool streams;
 
 	if (!PgrAmWalReceiver() || options->logical)
 		return (original.walrcv_startstreaming)(conn, options);
@@ -402,7 +403,19 @@ gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 	note_fork(options->proto.physical.startpointTLI);
 	if (own.slotname == NULL && my_upstream.slot[0] != '\0')
 		own.slotname = my_upstream.slot;
-	if (!(original.walrcv_startstreaming)(conn, &own))
+	PG_TRY();
+	{
+		streams = (original.walrcv_startstreaming)(conn, &own);
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(TopMemoryContext); /* the error ends this process */
+		note_failure(CopyErrorData()->message);
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+	pgr_finding_set(PGR_FINDING_UPSTREAM, "");
+	if (!streams)
 		return false;
 	leave_if_past_fork();
 	pg_atomic_write_u32(&pgr_gate->streaming_pid, MyProcPid);

@@ -3,7 +3,9 @@ package pgreplica.clustertests;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.Guarantee.P11;
 
+import java.io.IOException;
 import java.nio.file.Files;
+import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -11,6 +13,8 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
 
 /** check() names the mistakes that would keep a standby from following the next primary, before a failover. */
 @Tag("cluster")
@@ -37,7 +41,16 @@ class ConnectionCheckTest {
             Await.condition(other + " says why " + asking + " does not stream", Cluster.PRIMARY_LIMIT,
                     () -> other.sql(reason).column(0).toString().contains("password authentication failed"),
                     cluster::describe);
-            Files.writeString(asking.files().passfile(), passwords);
+
+            var reader = readFromSlotOf(asking, cluster.awaitPrimary());
+            try {
+                Files.writeString(asking.files().passfile(), passwords);
+                Await.condition(other + " says that the slot is in use", Cluster.PRIMARY_LIMIT,
+                        () -> other.sql(reason).column(0).toString().contains("is active for PID"), cluster::describe);
+            } finally {
+                reader.descendants().forEach(ProcessHandle::destroyForcibly);
+                reader.destroyForcibly();
+            }
             assertThat(connection(asking, other)).isEqualTo("not encrypted");
             cluster.awaitWhole();
         });
@@ -54,6 +67,20 @@ class ConnectionCheckTest {
             assertThat(fixes).containsExactly("ALTER ROLE replicator LOGIN REPLICATION;",
                     "GRANT SELECT ON pg_tablespace TO replicator;");
         });
+    }
+
+    /** An operator gives pg_receivewal the slot of a node. */
+    private static Process readFromSlotOf(Node node, Node primary) throws IOException {
+        var directory = Files.createTempDirectory(primary.files().home(), "received");
+        Account.forServers().own(directory);
+        var reader = Exec.builder(
+                primary.command("pg_receivewal", "-D", directory.toString(), "-S", "pg_replica_" + node,
+                        "-d", "host=" + primary.files().socket() + " port=" + primary.spec().port() + " user=postgres"),
+                Map.of()).start();
+        Await.condition("it reads", Cluster.PRIMARY_LIMIT, () -> primary.sql("select count(*) from pg_stat_replication"
+                + " where application_name = 'pg_receivewal' and state = 'streaming'").single().equals("1"),
+                primary::describe);
+        return reader;
     }
 
     /** Nothing is said of a server that was not heard for a moment. */
