@@ -72,6 +72,7 @@ static uint8 page_copy[128 * 1024];
 #define ResetLatch(latch)
 #define SetLatch(latch) weak_wake((int) (((char *) (latch) - (char *) procs) / sizeof(PGPROC)))
 #define pg_usleep(microseconds) weak_pause()
+#define kill(pid, signal) (-1) /* the session that had a slot before is gone */
 #define palloc(size) page_copy
 #define pfree(pointer)
 #define pgr_now_ms() ((int64) 1000)

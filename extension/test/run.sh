@@ -64,6 +64,8 @@ build killed_test killed_test.c ../src/base/{files,text}.c ../src/state/{identit
 "$work/killed_test" "$memory"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"
 "$work/job_test"
+build start_test start_test.c ../fuzz/host.c ../src/start_children.c ../src/base/process.c "$(through poll)"
+"$work/start_test"
 build tablespaces_test tablespaces_test.c ../src/rejoin/tablespaces.c ../src/base/files.c
 "$work/tablespaces_test" "$work"
 build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \
