@@ -4,6 +4,8 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.node.PeerMessage.NodeStatus;
 import pgreplica.raft.Entry;
 import pgreplica.raft.Input;
 import pgreplica.raft.Output;
@@ -16,9 +18,12 @@ final class Consensus {
     static final int COMPACT_AT_ENTRIES = 64;
 
     /**
-     * A small server that restarts in place after a crash listens again within this time, and it alone may hold the
-     * newest commits. Waiting costs nothing: a new primary has to sit out the old one's lease, which is longer.
+     * Three refusals in a row. A primary that alone may hold the newest commits recovers from a crash inside its
+     * postmaster, whose port stays open meanwhile (decision 4).
      */
+    static final long GONE_AFTER_MILLIS = 40;
+
+    /** Release 1.1.0 closes its ports after each crash. A small server listens again within this time. */
     static final long RESTARTED_WITHIN_MILLIS = 350;
 
     private Consensus() {}
@@ -35,8 +40,20 @@ final class Consensus {
      */
     static void lost(Turn turn, NodeId node, long refusedMillis) {
         turn.putPeer(node, turn.peer(node).withoutConnection());
-        boolean gone = refusedMillis >= RESTARTED_WITHIN_MILLIS;
+        boolean older = turn.peer(node).runsOtherThan(turn.settings.version());
+        boolean gone = refusedMillis >= (older ? RESTARTED_WITHIN_MILLIS : GONE_AFTER_MILLIS);
         if (gone && !turn.raft.gone().contains(node)) feed(turn, new Input.ProcessGone(node));
+    }
+
+    /**
+     * A leader whose primary has become a standby within one term has crashed, and its new worker does not lead. Its
+     * followers need not wait for the election timeout. A worker that restarts above a running primary keeps it (B3).
+     */
+    static void noteCrashOfLeader(Turn turn, NodeId node, NodeStatus before, NodeStatus now) {
+        boolean led = turn.leaderNode().equals(Optional.of(node)) && before.term().equals(turn.term());
+        boolean wasPrimary = before.phase() == Phase.PRIMARY || before.phase() == Phase.CRASH_RECOVERY;
+        boolean isStandby = now.phase() == Phase.STARTING || now.phase() == Phase.STANDBY;
+        if (led && wasPrimary && isStandby) feed(turn, new Input.ProcessGone(node));
     }
 
     /**

@@ -65,6 +65,7 @@ final class Inbox {
         var reached = Primary.isLatest(turn, node) ? turn.observed.flushed() : status.flushed();
         boolean level = end.isAfter(Lsn.ZERO) && !end.isAfter(reached);
         turn.putPeer(node, level ? noted.withLevelAt(turn.now) : noted);
+        if (before.status().isPresent()) Consensus.noteCrashOfLeader(turn, node, before.status().get(), status);
         PendingRestarts.askIfUnknown(turn, node, status);
     }
 

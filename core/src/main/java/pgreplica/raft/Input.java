@@ -14,7 +14,7 @@ public sealed interface Input {
     /** The node can be spoken to, for the first time or again. */
     record Reached(NodeId node) implements Input {}
 
-    /** Nothing listens on the node any more, neither its voter nor its Postgres. */
+    /** The node's voter has ended with its Postgres: nothing listens there any more, or both have started anew. */
     record ProcessGone(NodeId node) implements Input {}
 
     /** The answer to PrepareGrant: the node is sealed in this term, and this goes with its vote. */

@@ -158,6 +158,7 @@ class CollationTest {
     void onlyAPrimaryThatServedDecidesHowTheDataIsSorted() {
         var cluster = founded(SyncWish.OFF);
         var present = cluster.member("n1").timeline;
+        cluster.loses = (from, sent) -> SmallCluster.isCandidacy(sent); // Nobody else is appointed meanwhile.
         cluster.inside("n1", turn -> Consensus.propose(turn,
                 new pgreplica.cluster.ClusterCommand.Appoint(N3, present.next(), present, "libc 2.41", 0, "")));
         cluster.run(50);

@@ -3,7 +3,10 @@ package pgreplica.node;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.Test;
+import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.base.VoterId;
+import pgreplica.instance.Observation.Phase;
 
 /** When is a node whose connection has ended gone, and when may it be back in a moment? */
 class LostServerTest {
@@ -19,7 +22,36 @@ class LostServerTest {
     }
 
     @Test
-    void aServerThatRestartsInPlaceIsWaitedFor() {
+    void aServerIsGoneAfterThreeRefusals() {
+        assertThat(isGoneAfter(0)).as("its connection ended").isFalse();
+        assertThat(isGoneAfter(20)).isFalse();
+        assertThat(isGoneAfter(40)).isTrue();
+    }
+
+    @Test
+    void aLeaderThatIsBackAsAStandbyIsNotWaitedFor() {
+        cluster.member("n1").end = new Lsn(0x9000000);
+        cluster.crash("n1");
+        cluster.run(100);
+        assertThat(cluster.log).anyMatch(line -> line.contains("] rule 80: "));
+        cluster.member("n1").phase = Phase.STANDBY;
+        cluster.run(100);
+        assertThat(cluster.open()).as("it has the newest commits").contains(LOST);
+    }
+
+    /** B3. */
+    @Test
+    void aWorkerThatRestartsAboveItsPrimaryIsNotGone() {
+        cluster.restartWorker("n1");
+        cluster.loses = (from, sent) -> from.equals(LOST) && SmallCluster.isCandidacy(sent);
+        cluster.run(500);
+        assertThat(cluster.member("n2").state.raft().leader()).map(VoterId::node).contains(LOST);
+    }
+
+    @Test
+    void aServerOfAnOlderReleaseThatRestartsInPlaceIsWaitedFor() {
+        cluster.inside("n1", turn -> turn.settings = FenceTest.ofRelease("1.1.0", turn.settings));
+        cluster.run(1000);
         assertThat(isGoneAfter(0)).as("its connection ended").isFalse();
         assertThat(isGoneAfter(Consensus.RESTARTED_WITHIN_MILLIS - 1)).isFalse();
         assertThat(isGoneAfter(Consensus.RESTARTED_WITHIN_MILLIS)).isTrue();
