@@ -39,6 +39,7 @@ public final class ClusterBuilder {
     private String superuser = "postgres";
     private boolean breakable;
     private Cluster lender;
+    private Path otherBuild;
     private boolean namespaces;
 
     ClusterBuilder(int count) {
@@ -120,6 +121,12 @@ public final class ClusterBuilder {
         return version(other.blueprint().version());
     }
 
+    /** Uses the extension of another release: the folder {@code build} of its sources. */
+    public ClusterBuilder build(Path chosen) {
+        otherBuild = chosen;
+        return this;
+    }
+
     /** Each node in a network namespace, so that it can be cut off. */
     public ClusterBuilder namespaces() {
         namespaces = true;
@@ -184,7 +191,8 @@ public final class ClusterBuilder {
         var build = breakable ? ServerCopy.breakableFor(blueprint.version()) : ServerCopy.builtFor(blueprint.version());
         if (breakable && build.isEmpty())
             throw new HarnessException("there is no build/breakable: run ./dev cluster-tests");
-        if (build.isPresent()) blueprint.serverCopy().create(installed, build.get());
+        if (otherBuild != null) blueprint.serverCopy().create(installed, otherBuild);
+        else if (build.isPresent()) blueprint.serverCopy().create(installed, build.get());
         else installed.requireExtension();
     }
 

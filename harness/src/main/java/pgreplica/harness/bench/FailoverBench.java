@@ -1,8 +1,10 @@
 package pgreplica.harness.bench;
 
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -15,6 +17,8 @@ import pgreplica.harness.Writer;
 public final class FailoverBench {
     private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final int ROWS_BEFORE = 100;
+    /** The long lease of the idle cluster is over by then. */
+    private static final Duration WRITES_BEFORE = Duration.ofSeconds(1);
 
     /** The fault that strikes the primary. */
     public enum Case {
@@ -22,6 +26,8 @@ public final class FailoverBench {
         crash,
         /** SIGKILL to its postmaster only. */
         postmaster,
+        /** SIGKILL to its node worker only: the server recovers by itself, and may be the primary again. */
+        worker,
         /** Its host vanishes from the network. */
         silent,
         /** SIGSTOP to all of its processes. */
@@ -32,6 +38,7 @@ public final class FailoverBench {
 
     private final Case fault;
     private final Cluster cluster;
+    private final String label;
     private final List<Double> gaps = new ArrayList<>();
     private final List<Double> rejoins = new ArrayList<>();
     private final List<Double> lost = new ArrayList<>();
@@ -39,30 +46,52 @@ public final class FailoverBench {
     private final List<Double> reattached = new ArrayList<>();
     private final List<Double> rewinds = new ArrayList<>();
 
-    private FailoverBench(Case fault, Cluster cluster) {
+    public FailoverBench(Case fault, Cluster cluster, String label) {
+        this.label = label;
         this.fault = fault;
         this.cluster = cluster;
     }
 
-    public static Report run(Case fault, int runs, String syncMode, String version) {
-        var builder = Cluster.of(3).version(version).syncMode(syncMode).untraced();
-        if (fault == Case.silent) builder.namespaces();
-        try (var cluster = builder.start()) {
-            var bench = new FailoverBench(fault, cluster);
-            for (int run = 1; run <= runs; run++) bench.runOnce(run);
-            return bench.report(syncMode, version);
+    /** @param beside the build of another release, whose cluster takes turns with that of this one */
+    public static Report run(Case fault, int runs, String syncMode, String version, Optional<Path> beside) {
+        try (var cluster = start(fault, syncMode, version, Optional.empty());
+                var other = beside.isEmpty() ? null : start(fault, syncMode, version, beside)) {
+            var bench = new FailoverBench(fault, cluster, "");
+            var otherBench = new FailoverBench(fault, other, " beside");
+            for (int run = 1; run <= runs; run++) {
+                bench.runOnce();
+                if (other != null) otherBench.runOnce();
+            }
+            var report = bench.report(syncMode, version);
+            if (other != null) report.add(new Statistics("the same with " + beside.get(), "ms", otherBench.gaps));
+            bench.addDetails(report);
+            return report;
         }
     }
 
-    private void runOnce(int run) {
+    /** A running cluster of three, of this release or of another one's build. */
+    private static Cluster start(Case fault, String syncMode, String version, Optional<Path> build) {
+        var builder = Cluster.of(3).version(version).syncMode(syncMode).untraced();
+        if (fault == Case.silent) builder.namespaces();
+        build.ifPresent(builder::build);
+        return builder.start();
+    }
+
+    /** Strikes the primary once and repairs it; returns the milliseconds until the first commit. */
+    public double runOnce() {
+        int run = gaps.size() + 1;
         var primary = cluster.awaitPrimary();
         var follower = cluster.startWriter().awaitRows(ROWS_BEFORE);
+        // Each run meets the heartbeats at another moment.
+        long due = System.nanoTime() + WRITES_BEFORE.plusMillis(run * 37 % 333).toNanos();
+        follower.awaitRowAfter(due, _ -> true, LIMIT);
         // Stays with the old primary, and would notice if that acknowledged something when it is back.
         var pinned = cluster.startWriter(Writer.Options.pinnedTo(primary)).awaitRows(1);
         long logged = primary.logMark();
 
         long instant = strike(primary);
         long struck = System.nanoTime();
+        if (fault == Case.worker) return recovered(primary, logged, instant, follower, pinned);
         follower.awaitRowAfter(instant, node -> !node.equals(primary.name()), LIMIT);
         double gap = follower.outageAfter(instant).orElseThrow().millis();
         gaps.add(gap);
@@ -79,16 +108,34 @@ public final class FailoverBench {
         zombies.add((double) pinned.stop().acknowledgedBy(primary, opened).stream()
                 .filter(late -> fault != Case.silent || late.sentNanos() > struck).count());
         System.out.printf(
-                "run %d: %s -> %s in %.0f ms, rejoined after %.0f ms, lost %.0f, late acknowledgements %.0f, rewound "
+                "run %d%s: %s -> %s in %.0f ms, rejoined after %.0f ms, lost %.0f, late acknowledgements %.0f, rewound "
                         + "%.0f, reattached after %.0f ms%n",
-                run, primary, promoted, gap, rejoins.getLast(), lost.getLast(), zombies.getLast(), rewinds.getLast(),
-                reattached.getLast());
+                run, label, primary, promoted, gap, rejoins.getLast(), lost.getLast(), zombies.getLast(),
+                rewinds.getLast(), reattached.getLast());
+        return gap;
+    }
+
+    private double recovered(Node primary, long logged, long instant, Writer follower, Writer pinned) {
+        pinned.stop();
+        primary.awaitLog("starts the server again after a crash", logged, LIMIT);
+        follower.awaitRowAfter(System.nanoTime(), _ -> true, LIMIT);
+        gaps.add(follower.outageAfter(instant).orElseThrow().millis());
+        var next = cluster.awaitPrimary();
+        lost.add((double) follower.stop().acknowledgedButMissingFrom(next).size());
+        cluster.awaitWhole();
+        System.out.printf("run %d%s: %s -> %s in %.0f ms, lost %.0f%n", gaps.size(), label, primary, next,
+                gaps.getLast(), lost.getLast());
+        // A server that crashes again within a minute is not waited for, so the next run strikes another one.
+        if (next.equals(primary)) next.sql("select pg_replica.failover()");
+        cluster.awaitWhole();
+        return gaps.getLast();
     }
 
     private long strike(Node primary) {
         return switch (fault) {
             case crash -> primary.kill();
             case postmaster -> primary.killPostmaster();
+            case worker -> primary.killWorker();
             case silent -> cluster.isolateCompletely(primary);
             case freeze -> primary.freeze();
             case request -> {
@@ -112,7 +159,7 @@ public final class FailoverBench {
                 yield System.nanoTime();
             }
             case freeze -> former.thaw();
-            case request -> System.nanoTime();
+            case worker, request -> System.nanoTime();
         };
     }
 
@@ -123,11 +170,15 @@ public final class FailoverBench {
         report.condition("client",
                 "2 connections, tries every node each 20 ms, connect limit 500 ms, statement limit 1000 ms");
         report.add(new Statistics("from the fault (" + fault + ") to the first commit", "ms", gaps));
+        return report;
+    }
+
+    private void addDetails(Report report) {
+        report.add(new Statistics("acknowledged rows missing from the new primary", "rows", lost));
+        if (fault == Case.worker) return;
         report.add(new Statistics("from the promotion to the other standby streaming from it", "ms", reattached));
         report.add(new Statistics("from the repair to three healthy nodes", "ms", rejoins));
         report.add(new Statistics("rewinds of the old primary", "per run", rewinds));
-        report.add(new Statistics("acknowledged rows missing from the new primary", "rows", lost));
         report.add(new Statistics("rows the old primary acknowledged after the new one", "rows", zombies));
-        return report;
     }
 }

@@ -26,7 +26,7 @@ public final class FootprintBench {
     private record Sample(Node node, String title, ProcessTable.Usage usage) {}
 
     /** The cost of one process: memory in MiB, CPU in percent of a core, times a second that it was scheduled. */
-    private record Cost(Node node, String title, double privateMemory, double proportional, double resident, double cpu,
+    public record Cost(Node node, String title, double privateMemory, double proportional, double resident, double cpu,
             double wakes) {}
 
     private FootprintBench() {}
@@ -35,20 +35,28 @@ public final class FootprintBench {
         try (var idle = IdleWorker.compile(PgInstall.find(version));
                 var cluster = Cluster.of(3).version(version).untraced()
                         .set("shared_preload_libraries", "pg_replica, " + idle.library()).start()) {
-            var before = look(cluster);
-            long start = System.nanoTime();
-            Await.condition("the time of measurement is over", span.plusSeconds(30),
-                    () -> System.nanoTime() - start >= span.toNanos(), () -> "");
-            double seconds = (System.nanoTime() - start) / 1e9;
-            var costs = costs(before, look(cluster), seconds);
-
+            var costs = measure(cluster, span);
             var report = new Report("footprint", version);
-            report.condition("seconds", seconds);
+            report.condition("seconds", span.toSeconds());
             for (var title : OURS) add(report, title, ofTitle(costs, title));
             add(report, "all of ours, each node", together(costs));
             for (var title : IDLE) add(report, title, ofTitle(costs, title));
             return report;
         }
+    }
+
+    /** What all of our workers cost on each node of a cluster that is left alone for this time. */
+    public static List<Cost> ofEachNode(Cluster cluster, Duration span) {
+        return together(measure(cluster, span));
+    }
+
+    private static List<Cost> measure(Cluster cluster, Duration span) {
+        var before = look(cluster);
+        long start = System.nanoTime();
+        Await.condition("the time of measurement is over", span.plusSeconds(30),
+                () -> System.nanoTime() - start >= span.toNanos(), () -> "");
+        var after = look(cluster);
+        return costs(before, after, (System.nanoTime() - start) / 1e9);
     }
 
     private static TreeMap<Long, Sample> look(Cluster cluster) {

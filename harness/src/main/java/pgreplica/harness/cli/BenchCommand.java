@@ -3,6 +3,7 @@ package pgreplica.harness.cli;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 
 import picocli.CommandLine.Command;
@@ -67,9 +68,13 @@ public final class BenchCommand {
                 description = "off, quorum or quorum_available")
         private String syncMode;
 
+        @Option(names = "--beside", paramLabel = "BUILD",
+                description = "the folder build of another release, whose cluster takes turns with this one's")
+        private Path beside;
+
         @Override
         Report measure() {
-            return FailoverBench.run(fault, runs, syncMode, version);
+            return FailoverBench.run(fault, runs, syncMode, version, Optional.ofNullable(beside));
         }
     }
 
