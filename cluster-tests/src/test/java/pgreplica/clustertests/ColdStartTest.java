@@ -60,7 +60,7 @@ class ColdStartTest {
     /** Takes the cluster down: in even rounds by a power cut, in odd ones by three shutdowns at the same time. */
     private static void takeDown(Cluster cluster, int round) {
         if (round % 2 == 0) {
-            cluster.nodes().parallelStream().forEach(Node::kill);
+            cluster.killAll();
             return;
         }
         cluster.nodes().forEach(node -> node.signalPostmaster("INT"));

@@ -165,8 +165,8 @@ class QuorumElectionTest {
             Quorums.awaitOneMind(cluster, 1, cluster.others(n1));
             Quorums.stopReceiving(n2);
             cluster.startWriter().awaitRows(200).stop();
-            n1.kill();
             n3.kill();
+            n1.kill();
             Quorums.thaw(n2);
             n1.wipeData();
             n1.start();

@@ -43,7 +43,7 @@ class QuorumVisibilityTest {
             prepare(n1);
             cluster.cutData(n1);
             var commit = SentStatement.send(n1, "insert into doubted values (1)").awaitWaiting();
-            cluster.nodes().forEach(Node::kill);
+            cluster.killAll();
             commit.await();
 
             var n2 = cluster.others(n1).get(0);

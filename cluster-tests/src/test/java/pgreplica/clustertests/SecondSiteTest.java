@@ -141,7 +141,7 @@ class SecondSiteTest {
             insert(first, 2);
             awaitRows(second, 2);
 
-            first.nodes().forEach(Node::kill);
+            first.killAll();
             second.nodes().getLast().kill();
             awaitLeaderOtherThan(second.nodes().getLast(), second);
             follow("When the first site is lost", 0, second);

@@ -119,7 +119,7 @@ class SecretTest {
             cluster.awaitWhole();
 
             primary.sql("alter role replicator password null");
-            cluster.nodes().forEach(Node::kill);
+            cluster.killAll();
             cluster.startAll();
             cluster.awaitWhole().awaitPrimary().sql("create table written ()");
         }

@@ -15,6 +15,7 @@ import java.util.function.ToIntFunction;
 import java.util.stream.Collectors;
 
 import pgreplica.harness.run.PgInstall;
+import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.run.Ports;
 import pgreplica.harness.run.SharedMemory;
 
@@ -90,6 +91,13 @@ public final class Cluster implements AutoCloseable {
 
     public void startAll() {
         nodes.forEach(Node::start);
+    }
+
+    /** Kills all nodes. They are stopped first, or the last ones would have time to elect a primary. */
+    public void killAll() {
+        ProcessTable.signal("STOP",
+                nodes.stream().flatMap(node -> node.processes().stream()).map(ProcessTable.Entry::pid).toList());
+        nodes.forEach(Node::kill);
     }
 
     /** The node that new sessions can write to, if there is exactly one. */
