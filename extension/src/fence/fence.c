@@ -24,6 +24,7 @@
 #include "miscadmin.h"
 
 #include "base/hot.h"
+#include "fence/drain.h"
 #include "fence/fence.h"
 #include "settings/settings.h"
 
@@ -86,7 +87,7 @@ transaction_event(XactEvent event, void *arg)
 		case XACT_EVENT_PRE_COMMIT:
 		case XACT_EVENT_PRE_PREPARE:
 			if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
-				pgr_fence_require();
+				pgr_drain_require();
 			pgr_commit_begins(event == XACT_EVENT_PRE_PREPARE);
 			break;
 
@@ -113,6 +114,7 @@ void
 pgr_fence_init(void)
 {
 	pgr_lease_init();
+	pgr_drain_init();
 	RegisterXactCallback(transaction_event, NULL);
 	pgr_fence_statements_init();
 	pgr_fence_subscription_init();

@@ -24,6 +24,7 @@
 #include "utils/guc.h"
 
 #include "base/hot.h"
+#include "fence/drain.h"
 #include "fence/fence.h"
 #include "fence/former_signature.h"
 
@@ -85,7 +86,7 @@ executor_start(QueryDesc *query, int eflags)
 	if ((query->operation != CMD_SELECT || query->plannedstmt->hasModifyingCTE ||
 		 query->plannedstmt->rowMarks != NIL) &&
 		(eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0 && !IsParallelWorker())
-		pgr_fence_require();
+		pgr_drain_require();
 
 	if (previous_executor_start)
 		previous_executor_start(query, eflags);
@@ -170,7 +171,7 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 		notice_changes();
 
 	if (kind != STATEMENT_HARMLESS)
-		pgr_fence_require();
+		pgr_drain_require();
 	if (kind == STATEMENT_ENDS_PREPARED)
 		pgr_commit_prepared_begins();
 	if (IsA(planned->utilityStmt, CopyStmt) && !pgr_reads_are_allowed())

@@ -9,6 +9,7 @@
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
+#include "fence/drain.h"
 #include "fence/fence.h"
 #include "node/border.h"
 #include "node/loop.h"
@@ -135,7 +136,8 @@ restart(PgrLoop *loop, const PgrRestartAction *action)
 	char error[PGR_TASK_DETAIL_SIZE] = "";
 	PgrRestartMode mode = stop_mode(action->mode == PGR_RESTART_IMMEDIATE, action->work);
 
-	ereport(LOG, (errmsg("pg_replica restarts this server (%s%s): %s", mode == PGR_RESTART_FAST ? "fast" : "immediate",
+	ereport(LOG, (errmsg("pg_replica %s this server (%s%s): %s", pgr_restart_stop_waits() ? "stops" : "restarts",
+						 mode == PGR_RESTART_FAST ? "fast" : "immediate",
 						 action->work == PGR_WORK_REWIND  ? ", then rewinds it"
 						 : action->work == PGR_WORK_CLONE ? ", then clones it"
 														  : "",
@@ -164,6 +166,7 @@ pgr_actions_resume(PgrLoop *loop)
 {
 	PgrWork work = pgr_order_pending();
 
+	pgr_drain_set(0);
 	if (work == PGR_WORK_NONE)
 		return;
 	ereport(LOG, (errmsg("pg_replica restarts this server, then %s it: that was ordered before the node worker started",
@@ -175,7 +178,7 @@ void
 pgr_actions_restart(PgrLoop *loop)
 {
 	if (loop->restart == PGR_RESTART_NONE ||
-		(!loop->child && pgr_now_ms() < loop->restart_by_ms && pgr_mailbox_owes_answer()))
+		(!loop->child && pgr_now_ms() < loop->restart_by_ms && (pgr_mailbox_owes_answer() || pgr_drain_owes_answer())))
 		return;
 	if (!pgr_restart_request(loop->restart))
 		answer(loop, PGR_TASK_RESTART, false, "somebody else is stopping the server");
@@ -306,6 +309,13 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_FlushWal:
 			pgr_assistant_flush();
+			break;
+		case PGR_ACTION_HoldWrites:
+			pgr_drain_set(action->HoldWrites.until_ms);
+			pgr_assistant_wake();
+			break;
+		case PGR_ACTION_GoOnStopping:
+			pgr_restart_go_on_stopping();
 			break;
 		case PGR_ACTION_CompareWal:
 			pgr_assistant_compare_wal(action->CompareWal.question_id, action->CompareWal.summary);

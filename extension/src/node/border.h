@@ -317,6 +317,15 @@ pgr_event_commits_seen(PgrWriter *to)
 	pgr_event_begin(to, 23);
 }
 
+static inline void
+pgr_event_handover_seen(PgrWriter *to, int patience_ms, bool drained, bool stop_waits)
+{
+	pgr_event_begin(to, 24);
+	pgr_put_u32(to, patience_ms);
+	pgr_put_u8(to, drained);
+	pgr_put_u8(to, stop_waits);
+}
+
 /* False: the state directory's files could not be read, or are too large. */
 extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
 
@@ -369,7 +378,9 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(27, WarnOfSync, TEXT(laggard))                                                            \
 	ACTION(28, LookOften, I64(until_ms))                                                             \
 	ACTION(29, TryAgain, I64(attempt_id) WORK STR(source) U32(failures) U32(refusals) I64(after_ms)) \
-	ACTION(30, GiveUpSlot, I64(look_id) STR(slot))
+	ACTION(30, GiveUpSlot, I64(look_id) STR(slot))                                                   \
+	ACTION(31, HoldWrites, I64(until_ms))                                                            \
+	ACTION(32, GoOnStopping, )
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

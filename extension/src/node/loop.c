@@ -385,6 +385,7 @@ turn(PgrLoop *loop)
 	tell_settings(loop);
 	tell_failover_settings(loop);
 	tell_health(loop);
+	pgr_loop_tell_handover(loop);
 	pgr_loop_tell_next_start(loop);
 	pgr_loop_tell_other_cluster(loop);
 	pgr_loop_tell_stream_failure(loop);

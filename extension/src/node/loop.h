@@ -95,6 +95,7 @@ extern void pgr_loop_step(PgrLoop *loop);
 /* node/loop_news.c: at each turn, told when it is another. */
 extern void pgr_loop_tell_next_start(PgrLoop *loop);
 extern void pgr_loop_tell_shortages(PgrLoop *loop);
+extern void pgr_loop_tell_handover(PgrLoop *loop);
 extern void pgr_loop_tell_other_cluster(PgrLoop *loop);
 extern void pgr_loop_tell_stream_failure(PgrLoop *loop);
 extern void pgr_loop_tell_slots(PgrLoop *loop, int64 now);
@@ -115,7 +116,7 @@ extern void pgr_loop_fail(PgrLoop *loop, const char *problem);
  */
 extern void pgr_actions_restart(PgrLoop *loop);
 
-/* At its start: an order that a node worker before this one gave, and the restart for it did not come. */
+/* When a node worker starts: ends the drain of the one before it, and restarts the server for an order of that one. */
 extern void pgr_actions_resume(PgrLoop *loop);
 
 #endif /* PGR_LOOP_H */

@@ -1,13 +1,14 @@
 /*
  * node/loop_news.c
  *		What the core is told now and then: slots of others, what waits for a restart
- *		here, what this server is short of, and how another cluster is.
+ *		here, what this server is short of, what a handover waits for, and how another cluster is.
  */
 #include "postgres.h"
 
 #include "access/xlogrecovery.h"
 #include "utils/timestamp.h"
 
+#include "fence/drain.h"
 #include "node/border.h"
 #include "node/loop.h"
 #include "restart/restart.h"
@@ -55,6 +56,24 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 		return;
 	strlcpy(told, why, sizeof(told));
 	pgr_event_stream_failed(&loop->event, why);
+	pgr_loop_step(loop);
+}
+
+void
+pgr_loop_tell_handover(PgrLoop *loop)
+{
+	static int patience = 0;
+	static bool stop_waits = false;
+	bool drained;
+
+	if (loop->child || loop->broken)
+		return;
+	drained = pgr_drain_advance();
+	if (!drained && patience == pgr_handover_patience && stop_waits == pgr_restart_stop_waits())
+		return;
+	patience = pgr_handover_patience;
+	stop_waits = pgr_restart_stop_waits();
+	pgr_event_handover_seen(&loop->event, patience, drained, stop_waits);
 	pgr_loop_step(loop);
 }
 

@@ -23,8 +23,13 @@
 #include "base/process.h"
 #include "fence/fence.h"
 #include "restart/restart.h"
+#include "settings/settings.h"
+#include "state/wake.h"
 
 #define FAST_LIMIT_MS 10000
+
+/* Beyond pg_replica.handover_patience.  The core gives up earlier; this is for a node worker that is stuck. */
+#define HANDOVER_LIMIT_MS 7000
 
 void (*pgr_restart_before_exec)(void) = NULL;
 
@@ -33,6 +38,41 @@ static pid_t postmaster_pid = 0;
 static volatile pid_t stop_sender = 0;
 static struct sigaction old_term, old_int, old_quit;
 
+bool
+pgr_restart_stop_waits(void)
+{
+	return pg_atomic_read_u32(&pgr_restart->stop_waits) != 0;
+}
+
+void
+pgr_restart_go_on_stopping(void)
+{
+	uint32 signal_number = pg_atomic_read_u32(&pgr_restart->stop_waits);
+
+	if (signal_number == 0)
+		return;
+	pg_atomic_write_u32(&pgr_restart->operator_stop, signal_number);
+	(void) kill(PostmasterPid, signal_number);
+}
+
+/* True if the stop waits for a handover.  Of several signals the fast one counts, and the time limit of the first. */
+static bool
+holds_back(int signal_number)
+{
+	PgrRestartShared *restart = pgr_restart;
+	bool waits = pgr_restart_stop_waits();
+
+	if (signal_number == SIGQUIT || pg_atomic_read_u32(&restart->operator_stop) != 0 ||
+		(!waits && (pgr_fence == NULL || pgr_fence_stays_closed())))
+		return false;
+	if (!waits)
+		(void) alarm((pgr_handover_patience + HANDOVER_LIMIT_MS) / 1000);
+	if (!waits || signal_number == SIGINT)
+		pg_atomic_write_u32(&restart->stop_waits, signal_number);
+	pgr_worker_wake();
+	return true;
+}
+
 static void
 on_operator_stop(int signal_number, siginfo_t *info, void *context)
 {
@@ -40,8 +80,11 @@ on_operator_stop(int signal_number, siginfo_t *info, void *context)
 
 	if (getpid() == postmaster_pid)
 	{
-		pg_atomic_write_u32(&pgr_restart->operator_stop, signal_number);
 		stop_sender = info->si_pid;
+		if (holds_back(signal_number))
+			return;
+		pg_atomic_write_u32(&pgr_restart->operator_stop, signal_number);
+		pg_atomic_write_u32(&pgr_restart->stop_waits, 0);
 		if (signal_number == SIGINT)
 			(void) alarm(FAST_LIMIT_MS / 1000);
 	}
@@ -61,7 +104,8 @@ static void
 shut_down(PgrRestartMode mode)
 {
 	pg_atomic_write_u32(&pgr_restart->accepted, mode);
-	hide_from_systemd();
+	if (!pgr_restart_stop_waits())
+		hide_from_systemd();
 	if (mode == PGR_RESTART_FAST)
 	{
 		(void) alarm(FAST_LIMIT_MS / 1000);
@@ -98,7 +142,9 @@ on_fast_limit(int signal_number, siginfo_t *info, void *context)
 	PgrRestartShared *restart = pgr_restart;
 	int saved = errno;
 
-	if (getpid() == postmaster_pid && pgr_restart_is_under_way())
+	if (getpid() == postmaster_pid && pgr_restart_stop_waits() && !pgr_restart_is_under_way())
+		pgr_restart_go_on_stopping();
+	else if (getpid() == postmaster_pid && pgr_restart_is_under_way())
 	{
 		pg_atomic_write_u32(&restart->mode, PGR_RESTART_IMMEDIATE);
 		shut_down(PGR_RESTART_IMMEDIATE);
@@ -127,16 +173,18 @@ static void
 restart_at_exit(int code, Datum argument)
 {
 	bool crashed;
+	uint32 stop;
 
 	if (getpid() != postmaster_pid)
 		return;
 	crashed = code == 1 && pg_atomic_read_u32(&pgr_restart->began) != 0;
 	if (!crashed && pg_atomic_read_u32(&pgr_restart->mode) == PGR_RESTART_NONE)
 		return;
-	if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
+	stop = Max(pg_atomic_read_u32(&pgr_restart->operator_stop), pg_atomic_read_u32(&pgr_restart->stop_waits));
+	if (stop != 0)
 	{
-		ereport(LOG, (errmsg("pg_replica leaves the server stopped: process %d sent signal %u", (int) stop_sender,
-							 pg_atomic_read_u32(&pgr_restart->operator_stop))));
+		ereport(LOG,
+				(errmsg("pg_replica leaves the server stopped: process %d sent signal %u", (int) stop_sender, stop)));
 		return;
 	}
 	if (crashed)

@@ -35,6 +35,7 @@ typedef struct PgrRestartShared
 	pg_atomic_uint32 requester_pid; /* the only sender SIGUSR2 is taken from */
 	pg_atomic_uint32 accepted;		/* the postmaster has begun to shut down for it */
 	pg_atomic_uint32 operator_stop; /* the signal with which somebody else stops the server */
+	pg_atomic_uint32 stop_waits;	/* such a signal, while it is held back for a handover */
 	pg_atomic_uint64 requested_ms;
 	pg_atomic_uint32 began;			 /* this start has come as far as its first process */
 	pg_atomic_uint64 ready_ms;		 /* since when the server is open for clients; 0: not since the start or crash */
@@ -104,6 +105,13 @@ extern void pgr_restart_init(void);
  * while a fast one is under way escalates it.
  */
 extern bool pgr_restart_request(PgrRestartMode mode);
+
+/*
+ * A primary holds an operator's fast or smart stop back, so that it can hand over first.  The next restart that is
+ * requested ends the server instead.  If there will be none, the second function carries the stop out as it was asked.
+ */
+extern bool pgr_restart_stop_waits(void);
+extern void pgr_restart_go_on_stopping(void);
 
 /*
  * For the node worker, when the server shuts down (it was told to leave with

@@ -60,6 +60,7 @@ char *pgr_http_listen_at = "";
 char *pgr_expected_differences = "";
 char *pgr_health_check_command = "";
 int pgr_health_check_grace = 10000;
+int pgr_handover_patience = 1000;
 char *pgr_role_change_command = "";
 char *pgr_other_cluster = "";
 char *pgr_clone_command = "";
@@ -213,6 +214,8 @@ pgr_settings_define(void)
 				  "Largest loss of WAL with which a node is promoted automatically; -1: no limit.");
 	define_number("pg_replica.clone_max_rate", &pgr_clone_max_rate, 0, 0, 1024 * 1024, PGC_SIGHUP, GUC_UNIT_KB,
 				  "Largest amount per second that this node takes from another to be cloned; 0: no limit.");
+	define_number("pg_replica.handover_patience", &pgr_handover_patience, 1000, 0, 30000, PGC_SIGHUP, GUC_UNIT_MS,
+				  "How long a planned handover waits for open transactions.");
 	define_number("pg_replica.crash_restart_grace", &pgr_crash_restart_grace, 5000, 0, 600000, PGC_SIGHUP, GUC_UNIT_MS,
 				  "How long a crashed primary whose node still answers may take to come back.");
 	DefineCustomStringVariable(

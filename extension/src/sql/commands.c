@@ -54,7 +54,7 @@ request_within(int timeout_ms, const char *verb, int n_arguments, const char **a
 static Datum
 request(const char *verb, int n_arguments, const char **arguments)
 {
-	return request_within(PGR_REQUEST_WITHIN_MS, verb, n_arguments, arguments);
+	return request_within(PGR_REQUEST_WITHIN_MS + pgr_handover_patience, verb, n_arguments, arguments);
 }
 
 /*

@@ -247,6 +247,15 @@ pgr_mailbox_owes_answer(void)
 	return false;
 }
 
+bool
+pgr_mailbox_has_request_of(int asker)
+{
+	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
+		if (pg_atomic_read_u32(&mailbox->slots[i].state) == PGR_REQUEST_TAKEN && mailbox->slots[i].asker == asker)
+			return true;
+	return false;
+}
+
 void
 pgr_mailbox_disown(void)
 {

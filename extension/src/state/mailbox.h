@@ -59,6 +59,9 @@ extern void pgr_mailbox_answer(uint64 id, bool ok, const char *text);
  */
 extern bool pgr_mailbox_owes_answer(void);
 
+/* The session at this place in allProcs waits for an answer. */
+extern bool pgr_mailbox_has_request_of(int asker);
+
 /* At the start of a worker: nobody will answer what the last one took. */
 extern void pgr_mailbox_disown(void);
 

@@ -121,7 +121,8 @@ class QuorumCommitTest {
             var primary = cluster.awaitPrimary();
             var alone = cluster.others(primary).getFirst();
             Await.condition("the table is there", LIMIT, () -> canRead(alone), cluster::describe);
-            cluster.nodes().forEach(Node::stop);
+            cluster.others(primary).forEach(Node::stop);
+            primary.stop();
             alone.start().awaitAccepting(Cluster.WHOLE_LIMIT);
 
             refused("57P03", alone.application(), "select count(*) from t");

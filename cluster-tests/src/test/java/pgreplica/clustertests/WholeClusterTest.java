@@ -134,7 +134,8 @@ class WholeClusterTest {
             var owner = cluster.awaitPrimary();
             owner.sql("app", "create table kept as select i from generate_series(1, 1000) i");
             var timeline = Integer.parseInt(owner.sql("select timeline from pg_replica.status()").single());
-            cluster.nodes().forEach(Node::stop);
+            cluster.others(owner).forEach(Node::stop);
+            owner.stop();
             cluster.nodes().forEach(Node::wipeState);
             var first = cluster.nodes().getFirst();
             long mark = first.logMark();

@@ -141,6 +141,11 @@ public final class HostActionCodec {
                 out.u8(27);
                 out.str(laggard);
             }
+            case Action.HoldWrites(var untilMillis) -> {
+                out.u8(31);
+                out.i64(untilMillis);
+            }
+            case Action.GoOnStopping() -> out.u8(32);
             case Action.LookOften(var untilMillis) -> {
                 out.u8(28);
                 out.i64(untilMillis);
@@ -266,6 +271,8 @@ public final class HostActionCodec {
             case 29 -> new Action.TryAgain(in.i64(), HostEventCodec.workOf(in.u8()), in.str(), in.number(), in.number(),
                     in.i64());
             case 30 -> new Action.GiveUpSlot(in.i64(), in.str());
+            case 31 -> new Action.HoldWrites(in.i64());
+            case 32 -> new Action.GoOnStopping();
             default -> throw new Malformed("unknown action " + tag);
         };
     }

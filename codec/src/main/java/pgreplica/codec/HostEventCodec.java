@@ -69,6 +69,7 @@ public final class HostEventCodec {
                     in.list(HostActionCodec.MOST_SLOTS, HostEventCodec::readKept));
             case 22 -> new Event.ReplayStopped(in.notNegative(), in.str());
             case 23 -> new Event.CommitsSeen();
+            case 24 -> new Event.HandoverSeen(in.number(), in.bool(), in.bool());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -372,6 +373,12 @@ public final class HostEventCodec {
                 begin(out, 22, now);
                 out.i64(waitedMillis);
                 out.str(why);
+            }
+            case Event.HandoverSeen(var patienceMillis, var drained, var stopWaits) -> {
+                begin(out, 24, now);
+                out.u32(patienceMillis);
+                out.bool(drained);
+                out.bool(stopWaits);
             }
             case Event.AttemptFailed failed -> {
                 begin(out, 20, now);

@@ -9,6 +9,7 @@ import pgreplica.node.NodeState.Request;
 import pgreplica.node.NodeState.Syncing;
 import pgreplica.node.NodeState.LastSent;
 import pgreplica.node.Peer;
+import pgreplica.node.Planned;
 import pgreplica.node.Restarts;
 import pgreplica.node.Settings;
 import pgreplica.node.Settings.ListedNode;
@@ -49,6 +50,15 @@ final class StateCodec {
         HostEventCodec.writeOther(out, state.other().cluster());
         out.i64(state.other().seenAtMillis());
         out.i64(state.other().levelAtMillis());
+        writePlanned(out, state.planned());
+    }
+
+    private static void writePlanned(ByteWriter out, Planned planned) {
+        out.u32(planned.patienceMillis());
+        out.i64(planned.holdsUntilMillis());
+        out.bool(planned.drains());
+        out.u8(planned.stopping().ordinal());
+        out.i64(planned.stopAtMillis());
     }
 
     private static void writeHealth(ByteWriter out, NodeState.Health health) {

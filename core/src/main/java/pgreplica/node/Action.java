@@ -142,6 +142,15 @@ public sealed interface Action {
     /** Tells the operator which process does not use the setting that {@link SetSync} wrote, and why that may be. */
     record WarnOfSync(String laggard) implements ForUsers {}
 
+    /**
+     * New transactions wait at their first write, until then at the latest; 0: they go on. {@link Event.HandoverSeen}
+     * tells when the open ones have ended.
+     */
+    record HoldWrites(long untilMillis) implements Plain {}
+
+    /** The postmaster carries out the operator's stop that it has held back. */
+    record GoOnStopping() implements Plain {}
+
     /** The host has all written WAL flushed, and looks often until every standby has confirmed it. */
     record FlushWal() implements Plain {}
 

@@ -116,6 +116,16 @@ public sealed interface Event {
      */
     record ReplayStopped(long waitedMillis, String why) implements Event {}
 
+    /**
+     * Told when one of its values changes.
+     *
+     * @param patienceMillis {@code pg_replica.handover_patience}
+     * @param drained        the transactions that were open at the last {@link Action.HoldWrites} have just ended
+     * @param stopWaits      an operator has told the primary here to stop, and its postmaster holds that back until
+     *                       {@link Action.GoOnStopping}, or an {@link Action.Restart}, which then ends the server
+     */
+    record HandoverSeen(int patienceMillis, boolean drained, boolean stopWaits) implements Event {}
+
     /** What a rewind or clone has done to the data so far. */
     enum Reached {
         /** The data is as it was, and the server can start with it. */

@@ -29,6 +29,7 @@ final class Expectation {
         var seen = turn.observed;
         if (turn.operation.isPromotion()) return PROMOTED_WITHIN_MILLIS;
         if (turn.operation.restarting()) return seen.phase() == Phase.STOPPING ? 0 : STOPPING_WITHIN_MILLIS;
+        if (turn.planned.drains()) return turn.planned.patienceMillis();
         boolean connects = turn.gate.following().isAfter(Timeline.NONE) && !seen.streaming();
         if (connects || !turn.sync.isKnown()) return READY_WITHIN_MILLIS;
         boolean flushes = turn.leadership.leaving.isPresent() || !turn.leadership.syncing.reached();
@@ -43,6 +44,7 @@ final class Expectation {
             boolean asks = switch (action) {
                 case Action.Restart _, Action.Follow _, Action.FlushWal _ -> true;
                 case Action.Promote _ -> !turn.wasPromoting();
+                case Action.HoldWrites(var untilMillis) -> untilMillis > 0;
                 case Action.SetSync(_, var again) -> !again;
                 default -> false;
             };

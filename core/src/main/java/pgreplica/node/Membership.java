@@ -2,6 +2,7 @@ package pgreplica.node;
 
 import java.util.ArrayList;
 import java.util.Optional;
+import pgreplica.base.Division;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 
@@ -15,6 +16,17 @@ final class Membership {
     /** A node that nobody has admitted, and that has not founded anything. */
     static boolean isBlank(Turn turn) {
         return turn.raft.configuration().isEmpty();
+    }
+
+    /** Whether the voters that answer are a majority without this one. */
+    static boolean isMajorityWithout(Turn turn, NodeId node) {
+        int answering = 0;
+        for (var voter : turn.raft.configuration().voters()) {
+            boolean answers = voter.node().equals(turn.self())
+                    || turn.peer(voter.node()).isFresh(turn.now, turn.settings.electionTimeoutMillis());
+            if (answers && !voter.node().equals(node)) answering++;
+        }
+        return answering > Division.quotient(turn.raft.configuration().voters().size(), 2);
     }
 
     /** The founding nodes that do not vote yet, in words; empty if all do. */

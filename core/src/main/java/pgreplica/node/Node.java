@@ -27,7 +27,7 @@ public final class Node {
         var state = new NodeState(settings, random.next().next(), raft, cluster, files.log().base().last(),
                 files.instance(), Observation.NOTHING, false, false, SyncUse.NONE, Gate.CLOSED, PendingOperation.NONE,
                 "", "", new TreeMap<>(), new Draft.Leading(nowMillis).done(), new Draft.Sending().done(),
-                new TreeMap<>(), 1, new TreeMap<>(), Health.UNKNOWN, Restarts.NONE, Other.UNKNOWN);
+                new TreeMap<>(), 1, new TreeMap<>(), Health.UNKNOWN, Restarts.NONE, Other.UNKNOWN, Planned.NONE);
         var turn = new Turn(state, nowMillis);
         if (files.self().isEmpty()) turn.act(new Action.PersistBallot(files.ballot()));
         turn.act(new Action.SetLease(0, raft.term(), "this node has just started", false));
@@ -75,6 +75,10 @@ public final class Node {
                 turn.settings = turn.settings.with(sync, mismatchAllowed);
             case Event.FailoverConfigured(var priority, var graceMillis, var maxLagBytes) ->
                 turn.settings = turn.settings.with(priority, graceMillis, maxLagBytes);
+            case Event.HandoverSeen(var patienceMillis, var drained, var stopWaits) -> {
+                Drain.told(turn, patienceMillis, drained);
+                if (stopWaits) Stop.told(turn);
+            }
             case Event.HealthChecked(var passedAt, var failingSince, var graceMillis) ->
                 HealthCheck.told(turn, passedAt, failingSince, graceMillis);
         }
@@ -94,9 +98,11 @@ public final class Node {
         SetBack.compareAgain(turn);
         Standbys.keepSlots(turn);
         HealthCheck.requestFailoverIfDue(turn);
+        Stop.advance(turn);
         OperatorCommands.advanceRequests(turn);
         SyncSetChange.reconcile(turn);
         Lease.openOrClose(turn);
+        Drain.holdOrRelease(turn);
         Consensus.compact(turn);
         OwnServer.warnOfCollation(turn);
         Gossip.broadcastStatus(turn);
@@ -107,7 +113,7 @@ public final class Node {
 
     private static long nextWake(Turn turn) {
         long wake = Math.min(turn.raft.deadlineMillis(), Math.min(Gossip.dueMillis(turn), Switchover.dueMillis(turn)));
-        wake = Math.min(wake, HealthCheck.dueMillis(turn));
+        wake = Math.min(wake, Math.min(HealthCheck.dueMillis(turn), Stop.dueMillis(turn)));
         long othersOver = turn.raft.othersLeaseOverAtMillis();
         if (turn.raft.isLeader() && othersOver > turn.now) wake = Math.min(wake, othersOver);
         return Math.max(wake, turn.now + 1);

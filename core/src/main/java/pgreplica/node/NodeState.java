@@ -36,7 +36,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         boolean endSeen, SyncUse sync, Gate gate, PendingOperation operation, String hold, String streamFailure,
         SortedMap<NodeId, Peer> peers,
         Leadership leadership, LastSent lastSent, SortedMap<Long, Request> requests, long nextRequestId,
-        SortedMap<Long, WalQuestion> questions, Health health, Restarts restarts, Other other) {
+        SortedMap<Long, WalQuestion> questions, Health health, Restarts restarts, Other other, Planned planned) {
 
     /**
      * @param seenAtMillis  when the host last looked; 0: its first look has not ended
@@ -83,7 +83,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     /**
      * A primary that gives its place up.
      *
-     * @param sinceMillis since when writes have been refused for it
+     * @param sinceMillis since when writes have been refused for it; while {@link Planned#drains}, when it began
      * @param written     where its WAL ended when the fence was seen to be closed: all acknowledged commits are before
      *                    it; {@link Lsn#ZERO} until then
      */

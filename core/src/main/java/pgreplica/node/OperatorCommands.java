@@ -167,7 +167,9 @@ final class OperatorCommands {
 
     private static void expire(Turn turn) {
         for (var key : new ArrayList<>(turn.requests.keySet())) {
-            boolean old = turn.now - turn.requests.get(key).sinceMillis() > turn.settings.electionTimeoutMillis() * 8L;
+            long drain = turn.requests.get(key).verb().drains() ? turn.planned.patienceMillis() : 0;
+            boolean old = turn.now - turn.requests.get(key).sinceMillis()
+                    - drain > turn.settings.electionTimeoutMillis() * 8L;
             // The leader answers a restart when it ends. Other nodes take one that was not refused by now as running.
             boolean restarts = turn.requests.get(key).verb() == Verb.RESTART && turn.raft.leader().isPresent();
             if (old && restarts && !turn.raft.isLeader())

@@ -75,7 +75,8 @@ final class Primary {
         String replacedBy = FollowedCluster.replacedBy(turn);
         if (!replacedBy.isEmpty()) return replacedBy;
         var leaving = turn.leadership.leaving;
-        if (leaving.isPresent()) return "the primary is handing over to " + leaving.get().target();
+        if (leaving.isPresent() && !turn.planned.drains())
+            return "the primary is handing over to " + leaving.get().target();
         if (turn.now < turn.raft.othersLeaseOverAtMillis()) return "an earlier primary's lease may still run";
         if (turn.raft.leaseUntilMillis() <= turn.now) return LEASE_RAN_OUT;
         return "";

@@ -3,7 +3,6 @@ package pgreplica.node;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import pgreplica.base.Division;
 import pgreplica.base.NodeId;
 import pgreplica.node.NodeState.Request;
 import pgreplica.node.Restarts.Round;
@@ -105,13 +104,7 @@ final class RollingRestart {
         if (!isWell(turn, node)) return "does not stream from the primary; see pg_replica.members()";
         if (server.equals(Server.UNKNOWN))
             return "has not said when it started; see that it runs the same release of pg_replica";
-        int answering = 0;
-        for (var voter : turn.raft.configuration().voters()) {
-            boolean answers = voter.node().equals(turn.self())
-                    || turn.peer(voter.node()).isFresh(turn.now, turn.settings.electionTimeoutMillis());
-            if (answers && !voter.node().equals(node)) answering++;
-        }
-        return answering > Division.quotient(turn.raft.configuration().voters().size(), 2) ? ""
+        return Membership.isMajorityWithout(turn, node) ? ""
                 : "is needed: without it no majority of the cluster answers";
     }
 
@@ -187,7 +180,7 @@ final class RollingRestart {
             }
             turn.restarts = turn.restarts.with(Optional.of(round.told(turn.now, 0)));
             turn.log("restart on request: handing over to " + target.get());
-            Leading.leave(turn, target.get());
+            Drain.begin(turn, target.get());
         } else if (isOverdue(turn, round)) {
             end(turn, false, turn.self() + " " + obstacle(turn, turn.self()));
         }

@@ -20,6 +20,7 @@ final class Switchover {
 
     static void advance(Turn turn) {
         giveUpReports(turn);
+        Drain.endIfDue(turn);
         leave(turn);
         turn.leadership.lossAllowed = turn.leadership.lossAllowed && isLossAskedFor(turn);
     }
@@ -32,7 +33,9 @@ final class Switchover {
         if (!obstacle.isEmpty()) return obstacle;
         var target = anybody ? SwitchoverTarget.best(turn) : request.target();
         turn.log(request.verb().word() + " on request: handing over to " + target.get());
-        Leading.leave(turn, target.get());
+        // A primary that fails its health check may not be able to end its transactions.
+        if (request.isAutomatic()) Leading.leave(turn, target.get());
+        else Drain.begin(turn, target.get());
         return "";
     }
 
@@ -86,12 +89,14 @@ final class Switchover {
     }
 
     /**
-     * Writes are refused from the request on; the target gets what is missing, for a bounded moment. Then the lease is
+     * Writes are refused after the drain; the target gets what is missing, for a bounded moment. Then the lease is
      * given up for good in this term (A6): a refusal of writes can be taken back, a release cannot.
      */
     private static void leave(Turn turn) {
         if (turn.leadership.leaving.isEmpty() || !turn.raft.isLeader()) return;
         if (turn.raft.released() || turn.raft.handover().isPresent()) return;
+        // The fence may be closed for a moment of the drain, but it opens again, and more commits come.
+        if (turn.planned.drains()) return;
         var leaving = noteWritten(turn, turn.leadership.leaving.get());
         var target = leaving.target();
         if (target.equals(FollowedCluster.PRIMARY)) {
@@ -157,7 +162,7 @@ final class Switchover {
                 : ", which becomes primary in a moment; " + turn.self() + " restarts as a standby";
     }
 
-    private static void stay(Turn turn, String why, String otherwise) {
+    static void stay(Turn turn, String why, String otherwise) {
         turn.log("handing over given up: " + why);
         turn.leadership.leaving = Optional.empty();
         Requests.answerAll(turn, Verb::handsOver, false, why + "; the primary goes on. Try again" + otherwise);
@@ -165,7 +170,8 @@ final class Switchover {
 
     /**
      * Whether the handover may go on although the target lacks WAL. On request it may only if every request allows a
-     * loss (P4). An unhealthy primary checks {@code max_failover_lag} itself, because its successor does not.
+     * loss (P4), and for a stop never. An unhealthy primary checks {@code max_failover_lag} itself, because its
+     * successor does not.
      */
     private static boolean mayLose(Turn turn, Optional<Long> missing) {
         boolean atAnyPrice = false;
@@ -174,6 +180,7 @@ final class Switchover {
             if (!request.lossAllowed()) return false;
             atAnyPrice = true;
         }
+        if (turn.planned.stopWaits()) return atAnyPrice;
         long most = turn.settings.maxFailoverLagBytes();
         boolean little = most < 0 || turn.cluster.sync().waits() || missing.isPresent() && missing.get() <= most;
         return atAnyPrice || little;
@@ -181,7 +188,7 @@ final class Switchover {
 
     /** When the next time limit of {@link #leave} ends: writes are refused until then. */
     static long dueMillis(Turn turn) {
-        if (turn.leadership.leaving.isEmpty()) return Long.MAX_VALUE;
+        if (turn.leadership.leaving.isEmpty() || turn.planned.drains()) return Drain.dueMillis(turn);
         long timeout = turn.settings.electionTimeoutMillis();
         for (long patience : new long[] {CLEAN_WITHIN_MILLIS, timeout, 3L * timeout}) {
             long due = turn.leadership.leaving.get().sinceMillis() + patience;

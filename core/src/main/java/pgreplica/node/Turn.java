@@ -52,6 +52,7 @@ final class Turn {
     NodeState.Health health;
     Restarts restarts;
     NodeState.Other other;
+    Planned planned;
 
     Turn(NodeState before, long now) {
         this.before = before;
@@ -79,12 +80,13 @@ final class Turn {
         health = before.health();
         restarts = before.restarts();
         other = before.other();
+        planned = before.planned();
     }
 
     NodeStep done() {
         return new NodeStep(new NodeState(settings, random, raft, cluster, applied, instance, observed, seen, endSeen,
                 sync, gate, operation, hold, streamFailure, FrozenMap.of(peers), leadership.done(), lastSent.done(),
-                FrozenMap.of(requests), nextRequestId, FrozenMap.of(questions), health, restarts, other),
+                FrozenMap.of(requests), nextRequestId, FrozenMap.of(questions), health, restarts, other, planned),
                 List.copyOf(actions));
     }
 
@@ -101,6 +103,11 @@ final class Turn {
     /** Whether a promotion had been asked for before this step, and was not seen yet. */
     boolean wasPromoting() {
         return before.operation().isPromotion();
+    }
+
+    /** Whether this step has begun or ended the wait of new transactions. */
+    boolean holdChanged() {
+        return planned.holdsUntilMillis() != before.planned().holdsUntilMillis();
     }
 
     /** The node's status before this step. */

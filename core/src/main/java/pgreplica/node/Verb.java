@@ -73,6 +73,11 @@ public enum Verb {
         return this == FOLLOW_CLUSTER || this == PROMOTE_CLUSTER;
     }
 
+    /** Whether the answer may have to wait for open transactions. */
+    boolean drains() {
+        return handsOver() || this == AWAIT_PRIMARY;
+    }
+
     boolean handsOver() {
         return this == FAILOVER || this == SWITCHOVER;
     }

@@ -363,7 +363,8 @@ final class SmallCluster {
                     Action.PersistInstance _,
                     Action.Checkpoint _, Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _,
                     Action.StartAfter _, Action.TryAgain _,
-                    Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.ForUsers _ ->
+                    Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.HoldWrites _,
+                    Action.GoOnStopping _, Action.ForUsers _ ->
                 {}
         }
     }

@@ -64,7 +64,8 @@ final class Answers {
         waiting.removeIf(one -> one.question.life() != one.question.host().life);
         for (var one : waiting) {
             if (!one.question.host().isStuck()) one.millis += millis;
-            if (one.millis > Math.max(LATEST_MILLIS, 9L * one.question.host().knownTimeoutMillis)) {
+            if (one.millis - one.question.host().planned.patienceMillis > Math.max(LATEST_MILLIS,
+                    9L * one.question.host().knownTimeoutMillis)) {
                 throw new Promises.Broken("P11: request " + one.question.id() + " to " + one.question.host().id
                         + " has no answer after " + one.millis + " ms");
             }

@@ -64,6 +64,7 @@ final class Faults {
 
     private void happen(Host host) {
         var other = world.hosts.get(dice.below(world.hosts.size()));
+        if (host.postgres.isOpen() && new Dice(world.seed, "stop " + number).chance(0.1)) host.planned.stop();
         switch (dice.below(27)) {
             case 0, 1 -> loseHost(host);
             case 2, 3 -> host.postgres.killPostmaster();

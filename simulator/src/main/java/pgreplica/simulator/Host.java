@@ -39,6 +39,7 @@ final class Host {
     private final Dice wallClock;
     final Postgres postgres;
     final Disk disk;
+    final PlannedWork planned;
     final DriftingClock clock;
     private final ArrayDeque<HostEvent> backlog = new ArrayDeque<>();
     /** Messages that arrived and are read when it wakes up. */
@@ -105,6 +106,7 @@ final class Host {
         clock = new DriftingClock(world, dice.between(-4000, 4000));
         disk = new Disk(world.seed, id.name());
         postgres = new Postgres(this);
+        planned = new PlannedWork(this);
     }
 
     // ---- power and processes -----------------------------------------------------------------
@@ -257,6 +259,7 @@ final class Host {
                 world.sync, witness, "15.1",
                 collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
+        if (!asVoterChild) planned.tell();
     }
 
     /**
@@ -466,6 +469,8 @@ final class Host {
             case Action.SetSync(var setting, var again) -> postgres.sync.set(setting, again);
             case Action.ReadFiles() -> postgres.sync.readers.hangUp();
             case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
+            case Action.HoldWrites hold -> planned.hold(hold);
+            case Action.GoOnStopping() -> planned.goOnStopping();
             case Action.ForUsers _ -> {}
             case Action.FlushWal() -> postgres.flushWal();
             case Action.ListNodes(var nodes) -> take(nodes);

@@ -47,6 +47,8 @@ final class Run {
         world.slowWrites = 0.001;
         world.slowReadings = new Dice(seed, "readings").chance(0.5) ? 0.04 : 0.002;
         world.busySeconds = new int[] {0, 0, 2, 6}[new Dice(seed, "commits").below(4)];
+        var patience = new Dice(seed, "patience");
+        if (patience.chance(0.5)) world.hosts.forEach(host -> host.planned.patienceMillis = 1000);
         world.hostsRest = seed % 2 == 0;
         var libraries = new Dice(seed, "libraries");
         if (libraries.chance(0.3)) world.hosts.forEach(host -> host.upgradesAtBoot = 0.3);

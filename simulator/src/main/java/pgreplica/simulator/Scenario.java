@@ -87,6 +87,11 @@ final class Scenario {
             case "hold" -> world().network.hold(host(words[1]), host(words[2]));
             case "release" -> world().network.letGo();
             case "ask" -> host(words[1]).ask(1, words[2], Arrays.asList(words).subList(3, words.length));
+            case "patience" -> {
+                host(words[1]).planned.patienceMillis = Integer.parseInt(words[2]);
+                host(words[1]).planned.tell();
+            }
+            case "stop" -> host(words[1]).planned.stop();
             case "health" -> host(words[1]).checkHealth(words[2].equals("passes"));
             case "disk" -> host(words[1]).postgres.failDisk(words[2].equals("full"));
             case "lose" -> lose(words[1], host(words[2]));

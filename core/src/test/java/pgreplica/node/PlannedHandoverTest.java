@@ -1,0 +1,211 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+
+/** Open transactions may end before a planned handover, and a primary that is told to stop hands over first. */
+class PlannedHandoverTest {
+    private static final Optional<NodeId> N1 = Optional.of(new NodeId("n1"));
+    private static final int PATIENCE_MILLIS = 2000;
+
+    private final SmallCluster cluster = patient(3, PATIENCE_MILLIS);
+
+    private static SmallCluster patient(int size, int patienceMillis) {
+        var cluster = SmallCluster.founded(size);
+        for (var node : cluster.members.keySet()) {
+            cluster.change(node.name());
+            cluster.give(node.name(), new Event.HandoverSeen(patienceMillis, false, false));
+        }
+        cluster.run(100);
+        return cluster;
+    }
+
+    private void begin(String how) {
+        switch (how) {
+            case "stop" -> cluster.give("n1", new Event.HandoverSeen(PATIENCE_MILLIS, false, true));
+            case "switchover" -> cluster.give("n1", new Event.Requested(1, how, List.of("n3")));
+            case "restart" -> {
+                cluster.change("n1", "max_connections");
+                cluster.run(5);
+                cluster.give("n1", new Event.Requested(1, how, List.of()));
+            }
+            default -> cluster.give("n1", new Event.Requested(1, how, List.of()));
+        }
+    }
+
+    private void drained() {
+        cluster.give("n1", new Event.HandoverSeen(PATIENCE_MILLIS, true, false));
+    }
+
+    private boolean holds() {
+        return cluster.last("n1", Action.HoldWrites.class).filter(hold -> hold.untilMillis() > cluster.now).isPresent();
+    }
+
+    private boolean goesOnStopping() {
+        return cluster.last("n1", Action.GoOnStopping.class).isPresent();
+    }
+
+    private void standbysLag() {
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = true;
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 1000);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"failover", "switchover", "restart", "stop"})
+    void theFenceClosesWhenTheOpenTransactionsHaveEnded(String how) {
+        begin(how);
+        cluster.run(PATIENCE_MILLIS - 500);
+        assertThat(holds()).isTrue();
+        assertThat(cluster.open()).isEqualTo(N1);
+        assertThat(cluster.member("n1").state.lastSent().looksOftenUntilMillis()).isGreaterThan(cluster.now);
+        drained();
+        assertThat(cluster.open()).isEmpty();
+        assertThat(holds()).as("the handover can still be given up").isTrue();
+        cluster.run(200);
+        assertThat(holds()).isFalse();
+        assertThat(cluster.open()).isPresent().isNotEqualTo(N1);
+        assertThat(cluster.last("n1", Action.Restart.class)).map(Action.Restart::immediate).contains(true);
+        assertThat(goesOnStopping()).isFalse();
+    }
+
+    @Test
+    void transactionsThatDoNotEndAreWaitedForNoLongerThanThePatience() {
+        begin("failover");
+        cluster.run(PATIENCE_MILLIS - 5);
+        assertThat(cluster.open()).isEqualTo(N1);
+        cluster.run(5);
+        assertThat(cluster.open()).isNotEqualTo(N1);
+        cluster.run(200);
+        assertThat(cluster.open()).isPresent();
+    }
+
+    @Test
+    void aRequestOutlastsALongPatience() {
+        var slow = patient(3, 20_000);
+        slow.give("n2", new Event.Requested(1, "switchover", List.of("n3")));
+        slow.run(21_000);
+        assertThat(slow.last("n2", Action.Reply.class)).contains(new Action.Reply(1, true, "node n3 is primary"));
+    }
+
+    @Test
+    void aPrimaryThatFailsItsHealthCheckWaitsForNoTransaction() {
+        cluster.give("n1", new Event.Requested(1, "failover", List.of(Verb.AUTOMATIC)));
+        assertThat(cluster.open()).isEmpty();
+        assertThat(holds()).isFalse();
+    }
+
+    /** P4: the fence opens again during the drain, so the position at that moment does not cover all commits. */
+    @Test
+    void aFenceThatClosesForAMomentOfTheDrainHandsNothingOver() {
+        begin("failover");
+        cluster.inside("n1", turn -> Lease.close(turn, "for a moment"));
+        cluster.give("n1", cluster.member("n1").look());
+        cluster.run(200);
+        assertThat(cluster.open()).isEqualTo(N1);
+    }
+
+    @Test
+    void sessionsThatWaitFindTheFenceOpenWhenTheHandoverIsGivenUp() {
+        standbysLag();
+        begin("failover");
+        drained();
+        cluster.run(2900);
+        assertThat(holds()).isTrue();
+        cluster.done.clear();
+        cluster.run(200);
+        var order = cluster.done.stream().map(SmallCluster.Done::action)
+                .filter(action -> action instanceof Action.HoldWrites || action instanceof Action.SetLease).toList();
+        assertThat(order.getFirst()).isInstanceOfSatisfying(Action.SetLease.class,
+                lease -> assertThat(lease.untilMillis()).isPositive());
+        assertThat(order.get(1)).isEqualTo(new Action.HoldWrites(0));
+    }
+
+    /** P4: an ordinary shutdown still sends all WAL to the standbys. */
+    @Test
+    void aStopHandsOverToNobodyWhoLacksCommits() {
+        standbysLag();
+        begin("stop");
+        drained();
+        cluster.run(3100);
+        assertThat(cluster.open()).isEqualTo(N1);
+        assertThat(goesOnStopping()).isTrue();
+    }
+
+    @Test
+    void aStopWaitsForNothingWhileFailoverIsPaused() {
+        begin("pause");
+        cluster.run(100);
+        begin("stop");
+        assertThat(goesOnStopping()).isTrue();
+        assertThat(holds()).isFalse();
+    }
+
+    @Test
+    void aStopWaitsForNothingIfNoStandbyCanTakeOver() {
+        for (var node : List.of("n2", "n3")) cluster.give(node, new Event.FailoverConfigured(0, 5000, -1));
+        cluster.run(1000);
+        begin("stop");
+        assertThat(goesOnStopping()).isTrue();
+    }
+
+    /** The next primary would lose its lease with this node's vote. */
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2})
+    void aStopWaitsForNothingIfTheOthersAreNoMajority(int size) {
+        var small = patient(size, PATIENCE_MILLIS);
+        small.give("n1", new Event.HandoverSeen(PATIENCE_MILLIS, false, true));
+        assertThat(small.last("n1", Action.GoOnStopping.class)).isPresent();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aStopGoesOnAtOnceWhenTheOthersStopAsWell(boolean released) {
+        cluster.loses = (_, sent) -> SmallCluster.isCandidacy(sent);
+        begin("stop");
+        if (released) drained();
+        cluster.run(100);
+        assertThat(cluster.member("n1").state.raft().released()).isEqualTo(released);
+        assertThat(goesOnStopping()).isFalse();
+        cluster.kill("n3");
+        cluster.run(5);
+        assertThat(goesOnStopping()).isTrue();
+        assertThat(holds()).isFalse();
+    }
+
+    @Test
+    void aStopGoesOnAtOnceWhenItsTargetIsLost() {
+        var five = patient(5, PATIENCE_MILLIS);
+        five.give("n1", new Event.HandoverSeen(PATIENCE_MILLIS, false, true));
+        five.kill(five.member("n1").state.leadership().leaving().orElseThrow().target().name());
+        five.run(5);
+        assertThat(five.last("n1", Action.GoOnStopping.class)).isPresent();
+    }
+
+    @Test
+    void aStopDoesNotWaitForEverForAnElection() {
+        cluster.loses = (_, sent) -> SmallCluster.isCandidacy(sent);
+        begin("stop");
+        drained();
+        cluster.run(PATIENCE_MILLIS + Stop.WITHIN_MILLIS - 5);
+        assertThat(goesOnStopping()).isFalse();
+        cluster.run(5);
+        assertThat(goesOnStopping()).isTrue();
+    }
+
+    @Test
+    void aStopJoinsAHandoverThatIsUnderWay() {
+        begin("switchover");
+        begin("stop");
+        drained();
+        cluster.run(200);
+        assertThat(cluster.open()).contains(new NodeId("n3"));
+        assertThat(goesOnStopping()).isFalse();
+    }
+}

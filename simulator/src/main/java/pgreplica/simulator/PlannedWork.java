@@ -1,0 +1,58 @@
+package pgreplica.simulator;
+
+import pgreplica.node.Action;
+import pgreplica.node.Event;
+
+/**
+ * A server's side of planned handovers: its open transactions, and an operator's stop that the postmaster holds back
+ * (fence/drain.c, restart/restart.c). Clients go on committing for as long as the fence is open.
+ */
+final class PlannedWork {
+    /** The postmaster's alarm: it does not wait for its node worker for longer than the patience and this. */
+    private static final long ALARM_MILLIS = 7000;
+
+    private final Host host;
+    private final Dice dice;
+    int patienceMillis;
+    /** The start of the server whose stop is held back. */
+    private int stoppedStart = -1;
+    private long holds;
+
+    PlannedWork(Host host) {
+        this.host = host;
+        dice = new Dice(host.world.seed, "planned work of " + host.id);
+    }
+
+    private boolean stopWaits() {
+        return stoppedStart == host.postgres.startNumber();
+    }
+
+    /** Tells the core the patience, and a stop that waits; also a worker that has just started. */
+    void tell() {
+        if (patienceMillis > 0 || stopWaits()) host.give(new Event.HandoverSeen(patienceMillis, false, stopWaits()));
+    }
+
+    /** {@code pg_ctl restart}. */
+    void stop() {
+        if (!host.postgres.isOpen() || stopWaits() || host.frozen) return;
+        host.world.say(host, "IS TOLD TO STOP");
+        stoppedStart = host.postgres.startNumber();
+        host.postgres.later(patienceMillis + ALARM_MILLIS, this::goOnStopping);
+        tell();
+    }
+
+    void goOnStopping() {
+        if (stopWaits()) host.postgres.restartByOperator();
+    }
+
+    /** Some transactions outlast the patience. */
+    void hold(Action.HoldWrites hold) {
+        long mine = ++holds;
+        int sameLife = host.life;
+        if (hold.untilMillis() == 0) return;
+        host.postgres.later(dice.between(0, dice.chance(0.7) ? 50 : 2L * patienceMillis), () -> {
+            if (holds == mine && host.life == sameLife)
+                host.give(new Event.HandoverSeen(patienceMillis, true, stopWaits()));
+        });
+    }
+}
