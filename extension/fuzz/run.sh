@@ -2,7 +2,7 @@
 # Builds the fuzz targets with clang's libFuzzer and runs each for a while, beginning with the inputs in corpus/.
 # Usage: run.sh WORK_DIRECTORY GENERATED_C INPUTS SECONDS_FOR_EACH [TARGET...]
 # INPUTS holds what ./dev trace fuzz-inputs wrote: lives, and inputs that are as they should be.
-# What it finds stays in WORK_DIRECTORY/TARGET-found-*; new inputs that reach new code in WORK_DIRECTORY/TARGET.
+# Failing inputs stay in WORK_DIRECTORY/TARGET-found-*; new inputs that reach new code in WORK_DIRECTORY/TARGET.
 set -euo pipefail
 work=$1 generated=$2 inputs=$3 seconds=$4
 shift 4

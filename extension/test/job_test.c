@@ -28,7 +28,7 @@ static int64 now_ms;
 static sigjmp_buf at_end;
 static PgrJob begun;
 
-/* What the voter child answers, and about how old an attempt. */
+/* The voter child's answer, and how old the attempt is that it is about. */
 static PgrWork answered_work;
 static const char *answered_source;
 static int answers_late;

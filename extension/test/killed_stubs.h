@@ -1,6 +1,6 @@
 /*
  * killed_stubs.h
- *		What the rest of the host and the server would bring along for killed_test.c.
+ *		Stand-ins for the rest of the host and for the server, for killed_test.c.
  *		None of it moves the data.
  */
 #ifndef PGR_KILLED_STUBS_H

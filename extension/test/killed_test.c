@@ -34,7 +34,7 @@ static int changes_left = -1;
 			_exit(KILLED);                               \
 		return __real_##function arguments;              \
 	}
-/* What a killed process has written stays, so syncing would only take time. */
+/* The writes of a killed process stay, so syncing would only take time. */
 #define SYNCS(function)            \
 	int __wrap_##function(int fd); \
 	int __wrap_##function(int fd)  \

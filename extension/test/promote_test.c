@@ -26,7 +26,7 @@
 
 #define CHECK(condition) CHECK_OR_SAY(condition, "%s", "")
 
-/* What the rest of the host and the server would bring along. */
+/* Stand-ins for the rest of the host and for the server. */
 static PgrWorkerShared worker;
 PgrWorkerShared *pgr_worker = &worker;
 bool pgr_is_before_start = false;
@@ -224,7 +224,7 @@ ask_while_waiting_for_lost_timeline(void)
 	promote(&loop, &action);
 	CHECK(loop.restart == PGR_RESTART_NONE && loop.n_answers == 1);
 	CHECK(pgr_file_exists(XLOGDIR "/00000003.history"));
-	/* What may be replayed yet would be lost with the history. */
+	/* WAL that may still be replayed would be lost with the history. */
 	loop.seen.end_of_wal_proven = true;
 	promote(&loop, &action);
 	CHECK(loop.restart == PGR_RESTART_FAST && loop.n_answers == 1);

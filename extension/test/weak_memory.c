@@ -354,7 +354,7 @@ weak_explore(const WeakStory *told, int ignored, long *runs)
 	}
 }
 
-/* What the compiler calls. */
+/* The compiler calls these at each access to memory. */
 #define ON_ACCESS(size)                    \
 	void __tsan_read##size(void *address)  \
 	{                                      \

@@ -28,7 +28,7 @@
 #include "storage/waiteventset.h"
 #endif
 
-/* What 19 has moved, renamed or given an argument. */
+/* PostgreSQL 19 has moved or renamed these, or given them an argument. */
 #if PG_VERSION_NUM >= 190000
 #include "catalog/pg_database.h"
 #include "replication/slot.h"
@@ -91,7 +91,7 @@
 #define PgrAmSlotSync() (false)
 #endif
 
-/* What incremental backups of 17 and later still have to read; invalid: nothing. */
+/* The oldest WAL that incremental backups of 17 and later still have to read; invalid if none. */
 #if PG_VERSION_NUM >= 170000
 #include "postmaster/walsummarizer.h"
 #define PgrOldestUnsummarized() GetOldestUnsummarizedLSN(NULL, NULL)
@@ -155,7 +155,7 @@ pgr_find_setting(const char *name)
 #define PgrSettingFree(text) free(text)
 #endif
 
-/* What walreceiver.h says of the functions of libpqwalreceiver. */
+/* The arguments of the functions of libpqwalreceiver, as walreceiver.h declares them. */
 #if PG_VERSION_NUM >= 170000
 #define PGR_WALRCV_CONNECT_ARGUMENTS \
 	const char *conninfo, bool replication, bool logical, bool must_use_password, const char *appname, char **err

@@ -59,7 +59,7 @@ tell_to_leave(Watch *watch, int64 now)
 	send_signal(watch->pid, SIGCONT);
 }
 
-/* What to do about a worker that does not turn, one step per call. */
+/* Acts on a worker whose loop is stuck, one step per call. */
 static void
 escalate(Watch *watch, int64 now, int64 period)
 {

@@ -28,7 +28,7 @@
 /* A library may wait for something when it is loaded, and a name server may be silent. */
 #define LIMIT_MS 10000
 
-/* What trial_checks.c compares with the values of the running server. */
+/* trial_checks.c compares these settings with the values of the running server. */
 static const char *const told[] = {"data_directory",	   "port",
 								   "listen_addresses",	   "shared_memory_size",
 								   "pg_replica.nodes",	   "pg_replica.node_name",
@@ -51,7 +51,7 @@ reason_to_end(void)
 	return pgr_now_ms() - begun_ms > LIMIT_MS ? "a trial of the start did not end" : NULL;
 }
 
-/* Of "configuration file contains errors", the message before says where. */
+/* The message before "configuration file contains errors" says where the error is. */
 static void
 take_line(const char *line, void *argument)
 {

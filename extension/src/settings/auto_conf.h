@@ -19,7 +19,7 @@ typedef struct PgrNewSetting
 /* The caller holds AutoFileLock from reading to writing.  Both raise errors. */
 extern ConfigVariable *pgr_auto_conf_read(void);
 
-/* What was read, with these settings in place of those of the same name, or behind the others. */
+/* Writes "present", with these settings in place of those of the same name, or behind the others. */
 extern void pgr_auto_conf_write(const ConfigVariable *present, const PgrNewSetting *settings, int n);
 
 #endif /* PGR_AUTO_CONF_H */

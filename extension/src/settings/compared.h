@@ -29,7 +29,7 @@ typedef struct PgrCompared
 extern const PgrCompared pgr_compared[];
 extern const int pgr_n_compared;
 
-/* What counts of its value here, palloc'd; NULL: this version of PostgreSQL does not have it. */
+/* The setting's value here as it is compared, palloc'd; NULL if this version of PostgreSQL does not have it. */
 extern char *pgr_compared_value(const PgrCompared *compared);
 
 #endif /* PGR_COMPARED_H */

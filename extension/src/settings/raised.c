@@ -73,7 +73,7 @@ pgr_raised_on_top(const char *name)
 /*
  * A standby outside of the cluster stops replaying when it has less than its
  * primary writes into WAL, since it may lack room for the primary's transactions.
- * What pg_replica adds is for its own workers and for the nodes' connections, which
+ * The added amounts are for our own workers and for the nodes' connections, which
  * have none, or one at a time.  So the WAL and pg_control say what the operator
  * planned, and this server starts as a standby without pg_replica, too.
  */

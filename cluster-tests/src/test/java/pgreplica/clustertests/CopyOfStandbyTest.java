@@ -53,7 +53,7 @@ class CopyOfStandbyTest {
         }
     }
 
-    /** What the standby has of them is old. */
+    /** The standby has old copies of the files that are not replicated. */
     @Test
     @Guards(P7)
     void isNoneWhereThePrimaryDoesNotShowItsFiles() throws IOException {

@@ -92,7 +92,7 @@ class FailoverSlotsTest {
         }
     }
 
-    /** Who waits for an answer of the frozen primary neither holds up the promotion nor stays there. */
+    /** A process that waits for the frozen primary's answer neither holds up the promotion nor stays. */
     @Test
     @Guards(P11)
     void aFrozenPrimaryHoldsUpNobody() {
@@ -178,7 +178,7 @@ class FailoverSlotsTest {
         primary.sql(DATABASE, "insert into ledger (connection, id, node) values (0, " + id + ", 'test')");
     }
 
-    /** What the primary has when it is asked arrives, and the subscriber has nothing else. */
+    /** Waits until the subscriber has the rows that the primary has now, and no others. */
     private static void awaitSame(Node replica, Node primary) {
         var before = rows(primary);
         Await.condition("the subscriber has " + before.size() + " rows of " + primary, Quorums.LIMIT,

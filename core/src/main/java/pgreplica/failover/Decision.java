@@ -1,6 +1,6 @@
 package pgreplica.failover;
 
-/** What a rule of the failover policy asks for. */
+/** The step that a rule of the failover policy asks for. */
 public enum Decision {
     /** Change nothing; the rule says what is waited for. */
     WAIT,

@@ -3,7 +3,7 @@ package pgreplica.http;
 import java.util.List;
 
 /**
- * What has come from a client so far. Only the first line matters. Headers are waited for and not read: no answer
+ * A client's request, as far as it came. Only the first line matters. Headers are waited for and not read: no answer
  * depends on them, and none of them can ask for anything.
  */
 sealed interface Request {

@@ -5,7 +5,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 
 /**
- * What the host sees of its own Postgres, as docs/internals/border.md defines it. Facts only; what they mean is decided
+ * The host's view of its own Postgres, as docs/internals/border.md defines it. Facts only; what they mean is decided
  * elsewhere.
  *
  * @param replayed up to where the WAL's changes are in effect here: what a standby has replayed; what a primary has

@@ -55,7 +55,7 @@ final class SetBack {
         var differsIn = differs ? Optional.of(envelope.from()) : Optional.<VoterId>empty();
         boolean news = differs && !turn.peer(node).history().differsIn().equals(differsIn);
         if (verb.equals(QUESTION)) tell(turn, node);
-        // What the other node compared, or sent, may have been older. Both must come to the same result.
+        // The other node may have compared, or sent, an older state. Both must come to the same result.
         else if (news) send(turn, node, QUESTION);
         if (news) {
             turn.log(Action.Level.WARNING, node + " knows other promotions than this node, as after a return to"

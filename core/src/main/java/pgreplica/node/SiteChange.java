@@ -48,7 +48,7 @@ final class SiteChange {
     }
 
     /**
-     * What the operator has yet to say before data is given up; empty if nothing. The command with {@code allow_loss}
+     * The consent that the operator must give before data is lost; empty if none. The command with {@code allow_loss}
      * reads the same on both sites. So it is enough only where it cannot be meant for the other one (P8).
      */
     private static String missingConsent(Turn turn, Request request) {

@@ -7,7 +7,7 @@ import pgreplica.raft.Ballot;
 import pgreplica.raft.Log;
 
 /**
- * What the state directory holds at a start.
+ * The contents of the state directory at a start.
  *
  * @param self who this node was as a voter; empty at its very first start or after the directory was lost
  */

@@ -1,7 +1,7 @@
 package pgreplica.raft;
 
 /**
- * What a leader knows about one peer.
+ * A leader's knowledge of one peer.
  *
  * @param nextIndex            the next entry to send; runs ahead of the answers and falls back when one says so
  * @param matchIndex           the last entry known to be in the peer's log

@@ -186,7 +186,7 @@ final class Replication {
         }
         follow(turn, leader, request.promiseMillis());
         var log = turn.state.log();
-        // What our image stands for is committed, so every leader has it.
+        // The entries that our image replaces are committed, so every leader has them.
         boolean matches = request.previous().index() < log.firstIndex() - 1 || log.contains(request.previous());
         if (!matches) {
             reply(turn, leader, false, continueAfter(turn.state, request.previous()), request.sentAtMillis());

@@ -10,7 +10,7 @@ import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 
-/** What the health port says, to good requests and to bad ones. The host's yes and no are tested in http_test.c. */
+/** The health port's answers to good requests and to bad ones. The host's yes and no are tested in http_test.c. */
 class HealthPortTest {
     private static final Verdict YES = new Verdict(200, "");
     private static final Table MEMBERS = table("at|node|last_heard_ms|lag_bytes|reason|version|voter",

@@ -18,7 +18,7 @@ import pgreplica.node.Event.Reached;
 import pgreplica.node.Event.Refusal;
 import pgreplica.node.Event.Work;
 
-/** What n3 tries after its rewind or clone has failed, while n1 is the primary (P8, P10, P11). */
+/** The next attempt of n3 after its rewind or clone has failed, while n1 is the primary (P8, P10, P11). */
 class RejoiningTest {
     private static final String OTHER = FollowedCluster.PRIMARY.name();
     private static final TryAgain GIVES_UP = new TryAgain(7, Work.NONE, "", 0, 0, 0);

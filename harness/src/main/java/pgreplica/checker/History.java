@@ -57,7 +57,7 @@ public final class History implements AutoCloseable {
         write(waiver.line());
     }
 
-    /** What the cluster answers for: an append that an operator gave up may be there or not, whoever saw it. */
+    /** The history to judge: an append that an operator gave up may be there or not, whoever saw it. */
     public synchronized History judged() {
         var judged = inMemory();
         var givenUp = new HashMap<Integer, BitSet>();

@@ -22,7 +22,7 @@ final class RejoinWork {
     private long attemptId;
     private int refusals;
 
-    // What the job file says beside the order, and for which life of the data.
+    // The job file's fields beside the order, and the life of the data that they belong to.
     private DataIdentity identity = DataIdentity.NONE;
     private Reached reached = Reached.NOTHING;
     private int failures;

@@ -7,7 +7,7 @@ import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.wire.SqlFailure;
 
-/** What an operator types into the wrong window: every function of pg_replica, and some commands of PostgreSQL. */
+/** An operator's calls in the wrong window: every function of pg_replica, and some commands of PostgreSQL. */
 final class Calls {
     private static final Duration LIMIT = Duration.ofSeconds(20);
     private static final int ANSWER_SHOWN = 130;

@@ -9,7 +9,7 @@ import java.util.function.UnaryOperator;
 
 import pgreplica.harness.Node;
 
-/** What an operator gets wrong in the files of a server. None of it asks for weaker commits. */
+/** An operator's mistakes in the files of a server. None of them asks for weaker commits. */
 final class Edits {
     /** A change of one file, with words for the report. */
     record Edit(Path file, String words, UnaryOperator<String> change) {

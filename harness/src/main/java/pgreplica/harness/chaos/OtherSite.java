@@ -9,7 +9,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 
-/** What {@code pg_replica.other_cluster} names while an operator mixes the sites up. It has one server. */
+/** The site in {@code pg_replica.other_cluster} while an operator mixes the sites up. It has one server. */
 final class OtherSite {
     private enum Kind {
         /** The same line was copied to both sites. */

@@ -53,7 +53,7 @@ public record ServerCopy(Path root) {
         return variant("later", version);
     }
 
-    /** What cuts a crashed primary's WAL, as a library for ordinary servers. */
+    /** The code that cuts a crashed primary's WAL, as a library for ordinary servers. */
     public static Optional<Path> retractingFor(String version) {
         return builtFor(version).map(build -> build.resolve("retracting/retracting.so")).filter(Files::isReadable);
     }
