@@ -24,6 +24,7 @@
 #include "peers/auth.h"
 #include "peers/other_cluster.h"
 #include "receiver/failover_slots.h"
+#include "receiver/first_segment.h"
 #include "receiver/gate.h"
 #include "receiver/replay.h"
 #include "receiver/stuck_replay.h"
@@ -127,6 +128,7 @@ _PG_init(void)
 
 	pgr_gate_init();
 	pgr_wal_receiver_wrap();
+	pgr_first_segment_init();
 	pgr_replay_init();
 	pgr_stuck_replay_init();
 	pgr_fence_init();
