@@ -92,6 +92,8 @@ static uint8 page_copy[128 * 1024];
 #define LATER_MS 2000
 #define WORKER 0
 
+int pgr_election_timeout = 1000;
+
 void *
 pgr_shared_part(size_t size)
 {

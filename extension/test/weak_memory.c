@@ -381,6 +381,3 @@ __tsan_write_range(void *address, long size)
 {
 	assert((char *) address + size <= memory || (char *) address >= memory + sizeof(memory));
 }
-
-/* A setting that the code under test reads. */
-int pgr_election_timeout = 1000;

@@ -15,7 +15,7 @@ int pgr_stuck_fd = -1;
 
 /* A worker with a short lease turns ten times a second, and has to be woken before that lease ends. */
 int
-pgr_worker_stuck_after_ms(int64 turned_ms)
+pgr_loop_stuck_after_ms(int64 turned_ms)
 {
 	int64 left = (int64) pg_atomic_read_u64(&pgr_fence->deadline) / 1000000 - turned_ms;
 
@@ -26,7 +26,7 @@ pgr_worker_stuck_after_ms(int64 turned_ms)
 void
 pgr_loop_heartbeat(int64 now)
 {
-	int ms = pgr_worker_stuck_after_ms(now);
+	int ms = pgr_loop_stuck_after_ms(now);
 	struct itimerspec alarm = {.it_value = {ms / 1000, (ms % 1000) * 1000000L}};
 
 	(void) timerfd_settime(pgr_stuck_fd, 0, &alarm, NULL);

@@ -92,7 +92,7 @@ look(Watch *watch, int64 begun)
 	int64 now = pgr_now_ms();
 	int64 period = PGR_STUCK_AFTER_MS;
 	bool storing = pg_atomic_read_u32(&pgr_worker->storing) != 0;
-	int64 limit = storing ? Max(PATIENCE_WITH_DISK_MS, period) : pgr_worker_stuck_after_ms(heartbeat);
+	int64 limit = storing ? Max(PATIENCE_WITH_DISK_MS, period) : pgr_loop_stuck_after_ms(heartbeat);
 
 	pg_read_barrier();
 	pid = pg_atomic_read_u32(&pgr_worker->pid);

@@ -29,12 +29,12 @@ extern void pgr_worker_init(void);
 extern void pgr_worker_register(void);
 
 /*
- * A timer that runs out when the loop has not turned for pgr_worker_stuck_after_ms():
+ * A timer that runs out when the loop has not turned for pgr_loop_stuck_after_ms():
  * each turn puts it off, so that nobody has to wake up to find that all is well.
  */
 extern int pgr_stuck_fd;
 #define PGR_STUCK_AFTER_MS Max(pgr_election_timeout / 2, 100)
-extern int pgr_worker_stuck_after_ms(int64 turned_ms);
+extern int pgr_loop_stuck_after_ms(int64 turned_ms);
 
 /* Why the worker's word cannot be had; NULL: it can. */
 extern char *pgr_worker_is_missing(void);
