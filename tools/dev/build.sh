@@ -66,7 +66,7 @@ remove_orphans() {
 # The extension for the server whose pg_config is $2, into the directory $1.
 build_extension() {
     local out=$1 pg_config=$2 server
-    server=$("$pg_config" --version)
+    server=$("$pg_config" --version)${TARGET_ARCH:+ with $TARGET_ARCH}
     [ "$(cat "$out/SERVER" 2>/dev/null)" = "$server" ] || rm -rf "$out"/extension/src
     mkdir -p "$out/extension"
     echo "$server" >"$out/SERVER"
@@ -94,17 +94,22 @@ build() {
     ) 9>"$BUILD/lock"
 }
 
-# Builds for these major versions, too: each has a directory of its own, such as build/17.
+# Builds for these major versions, too: each has a directory of its own, such as build/17. The compiler gets
+# $OTHERS_CFLAGS for them.
 build_for() {
     local version pg_config
     build
     for version in "$@"; do
-        [ "$version" != "$OWN" ] || continue
+        [ "${version:-$OWN}" != "$OWN" ] || continue
         pg_config=$(pg_config_of "$version")
         # The object that comes from Java does not depend on the server.
         mkdir -p "$BUILD/$version/extension"
-        cp -u --preserve=timestamps "$BUILD/extension/generated.o" "$BUILD/$version/extension"
-        build_extension "$BUILD/$version" "$pg_config"
+        (
+            flock 9
+            cp -u --preserve=timestamps "$BUILD/extension/generated.o" "$BUILD/$version/extension"
+            # Only this variable of make comes after all of the server's own flags.
+            TARGET_ARCH=${OTHERS_CFLAGS:-} build_extension "$BUILD/$version" "$pg_config"
+        ) 9>"$BUILD/$version/lock"
     done
 }
 

@@ -83,9 +83,11 @@ seed_of_commit() { printf '%d' "0x$(git rev-parse --short=7 HEAD 2>/dev/null || 
 
 # Without --pg: everything on the server that pg_config names, and what is essential on others.
 test_all() {
-    local start=$SECONDS version versions seed
+    local start=$SECONDS version versions seed newer
     versions=$(versions_in "$@")
     seed=$(seed_of_commit)
+    # The newer versions take turns.
+    newer=$((17 + seed % 3))
     need_java
     need_c
     rm -rf ./*/target/surefire-reports
@@ -95,15 +97,20 @@ test_all() {
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on nothing is compiled that another stage runs.
     quiet_maven test-compile
+    if [ -z "$versions" ]; then
+        # Their few tests take less time than the compiler's optimiser would.
+        export OTHERS_CFLAGS="-O0 -g0"
+        beside "build --pg=$(fetched 16 "$newer" | paste -sd,)"
+    fi
     beside lint "unit core codec entry simulator" containers "fuzz 2" "verify 30000 $seed"
     beside "twin --promises 1000000 $seed" \
         "explore directed split-brain durability --short --deviations 1 --walks 50 --seed $seed" \
         "sanitized 15000 $seed" "mutants --net scenario p04_only_the_last_appointed_comes_back"
     for version in $versions; do stage cluster-tests --pg "$version"; done
     if [ -z "$versions" ]; then
-        stage cluster-tests --short
-        # The newer versions take turns.
-        on_others $((17 + seed % 3)) --essential
+        # Small WAL segments make a cluster cheaper. The other versions keep PostgreSQL's default.
+        stage cluster-tests --short -Dpgreplica.segment=1
+        on_others "$newer" --essential
         on_others 16 -Dtest=KilledPrimaryTest
     fi
     ! concerns_arm64 || on_arm64
@@ -112,18 +119,24 @@ test_all() {
     report
 }
 
-# Cluster tests on the major versions $1, unless they are this machine's own.
-on_others() {
-    local version versions=$1
-    shift
-    for version in $versions; do
+# Fetches the servers of the major versions $@, except this machine's own, and prints the versions that are there.
+fetched() {
+    local version
+    for version in "$@"; do
         [ "$version" != "$OWN" ] || continue
         if (servers "$version" >/dev/null); then
-            stage cluster-tests --pg "$version" "$@"
+            echo "$version"
         else
             say "NOT TESTED on PostgreSQL $version, which cannot be fetched here"
         fi
     done
+}
+
+# Cluster tests on the major versions $1.
+on_others() {
+    local version
+    # shellcheck disable=SC2086 # One word for each version.
+    for version in $(fetched $1); do stage cluster-tests --pg "$version" "${@:2}"; done
 }
 
 # Whether a changed file says how the library is made or run for arm64, or has barriers or atomic operations.
