@@ -30,21 +30,15 @@
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/shell_command.h"
+#include "base/text.h"
 #include "settings/settings.h"
 #include "wal/archive_status.h"
 
-#define KEPT_DIRECTORY "unarchived"
 #define STATUS_DIRECTORY XLOGDIR "/archive_status"
 #define READY ".ready"
 #define LOOK_EVERY_MS 10000
 #define PAUSE_LIMIT_MS 640000 /* after failures */
 #define WAITS_TOO_LONG_S 300  /* a command may hang, or be empty, without an error */
-
-void
-pgr_archive_backlog_directory(char *path, size_t size)
-{
-	snprintf(path, size, "%s/%s", pgr_state_dir, KEPT_DIRECTORY);
-}
 
 bool
 pgr_archive_backlog_file(const char *entry, char *name, size_t size)
@@ -81,12 +75,10 @@ is_without_archiver(void)
 int
 pgr_archive_backlog_count(void)
 {
-	char directory[MAXPGPATH];
 	char name[MAXFNAMELEN];
 	int files = 0;
 
-	pgr_archive_backlog_directory(directory, sizeof(directory));
-	pgr_file_foreach (copy, directory, NULL)
+	pgr_file_foreach (copy, PGR_BACKLOG_DIRECTORY, NULL)
 		files += IsXLogFileName(copy.name);
 	if (is_without_archiver())
 		pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
@@ -156,11 +148,10 @@ take_if_earlier(const char *directory, const char *name)
 static bool
 find_file(void)
 {
-	char directory[MAXPGPATH];
+	char *directory = PGR_BACKLOG_DIRECTORY;
 	char name[MAXFNAMELEN];
 
 	handing.name[0] = '\0';
-	pgr_archive_backlog_directory(directory, sizeof(directory));
 	pgr_file_foreach (copy, directory, NULL)
 		if (IsXLogFileName(copy.name))
 			take_if_earlier(directory, copy.name);

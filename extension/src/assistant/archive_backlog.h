@@ -7,11 +7,14 @@
 
 #include "access/xlogdefs.h"
 
+#include "base/text.h"
+#include "settings/settings.h"
+
 /* For the assistant: never waits. */
 extern void pgr_archive_backlog_tend(void);
 
 /* In a backend: where the copies are, and how many files are left, copies or not. */
-extern void pgr_archive_backlog_directory(char *path, size_t size);
+#define PGR_BACKLOG_DIRECTORY pgr_sprintf("%s/unarchived", pgr_state_dir)
 extern int pgr_archive_backlog_count(void);
 
 /* In a backend: false if WAL waits for this server's archiver for too long, and why. */

@@ -17,6 +17,7 @@
 #include "assistant/assistant.h"
 #include "base/files.h"
 #include "base/guard.h"
+#include "base/text.h"
 #include "settings/settings.h"
 #include "state/state_directory.h"
 
@@ -80,22 +81,16 @@ share_copied(const PgrSlotNames *names)
 	SpinLockRelease(&pgr_assistant->mutex);
 }
 
-static void
-file_path(char *path, size_t size)
-{
-	snprintf(path, size, "%s/%s", pgr_state_dir, PGR_STORE_COPIED_SLOTS);
-}
+#define FILE_PATH pgr_sprintf("%s/" PGR_STORE_COPIED_SLOTS, pgr_state_dir)
 
 void
 pgr_slots_recall_copied(void)
 {
-	char path[MAXPGPATH];
 	char *text;
 	char *rest;
 	PgrSlotNames names = {0};
 
-	file_path(path, sizeof(path));
-	text = rest = pgr_file_read(path, PGR_COPIED_SLOTS * PGR_NAME_SIZE, NULL);
+	text = rest = pgr_file_read(FILE_PATH, PGR_COPIED_SLOTS * PGR_NAME_SIZE, NULL);
 	for (char *line = strsep(&rest, "\n"); line != NULL && names.n < PGR_COPIED_SLOTS; line = strsep(&rest, "\n"))
 		if (line[0] != '\0')
 			strlcpy(names.names[names.n++], line, PGR_NAME_SIZE);
@@ -107,7 +102,7 @@ pgr_slots_recall_copied(void)
 static bool
 write_down(const PgrSlotNames *names)
 {
-	char path[MAXPGPATH];
+	char *path = FILE_PATH;
 	char text[PGR_COPIED_SLOTS * PGR_NAME_SIZE + 1] = "";
 	PgrSlotNames before = pgr_assistant->copied;
 
@@ -118,7 +113,6 @@ write_down(const PgrSlotNames *names)
 		strlcat(text, names->names[i], sizeof(text));
 		strlcat(text, "\n", sizeof(text));
 	}
-	file_path(path, sizeof(path));
 	if (!pgr_file_write(path, text, strlen(text)))
 	{
 		ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not write \"%s\": %m", path)));

@@ -28,11 +28,7 @@
 #define PROBE_BLOCK 8192
 #define PROBE_LIMIT_MS 5000 /* a write that takes longer hangs */
 
-static void
-probe_path(char *path, size_t size, const char *directory)
-{
-	snprintf(path, size, "%s/" PGR_STORE_ROOM, directory);
-}
+#define PROBE_PATH(directory) pgr_sprintf("%s/" PGR_STORE_ROOM, directory)
 
 /* The disk answers, if what is written gets there.  Returns an errno. */
 static int
@@ -53,11 +49,10 @@ write_block(int fd)
 static int
 probe_anew(const char *directory)
 {
-	char path[MAXPGPATH];
+	char *path = PROBE_PATH(directory);
 	int fd;
 	int result;
 
-	probe_path(path, sizeof(path), directory);
 	(void) unlink(path);
 	/* A backup tool that may read the data directory expects to read every file in it. */
 	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, pg_file_create_mode);
@@ -88,14 +83,12 @@ has_room(const char *directory)
 static int
 probe_in_place(const char *directory)
 {
-	char path[MAXPGPATH];
 	int fd;
 	int result;
 
 	if (!has_room(directory))
 		return ENOSPC;
-	probe_path(path, sizeof(path), directory);
-	fd = open(path, O_WRONLY | O_CLOEXEC);
+	fd = open(PROBE_PATH(directory), O_WRONLY | O_CLOEXEC);
 	if (fd < 0)
 		return errno == ENOENT ? probe_anew(directory) : errno;
 	result = write_block(fd);
@@ -110,13 +103,11 @@ probe_in_place(const char *directory)
 static int
 probe_state(void)
 {
-	char path[MAXPGPATH];
 	struct stat status;
 	int fd;
 	int result;
 
-	probe_path(path, sizeof(path), pgr_state_dir);
-	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+	fd = open(PROBE_PATH(pgr_state_dir), O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
 	if (fd < 0)
 		return errno;
 	result = write_block(fd);

@@ -23,6 +23,7 @@
 #include "base/clock.h"
 #include "base/control_file.h"
 #include "base/shell_command.h"
+#include "base/text.h"
 #include "fence/fence.h"
 #include "settings/settings.h"
 #include "state/published_tables.h"
@@ -94,12 +95,9 @@ put_reason(PgrRole role, char *out, size_t size)
 static void
 put_environment(PgrRole role, TimeLineID timeline_id, const char *reason)
 {
-	char timeline[16];
-
-	snprintf(timeline, sizeof(timeline), "%u", timeline_id);
 	(void) setenv("PGREPLICA_ROLE", role_names[role], 1);
 	(void) setenv("PGREPLICA_NODE", pgr_node_name, 1);
-	(void) setenv("PGREPLICA_TIMELINE", timeline, 1);
+	(void) setenv("PGREPLICA_TIMELINE", pgr_sprintf("%u", timeline_id), 1);
 	(void) setenv("PGREPLICA_REASON", reason, 1);
 }
 

@@ -24,6 +24,7 @@
 #include "base/control_file.h"
 #include "base/disk_space.h"
 #include "base/guard.h"
+#include "base/text.h"
 #include "settings/settings.h"
 #include "state/shared_memory.h"
 #include "state/wake.h"
@@ -66,11 +67,10 @@ static PgrRoomLook
 look_at_room(const PgrDiskSpace *disk)
 {
 	XLogRecPtr end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
-	char own[PGR_NAME_SIZE];
+	char *own = pgr_sprintf(PGR_SLOT_PREFIX "%s", pgr_node_name);
 	PgrRoomLook look = {pgr_now_ms(), disk->available, least_room(disk), wal_segment_size};
 	ReplicationSlot slot;
 
-	snprintf(own, sizeof(own), PGR_SLOT_PREFIX "%s", pgr_node_name);
 	for (int i = 0; look.n_slots < lengthof(look.slots) && pgr_slot_next(&i, &slot);)
 	{
 		PgrKeptWal *kept = &look.slots[look.n_slots];

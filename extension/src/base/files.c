@@ -14,6 +14,7 @@
 #include "common/file_perm.h"
 
 #include "base/files.h"
+#include "base/text.h"
 
 #define COPY_BUFFER (256 * 1024)
 
@@ -93,10 +94,9 @@ mode_of_new_file(const char *path)
 bool
 pgr_file_write(const char *path, const void *content, size_t length)
 {
-	char temporary[MAXPGPATH];
+	char *temporary = pgr_sprintf("%s.new", path);
 	int fd;
 
-	snprintf(temporary, sizeof(temporary), "%s.new", path);
 	fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(path));
 	if (fd < 0)
 		return false;
@@ -243,7 +243,6 @@ bool
 pgr_file_tree_copy(const char *from, const char *to)
 {
 	struct stat status;
-	char target[MAXPGPATH];
 	bool good = true;
 
 	if (lstat(from, &status) != 0)
@@ -257,10 +256,7 @@ pgr_file_tree_copy(const char *from, const char *to)
 	if (mkdir(to, S_IRWXU) != 0 && errno != EEXIST)
 		return false;
 	pgr_file_foreach (entry, from, &good)
-	{
-		snprintf(target, sizeof(target), "%s/%s", to, entry.name);
-		good = pgr_file_tree_copy(entry.path, target);
-	}
+		good = pgr_file_tree_copy(entry.path, pgr_sprintf("%s/%s", to, entry.name));
 	return good && chmod(to, status.st_mode & 07777) == 0;
 }
 

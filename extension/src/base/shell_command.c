@@ -20,11 +20,9 @@
 static void
 name_this_server(void)
 {
-	char port[16];
 	char directory[MAXPGPATH];
 
-	snprintf(port, sizeof(port), "%d", PostPortNumber);
-	(void) setenv("PGPORT", port, 1);
+	(void) setenv("PGPORT", pgr_sprintf("%d", PostPortNumber), 1);
 	if (pgr_text_first_of(Unix_socket_directories, directory, sizeof(directory)))
 		(void) setenv("PGHOST", directory, 1);
 }

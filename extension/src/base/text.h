@@ -18,6 +18,24 @@ extern int pgr_text_from_hex(const char *in, size_t length, uint8 *out, size_t c
 /* Gives each clause of a long text a line of its own, in place, and returns the text. */
 extern char *pgr_text_in_lines(char *text);
 
+/*
+ * Like psprintf(), for a path or another short text, but it needs no memory context and leaves errno alone.  The
+ * result is on the stack, until the end of the enclosing block.
+ */
+#define PGR_SPRINTF_SIZE (MAXPGPATH + 64)
+#define pgr_sprintf(...) pgr_text_print((char[PGR_SPRINTF_SIZE]){0}, __VA_ARGS__)
+
+__attribute__((format(PG_PRINTF_ATTRIBUTE, 2, 3))) static inline char *
+pgr_text_print(char *out, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void) vsnprintf(out, PGR_SPRINTF_SIZE, format, arguments);
+	va_end(arguments);
+	return out;
+}
+
 /* For "return pgr_fail(...)": formats the problem for the caller, and is false. */
 #define pgr_fail(problem, size, ...) (snprintf((problem), (size), __VA_ARGS__), false)
 

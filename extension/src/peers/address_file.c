@@ -8,15 +8,12 @@
  */
 #include "postgres.h"
 
-#include <arpa/inet.h>
 #include <netdb.h>
-#include <netinet/in.h>
 
 #include "peers/addresses.h"
 #include "peers/connections.h"
 #include "settings/settings.h"
 #include "state/findings.h"
-#include "state/node_table.h"
 #include "state/state_directory.h"
 
 #define TELL_EVERY_MS 60000

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/files.h"
+#include "base/text.h"
 #include "peers/auth.h"
 #include "state/shared_memory.h"
 
@@ -82,11 +83,10 @@ read_secret(const char *path, Secret *secret, char *problem, size_t size)
 static const char *
 read_secrets(const char *path, Secret secrets[2], char *problem, size_t size)
 {
-	char path_of_former[MAXPGPATH];
+	char *path_of_former = pgr_sprintf("%s.former", path);
 	char of_former[256];
 	const char *fix = read_secret(path, &secrets[0], problem, size);
 
-	snprintf(path_of_former, sizeof(path_of_former), "%s.former", path);
 	if (fix != NULL || access(path_of_former, F_OK) != 0)
 		return fix;
 	fix = read_secret(path_of_former, &secrets[1], of_former, sizeof(of_former));

@@ -4,6 +4,7 @@
  */
 #include "postgres.h"
 
+#include "base/text.h"
 #include "peers/addresses.h"
 #include "peers/conninfo.h"
 
@@ -148,11 +149,8 @@ append_host(char *out, size_t size, int node)
 static bool
 append_manners(char *out, size_t size, const char *dbname, const char *options)
 {
-	char limit[16];
-
-	snprintf(limit, sizeof(limit), "%d", pgr_conninfo_limit_ms() / 1000);
-	return append_setting(out, size, "connect_timeout", limit) && append_setting(out, size, "keepalives_idle", "5") &&
-		   append_setting(out, size, "keepalives_interval", "2") &&
+	return append_setting(out, size, "connect_timeout", pgr_sprintf("%d", pgr_conninfo_limit_ms() / 1000)) &&
+		   append_setting(out, size, "keepalives_idle", "5") && append_setting(out, size, "keepalives_interval", "2") &&
 		   append_setting(out, size, "keepalives_count", "3") &&
 		   append_setting(out, size, "options", dbname != NULL ? options : NULL) &&
 		   /* Paths are bytes, in whatever encoding. */
@@ -177,13 +175,11 @@ pgr_conninfo_elsewhere(char *out, size_t size, const char *where, const char *ho
 bool
 pgr_conninfo(char *out, size_t size, int node, const char *dbname, const char *application_name)
 {
-	char port[16];
-
 	/* If a parameter is given twice, libpq takes the last one, which is ours. */
 	if (strlcpy(out, pgr_conninfo_options, size) >= size || node < 0 || node >= pgr_config.n_nodes)
 		return false;
-	snprintf(port, sizeof(port), "%d", pgr_config.nodes[node].port);
-	return append_host(out, size, node) && append_setting(out, size, "port", port) &&
+	return append_host(out, size, node) &&
+		   append_setting(out, size, "port", pgr_sprintf("%d", pgr_config.nodes[node].port)) &&
 		   append_setting(out, size, "user", pgr_replication_user) &&
 		   append_setting(out, size, "passfile", pgr_passfile) && append_setting(out, size, "dbname", dbname) &&
 		   append_setting(out, size, "application_name", application_name) &&

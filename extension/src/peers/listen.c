@@ -4,8 +4,6 @@
  */
 #include "postgres.h"
 
-#include <netdb.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

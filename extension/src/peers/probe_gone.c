@@ -8,7 +8,6 @@
  */
 #include "postgres.h"
 
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "peers/internal.h"

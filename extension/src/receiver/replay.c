@@ -18,7 +18,6 @@
 #include <signal.h>
 
 #include "access/xlog.h"
-#include "access/xlogrecovery.h"
 #include "miscadmin.h"
 #include "storage/latch.h"
 #include "storage/proc.h"

@@ -25,7 +25,6 @@
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
-#include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/procsignal.h"
 #include "utils/elog.h"
@@ -33,6 +32,7 @@
 #include "base/clock.h"
 #include "base/disk_space.h"
 #include "base/files.h"
+#include "base/text.h"
 #include "receiver/stuck_replay.h"
 #include "restart/restart.h"
 #include "settings/raised.h"
@@ -184,13 +184,10 @@ note_failure(const char *text)
 static bool
 tells_the_end_of_startup(const ErrorData *message)
 {
-	char pid[32];
-
 	if (IsUnderPostmaster || message->message_id == NULL ||
 		strstr(message->message_id, "(PID %d) was terminated") == NULL)
 		return false;
-	snprintf(pid, sizeof(pid), "(PID %u)", pg_atomic_read_u32(&pgr_restart->startup_pid));
-	return strstr(message->message, pid) != NULL;
+	return strstr(message->message, pgr_sprintf("(PID %u)", pg_atomic_read_u32(&pgr_restart->startup_pid))) != NULL;
 }
 
 /*

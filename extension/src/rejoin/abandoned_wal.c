@@ -14,27 +14,20 @@
 
 #include "base/control_file.h"
 #include "base/files.h"
+#include "base/text.h"
 #include "rejoin/abandoned_wal.h"
 #include "rejoin/lost_wal.h"
 #include "settings/settings.h"
 
-#define KEPT_DIRECTORY "rewound"
 #define KEPT_SETS 3
 #define KEPT_BYTES (UINT64CONST(1024) * 1024 * 1024)
-
-void
-pgr_abandoned_wal_directory(char *path, size_t size)
-{
-	snprintf(path, size, "%s/%s", pgr_state_dir, KEPT_DIRECTORY);
-}
 
 int
 pgr_abandoned_wal_count(uint64 *bytes)
 {
-	char directory[MAXPGPATH];
+	char *directory = PGR_ABANDONED_DIRECTORY;
 	int sets = 0;
 
-	pgr_abandoned_wal_directory(directory, sizeof(directory));
 	pgr_file_foreach (set, directory, NULL)
 		sets++;
 	*bytes = sets > 0 ? pgr_file_tree_size(directory) : 0;
@@ -77,12 +70,12 @@ drop_old_sets(const char *directory)
 void
 pgr_abandoned_wal_keep(const char *wal, TimeLineID timeline, XLogRecPtr fork, XLogRecPtr end, int segment_size)
 {
-	char parent[MAXPGPATH], directory[MAXPGPATH], to[MAXPGPATH];
+	char *parent = PGR_ABANDONED_DIRECTORY;
+	char *directory = pgr_sprintf("%s/%u-%X-%X", parent, timeline, LSN_FORMAT_ARGS(fork));
+	char to[MAXPGPATH];
 	uint64 room, bytes = 0;
 	int left_out = 0;
 
-	pgr_abandoned_wal_directory(parent, sizeof(parent));
-	snprintf(directory, sizeof(directory), "%s/%u-%X-%X", parent, timeline, LSN_FORMAT_ARGS(fork));
 	(void) mkdir(parent, S_IRWXU);
 	if (mkdir(directory, S_IRWXU) != 0 && errno != EEXIST)
 	{

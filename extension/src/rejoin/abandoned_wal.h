@@ -7,6 +7,9 @@
 
 #include "access/xlogdefs.h"
 
+#include "base/text.h"
+#include "settings/settings.h"
+
 /*
  * Copies the WAL between "fork" and "end" out of the directory "wal", in a set of
  * its own, and removes the oldest sets.
@@ -29,7 +32,7 @@ extern void pgr_unarchived_wal_keep(const char *wal, XLogRecPtr fork, int segmen
 extern void pgr_old_wal_make_room(XLogRecPtr fork);
 
 /* Any process: where the sets are, and how many. */
-extern void pgr_abandoned_wal_directory(char *path, size_t size);
+#define PGR_ABANDONED_DIRECTORY pgr_sprintf("%s/rewound", pgr_state_dir)
 extern int pgr_abandoned_wal_count(uint64 *bytes);
 
 #endif /* PGR_REWOUND_H */

@@ -33,9 +33,8 @@ label_checksum(const char *path)
 bool
 pgr_label_accept(void)
 {
-	char text[32];
+	char *text = pgr_sprintf("%08x\n", label_checksum(BACKUP_LABEL_FILE));
 
-	snprintf(text, sizeof(text), "%08x\n", label_checksum(BACKUP_LABEL_FILE));
 	return pgr_file_write(PGR_LABEL_FILE, text, strlen(text));
 }
 
@@ -66,7 +65,7 @@ has_checkpoint(void)
 	ControlFileData control;
 	char *text = pgr_file_read(BACKUP_LABEL_FILE, LABEL_LIMIT, NULL);
 	const char *line = text == NULL ? NULL : strstr(text, "CHECKPOINT LOCATION: ");
-	char first[MAXFNAMELEN], path[MAXPGPATH], last[MAXPGPATH];
+	char first[MAXFNAMELEN], last[MAXPGPATH];
 	uint32 high, low;
 	XLogSegNo segment;
 	TimeLineID timeline;
@@ -80,8 +79,7 @@ has_checkpoint(void)
 		return true;
 	XLByteToSeg((uint64) high << 32 | low, segment, control.xlog_seg_size);
 	XLogFilePath(last, timeline, segment, control.xlog_seg_size);
-	snprintf(path, sizeof(path), XLOGDIR "/%s", first);
-	return pgr_file_exists(path) && pgr_file_exists(last);
+	return pgr_file_exists(pgr_sprintf(XLOGDIR "/%s", first)) && pgr_file_exists(last);
 }
 
 /* The core writes the file "floor" only for data that belongs to a cluster, and the file outlives that data. */

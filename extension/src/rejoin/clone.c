@@ -21,7 +21,6 @@
 #include "rejoin/work.h"
 #include "settings/settings.h"
 #include "state/consent.h"
-#include "state/node_table.h"
 #include "wal/archive_status.h"
 
 /* kB per second: pg_basebackup takes no less. */

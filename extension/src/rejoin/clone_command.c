@@ -21,11 +21,11 @@
 #include "base/files.h"
 #include "base/program.h"
 #include "base/shell_command.h"
+#include "base/text.h"
 #include "rejoin/clone_command.h"
 #include "rejoin/work.h"
 #include "settings/settings.h"
 #include "state/node_table.h"
-#include "wal/timeline_history.h"
 
 #define COPY_WAL PGR_CLONE_DIRECTORY "/" XLOGDIR
 #define FILE_LIMIT (1024 * 1024)
@@ -74,7 +74,6 @@ static bool
 ask_primary(const char *node, Primary *primary)
 {
 	PgrQuery query;
-	char history[64];
 
 	if (!pgr_source_connect(&query, node, PGR_SQL_IN_WAL_SENDER))
 		return false;
@@ -84,8 +83,8 @@ ask_primary(const char *node, Primary *primary)
 					   "', true, false) as name where name ~ '^[0-9A-F]{24}$'",
 					   take_oldest, primary))
 		return pgr_source_failed(&query, node);
-	snprintf(history, sizeof(history), "TIMELINE_HISTORY %u", primary->timeline);
-	if (primary->timeline > 1 && !pgr_query_ask(&query, history, take_history, primary))
+	if (primary->timeline > 1 &&
+		!pgr_query_ask(&query, pgr_sprintf("TIMELINE_HISTORY %u", primary->timeline), take_history, primary))
 		return pgr_source_failed(&query, node);
 	pgr_query_close(&query);
 	return true;
@@ -186,10 +185,10 @@ run_shell(char *command, bool silent, char *why, size_t size)
 static bool
 fetch_segment(const char *command, const char *name, int segment_size)
 {
-	char path[MAXPGPATH], filled[4 * MAXPGPATH], why[512];
+	char *path = pgr_sprintf("%s/" COPY_WAL "/%s", DataDir, name);
+	char filled[4 * MAXPGPATH], why[512];
 	struct stat status;
 
-	snprintf(path, sizeof(path), "%s/" COPY_WAL "/%s", DataDir, name);
 	if (pgr_shell_fill_in(filled, sizeof(filled), command, "fr", name, path) &&
 		run_shell(filled, true, why, sizeof(why)) && stat(path, &status) == 0 && status.st_size == segment_size)
 		return true;
@@ -210,7 +209,7 @@ complete_wal(const Primary *primary, const Begin *begin, int segment_size)
 
 	for (XLogSegNo segment = begin->lsn / segment_size;; segment++)
 	{
-		char name[MAXFNAMELEN], path[MAXPGPATH];
+		char name[MAXFNAMELEN];
 		TimeLineID timeline = timeline_of(segment, primary, begin, segment_size);
 
 		if (timeline == 0)
@@ -220,8 +219,7 @@ complete_wal(const Primary *primary, const Begin *begin, int segment_size)
 		XLogFileName(name, timeline, segment, segment_size);
 		if (strcmp(name + 8, primary->oldest) >= 0 && segment > (begin->checkpoint + CHECKPOINT_SIZE) / segment_size)
 			break;
-		snprintf(path, sizeof(path), COPY_WAL "/%s", name);
-		if (pgr_file_exists(path))
+		if (pgr_file_exists(pgr_sprintf(COPY_WAL "/%s", name)))
 			continue;
 		if (!fetches || !fetch_segment(command, name, segment_size))
 			return pgr_progress_failed("pg_replica.clone_command brought data that lacks WAL file %s, and %s", name,

@@ -38,11 +38,7 @@ typedef struct Piece
 	int64 length; /* -1: it could not be written */
 } Piece;
 
-static void
-copy_path(char *out, size_t size, const char *path)
-{
-	snprintf(out, size, PGR_CLONE_DIRECTORY "/%s", path);
-}
+#define COPY_PATH(path) pgr_sprintf(PGR_CLONE_DIRECTORY "/%s", path)
 
 /* These files are made for each copy, and are not taken from the source's directory. */
 static bool
@@ -85,9 +81,8 @@ take_entry(char *const *values, void *argument)
 {
 	Missing **last = argument;
 	Missing *missing;
-	char path[MAXPGPATH];
+	char *path = COPY_PATH(values[0]);
 
-	copy_path(path, sizeof(path), values[0]);
 	if (!is_of_data(values[0]) || pgr_file_exists(path))
 		return;
 	if (values[1][0] == 't')
@@ -155,10 +150,9 @@ fetch(PgrQuery *query, const Missing *missing)
 
 	for (; missing != NULL && good; missing = missing->next)
 	{
-		char path[MAXPGPATH];
+		char *path = COPY_PATH(missing->path);
 		int fd;
 
-		copy_path(path, sizeof(path), missing->path);
 		fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, pg_file_create_mode);
 		if (fd < 0)
 			return pgr_fail(query->problem, sizeof(query->problem), "has what \"%s\" is for, which cannot be made: %s",

@@ -13,7 +13,6 @@
 #include "access/xlog_internal.h"
 #include "access/xlogreader.h"
 #include "replication/origin.h"
-#include "utils/memutils.h"
 
 #include "rejoin/lost_wal.h"
 #include "wal/wal_position.h"

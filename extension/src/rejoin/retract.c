@@ -17,7 +17,6 @@
 #include "access/xlogrecovery.h"
 
 #include "base/control_file.h"
-#include "base/files.h"
 #include "rejoin/abandoned_wal.h"
 #include "rejoin/retract.h"
 #include "rejoin/retract_steps.h"

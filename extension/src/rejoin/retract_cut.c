@@ -15,6 +15,7 @@
 #include "access/xlog_internal.h"
 
 #include "base/files.h"
+#include "base/text.h"
 #include "rejoin/retract_steps.h"
 #include "wal/wal_position.h"
 
@@ -82,7 +83,7 @@ remove_status(const char *name, const char *kind)
 static bool
 remove_segment(const char *name, const Fork *fork)
 {
-	char path[MAXPGPATH];
+	char *path = pgr_sprintf(XLOGDIR "/%s", name);
 	TimeLineID timeline;
 	XLogSegNo segment;
 	XLogRecPtr start;
@@ -91,7 +92,6 @@ remove_segment(const char *name, const Fork *fork)
 		return true;
 	XLogFromFileName(name, &timeline, &segment, wal_segment_size);
 	XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, start);
-	snprintf(path, sizeof(path), XLOGDIR "/%s", name);
 	if (timeline != fork->timeline || start + wal_segment_size <= fork->at || !holds_what_it_says(path, start))
 		return true;
 	return remove_status(name, ".ready") && remove_status(name, ".done") && (start < fork->at || unlink(path) == 0);

@@ -17,6 +17,7 @@
 #include "access/xlog_internal.h"
 
 #include "base/files.h"
+#include "base/text.h"
 #include "rejoin/retract_steps.h"
 
 /* As in clog.c, multixact.c and commit_ts.c, which keep it to themselves. */
@@ -46,10 +47,7 @@ file_of(const Table *table, uint32 entry)
 static int
 open_file(const Table *table, uint32 number)
 {
-	char path[MAXPGPATH];
-
-	snprintf(path, sizeof(path), "%s/%04X", table->directory, number);
-	return open(path, O_RDWR | O_CLOEXEC);
+	return open(pgr_sprintf("%s/%04X", table->directory, number), O_RDWR | O_CLOEXEC);
 }
 
 /* Where the entry lies in its file, but for the bits of a status. */

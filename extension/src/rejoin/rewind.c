@@ -17,6 +17,7 @@
 
 #include "base/control_file.h"
 #include "base/files.h"
+#include "base/text.h"
 #include "fence/listed_files.h"
 #include "peers/conninfo.h"
 #include "peers/other_cluster.h"
@@ -24,7 +25,6 @@
 #include "rejoin/tablespaces.h"
 #include "rejoin/work.h"
 #include "settings/settings.h"
-#include "state/node_table.h"
 #include "wal/archive_status.h"
 #include "wal/wal_position.h"
 
@@ -320,11 +320,10 @@ keep_before_rewind(const PgrJob *job)
 static bool
 rewind_staged_data(PgrJob *job)
 {
-	char directory[MAXPGPATH];
+	char *directory = pgr_sprintf("%s/%s", DataDir, PGR_REWIND_DIRECTORY);
 	Divergence divergence = {0};
 	bool looked;
 
-	snprintf(directory, sizeof(directory), "%s/%s", DataDir, PGR_REWIND_DIRECTORY);
 	pgr_progress_phase(PGR_PHASE_SAVING);
 	if (!finish_recovery(directory))
 		return false;

@@ -13,7 +13,6 @@
 #include "peers/other_cluster.h"
 #include "rejoin/work.h"
 #include "settings/settings.h"
-#include "state/node_table.h"
 
 #define CHECKPOINT_LIMIT_MS 60000
 #define CHECKPOINT_LOOK_MS 100

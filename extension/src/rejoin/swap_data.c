@@ -22,6 +22,7 @@
 #include "common/file_perm.h"
 
 #include "base/files.h"
+#include "base/text.h"
 #include "rejoin/own_files.h"
 #include "rejoin/tablespaces.h"
 #include "rejoin/work.h"
@@ -63,9 +64,8 @@ remove_entries(const char *directory, bool (*is_wanted)(const char *name))
 static bool
 copy_content(const char *from, const char *to)
 {
-	char path[MAXPGPATH];
+	char *path = pgr_sprintf("%s/.", to);
 
-	snprintf(path, sizeof(path), "%s/.", to);
 	if (!pgr_file_exists(path) && mkdir(to, pg_dir_create_mode) != 0)
 		return pgr_progress_failed_to("make directory", to);
 	if (!remove_entries(path, NULL))
@@ -96,15 +96,11 @@ is_not_control(const char *name)
 static bool
 move_entries(const char *from, const char *to, bool (*is_wanted)(const char *))
 {
-	char target[MAXPGPATH];
 	bool good = true;
 
 	pgr_file_foreach (entry, from, &good)
-	{
-		snprintf(target, sizeof(target), "%s/%s", to, entry.name);
-		if (is_wanted(entry.name) && rename(entry.path, target) != 0)
+		if (is_wanted(entry.name) && rename(entry.path, pgr_sprintf("%s/%s", to, entry.name)) != 0)
 			good = pgr_progress_failed_to("move", entry.path);
-	}
 	if (!good)
 		return pgr_progress_failed_to("move what is in", from);
 	if (!pgr_file_fsync(to) || !pgr_file_fsync(from))
@@ -137,9 +133,8 @@ move_wal_aside(const char *directory)
 {
 	char target[PATH_MAX];
 	char inner[PATH_MAX + 32];
-	char path[MAXPGPATH];
+	char *path = pgr_sprintf("%s/%s", directory, XLOGDIR);
 
-	snprintf(path, sizeof(path), "%s/%s", directory, XLOGDIR);
 	if (realpath(XLOGDIR, target) == NULL)
 		return pgr_progress_failed_to("examine", XLOGDIR);
 	snprintf(inner, sizeof(inner), "%s/%s", target, PGR_REWIND_DIRECTORY);
@@ -153,10 +148,9 @@ move_wal_aside(const char *directory)
 static bool
 copy_into(const char *directory, const char *name)
 {
-	char temporary[MAXPGPATH], path[MAXPGPATH];
+	char *path = pgr_sprintf("%s/%s", directory, name);
+	char *temporary = pgr_sprintf("%s.new", path);
 
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	snprintf(temporary, sizeof(temporary), "%s.new", path);
 	if (!pgr_file_copy(name, temporary) || rename(temporary, path) != 0)
 		return pgr_progress_failed_to("copy", name);
 	return true;
@@ -171,10 +165,9 @@ is_moved_as_a_whole(const char *name)
 static bool
 move_directory_out(const char *name, const char *to)
 {
-	char path[MAXPGPATH];
+	char *path = pgr_sprintf("%s/%s", to, name);
 	bool is_base = strcmp(name, "base") == 0;
 
-	snprintf(path, sizeof(path), "%s/%s", to, name);
 	if (!is_moved_as_a_whole(name) || (is_base && !pgr_file_exists(PGR_FIRST_DATABASE)))
 		return true;
 	if (!is_base)
@@ -189,10 +182,9 @@ move_directory_out(const char *name, const char *to)
 bool
 pgr_swap_out_of_data_directory(const char *to)
 {
-	char path[MAXPGPATH];
+	char *path = pgr_sprintf("%s/global", to);
 	bool good;
 
-	snprintf(path, sizeof(path), "%s/global", to);
 	good = make_directory(to) && make_directory(path) && copy_into(to, "PG_VERSION") &&
 		   copy_into(to, XLOG_CONTROL_FILE) && move_entries("global", path, is_not_control) && move_wal_aside(to);
 	pgr_file_foreach (entry, ".", &good)
@@ -200,11 +192,8 @@ pgr_swap_out_of_data_directory(const char *to)
 	if (!good)
 		return false;
 	for (size_t i = 0; i < lengthof(data_files); i++)
-	{
-		snprintf(path, sizeof(path), "%s/%s", to, data_files[i]);
-		if (!move(data_files[i], path))
+		if (!move(data_files[i], pgr_sprintf("%s/%s", to, data_files[i])))
 			return false;
-	}
 	if (!pgr_file_fsync(to) || !pgr_file_fsync("."))
 		return pgr_progress_failed_to("fsync", to);
 	return true;
@@ -217,10 +206,9 @@ pgr_swap_out_of_data_directory(const char *to)
 static bool
 return_wal(const char *from)
 {
-	char path[MAXPGPATH];
+	char *path = pgr_sprintf("%s/%s", from, XLOGDIR);
 	char inner[PATH_MAX], outer[PATH_MAX];
 
-	snprintf(path, sizeof(path), "%s/%s", from, XLOGDIR);
 	if (!pgr_file_exists(XLOGDIR))
 		return move(path, XLOGDIR);
 	if (!pgr_file_exists(path))
@@ -247,11 +235,10 @@ return_wal(const char *from)
 static bool
 replace(const char *from, const char *path, const char *name)
 {
-	char old[MAXPGPATH];
+	char *old = pgr_sprintf("%s/pg_replica.old", from);
 
 	if (is_symlink(name) && is_directory(name) && is_directory(path))
 		return copy_content(path, name);
-	snprintf(old, sizeof(old), "%s/pg_replica.old", from);
 	if (!pgr_file_tree_remove(old))
 		return pgr_progress_failed_to("remove", old);
 	if (pgr_file_exists(name) && rename(name, old) != 0 && errno != EBUSY)
@@ -272,7 +259,7 @@ take_over(const char *from, const char *path, const char *name)
 bool
 pgr_swap_into_data_directory(const char *from)
 {
-	char path[MAXPGPATH];
+	char *path = pgr_sprintf("%s/global", from);
 	bool good;
 
 	pgr_own_files_find();
@@ -281,16 +268,13 @@ pgr_swap_into_data_directory(const char *from)
 		good = take_over(from, entry.path, entry.name);
 	if (!good)
 		return false;
-	snprintf(path, sizeof(path), "%s/global", from);
 	if (pgr_file_exists(path) && !move_entries(path, "global", is_not_control))
 		return false;
 	if (!pgr_file_fsync("."))
 		return pgr_progress_failed_to("fsync", ".");
-	snprintf(path, sizeof(path), "%s/PG_VERSION", from);
-	if (!move(path, "PG_VERSION"))
+	if (!move(pgr_sprintf("%s/PG_VERSION", from), "PG_VERSION"))
 		return false;
-	snprintf(path, sizeof(path), "%s/%s", from, XLOG_CONTROL_FILE);
-	if (!move(path, XLOG_CONTROL_FILE))
+	if (!move(pgr_sprintf("%s/" XLOG_CONTROL_FILE, from), XLOG_CONTROL_FILE))
 		return false;
 	if (!pgr_file_fsync("global") || !pgr_file_fsync("."))
 		return pgr_progress_failed_to("fsync", "global");
@@ -308,12 +292,9 @@ is_old_wal(const char *name)
 static bool
 remove_old_directory(const char *name)
 {
-	char path[MAXPGPATH];
-
 	if (!is_moved_as_a_whole(name))
 		return true;
-	snprintf(path, sizeof(path), "%s/.", name);
-	if (is_directory(name) && !remove_entries(path, NULL))
+	if (is_directory(name) && !remove_entries(pgr_sprintf("%s/.", name), NULL))
 		return pgr_progress_failed_to("empty", name);
 	if (strcmp(name, "base") == 0 && !is_symlink(name))
 		return true;

@@ -20,7 +20,7 @@
 
 #include "base/control_file.h"
 #include "base/files.h"
-#include "peers/conninfo.h"
+#include "base/text.h"
 #include "rejoin/tablespaces.h"
 #include "rejoin/work.h"
 #include "settings/settings.h"
@@ -31,26 +31,10 @@
 static const char *const old_links[] = {LINKS, PGR_REWIND_DIRECTORY "/" LINKS};
 
 /* The directory of a copy has this node's name, so that the source can tell whether two servers use one place. */
-static void
-clone_name(char *out, size_t size)
-{
-	snprintf(out, size, "%s.%s", PGR_CLONE_DIRECTORY, pgr_node_name);
-}
+#define CLONE_NAME pgr_sprintf(PGR_CLONE_DIRECTORY ".%s", pgr_node_name)
+#define CLONE_DIRECTORY(place) pgr_sprintf("%s/%s", place, CLONE_NAME)
 
-static void
-clone_directory(char *out, size_t size, const char *place)
-{
-	char name[2 * PGR_NAME_SIZE];
-
-	clone_name(name, sizeof(name));
-	snprintf(out, size, "%s/%s", place, name);
-}
-
-static void
-version_directory(char *out, size_t size, const char *place)
-{
-	snprintf(out, size, "%s/%s", place, TABLESPACE_VERSION_DIRECTORY);
-}
+#define VERSION_DIRECTORY(place) pgr_sprintf("%s/" TABLESPACE_VERSION_DIRECTORY, place)
 
 /* Where the link points; false if there is none, as of a tablespace in place. */
 static bool
@@ -78,11 +62,10 @@ static int n_made;
 static bool
 make_clone_directory(const char *oid, const char *place)
 {
-	char path[MAXPGPATH];
+	char *path = CLONE_DIRECTORY(place);
 
 	if (n_made == lengthof(made))
 		return pgr_progress_failed("this node's data has more than %d tablespaces", PGR_TABLESPACES_MAX);
-	clone_directory(path, sizeof(path), place);
 	if (pgr_file_tree_remove(path) && pg_mkdir_p(path, pg_dir_create_mode) == 0)
 	{
 		strlcpy(made[n_made].oid, oid, sizeof(made[n_made].oid));
@@ -136,13 +119,12 @@ take_tablespace(char *const *values, void *argument)
 static bool
 ask_source(const char *source, bool look_for_shared, PgrTablespaces *found)
 {
-	char name[2 * PGR_NAME_SIZE];
+	char *name = CLONE_NAME;
 	char seen[256] = "false";
 	char sql[512];
 	PgrQuery query;
 	bool answered;
 
-	clone_name(name, sizeof(name));
 	if (look_for_shared)
 		snprintf(seen, sizeof(seen),
 				 "exists (select from pg_ls_dir('" LINKS "/' || oid::text, true, false) "
@@ -206,7 +188,7 @@ other_in_place(const PgrTablespace *tablespace, const PgrTablespaces *found, boo
 static bool
 choose_place(PgrTablespace *tablespace, const PgrTablespaces *found)
 {
-	char path[MAXPGPATH];
+	char *path;
 	const char *other;
 	int i = 0;
 	bool linked;
@@ -221,7 +203,7 @@ choose_place(PgrTablespace *tablespace, const PgrTablespaces *found)
 		return pgr_progress_failed(
 			"tablespaces %s and %s cannot both be at \"%s\" on this node: link another directory at %s/%s", other,
 			tablespace->oid, tablespace->place, LINKS, tablespace->oid);
-	version_directory(path, sizeof(path), tablespace->place);
+	path = VERSION_DIRECTORY(tablespace->place);
 	if (((!linked && other_in_place(tablespace, found, false) == NULL) || data_is_fresh()) && pgr_file_exists(path))
 		return pgr_progress_failed("\"%s\" belongs to no tablespace of this node: remove it if no server uses it, "
 								   "or link another directory at %s/%s",
@@ -236,9 +218,8 @@ pgr_tablespaces_forget(void)
 
 	while (n_made > 0)
 	{
-		char path[MAXPGPATH];
+		char *path = CLONE_DIRECTORY(made[--n_made].place);
 
-		clone_directory(path, sizeof(path), made[--n_made].place);
 		if (!pgr_file_tree_remove(path))
 			removed = pgr_progress_failed_to("remove", path);
 	}
@@ -346,12 +327,9 @@ append_path(char *out, size_t size, const char *path)
 bool
 pgr_tablespace_mapping(const PgrTablespace *tablespace, char *out, size_t size)
 {
-	char copy[MAXPGPATH];
-
-	clone_directory(copy, sizeof(copy), tablespace->place);
 	strlcpy(out, "--tablespace-mapping=", size);
 	return append_path(out, size, tablespace->location) && strlcat(out, "=", size) < size &&
-		   append_path(out, size, copy);
+		   append_path(out, size, CLONE_DIRECTORY(tablespace->place));
 }
 
 bool
@@ -360,12 +338,7 @@ pgr_tablespaces_set_modes(const PgrTablespaces *found)
 	bool good = true;
 
 	for (int i = 0; i < found->n; i++)
-	{
-		char path[MAXPGPATH];
-
-		clone_directory(path, sizeof(path), found->all[i].place);
-		good = good && pgr_file_tree_set_modes(path);
-	}
+		good = good && pgr_file_tree_set_modes(CLONE_DIRECTORY(found->all[i].place));
 	return good;
 }
 
@@ -374,9 +347,8 @@ pgr_tablespaces_fsync(const PgrTablespaces *found)
 {
 	for (int i = 0; i < found->n; i++)
 	{
-		char path[MAXPGPATH];
+		char *path = CLONE_DIRECTORY(found->all[i].place);
 
-		clone_directory(path, sizeof(path), found->all[i].place);
 		if (!pgr_file_tree_fsync(path) || !pgr_file_fsync_parent(path))
 			return pgr_progress_failed_to("fsync", path);
 		/* If the place itself is new; others may not be ours to open. */
@@ -389,14 +361,14 @@ static bool
 remove_old(const char *link)
 {
 	char place[MAXPGPATH];
-	char path[MAXPGPATH];
+	char *path;
 
 	if (!follow(link, place, sizeof(place)))
 		return true;
 	/* There is no copy of what the source does not have. */
-	clone_directory(path, sizeof(path), place);
+	path = CLONE_DIRECTORY(place);
 	(void) rmdir(path);
-	version_directory(path, sizeof(path), place);
+	path = VERSION_DIRECTORY(place);
 	if (data_is_fresh() || !pgr_file_exists(path))
 		return true;
 	if (!pgr_file_tree_remove(path) || !pgr_file_fsync(place))
@@ -419,9 +391,8 @@ pgr_tablespaces_remove_old_data(void)
 static bool
 exchange_link(const char *path, const char *target, const char *beside)
 {
-	char new_link[MAXPGPATH];
+	char *new_link = pgr_sprintf("%s/tablespace", beside);
 
-	snprintf(new_link, sizeof(new_link), "%s/tablespace", beside);
 	if (!pgr_file_tree_remove(new_link) || symlink(target, new_link) != 0 || rename(new_link, path) != 0)
 		return pgr_progress_failed_to("link", path);
 	return pgr_file_fsync_parent(path);
@@ -431,14 +402,14 @@ exchange_link(const char *path, const char *target, const char *beside)
 static bool
 set_aside(const char *link, const char *data)
 {
-	char place[MAXPGPATH], aside[MAXPGPATH], from[MAXPGPATH], to[MAXPGPATH], own[2 * PGR_NAME_SIZE];
+	char place[MAXPGPATH];
+	char *aside, *from, *to;
 
-	clone_name(own, sizeof(own));
-	if (!follow(link, place, sizeof(place)) || strcmp(last_dir_separator(place) + 1, own) == 0)
+	if (!follow(link, place, sizeof(place)) || strcmp(last_dir_separator(place) + 1, CLONE_NAME) == 0)
 		return true;
-	clone_directory(aside, sizeof(aside), place);
-	version_directory(from, sizeof(from), place);
-	version_directory(to, sizeof(to), aside);
+	aside = CLONE_DIRECTORY(place);
+	from = VERSION_DIRECTORY(place);
+	to = VERSION_DIRECTORY(aside);
 	if (pgr_file_exists(from) &&
 		(!pgr_file_tree_remove(aside) || mkdir(aside, pg_dir_create_mode) != 0 || rename(from, to) != 0))
 		return pgr_progress_failed_to("move", from);
@@ -450,10 +421,9 @@ set_aside(const char *link, const char *data)
 static bool
 for_each_link(const char *data, bool (*step)(const char *link, const char *data))
 {
-	char directory[MAXPGPATH];
+	char *directory = pgr_sprintf("%s/" LINKS, data);
 	bool good = true;
 
-	snprintf(directory, sizeof(directory), "%s/" LINKS, data);
 	if (pgr_file_exists(directory))
 		pgr_file_foreach (link, directory, &good)
 			good = step(link.path, data);
@@ -470,19 +440,18 @@ pgr_tablespaces_set_aside(const char *in)
 static bool
 return_one(const char *link, const char *data)
 {
-	char copy[MAXPGPATH], place[MAXPGPATH], from[MAXPGPATH], to[MAXPGPATH], own[2 * PGR_NAME_SIZE];
-	char *slash;
+	char copy[MAXPGPATH], place[MAXPGPATH];
+	char *slash, *from, *to;
 
-	clone_name(own, sizeof(own));
 	if (!follow(link, copy, sizeof(copy)))
 		return true;
 	strlcpy(place, copy, sizeof(place));
 	slash = strrchr(place, '/');
-	if (slash == place || strcmp(slash + 1, own) != 0)
+	if (slash == place || strcmp(slash + 1, CLONE_NAME) != 0)
 		return true;
 	*slash = '\0';
-	version_directory(from, sizeof(from), copy);
-	version_directory(to, sizeof(to), place);
+	from = VERSION_DIRECTORY(copy);
+	to = VERSION_DIRECTORY(place);
 	if (pgr_file_exists(from) && rename(from, to) != 0)
 		return pgr_progress_failed_to("move", from);
 	if (!pgr_file_tree_remove(copy) || !pgr_file_fsync(place))

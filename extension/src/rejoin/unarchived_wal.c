@@ -17,6 +17,7 @@
 #include "assistant/wal_room.h"
 #include "base/control_file.h"
 #include "base/files.h"
+#include "base/text.h"
 #include "rejoin/abandoned_wal.h"
 #include "wal/archive_status.h"
 
@@ -26,11 +27,9 @@
 static bool
 copy_whole(const char *wal, const char *name, const char *to)
 {
-	char from[MAXPGPATH], half[MAXPGPATH];
+	char *half = pgr_sprintf("%s.half", to);
 
-	snprintf(from, sizeof(from), "%s/%s", wal, name);
-	snprintf(half, sizeof(half), "%s.half", to);
-	if (pgr_file_copy(from, half) && rename(half, to) == 0)
+	if (pgr_file_copy(pgr_sprintf("%s/%s", wal, name), half) && rename(half, to) == 0)
 		return true;
 	(void) unlink(half);
 	return false;
@@ -41,17 +40,14 @@ pgr_unarchived_wal_keep(const char *wal, XLogRecPtr fork, int segment_size)
 {
 	uint64 before, bytes, room; /* the copies of earlier rewinds count, too (P10) */
 	int left_out = 0;
-	char directory[MAXPGPATH];
-	char status[MAXPGPATH];
+	char *directory = PGR_BACKLOG_DIRECTORY;
 
 	if (XLogArchiveMode == ARCHIVE_MODE_OFF)
 		return;
-	pgr_archive_backlog_directory(directory, sizeof(directory));
-	snprintf(status, sizeof(status), "%s/archive_status", wal);
 	(void) mkdir(directory, S_IRWXU);
 	bytes = before = pgr_file_tree_size(directory);
 	room = Min(KEPT_BYTES, before + pgr_file_space_to_spare(directory));
-	pgr_file_foreach (entry, status, NULL)
+	pgr_file_foreach (entry, pgr_sprintf("%s/archive_status", wal), NULL)
 	{
 		char name[MAXFNAMELEN], to[MAXPGPATH];
 		TimeLineID timeline;
@@ -82,7 +78,6 @@ pgr_unarchived_wal_keep(const char *wal, XLogRecPtr fork, int segment_size)
 void
 pgr_old_wal_make_room(XLogRecPtr fork)
 {
-	char directory[MAXPGPATH];
 	ControlFileData control;
 	XLogRecPtr first;
 	int files;
@@ -91,8 +86,7 @@ pgr_old_wal_make_room(XLogRecPtr fork)
 		return;
 	first = XLogRecPtrIsInvalid(fork) ? control.checkPointCopy.redo : Min(fork, control.checkPointCopy.redo);
 	pgr_unarchived_wal_keep(XLOGDIR, first, control.xlog_seg_size);
-	pgr_archive_backlog_directory(directory, sizeof(directory));
-	files = pgr_archive_status_remove_archived(first, directory);
+	files = pgr_archive_status_remove_archived(first, PGR_BACKLOG_DIRECTORY);
 	if (files > 0)
 		ereport(LOG, (errmsg("pg_replica removed %d files of old WAL to have room for a clone", files)));
 }

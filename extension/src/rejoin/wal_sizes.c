@@ -13,9 +13,9 @@
 
 #include "base/control_file.h"
 #include "base/guard.h"
+#include "base/text.h"
 #include "rejoin/work.h"
 #include "settings/auto_conf.h"
-#include "settings/settings.h"
 
 #define MEGABYTE (1024 * 1024)
 
@@ -29,7 +29,7 @@ static bool
 raise_to(const char *name, int least)
 {
 	const struct config_generic *found = pgr_find_setting(name);
-	char value[32];
+	char *value = pgr_sprintf("%dMB", least);
 	char problem[256];
 	PgrNewSetting setting = {name, value};
 
@@ -38,7 +38,6 @@ raise_to(const char *name, int least)
 	if (found->source > PGC_S_FILE)
 		return pgr_progress_failed(
 			"%s on the server's command line must be at least %d MB, two WAL segments of the cluster", name, least);
-	snprintf(value, sizeof(value), "%dMB", least);
 	if (!pgr_guarded(write_setting, &setting, problem, sizeof(problem)))
 		return pgr_progress_failed("could not set %s to %s, two WAL segments of the cluster: %s", name, value, problem);
 	ereport(LOG, (errmsg("pg_replica set %s = %s in \"%s\", because no server starts with less than two WAL segments",

@@ -10,6 +10,7 @@
 #include "postgres.h"
 
 #include "base/files.h"
+#include "base/text.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
 
@@ -22,10 +23,9 @@ int
 pgr_former_release_strip(char *const *arguments, int count)
 {
 	const char *last = arguments[count - 1];
-	char file[MAXPGPATH];
+	char *file = pgr_sprintf("config_file=%s/settings.conf", pgr_state_dir);
 	int added = 0;
 
-	snprintf(file, sizeof(file), "config_file=%s/settings.conf", pgr_state_dir);
 	canonicalize_path(file + strlen("config_file="));
 	if (strncmp(last, KEPT_COUNT, strlen(KEPT_COUNT)) == 0)
 		added = atoi(last + strlen(KEPT_COUNT));
@@ -41,11 +41,7 @@ pgr_former_release_remove_copies(void)
 {
 	static const char *const names[] = {"in_force", "libraries", "libraries_from", "libraries_in_force",
 										"settings.conf"};
-	char path[MAXPGPATH];
 
 	for (int i = 0; pgr_config.valid && i < lengthof(names); i++)
-	{
-		snprintf(path, sizeof(path), "%s/%s", pgr_state_dir, names[i]);
-		(void) pgr_file_tree_remove(path);
-	}
+		(void) pgr_file_tree_remove(pgr_sprintf("%s/%s", pgr_state_dir, names[i]));
 }

@@ -29,16 +29,8 @@ pgr_restart_state_init(void)
 {
 	PgrRestartShared *restart = pgr_restart = pgr_shared_lasting_part(sizeof(PgrRestartShared));
 
+	/* The rest is zero, as in all new shared memory. */
 	pg_atomic_init_u32(&restart->mode, PGR_RESTART_NONE);
-	pg_atomic_init_u32(&restart->requester_pid, 0);
-	pg_atomic_init_u32(&restart->accepted, 0);
-	pg_atomic_init_u32(&restart->operator_stop, 0);
-	pg_atomic_init_u64(&restart->requested_ms, 0);
-	pg_atomic_init_u32(&restart->began, 0);
-	pg_atomic_init_u64(&restart->ready_ms, 0);
-	pg_atomic_init_u32(&restart->startup_pid, 0);
-	pg_atomic_init_u64(&restart->failed_ms, 0);
-	pg_atomic_init_u32(&restart->failure_waited, 0);
 	SpinLockInit(&restart->mutex);
 }
 

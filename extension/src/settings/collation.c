@@ -9,7 +9,6 @@
 #include "postgres.h"
 
 #include "catalog/pg_collation.h"
-#include "utils/memutils.h"
 
 #include "base/compat.h"
 #include "settings/settings.h"

@@ -15,7 +15,6 @@
 #include "fmgr.h"
 #include "funcapi.h"
 #include "miscadmin.h"
-#include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/tuplestore.h"
 
@@ -146,10 +145,8 @@ report_findings(PgrReport *to)
 static void
 report_unarchived(PgrReport *to)
 {
-	char directory[MAXPGPATH];
 	int files = pgr_archive_backlog_count();
 
-	pgr_archive_backlog_directory(directory, sizeof(directory));
 	pgr_check_report(to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
 					 files == 0 ? ""
 								: "this node had not archived it as primary, and it is missing in the archive until "
@@ -157,7 +154,7 @@ report_unarchived(PgrReport *to)
 					 files == 0 ? ""
 								: psprintf("See the server log. With archive_library: bring them into the archive from "
 										   "pg_wal and from \"%s\", and remove those there.",
-										   directory));
+										   PGR_BACKLOG_DIRECTORY));
 }
 
 /* A check in another module: it gives the row's value and, if it is false, the problem. */
@@ -303,16 +300,15 @@ report_nodes(PgrReport *to)
 static void
 report_rewound(PgrReport *to)
 {
-	char directory[MAXPGPATH];
 	uint64 bytes;
 	int sets = pgr_abandoned_wal_count(&bytes);
 
-	pgr_abandoned_wal_directory(directory, sizeof(directory));
 	if (sets == 0)
 		pgr_check_report(to, "rewound WAL", "none", true, "", "");
 	else
 		pgr_check_report(
-			to, "rewound WAL", psprintf("%d kept in \"%s\", " UINT64_FORMAT " bytes", sets, directory, bytes), true, "",
+			to, "rewound WAL",
+			psprintf("%d kept in \"%s\", " UINT64_FORMAT " bytes", sets, PGR_ABANDONED_DIRECTORY, bytes), true, "",
 			"It holds commits that this server had and no other, for pg_waldump. Remove what nobody needs.");
 }
 

@@ -14,11 +14,8 @@
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "replication/slot.h"
-#include "storage/lwlock.h"
 
 #include "assistant/assistant.h"
-#include "base/clock.h"
-#include "peers/conninfo.h"
 #include "peers/query.h"
 #include "settings/settings.h"
 #include "sql/check.h"

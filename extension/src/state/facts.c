@@ -10,7 +10,6 @@
 
 #include "base/compat.h"
 
-#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "utils/guc.h"
 

@@ -19,6 +19,7 @@
 
 #include "base/control_file.h"
 #include "base/files.h"
+#include "base/text.h"
 #include "wal/archive_status.h"
 #include "wal/timeline_history.h"
 
@@ -27,10 +28,9 @@
 static void
 mark_archived(const char *status, const char *name)
 {
-	char done[MAXPGPATH];
+	char *done = pgr_sprintf("%s/%s.done", status, name);
 	int fd;
 
-	snprintf(done, sizeof(done), "%s/%s.done", status, name);
 	fd = open(done, O_WRONLY | O_CREAT | O_CLOEXEC, pg_file_create_mode);
 	if (fd < 0)
 		ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not make \"%s\": %m", done)));
@@ -124,7 +124,6 @@ int
 pgr_archive_status_remove_archived(XLogRecPtr first, const char *copies)
 {
 	char first_kept[MAXFNAMELEN];
-	char copy[MAXPGPATH];
 	int files = 0;
 
 	XLogFileName(first_kept, 1, first / wal_segment_size, wal_segment_size);
@@ -137,10 +136,7 @@ pgr_archive_status_remove_archived(XLogRecPtr first, const char *copies)
 			continue;
 		archived = XLogArchiveMode == ARCHIVE_MODE_ALWAYS ? has_status(name, ".done") : !has_status(name, ".ready");
 		if (!archived && copies != NULL)
-		{
-			snprintf(copy, sizeof(copy), "%s/%s", copies, name);
-			archived = pgr_file_exists(copy);
-		}
+			archived = pgr_file_exists(pgr_sprintf("%s/%s", copies, name));
 		if (archived && unlink(entry.path) == 0)
 		{
 			XLogArchiveCleanup(name);

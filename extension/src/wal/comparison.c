@@ -121,13 +121,11 @@ digest_piece(const char *name, XLogRecPtr from, XLogRecPtr to, char *out)
 {
 	static uint8 buffer[BUFFER_SIZE];
 	uint8 digest[PG_SHA256_DIGEST_LENGTH];
-	char path[MAXPGPATH];
 	pg_cryptohash_ctx *context = new_digest();
 	bool good = context != NULL;
 	int fd;
 
-	snprintf(path, sizeof(path), XLOGDIR "/%s", name);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+	fd = open(pgr_sprintf(XLOGDIR "/%s", name), O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return false;
 	while (good && from < to)
