@@ -155,6 +155,8 @@ need_promtool() {
 }
 
 # Installs perf, for the measurements that say where a server's time goes.
+need_pgbouncer() { [ -x /usr/sbin/pgbouncer ] || install_packages pgbouncer; }
+
 need_perf() { command -v perf >/dev/null || install_packages linux-perf; }
 
 # Finds or installs a clang with libFuzzer and the sanitizers.

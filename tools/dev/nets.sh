@@ -353,6 +353,7 @@ cluster_tests() {
     build_variants "${version:-$PGREPLICA_PG}" "$groups"
     # Tests are left out without them.
     command -v haproxy >/dev/null || (install_packages haproxy) || true
+    (need_pgbouncer) || true
     (need_browser) || say "NOT TESTED: the health port's page, without Chromium"
     command -v arping >/dev/null || (install_packages iputils-arping) || true
     [ -f /usr/share/i18n/locales/de_DE ] || (install_packages locales) || true

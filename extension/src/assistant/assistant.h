@@ -30,7 +30,8 @@ typedef enum PgrRole
 	PGR_ROLE_UNKNOWN,
 	PGR_ROLE_PRIMARY, /* it takes writes */
 	PGR_ROLE_STANDBY, /* it does not */
-	PGR_ROLE_STOPPED
+	PGR_ROLE_STOPPED,
+	PGR_ROLE_HANDOVER /* it takes writes, and is about to hand over */
 } PgrRole;
 
 /* Task numbers of TaskDone in docs/internals/border.md. */
@@ -238,6 +239,12 @@ extern void pgr_sessions_probe(void);					  /* assistant/session_probe.c: tells 
  * it may be cloned for hours.  In a child that ends when the server starts.
  */
 extern void pgr_role_tell_before_start(void);
+
+/* In the postmaster, at its end: a stop that has handed over is an immediate one, so the assistant has not told it. */
+extern void pgr_role_tell_after_handover(int code, Datum argument);
+
+/* For the node worker: a handover need not be announced, or the command that announces it has ended. */
+extern bool pgr_role_lets_drain(void);
 
 /* In a transaction.  False: on this primary the role has not got the password that follows from the secret. */
 extern bool pgr_role_password_is_well(char *value, size_t value_size, char *why, size_t why_size);

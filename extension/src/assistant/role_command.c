@@ -3,7 +3,7 @@
  *		Tells others which role this server has: pg_replica.role_change_command.
  *
  * One command runs at a time, and the newest role counts: a command that still
- * runs when the role changes again is killed.  Nothing waits for it.
+ * runs when the role changes again is killed.  Only a handover that is announced waits for it.
  */
 #include "postgres.h"
 
@@ -16,6 +16,7 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_control.h"
+#include "miscadmin.h"
 #include "storage/ipc.h"
 #include "utils/memutils.h"
 
@@ -24,13 +25,15 @@
 #include "base/control_file.h"
 #include "base/shell_command.h"
 #include "base/text.h"
+#include "fence/drain.h"
 #include "fence/fence.h"
+#include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/published_tables.h"
 
 #define NOT_ENDED PG_UINT32_MAX
 
-static const char *const role_names[] = {"", "primary", "standby", "stopped"};
+static const char *const role_names[] = {"", "primary", "standby", "stopped", "handover"};
 
 static struct
 {
@@ -50,8 +53,11 @@ role_now(int64 now)
 	if (pgr_fence_is_open())
 	{
 		command.closed_ms = 0;
-		return PGR_ROLE_PRIMARY;
+		return pgr_announce_handover && pgr_drain_is_set() ? PGR_ROLE_HANDOVER : PGR_ROLE_PRIMARY;
 	}
+	/* An announcement that is late must not overtake the command of the next primary. */
+	if (command.told == PGR_ROLE_HANDOVER)
+		return PGR_ROLE_STANDBY;
 	if (command.closed_ms == 0)
 		command.closed_ms = now;
 	return now - command.closed_ms < pgr_election_timeout ? command.told : PGR_ROLE_STANDBY;
@@ -87,6 +93,8 @@ put_reason(PgrRole role, char *out, size_t size)
 		strlcpy(out, pgr_table_value(&history, history.n_rows - 1, "reason"), size);
 	else if (role == PGR_ROLE_STOPPED)
 		strlcpy(out, "the server stops", size);
+	else if (role == PGR_ROLE_HANDOVER)
+		strlcpy(out, "the primary is about to hand over", size);
 	else
 		pgr_fence_reason(out, size);
 }
@@ -113,8 +121,9 @@ tell(PgrRole role)
 	put_environment(role, timeline_now(), reason);
 	command.told = role;
 	command.shell.outlives = role == PGR_ROLE_STOPPED;
-	pg_atomic_write_u32(&pgr_assistant->role_told, role);
 	pg_atomic_write_u32(&pgr_assistant->role_status, NOT_ENDED);
+	pg_write_barrier(); /* see pgr_role_lets_drain() */
+	pg_atomic_write_u32(&pgr_assistant->role_told, role);
 	if (!pgr_shell_begin(&command.shell, pgr_role_change_command, true))
 		pg_atomic_write_u32(&pgr_assistant->role_status, W_EXITCODE(127, 0));
 	MemoryContextSwitchTo(before);
@@ -138,6 +147,27 @@ pgr_role_tell_before_start(void)
 	if (pgr_shell_begin(&command.shell, pgr_role_change_command, true))
 		ereport(LOG, (errmsg("pg_replica tells pg_replica.role_change_command role \"%s\" before the server starts",
 							 role_names[PGR_ROLE_STANDBY])));
+}
+
+void
+pgr_role_tell_after_handover(int code, Datum argument)
+{
+	if (getpid() != PostmasterPid || pgr_role_change_command[0] == '\0' || !pgr_restart_stop_waits())
+		return;
+	put_environment(PGR_ROLE_STOPPED, timeline_on_disk(), "the server stops");
+	command.shell.outlives = true;
+	(void) pgr_shell_begin(&command.shell, pgr_role_change_command, true);
+	command.shell.pid = 0; /* so that the rest of the exit does not kill it */
+}
+
+bool
+pgr_role_lets_drain(void)
+{
+	bool told = pg_atomic_read_u32(&pgr_assistant->role_told) == PGR_ROLE_HANDOVER;
+
+	pg_read_barrier();
+	return !pgr_announce_handover || pgr_role_change_command[0] == '\0' ||
+		   (told && pg_atomic_read_u32(&pgr_assistant->role_status) != NOT_ENDED);
 }
 
 static void

@@ -59,6 +59,7 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 	pgr_loop_step(loop);
 }
 
+/* The operator's command goes first: it may pause a pool, which waits for transactions that would be held back. */
 void
 pgr_loop_tell_handover(PgrLoop *loop)
 {
@@ -68,7 +69,7 @@ pgr_loop_tell_handover(PgrLoop *loop)
 
 	if (loop->child || loop->broken)
 		return;
-	drained = pgr_drain_advance();
+	drained = pgr_role_lets_drain() && pgr_drain_advance();
 	if (!drained && patience == pgr_handover_patience && stop_waits == pgr_restart_stop_waits())
 		return;
 	patience = pgr_handover_patience;

@@ -61,6 +61,7 @@ char *pgr_expected_differences = "";
 char *pgr_health_check_command = "";
 int pgr_health_check_grace = 10000;
 int pgr_handover_patience = 1000;
+bool pgr_announce_handover = false;
 char *pgr_role_change_command = "";
 char *pgr_other_cluster = "";
 char *pgr_clone_command = "";
@@ -168,6 +169,8 @@ define_commands(void)
 		"pg_replica.role_change_command",
 		"Shell command that is run when this server becomes the primary, and when it stops being the primary.", NULL,
 		&pgr_role_change_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	define_flag("pg_replica.announce_handover", &pgr_announce_handover, false, PGC_SIGHUP,
+				"Tells pg_replica.role_change_command of a planned handover before writes pause.");
 	DefineCustomStringVariable("pg_replica.health_check_command",
 							   "Shell command that asks whether this primary serves the applications well.", NULL,
 							   &pgr_health_check_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);

@@ -12,6 +12,7 @@ import picocli.CommandLine.Option;
 import pgreplica.harness.bench.CommitBench;
 import pgreplica.harness.bench.FailoverBench;
 import pgreplica.harness.bench.FootprintBench;
+import pgreplica.harness.bench.HandoverBench;
 import pgreplica.harness.bench.OverheadBench;
 import pgreplica.harness.bench.RejoinBench;
 import pgreplica.harness.bench.Report;
@@ -20,7 +21,7 @@ import pgreplica.harness.bench.StallsBench;
 /** Measurements. Each prints every run, a summary, and on request JSON with all values. */
 @Command(name = "bench", mixinStandardHelpOptions = true, description = "Measure.",
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
-                BenchCommand.Overhead.class,
+                BenchCommand.Overhead.class, BenchCommand.Handover.class,
                 BenchCommand.Commit.class, BenchCommand.Stalls.class})
 public final class BenchCommand {
 
@@ -75,6 +76,28 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return FailoverBench.run(fault, runs, syncMode, version, Optional.ofNullable(beside));
+        }
+    }
+
+    @Command(name = "handover", mixinStandardHelpOptions = true,
+            description = "The slowest write of an application during a planned handover, with its own retries.")
+    static final class Handover extends Measurement {
+        @Option(names = "--case", defaultValue = "switchover", description = "${COMPLETION-CANDIDATES}")
+        private HandoverBench.Case how;
+
+        @Option(names = "--pool", description = "through PgBouncer, which the cluster pauses")
+        private boolean pooled;
+
+        @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
+        private int runs;
+
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
+                description = "off, quorum or quorum_available")
+        private String syncMode;
+
+        @Override
+        Report measure() {
+            return HandoverBench.run(how, pooled, runs, syncMode, version);
         }
     }
 
