@@ -1,19 +1,42 @@
-# ./dev deb has put the package into build/. From the repository's root:
+# A PostgreSQL image with one more package. From the repository's root, after ./dev dist:
 #   docker build -f packaging/docker/Dockerfile --build-arg PG=17 -t pg_replica:17 .
-FROM debian:trixie-slim
+# BASE is the official image in its Debian variant, or an image that is made from it:
+#   --build-arg BASE=pgvector/pgvector:pg17
 ARG PG=17
-COPY build/postgresql-${PG}-pg-replica_*.deb /tmp/
+ARG BASE=postgres:${PG}
+
+# The package is built in the base image, so it fits that Debian, that server and that processor.
+FROM ${BASE} AS package
+USER root
+WORKDIR /package
+RUN command -v apt-get && command -v docker-ensure-initdb.sh \
+    || { echo "BASE must be made from a Debian variant of the official image, of 2024 or later" >&2; exit 1; }
+# The server's headers are only unpacked: their package would install clang and LLVM.
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends postgresql-${PG} /tmp/*.deb \
-    && rm -rf /var/lib/apt/lists/* /tmp/*.deb /var/lib/postgresql/${PG} \
-    && install -d -o postgres -g postgres -m 700 /var/lib/postgresql/node
+    && apt-get install -y --no-install-recommends build-essential debhelper libkrb5-dev libssl-dev \
+        postgresql-common-dev \
+    && apt-get download "postgresql-server-dev-$PG_MAJOR" \
+    && dpkg-deb --extract ./*.deb / \
+    && rm ./*.deb
+COPY build/pg_replica-*.tar.gz /package/
+RUN mkdir source && cd source \
+    && tar --strip-components=1 -xzf "$(ls -v ../*.tar.gz | tail -n 1)" \
+    && cp -r packaging/debian . \
+    && export PG_SUPPORTED_VERSIONS="$PG_MAJOR" DEB_BUILD_OPTIONS=noautodbgsym \
+    && pg_buildext updatecontrol \
+    && dpkg-buildpackage --build=binary --no-check-builddeps --no-sign
+
+FROM ${BASE}
+# The entrypoint goes on as the user postgres.
+USER root
+COPY --from=package /package/*.deb /tmp/package/
+RUN dpkg --install /tmp/package/*.deb && rm -r /tmp/package
 COPY --chmod=755 packaging/docker/entrypoint /usr/local/bin/pg_replica-entrypoint
-ENV PATH=/usr/lib/postgresql/${PG}/bin:$PATH PGDATA=/var/lib/postgresql/node/data PGREPLICA_STATE=/var/lib/postgresql/node/state
-# Both the data and what a node must not forget.
-VOLUME /var/lib/postgresql/node
-USER postgres
+COPY --chmod=755 packaging/kubernetes/label /usr/local/bin/pg_replica-label
 # A fast shutdown; SIGTERM would wait for every client.
 STOPSIGNAL SIGINT
-EXPOSE 5432 5433
-# No HEALTHCHECK: where what is unhealthy is restarted, a node that is cloned would never be done.
+EXPOSE 5432 7432
+# Where an unhealthy container is restarted, a node that is cloned would never be done.
+HEALTHCHECK NONE
 ENTRYPOINT ["pg_replica-entrypoint"]
+CMD ["postgres"]

@@ -1,32 +1,37 @@
-# Three nodes on one machine, to try: docker compose -f packaging/docker/compose.yaml up
-# Before: secret and passwords, see entrypoint. Real clusters have each node on a machine of its own.
+# Three nodes on one machine, to try. In this directory, after ./dev dist:
+#   echo 'POSTGRES_PASSWORD=choose-one' > .env
+#   docker compose up -d
+# A real cluster has each node on a machine of its own. docs/containers.md is the manual.
+name: pg_replica
+
 x-node: &node
-  image: pg_replica:17
-  # A node whose server ended starts again; pg_replica itself restarts a server in place, and the container goes on.
+  build:
+    context: ../..
+    dockerfile: packaging/docker/Dockerfile
+    args:
+      BASE: postgres:17
   restart: unless-stopped
   stop_grace_period: 1m
-  secrets: [secret, passwords]
-  environment: &environment
-    PGREPLICA_NODES: n1=n1:5432/5433,n2=n2:5432/5433,n3=n3:5432/5433
-    PGREPLICA_SECRET: /run/secrets/secret
-    PGREPLICA_PASSWORDS: /run/secrets/passwords
+  environment:
+    POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?write POSTGRES_PASSWORD=... into the file .env}
+    PGREPLICA_NODES: pg-0,pg-1,pg-2
 
+# From PostgreSQL 18 on, the base image wants the volume at /var/lib/postgresql.
 services:
-  n1:
+  pg-0:
     <<: *node
-    environment: {<<: *environment, PGREPLICA_NODE: n1}
-    volumes: ["n1:/var/lib/postgresql/node"]
-  n2:
+    hostname: pg-0
+    volumes: ["pg-0:/var/lib/postgresql/data"]
+  pg-1:
     <<: *node
-    environment: {<<: *environment, PGREPLICA_NODE: n2}
-    volumes: ["n2:/var/lib/postgresql/node"]
-  n3:
+    hostname: pg-1
+    volumes: ["pg-1:/var/lib/postgresql/data"]
+  pg-2:
     <<: *node
-    environment: {<<: *environment, PGREPLICA_NODE: n3}
-    volumes: ["n3:/var/lib/postgresql/node"]
+    hostname: pg-2
+    volumes: ["pg-2:/var/lib/postgresql/data"]
 
-volumes: {n1: , n2: , n3: }
-
-secrets:
-  secret: {file: ./secret}
-  passwords: {file: ./passwords}
+volumes:
+  pg-0:
+  pg-1:
+  pg-2:
