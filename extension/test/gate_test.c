@@ -67,6 +67,52 @@ pgr_receiver_lacks_room(void)
 	return false;
 }
 
+/* The start of streaming needs these only after an error, or on another timeline. */
+MemoryContext CurrentMemoryContext, TopMemoryContext;
+sigjmp_buf *PG_exception_stack;
+ErrorContextCallback *error_context_stack;
+
+int
+pgr_strange_histories_remove(TimeLineID above, const TimeLineID *line, int n)
+{
+	abort();
+}
+bool
+pgr_restart_request(PgrRestartMode mode)
+{
+	abort();
+}
+ErrorData *
+CopyErrorData(void)
+{
+	abort();
+}
+void
+pg_re_throw(void)
+{
+	abort();
+}
+XLogRecPtr
+GetXLogReplayRecPtr(TimeLineID *timeline)
+{
+	abort();
+}
+List *
+readTimeLineHistory(TimeLineID timeline)
+{
+	abort();
+}
+bool
+tliInHistory(TimeLineID timeline, List *history)
+{
+	abort();
+}
+XLogRecPtr
+tliSwitchPoint(TimeLineID timeline, List *history, TimeLineID *next)
+{
+	abort();
+}
+
 static char finding[PGR_FINDING_SIZE];
 
 void
@@ -127,6 +173,12 @@ refuse(PGR_WALRCV_CONNECT_ARGUMENTS)
 	return NULL;
 }
 
+static bool
+answer_start(WalReceiverConn *conn, const WalRcvStreamOptions *options)
+{
+	return false;
+}
+
 int
 main(void)
 {
@@ -144,7 +196,10 @@ main(void)
 	original.walrcv_connect = refuse;
 	pg_atomic_write_u64(&gate.epoch, 1);
 	CHECK_OR_SAY(gate_connect(PGR_WALRCV_CONNECT_VALUES("")) != NULL, " after %d attempts", attempts);
-	CHECK_OR_SAY(finding[0] == '\0', ": after it connected check() is told \"%s\"", finding);
+	/* The primary can still refuse to stream, so the finding stays until it has answered that. */
+	original.walrcv_startstreaming = answer_start;
+	gate_startstreaming(NULL, &(WalRcvStreamOptions){0});
+	CHECK_OR_SAY(finding[0] == '\0', ": after it was let in check() is told \"%s\"", finding);
 	CHECK_OR_SAY(kept == 0, ": %d messages of %d", kept, REFUSALS);
 	return verdict("gate_test");
 }
