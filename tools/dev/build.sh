@@ -228,7 +228,8 @@ pack() {
     done
     # rpmbuild -ta looks for the spec file here.
     sed "s/@VERSION@/$VERSION/" packaging/pg_replica.spec.in >"$work/$name/pg_replica.spec"
-    find "$work" -name '*.o' -delete
+    # .env has the password of somebody's trial with Docker Compose.
+    find "$work" \( -name '*.o' -o -name .env \) -delete
     # Another command may read it, or write it too.
     file=$BUILD/$name.tar.gz.$BASHPID
     tar -C "$work" --sort=name --owner=0 --group=0 --mtime=2026-01-01 -czf "$file" "$name"

@@ -193,6 +193,7 @@ prove() {
     JAVA_TOOL_OPTIONS="-Djqwik.tries.default=1000" stage unit
     stage wire
     stage containers
+    stage image
     stage clients
     on_arm64
     stage alerts
@@ -271,6 +272,7 @@ test_changed() {
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
     [[ ! " ${files[*]} " =~ (\ clients/|/clients\.(md|sh)\ |/DriversTest\.java\ ) ]] || stage clients
     ! concerns_arm64 || on_arm64
+    [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|debian)/|tools/dev/image.sh) ]] || stage image
     joined
     say "all of it took $((SECONDS - start)) s"
     report
