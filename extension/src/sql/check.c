@@ -212,9 +212,8 @@ report_next_start(PgrReport *to)
 	PgrNextStart next;
 	bool well = !pgr_next_start_get(0, &next) || next.obstacle[0] == '\0';
 
-	pgr_check_report(
-		to, "next start", "", well, well ? "" : next.obstacle,
-		well ? "" : "Mend it before the server restarts. Add to shared_preload_libraries, and keep what it lists.");
+	pgr_check_report(to, "next start", "", well, well ? "" : next.obstacle,
+					 well ? "" : "Mend it, or take the change back, before the server restarts.");
 }
 
 /* A server keeps what it had as a primary, and as a standby it may keep WAL for nobody. */
@@ -360,10 +359,8 @@ pgr_check_report_all(PgrReport *to)
 		pgr_report_load(to);
 	}
 	if (pgr_worker != NULL)
-		report_judgement(
-			to, "replication password", pgr_role_password_is_well,
-			"Reload this server: then it gives the role its password, or the server log says why not. If no standby "
-			"streams and commits wait for one, set pg_replica.sync_mode = off on all servers for that time.");
+		report_judgement(to, "replication password", pgr_role_password_is_well,
+						 "Reload this server: then it gives the role its password, or the server log says why not.");
 	if (pgr_worker != NULL && pgr_health_check_command[0] != '\0')
 		report_judgement(to, "health check", pgr_assistant_health_is_well,
 						 "The server log says how the command ended.");
