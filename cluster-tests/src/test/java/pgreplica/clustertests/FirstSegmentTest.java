@@ -22,7 +22,7 @@ class FirstSegmentTest {
     @Test
     @Guards({P3, P11})
     void aStandbyThatLacksTheEndOfTheOldTimelineConfirmsTheNewOne() {
-        try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
+        try (var cluster = Cluster.of(3).defaultSegments().syncMode("quorum").start()) {
             var primary = cluster.awaitPrimary();
             var behind = cluster.others(primary).getFirst();
             var ahead = cluster.others(primary).getLast();

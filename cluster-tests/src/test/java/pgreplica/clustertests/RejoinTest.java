@@ -222,7 +222,7 @@ class RejoinTest {
     @Guards({P4, P10, P11})
     void rewoundWalLeavesRoomForTheVote() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
-        try (var cluster = Cluster.of(3).create()) {
+        try (var cluster = Cluster.of(3).defaultSegments().create()) {
             var former = cluster.nodes().getFirst();
             try (var _ = SmallDisk.underState(former, 80)) {
                 cluster.startAll();

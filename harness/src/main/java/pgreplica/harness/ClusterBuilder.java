@@ -89,6 +89,11 @@ public final class ClusterBuilder {
         return this;
     }
 
+    /** WAL segments of 16 MB, also where the run asks for small ones: any setting of an amount of WAL does that. */
+    public ClusterBuilder defaultSegments() {
+        return set("min_wal_size", "80MB");
+    }
+
     /** The role that initdb makes. */
     public ClusterBuilder superuser(String chosen) {
         superuser = chosen;
