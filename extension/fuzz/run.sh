@@ -13,9 +13,10 @@ PG_CONFIG=${PG_CONFIG:-pg_config}
 CLANG=${CLANG:-clang}
 mkdir -p "$work"
 
+# The headers of a server that gcc built name a format of printf() that clang does not know.
 # shellcheck disable=SC2054 # The commas belong to options.
 host_flags=(-std=gnu11 -O1 -g -fwrapv -fno-strict-aliasing -Wall -Wno-unused-function -Werror -D_GNU_SOURCE
-    -fsanitize=address,undefined -fno-sanitize-recover=undefined -I. -I../src
+    -Wno-ignored-attributes -fsanitize=address,undefined -fno-sanitize-recover=undefined -I. -I../src
     -isystem "$("$PG_CONFIG" --includedir-server)")
 libraries=(-L"$("$PG_CONFIG" --pkglibdir)" -L"$("$PG_CONFIG" --libdir)" -lpgcommon -lpgport -lcrypto -lm)
 

@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 import org.junit.jupiter.api.Tag;
@@ -54,9 +55,11 @@ class OwnWritesTest {
         var hosts = cluster.nodes().stream().map(node -> node.spec().host() + ":" + node.spec().port())
                 .collect(Collectors.joining(","));
         primary.sql("create database \"a/b ?%\"");
-        var url = primary.sql("a/b ?%", "create extension pg_replica; select pg_replica.url()").single();
-        assertThat(url).isEqualTo(
-                "postgresql://" + hosts + "/a%2Fb%20%3F%25?target_session_attrs=read-write&connect_timeout=2");
+        primary.sql("a/b ?%", "create extension pg_replica");
+        var url = "postgresql://" + hosts + "/a%2Fb%20%3F%25?target_session_attrs=read-write&connect_timeout=2";
+        // A node comes last until the primary hears it again after its clone.
+        Supplier<String> answer = () -> primary.sql("a/b ?%", "select pg_replica.url()").single();
+        Await.condition("url() is " + url, LIMIT, () -> answer.get().equals(url), answer);
         assertThat(Exec.run(cluster.blueprint().install().command("psql", "-XAt", "-U", "app", "-d", url, "-c",
                 "select current_database(), pg_is_in_recovery()"),
                 Map.of("PGPASSWORD", cluster.blueprint().passwords().application()), "").strip()).isEqualTo("a/b ?%|f");

@@ -57,7 +57,12 @@ final class StateCodec {
         out.u32(planned.patienceMillis());
         out.i64(planned.holdsUntilMillis());
         out.bool(planned.drains());
-        out.u8(planned.stopping().ordinal());
+        out.u8(switch (planned.stopping()) {
+            case NO -> 0;
+            case WAITS -> 1;
+            case HANDS_OVER -> 2;
+            case GOES_ON -> 3;
+        });
         out.i64(planned.stopAtMillis());
     }
 
