@@ -1,6 +1,7 @@
 /*
  * gate_test.c
  *		A WAL receiver that is refused again and again says so, and keeps nothing of it.
+ *		Once the gate was closed, it neither asks its former upstream nor complains of it.
  *
  * A plain program: it has receiver/wal_receiver.c inside, plays libpqwalreceiver to
  * it, and needs no server.  See run.sh beside it.
@@ -61,9 +62,23 @@ pgr_slotsync_connected(void)
 	abort();
 }
 
+static char finding[PGR_FINDING_SIZE];
+static bool upstream_changes_before_attempt = false;
+
+/* What the node worker does when it closes the gate, and opens it to another node. */
+static void
+change_upstream(void)
+{
+	pg_atomic_fetch_add_u64(&gate.epoch, 2);
+	finding[0] = '\0';
+}
+
 bool
 pgr_receiver_lacks_room(void)
 {
+	if (upstream_changes_before_attempt)
+		change_upstream();
+	upstream_changes_before_attempt = false;
 	return false;
 }
 
@@ -112,8 +127,6 @@ tliSwitchPoint(TimeLineID timeline, List *history, TimeLineID *next)
 {
 	abort();
 }
-
-static char finding[PGR_FINDING_SIZE];
 
 void
 pgr_finding_set(PgrFinding which, const char *text)
@@ -173,6 +186,21 @@ refuse(PGR_WALRCV_CONNECT_ARGUMENTS)
 	return NULL;
 }
 
+/* The first attempt fails after the upstream has changed, the second one succeeds. */
+static WalReceiverConn *
+refuse_too_late(PGR_WALRCV_CONNECT_ARGUMENTS)
+{
+	static char connection;
+
+	pg_atomic_write_u32(&gate.attempts, 0);
+	CHECK_OR_SAY(my_epoch == pg_atomic_read_u64(&gate.epoch), ": attempt %d goes to the former upstream", attempts);
+	if (attempts++ > 0)
+		return (WalReceiverConn *) &connection;
+	change_upstream();
+	*err = pstrdup("Connection refused");
+	return NULL;
+}
+
 static bool
 answer_start(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 {
@@ -201,5 +229,11 @@ main(void)
 	gate_startstreaming(NULL, &(WalRcvStreamOptions){0});
 	CHECK_OR_SAY(finding[0] == '\0', ": after it was let in check() is told \"%s\"", finding);
 	CHECK_OR_SAY(kept == 0, ": %d messages of %d", kept, REFUSALS);
+
+	attempts = 0;
+	upstream_changes_before_attempt = true;
+	original.walrcv_connect = refuse_too_late;
+	CHECK_OR_SAY(gate_connect(PGR_WALRCV_CONNECT_VALUES("")) != NULL, " after %d attempts", attempts);
+	CHECK_OR_SAY(finding[0] == '\0', ": of its former upstream check() is told \"%s\"", finding);
 	return verdict("gate_test");
 }

@@ -54,10 +54,16 @@ static TimeLineID upstream_timeline = 0;
 static TimeLineID my_timeline = 0;
 static XLogRecPtr my_fork = InvalidXLogRecPtr;
 
+static bool
+was_closed(void)
+{
+	return pg_atomic_read_u64(&pgr_gate->epoch) != my_epoch;
+}
+
 static void
 leave_if_closed(void)
 {
-	if (pg_atomic_read_u64(&pgr_gate->epoch) == my_epoch)
+	if (!was_closed())
 		return;
 	ereport(FATAL,
 			(errcode(ERRCODE_ADMIN_SHUTDOWN), errmsg("pg_replica ended streaming from node \"%s\"", my_upstream.node)));
@@ -101,7 +107,7 @@ wait_for_room(void)
 {
 	while (pgr_receiver_lacks_room())
 	{
-		if (pg_atomic_read_u64(&pgr_gate->epoch) != my_epoch)
+		if (was_closed())
 			return false;
 		pause_ms(LOOK_FOR_ROOM_MS);
 	}
@@ -137,7 +143,7 @@ pause_before_attempt(void)
 
 	while (pgr_now_ms() < due)
 	{
-		if (pg_atomic_read_u64(&pgr_gate->epoch) != my_epoch)
+		if (was_closed())
 			return false;
 		pause_ms(Min(WAIT_STEP_MS, due - pgr_now_ms() + 1));
 	}
@@ -155,6 +161,9 @@ note_failure(const char *error)
 	snprintf(text, sizeof(text), "this node cannot stream from node \"%s\": %s", my_upstream.node, error);
 	pgr_text_make_ascii(text);
 	pgr_finding_set(PGR_FINDING_UPSTREAM, text);
+	/* Closing the gate clears the finding. If it came first, a node that is promoted now would keep it for ever. */
+	if (was_closed())
+		pgr_finding_set(PGR_FINDING_UPSTREAM, "");
 }
 
 static void
@@ -231,6 +240,13 @@ gate_connect(PGR_WALRCV_CONNECT_ARGUMENTS)
 		pg_atomic_write_u64(&pgr_gate->connecting_ms, pgr_now_ms());
 		pg_write_barrier();
 		pg_atomic_write_u32(&pgr_gate->connecting_pid, MyProcPid);
+		/* The node worker closes the gate and then ends the process of connecting_pid: one of both sees the other. */
+		pg_memory_barrier();
+		if (was_closed())
+		{
+			pg_atomic_write_u32(&pgr_gate->connecting_pid, 0);
+			continue;
+		}
 		*err = NULL;
 		connection = connect_to_upstream(PGR_WALRCV_CONNECT_VALUES(conninfo));
 		pg_atomic_write_u32(&pgr_gate->connecting_pid, 0);
@@ -467,7 +483,7 @@ gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 	leave_if_past_fork();
 	pg_atomic_exchange_u32(&pgr_gate->sender_pid, MyProcPid);
 	pg_memory_barrier();
-	if (pg_atomic_read_u64(&pgr_gate->epoch) != my_epoch)
+	if (was_closed())
 		pg_atomic_exchange_u32(&pgr_gate->sender_pid, 0);
 	leave_if_closed();
 	(original.walrcv_send)(conn, buffer, nbytes);
