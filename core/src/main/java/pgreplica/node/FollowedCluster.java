@@ -47,8 +47,9 @@ final class FollowedCluster {
         var own = turn.observed;
         boolean otherFork = other.ancestry().contradicts(own.timeline(), own.parentTimeline(), own.fork());
         boolean otherWal = other.hasOtherWal() && OwnData.condition(turn) == DataCondition.OURS;
-        if (own.systemIdentifier() == followed && (otherFork || otherWal)) {
-            return "the other cluster has another timeline " + own.timeline() + ", as after a return to snapshots;"
+        if (own.systemIdentifier() == followed && (otherFork || otherWal || hasForgotten(turn))) {
+            return "the other cluster " + (otherFork || otherWal ? "has another timeline " : "lacks much of timeline ")
+                    + own.timeline() + ", as after a return to snapshots;"
                     + " promote_cluster() goes on with the data here; to have it cloned, " + OwnData.START_ANEW;
         }
         boolean ownData = turn.observed.identity().clusterId().equals(turn.clusterId());
@@ -60,6 +61,23 @@ final class FollowedCluster {
                 ownData ? "" : "it holds data of another cluster; to have it cloned, " + OwnData.START_ANEW;
             default -> "";
         };
+    }
+
+    /**
+     * Whether the other cluster lacks WAL that it once sent here, and that this node has replayed and removed since. No
+     * failover loses so much, and a rewind could not keep it aside. What this cluster wrote itself was given up by
+     * follow_cluster().
+     */
+    private static boolean hasForgotten(Turn turn) {
+        var own = turn.observed;
+        if (OwnData.condition(turn) != DataCondition.OURS || turn.cluster.appointmentOf(own.timeline()).isPresent())
+            return false;
+        for (var step : turn.other.cluster().ancestry().steps().reversed()) {
+            if (step.timeline().isAfter(own.timeline())) continue;
+            boolean leftHere = own.timeline().isAfter(step.timeline()) && own.oldest().isAfter(own.fork());
+            return leftHere || step.end().filter(own.oldest()::isAfter).isPresent();
+        }
+        return false;
     }
 
     /**

@@ -6,6 +6,8 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
@@ -99,7 +101,10 @@ class FollowedClusterTest {
         cluster.run(500);
         assertThat(ask("n1", "follow_cluster", "allow_loss").text()).contains("there are tables here");
         other.timeline = new Timeline(14);
+        primary.oldest = primary.end;
         assertThat(ask("n1", "follow_cluster", "allow_loss").ok()).isTrue();
+        cluster.run(10_000);
+        assertThat(primary.upstream).as("however much it gives up").contains(FollowedCluster.PRIMARY);
     }
 
     @Test
@@ -168,6 +173,24 @@ class FollowedClusterTest {
         cluster.run(500);
         assertThat(cluster.last("n2", Action.Restart.class).orElseThrow().work()).isEqualTo(Event.Work.REWIND);
         assertThat(cluster.last("n3", Action.Restart.class, restart -> restart.work() == Event.Work.REWIND)).isEmpty();
+    }
+
+    /** P8: the other cluster was set back to old snapshots, and this one has the only copy of what came after them. */
+    @ParameterizedTest
+    @CsvSource({"4, 5", "2, 3"})
+    void aNodeIsNotRewoundToBeforeItsOldestWal(int parent, int timeline) {
+        follow();
+        cluster.members.values().forEach(member -> member.oldest = new Lsn(0x2800000));
+        other.parent = new Timeline(parent);
+        other.timeline = new Timeline(timeline);
+        other.fork = new Lsn(parent == 4 ? 0x2400000 : 0x1000000);
+        other.end = new Lsn(other.fork.value() + 100);
+        cluster.members.values().forEach(member -> member.stalled = true);
+        cluster.done.clear();
+        cluster.run(5000);
+        assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.Restart);
+        assertThat(column("reason")).allMatch(reason -> reason.contains("the other cluster lacks much of timeline 4"));
+        assertThat(ask("n2", "promote_cluster", "allow_loss").ok()).isTrue();
     }
 
     @Test
