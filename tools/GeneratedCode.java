@@ -44,6 +44,11 @@ final class GeneratedCode {
             new Change("descriptions", "config.h",
                     "#define TEAVM_HEAP_DUMP 1\\n", "",
                     "Only a build with TEAVM_MEMORY_TRACE wants them."),
+            new Change("strings", "strings.c",
+                    "s = teavm_registerString\\(s\\);",
+                    "s->characters->parent.header = TEAVM_PACK_CLASS(teavm_charArrayClass) | INT32_MIN;",
+                    "The constants differ from each other, and nothing is interned: a hash table of them would only"
+                            + " cost memory in each process."),
             new Change("collections", "heaptrace.c",
                     "void teavm_gc_gcStarted\\(int32_t full\\) \\{\\n",
                     "extern int32_t pgr_java_collections;\n\nvoid teavm_gc_gcStarted(int32_t full) {\n"
