@@ -27,13 +27,15 @@ public record Blueprint(String name, Path home, String version, Network network,
     public static final String FILE = "cluster.json";
 
     /** {@code plain}: ordinary servers without the extension, each for itself. */
-    public record Options(boolean plain, boolean checksums, boolean fsync, boolean configInside, String superuser) {}
+    public record Options(boolean plain, boolean checksums, boolean fsync, boolean configInside, String superuser,
+            int segmentMegabytes) {}
 
     /** The passwords of the superuser, of the replication role, and of the role that applications use. */
     public record Passwords(String superuser, String replication, String application) {}
 
     public static final String REPLICATION = "replicator";
     public static final String APPLICATION = "app";
+    static final int DEFAULT_SEGMENT_MEGABYTES = 16;
 
     public NodeFiles files(NodeSpec node) {
         return new NodeFiles(home.resolve(node.name()), options.configInside());
@@ -92,6 +94,7 @@ public record Blueprint(String name, Path home, String version, Network network,
         json.put("fsync", options.fsync());
         json.put("configInside", options.configInside());
         json.put("superuser", options.superuser());
+        json.put("segmentMegabytes", options.segmentMegabytes());
         json.put("settings", settings);
         json.put("passwords", List.of(passwords.superuser(), passwords.replication(), passwords.application()));
         var encoded = new ArrayList<Object>();
@@ -106,7 +109,8 @@ public record Blueprint(String name, Path home, String version, Network network,
         int subnet = number(json.get("subnet"));
         Network network = subnet == 0 ? new Loopback() : new Namespaces("pgr" + subnet, subnet);
         var options = new Options((Boolean) json.get("plain"), (Boolean) json.get("checksums"),
-                (Boolean) json.get("fsync"), (Boolean) json.get("configInside"), (String) json.get("superuser"));
+                (Boolean) json.get("fsync"), (Boolean) json.get("configInside"), (String) json.get("superuser"),
+                number(json.getOrDefault("segmentMegabytes", DEFAULT_SEGMENT_MEGABYTES)));
         var settings = new LinkedHashMap<String, String>();
         Json.object(json.get("settings")).forEach((setting, value) -> settings.put(setting, (String) value));
         var secrets = (List<?>) json.get("passwords");

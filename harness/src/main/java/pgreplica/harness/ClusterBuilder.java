@@ -37,6 +37,8 @@ public final class ClusterBuilder {
     private boolean fsync = true;
     private boolean configInside;
     private String superuser = "postgres";
+    /** Every start, clone and promotion writes whole WAL segments, so small ones make a test cheaper. */
+    private int segmentMegabytes = Integer.getInteger("pgreplica.segment", Blueprint.DEFAULT_SEGMENT_MEGABYTES);
     private boolean breakable;
     private Cluster lender;
     private Path otherBuild;
@@ -89,9 +91,10 @@ public final class ClusterBuilder {
         return this;
     }
 
-    /** WAL segments of 16 MB, also where the run asks for small ones: any setting of an amount of WAL does that. */
+    /** WAL segments of 16 MB, also where the run asks for small ones. */
     public ClusterBuilder defaultSegments() {
-        return set("min_wal_size", "80MB");
+        segmentMegabytes = Blueprint.DEFAULT_SEGMENT_MEGABYTES;
+        return this;
     }
 
     /** The role that initdb makes. */
@@ -143,9 +146,10 @@ public final class ClusterBuilder {
         return set("pg_replica.sync_mode", mode);
     }
 
+    /** An amount of WAL is meant for PostgreSQL's default size of a segment. */
     public ClusterBuilder set(String setting, String value) {
         settings.put(setting, value);
-        return this;
+        return setting.matches(".*wal_.*size") ? defaultSegments() : this;
     }
 
     /** Makes directories, configuration and data of all nodes. Nothing runs yet. */
@@ -153,7 +157,7 @@ public final class ClusterBuilder {
         var place = home != null ? home : Homes.ofName(name);
         makeHome(place);
         Network network = namespaces ? Namespaces.choose(place) : new Loopback();
-        var options = new Blueprint.Options(plain, checksums, fsync, configInside, superuser);
+        var options = new Blueprint.Options(plain, checksums, fsync, configInside, superuser, segmentMegabytes);
         var blueprint = new Blueprint(name, place, version, network, options, settings, PASSWORDS,
                 nodes(network, place));
         blueprint.write();

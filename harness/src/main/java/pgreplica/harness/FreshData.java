@@ -27,7 +27,6 @@ final class FreshData {
     /** The system identifier is the first field of pg_control, and in a WAL segment it is in XLogLongPageHeaderData. */
     private static final int IDENTIFIER_IN_CONTROL = 0;
     private static final int IDENTIFIER_IN_SEGMENT = 24;
-    private static final int DEFAULT_SEGMENT_MEGABYTES = 16;
 
     private record Kind(PgInstall install, String superuser, boolean checksums, int segmentMegabytes,
             List<String> statements) {}
@@ -40,7 +39,7 @@ final class FreshData {
     static void create(Path data, Blueprint blueprint, List<String> statements) {
         // Use the installed programs, not the cluster's own, which are a copy of them and end with the cluster.
         var kind = new Kind(PgInstall.find(blueprint.version()), blueprint.options().superuser(),
-                blueprint.options().checksums(), segmentMegabytes(blueprint), List.copyOf(statements));
+                blueprint.options().checksums(), blueprint.options().segmentMegabytes(), List.copyOf(statements));
         var plain = MADE.computeIfAbsent(
                 new Kind(kind.install(), kind.superuser(), kind.checksums(), kind.segmentMegabytes(), List.of()),
                 FreshData::initdb);
@@ -51,15 +50,6 @@ final class FreshData {
             throw new HarnessException("cannot give " + data + " a system identifier: " + failure.getMessage(),
                     failure);
         }
-    }
-
-    /**
-     * Every start, clone and promotion writes whole WAL segments, so small ones (-Dpgreplica.segment=1) make a test
-     * cheaper. A cluster that sets an amount of WAL counts on PostgreSQL's default, and keeps it.
-     */
-    private static int segmentMegabytes(Blueprint blueprint) {
-        boolean counts = blueprint.settings().keySet().stream().anyMatch(name -> name.matches(".*wal_.*size"));
-        return counts ? DEFAULT_SEGMENT_MEGABYTES : Integer.getInteger("pgreplica.segment", DEFAULT_SEGMENT_MEGABYTES);
     }
 
     private static void copy(Path from, Path to) {
