@@ -334,7 +334,7 @@ check_unit() {
 }
 
 # The cluster tests take the extension from build/; nothing is installed. With --short those with the tag "long" are
-# left out.
+# left out, and with --turn=1 also those with the tags "turn-0" and "turn-2".
 cluster_tests() {
     local version groups='' excluded=none failed=0 properties=() traces begun
     for argument in "$@"; do
@@ -342,9 +342,10 @@ cluster_tests() {
             -D*) properties+=("$argument") ;;
             --essential) groups=essential ;;
             --short) excluded=long ;;
+            --turn=[012]) excluded=long,turn-$(((${argument#*=} + 1) % 3)),turn-$(((${argument#*=} + 2) % 3)) ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "cluster-tests does not know \"$argument\"." \
-                "It takes: [--pg VERSION] [--essential] [--short] [-Dtest=NAME]" ;;
+                "It takes: [--pg VERSION] [--essential] [--short | --turn=0|1|2] [-Dtest=NAME]" ;;
         esac
     done
     version=$(versions_in "$@")

@@ -83,11 +83,11 @@ seed_of_commit() { printf '%d' "0x$(git rev-parse --short=7 HEAD 2>/dev/null || 
 
 # Without --pg: everything on the server that pg_config names, and what is essential on others.
 test_all() {
-    local start=$SECONDS version versions seed newer
+    local start=$SECONDS version versions seed turn heap_checks=("sanitized 15000" "verify 30000")
     versions=$(versions_in "$@")
     seed=$(seed_of_commit)
-    # The newer versions take turns.
-    newer=$((17 + seed % 3))
+    # PostgreSQL 17, 18 and 19 take turns, and so do the slower cluster tests that no planted bug names.
+    turn=$((seed % 3))
     need_java
     need_c
     rm -rf ./*/target/surefire-reports
@@ -100,18 +100,19 @@ test_all() {
     if [ -z "$versions" ]; then
         # Their few tests take less time than the compiler's optimiser would.
         export OTHERS_CFLAGS="-O0 -g0"
-        beside "build --pg=$(fetched 16 "$newer" | paste -sd,)"
+        beside "build --pg=$(fetched 16 $((17 + turn)) | paste -sd,)"
     fi
-    beside lint "unit core codec entry simulator" containers "fuzz 2" "verify 30000 $seed"
-    beside "twin --promises 1000000 $seed" \
-        "explore directed split-brain durability --short --deviations 1 --walks 50 --seed $seed" \
-        "sanitized 15000 $seed" "mutants --net scenario p04_only_the_last_appointed_comes_back"
+    # Three lines of about the same length, so that both processors have work until the end.
+    beside lint "unit core codec entry simulator"
+    beside "twin --promises 500000 $seed" "${heap_checks[seed % 2]} $seed" "fuzz 2" containers
+    beside "explore directed split-brain durability --short --deviations 1 --walks 50 --seed $seed" \
+        "mutants --net scenario p04_only_the_last_appointed_comes_back"
     for version in $versions; do stage cluster-tests --pg "$version"; done
     if [ -z "$versions" ]; then
         # Small WAL segments make a cluster cheaper. The other versions keep PostgreSQL's default.
-        stage cluster-tests --short -Dpgreplica.segment=1
-        on_others "$newer" --essential
-        on_others 16 -Dtest=KilledPrimaryTest
+        stage cluster-tests --turn="$turn" -Dpgreplica.segment=1
+        on_others $((17 + turn)) --essential
+        on_others 16 --essential -Dtest=KilledPrimaryTest
     fi
     ! concerns_arm64 || on_arm64
     joined

@@ -57,6 +57,7 @@ class CloneTest {
     @Test
     @Guards({P7, P11})
     @Tag("essential")
+    @Tag("turn-2")
     void aWipedNodeClones() throws Exception {
         SharedCluster.use(cluster -> {
             var standby = cluster.others(cluster.awaitPrimary()).getFirst();
@@ -128,6 +129,7 @@ class CloneTest {
      */
     @Test
     @Guards({P8, P10, P11})
+    @Tag("turn-2")
     void aCloneThatFindsTheDiskFullWaitsForSpace() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {

@@ -24,6 +24,7 @@ class ColdStartTest {
     @Test
     @Guards({P2, P5, P11})
     @Timeout(200)
+    @Tag("turn-1")
     void nodesThatAreEqualAgreeOnOnePrimary() {
         startTogether(2);
     }

@@ -85,6 +85,7 @@ class ConfigurationTest {
     @Test
     @Guards(P12)
     @Timeout(400)
+    @Tag("turn-2")
     void everyMistakeIsNamedInTheLogAndInCheck() throws IOException {
         try (var cluster = Cluster.of(1).start()) {
             var node = cluster.nodes().getFirst();

@@ -42,6 +42,7 @@ class JoinTest {
      */
     @Test
     @Guards(P11)
+    @Tag("turn-1")
     void aServerJoinsAClusterThatRuns() throws IOException {
         try (var cluster = ordinaryServers(4)) {
             for (var node : cluster.nodes()) demandCertificates(cluster, node);
@@ -137,6 +138,7 @@ class JoinTest {
     /** If another program writes the configuration, found() and join() say which lines go into which file. */
     @Test
     @Guards(P11)
+    @Tag("turn-0")
     void othersWriteTheConfiguration() throws IOException {
         try (var cluster = ordinaryServers(3)) {
             cluster.startAll();
@@ -186,6 +188,7 @@ class JoinTest {
     @Test
     @Guards(P11)
     @Tag("essential")
+    @Tag("turn-2")
     void settingsAreWrittenByHand() throws IOException {
         assumeTrue(Cluster.of(3).majorVersion() >= 17, "allow_alter_system is new in 17");
         try (var cluster = ordinaryServers(3)) {

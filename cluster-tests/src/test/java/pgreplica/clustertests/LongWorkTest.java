@@ -108,6 +108,7 @@ class LongWorkTest {
     /** The streams of standbys need one line of pg_hba.conf, a rewind another. Its data is not given up for that. */
     @Test
     @Guards({P7, P11})
+    @Tag("turn-2")
     void aRewindThatIsDeniedWaitsForTheOperator() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();

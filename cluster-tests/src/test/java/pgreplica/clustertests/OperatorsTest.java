@@ -132,6 +132,7 @@ class OperatorsTest {
      */
     @Test
     @Guards({P2, P11})
+    @Tag("turn-0")
     void aServerIsTakenOutAndAnotherTakenIn() {
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole();
@@ -224,6 +225,7 @@ class OperatorsTest {
      */
     @Test
     @Guards({P2, P3, P8})
+    @Tag("turn-1")
     void aSurvivorGoesOnAlone() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").start()) {
             cluster.awaitWhole();

@@ -28,6 +28,7 @@ class QuorumMembersTest {
 
     @Test
     @Guards({P3, P7})
+    @Tag("turn-0")
     void bothQuorumsNameTheSameNodesAfterEveryStep() {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -200,6 +201,7 @@ class QuorumMembersTest {
      */
     @Test
     @Guards({P3, P11})
+    @Tag("turn-1")
     void aPrimaryThatNobodyCanStreamFromHandsOver() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {
@@ -226,6 +228,7 @@ class QuorumMembersTest {
      */
     @Test
     @Guards({P3, P11})
+    @Tag("turn-1")
     void onlyTheAvailableModeGoesOnWithoutStandbys() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).syncMode("quorum_available").namespaces().start()) {

@@ -188,6 +188,7 @@ class RejoinTest {
      */
     @Test
     @Guards({P7, P8, P11})
+    @Tag("turn-2")
     void withPartsOfItsDataElsewhereItIsRewoundAndCloned() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").create()) {

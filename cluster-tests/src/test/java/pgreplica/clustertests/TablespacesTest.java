@@ -125,6 +125,7 @@ class TablespacesTest {
     /** The clone takes away the commits that a rewind would have, and no rewind has begun that would have kept them. */
     @Test
     @Guards({P4, P8, P11})
+    @Tag("turn-2")
     void aCloneKeepsTheCommitsOfAFormerPrimaryWithoutAPlaceForARewind() throws IOException {
         link(unlinked, place(unlinked));
         cluster.startAll();

@@ -89,6 +89,7 @@ class UnhealthyPrimaryTest {
      */
     @Test
     @Guards({P10, P11})
+    @Tag("turn-2")
     void aPrimaryThatCannotReadItsFilesIsReplaced() throws IOException {
         try (var cluster = Quorums.of(3).start()) {
             var former = cluster.awaitWhole().awaitPrimary();
