@@ -59,9 +59,11 @@
 #if PG_VERSION_NUM >= 170000
 #define PGR_SINCE_17(...) __VA_ARGS__
 #define PGR_HAS_LOGIN_TRIGGERS MyDatabaseHasLoginEventTriggers
+#define PgrTransactionOf(proc) ((proc)->vxid.lxid)
 #else
 #define PGR_SINCE_17(...)
 #define PGR_HAS_LOGIN_TRIGGERS false
+#define PgrTransactionOf(proc) ((proc)->lxid)
 #endif
 
 /* The first argument of CreateWaitEventSet became the resource owner in 17. */

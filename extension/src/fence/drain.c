@@ -23,14 +23,8 @@
 
 #define POLL_MS 5
 
-#if PG_VERSION_NUM >= 170000
-#define TRANSACTION_OF(proc) ((proc)->vxid.lxid)
-#else
-#define TRANSACTION_OF(proc) ((proc)->lxid)
-#endif
-
 /* A mark names a session's transaction, or that it was in none.  0 is no mark. */
-#define MARK_OF(proc) ((uint64) TRANSACTION_OF(proc) + 1)
+#define MARK_OF(proc) ((uint64) PgrTransactionOf(proc) + 1)
 
 typedef struct Drain
 {

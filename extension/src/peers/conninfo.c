@@ -3,6 +3,7 @@
  *		Connection strings to the other nodes' Postgres.
  */
 #include "postgres.h"
+#include "base/compat.h"
 
 #include "base/text.h"
 #include "peers/addresses.h"
@@ -19,12 +20,7 @@
 	"-c statement_timeout=0 -c lock_timeout=0 -c idle_session_timeout=0 "             \
 	"-c idle_in_transaction_session_timeout=0 -c default_transaction_isolation=read\\ committed"
 #define SESSION_OPTIONS COMMON_OPTIONS " -c default_transaction_read_only=off"
-
-#if PG_VERSION_NUM >= 170000
-#define MORE_OPTIONS " -c transaction_timeout=0"
-#else
-#define MORE_OPTIONS ""
-#endif
+#define MORE_OPTIONS PGR_SINCE_17(" -c transaction_timeout=0")
 
 extern char **environ;
 
