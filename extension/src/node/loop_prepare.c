@@ -72,6 +72,7 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 		return false;
 	}
 	pgr_finding_set(PGR_FINDING_SECRET, "");
+	pgr_finding_set(PGR_FINDING_VERSION, "");
 	if (!pgr_state_directory_open(pgr_state_dir, problem, size))
 	{
 		pgr_finding_set(PGR_FINDING_STORE, problem);

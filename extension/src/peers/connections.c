@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "peers/frame.h"
 #include "peers/internal.h"
 #include "state/findings.h"
@@ -21,8 +22,8 @@ static int next_connection = 0;			   /* its frame is taken next */
 /* Complaints about strangers share one limit. */
 static PgrPeer strangers;
 
-/* The node whose version is in the finding; -1: none. */
-static int of_other_version = -1;
+/* The node that a finding names because it has another secret or version; -1: none. */
+static int refusing_node = -1;
 
 /*
  * One line per node, and one for all strangers, every ten seconds at most, and
@@ -59,6 +60,24 @@ complain(const PgrConnection *c, int64 now, const char *what)
 		ereport(LOG, (errmsg("pg_replica closed a connection from %s port %s: %s%s", host, port, what, more)));
 }
 
+/* A refusal is shown until that node can be talked to, or is gone. */
+static void
+forget_refusal(int node)
+{
+	if (node != refusing_node)
+		return;
+	pgr_finding_set(PGR_FINDING_SECRET, "");
+	pgr_finding_set(PGR_FINDING_VERSION, "");
+	refusing_node = -1;
+}
+
+static void
+note_refusal(int node, PgrFinding which, const char *text)
+{
+	refusing_node = node;
+	pgr_finding_set(which, text);
+}
+
 /* The connection ended by itself: tell the core, and look what is left. */
 static void
 lose(PgrConnection *c, int64 now)
@@ -67,6 +86,8 @@ lose(PgrConnection *c, int64 now)
 	bool outgoing = c->outgoing;
 	int node = c->node;
 
+	if (c->state == PGR_CONNECTION_DIALLING)
+		forget_refusal(node);
 	pgr_connections_drop(c);
 	if (outgoing)
 	{
@@ -244,19 +265,6 @@ pgr_connections_poll_set(struct pollfd *fds, int max, bool patient, int leader)
 	return n;
 }
 
-/* Shown until that node can be talked to. */
-static void
-note_other_version(int node, const char *problem)
-{
-	char text[PGR_FINDING_SIZE];
-
-	of_other_version = node;
-	text[0] = '\0';
-	if (node >= 0)
-		snprintf(text, sizeof(text), "node \"%s\": %s", pgr_config.nodes[node].name, problem);
-	pgr_finding_set(PGR_FINDING_VERSION, text);
-}
-
 static void
 on_readable(PgrConnection *c, int64 now)
 {
@@ -275,32 +283,29 @@ on_readable(PgrConnection *c, int64 now)
 	{
 		complain(c, now, problem);
 		if (c->outgoing && c->version == PGR_NET_NO_VERSION)
-			note_other_version(c->node, problem);
+			note_refusal(c->node, PGR_FINDING_VERSION,
+						 pgr_sprintf("node \"%s\": %s", pgr_config.nodes[c->node].name, problem));
 		lose(c, now);
 		return;
 	}
 	if (c->state == PGR_CONNECTION_ESTABLISHED && c->outgoing)
 	{
-		if (c->node == of_other_version)
-			note_other_version(-1, "");
+		forget_refusal(c->node);
 		pgr_peers[c->node].retry_ms = PGR_NET_RETRY_MIN_MS;
 		pgr_peers[c->node].complain_every_ms = 0;
 		pgr_probe_cancel(c->node);
 		pgr_addresses_reached(c->node, &c->remote);
-		pgr_finding_set(PGR_FINDING_SECRET, "");
 		ereport(DEBUG1, (errmsg_internal("pg_replica speaks version %u of the protocol with node \"%s\"", c->version,
 										 pgr_config.nodes[c->node].name)));
 		pgr_connections_report(PGR_NET_CONNECTED, c->node, 0);
 	}
 	else if (c->ended && before == PGR_CONNECTION_PROVED)
 	{
-		char text[PGR_FINDING_SIZE];
-
 		pgr_peers[c->node].former_secret = !c->former_secret && pgr_auth_has_former();
 		if (pgr_peers[c->node].former_secret)
 			return;
-		snprintf(text, sizeof(text), "node \"%s\" does not accept this node's secret", pgr_config.nodes[c->node].name);
-		pgr_finding_set(PGR_FINDING_SECRET, text);
+		note_refusal(c->node, PGR_FINDING_SECRET,
+					 pgr_sprintf("node \"%s\" does not accept this node's secret", pgr_config.nodes[c->node].name));
 		complain(c, now,
 				 "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
 	}

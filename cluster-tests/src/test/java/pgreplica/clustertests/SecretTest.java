@@ -148,9 +148,15 @@ class SecretTest {
             reload(node);
         }
         Await.condition("whoever has only the former one is cut off", LIMIT,
-                () -> late.sql("select * from pg_replica.check()")
-                        .values().toString().contains("does not accept this node's secret"),
-                cluster::describe);
+                () -> cluster.nodes().stream().allMatch(SecretTest::isRefused), cluster::describe);
+        late.kill();
+        Await.condition("nobody complains of a node that is gone", LIMIT,
+                () -> others.stream().noneMatch(SecretTest::isRefused), cluster::describe);
+    }
+
+    private static boolean isRefused(Node node) {
+        return node.sql("select * from pg_replica.check()").values().toString()
+                .contains("does not accept this node's secret");
     }
 
     /** The password that found() makes from the secret. */
