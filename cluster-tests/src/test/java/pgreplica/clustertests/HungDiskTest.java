@@ -18,7 +18,6 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
-import pgreplica.harness.NodeStatus;
 import pgreplica.harness.Writer;
 import pgreplica.harness.run.Account;
 
@@ -130,8 +129,8 @@ class HungDiskTest {
     }
 
     /**
-     * Either the trial write or a commit meets the fault first. In both cases the server ends, and the operator has to
-     * repair the disk and to start the server.
+     * Either the trial write or a commit meets the fault first. In both cases the server cannot start again, and its
+     * node only votes until the operator stops it and repairs the disk.
      */
     @Test
     @Guards({P3, P11, P13})
@@ -146,11 +145,11 @@ class HungDiskTest {
                 long mark = former.logMark();
 
                 var promoted = awaitReplaced(cluster, writer, former, disk.turnReadOnly());
-                Await.condition(former + " has ended", Cluster.PRIMARY_LIMIT,
-                        () -> former.life() == NodeStatus.Life.DOWN, former::describe);
+                former.awaitLog("the server waits until it can start", mark, Cluster.PRIMARY_LIMIT);
                 assertThat(former.logSince(mark)).contains("Read-only file system");
                 if (former.logSince(mark).contains("rule 27: ")) awaitAilment(promoted, former);
 
+                former.stop();
                 disk.repair();
                 former.start();
                 former.awaitStreaming(Cluster.WHOLE_LIMIT);

@@ -188,13 +188,20 @@ class LayoutsTest {
                 Files.writeString(node.files().hba(),
                         Files.readString(node.files().hba()).replaceAll("(?m)^host ", "hostssl "));
             }
+            // A server keeps what its data was written with, and the harness makes data with the default.
+            var founder = cluster.nodes().getFirst();
+            Exec.run(founder.command("postgres", "--single", "-D", founder.files().data().toString(), "-c",
+                    "max_connections=12", "postgres"), Map.of(), "");
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
             var primary = cluster.awaitPrimary();
             assertThat(primary.sql("select bool_and(ssl) from pg_stat_ssl natural join pg_stat_replication").single())
                     .isEqualTo("t");
-            assertThat(primary.sql("select count(*) from pg_replica.check() where setting like 'connection to %'"
-                    + " and value like 'TLS%'").single()).isEqualTo("2");
+            // check() tries a standby only when that one has told the primary that it streams.
+            Await.condition("check() reaches both standbys over TLS", Cluster.WHOLE_LIMIT,
+                    () -> primary.sql("select count(*) from pg_replica.check() where setting like 'connection to %'"
+                            + " and value like 'TLS%'").single().equals("2"),
+                    cluster::describe);
 
             var timeline = Checks.awaitStatus(primary).server().orElseThrow().timeline();
             var taken = Habits.takeSessions(primary, primary.superuser("app"));
