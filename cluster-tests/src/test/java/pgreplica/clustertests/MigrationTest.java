@@ -57,6 +57,7 @@ class MigrationTest extends OnMachines {
 
         var writer = startWriter();
         adopt(restart(), "standby_2", "standby_3");
+        aRestartBySystemdHandsOver(writer);
         assertNothingWasLost(writer);
         backToPlainReplication();
     }
@@ -186,6 +187,17 @@ class MigrationTest extends OnMachines {
             assertThat(asPostgres(machine, "psql -XAtc 'select setting, problem from pg_replica.check() where not ok'"))
                     .isEmpty();
         }
+    }
+
+    /** Afterwards db1 is the primary again. */
+    private void aRestartBySystemdHandsOver(Machine client) {
+        var db1 = machines.getFirst();
+        asRoot(db1, "systemctl restart postgresql@15-main");
+        awaitRows(client, 20);
+        assertThat(asRoot(db1, "cat /var/log/postgresql/*")).contains("the server is told to stop: handing over",
+                "pg_replica leaves the server stopped");
+        awaitOutput(db1, "psql -XAtc \"select pg_replica.switchover('db1')\"");
+        Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
     }
 
     private Machine startWriter() throws IOException {
