@@ -40,6 +40,7 @@
 #include "rejoin/order.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
+#include "wal/fork_segment.h"
 #include "wal/timeline_history.h"
 #include "wal/wal_position.h"
 #include "state/consent.h"
@@ -59,6 +60,8 @@ static struct
 	XLogRecPtr minimum; /* recovery point, 0: not read yet */
 	int64 control_read_ms;
 	XLogRecPtr oldest;
+	XLogRecPtr missing_fork; /* this primary cannot send what lies before it */
+	TimeLineID missing_fork_of;
 	int64 identity_seen_ms;
 	struct stat identity_file; /* zeros: there was none */
 	uint32 identity_length;
@@ -253,7 +256,12 @@ look_at_oldest_wal(PgrObservation *out)
 			if (XLogRecPtrIsInvalid(known.oldest) || segment * wal_segment_size < known.oldest)
 				known.oldest = segment * wal_segment_size;
 		}
-	out->oldest_lsn = known.oldest;
+	if (!RecoveryInProgress() && known.missing_fork_of != out->timeline)
+	{
+		known.missing_fork = pgr_segments_missing_fork(out->timeline);
+		known.missing_fork_of = out->timeline;
+	}
+	out->oldest_lsn = Max(known.oldest, known.missing_fork);
 }
 
 static int

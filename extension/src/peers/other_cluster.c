@@ -326,6 +326,35 @@ compare_wal(PgrQuery *query, PgrOtherCluster *seen, PgrReplayed here)
 	return compare_sample(query, seen, here.timeline, from, (int) Min(to - from, SAMPLE_BYTES));
 }
 
+static void
+take_missing_fork(char *const *values, void *argument)
+{
+	PgrOtherCluster *seen = argument;
+
+	seen->oldest = Max(seen->oldest, strtoull(values[0], NULL, 10));
+}
+
+/*
+ * To cross a fork this server needs the younger timeline's file of that segment.  Where the other cluster lacks it
+ * (wal/fork_segment.h), its WAL counts as beginning at that fork.  False if a query failed.
+ */
+static bool
+look_for_missing_forks(PgrQuery *query, PgrOtherCluster *seen, TimeLineID own)
+{
+	for (const PgrOtherStep *step = seen->steps; step + 1 < seen->steps + seen->n_steps; step++)
+	{
+		char path[MAXPGPATH];
+
+		XLogFilePath(path, step[1].timeline, step->end / wal_segment_size, wal_segment_size);
+		if (step->timeline >= own &&
+			!pgr_query_ask(
+				query, pgr_sprintf("select " UINT64_FORMAT " where pg_stat_file('%s', true) is null", step->end, path),
+				take_missing_fork, seen))
+			return false;
+	}
+	return true;
+}
+
 static bool
 connect_to_primary(PgrQuery *query)
 {
@@ -363,7 +392,7 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 		return false;
 	if (here.timeline == 0 || here.system_identifier != seen->system_identifier)
 		seen->checkpointed = false;
-	else if (seen->reached && !compare_wal(query, seen, here))
+	else if (seen->reached && !(compare_wal(query, seen, here) && look_for_missing_forks(query, seen, here.timeline)))
 		return seen->reached = false;
 	else if (seen->reached && !other_wal)
 		pg_atomic_write_u64(&shared->same_wal, this_look);

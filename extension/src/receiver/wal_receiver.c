@@ -166,6 +166,15 @@ note_failure(const char *error)
 		pgr_finding_set(PGR_FINDING_UPSTREAM, "");
 }
 
+/* In PG_CATCH.  The error ends this process. */
+static void
+note_error(void)
+{
+	MemoryContextSwitchTo(TopMemoryContext);
+	note_failure(CopyErrorData()->message);
+	PG_RE_THROW();
+}
+
 static void
 report_failure(const char *error)
 {
@@ -411,7 +420,7 @@ static bool
 gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 {
 	WalRcvStreamOptions own = *options;
-	bool streams;
+	volatile bool streams = false;
 
 	if (!PgrAmWalReceiver() || options->logical)
 		return (original.walrcv_startstreaming)(conn, options);
@@ -425,9 +434,7 @@ gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 	}
 	PG_CATCH();
 	{
-		MemoryContextSwitchTo(TopMemoryContext); /* the error ends this process */
-		note_failure(CopyErrorData()->message);
-		PG_RE_THROW();
+		note_error();
 	}
 	PG_END_TRY();
 	pgr_finding_set(PGR_FINDING_UPSTREAM, "");
@@ -453,18 +460,29 @@ gate_endstreaming(WalReceiverConn *conn, TimeLineID *next_tli)
 static int
 gate_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
-	if (PgrAmWalReceiver())
+	volatile int length = 0;
+
+	if (!PgrAmWalReceiver())
+		return (original.walrcv_receive)(conn, buffer, wait_fd);
+	leave_if_closed();
+	leave_if_room_is_short();
+	/* With 0 it would not tell what it has flushed, and commits wait for that. */
+	wal_receiver_status_interval = Max(wal_receiver_status_interval, 1);
+	/* Received something: the pauses between attempts begin anew. */
+	if (pg_atomic_read_u32(&pgr_gate->attempts) > 1 &&
+		pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_gate->attempt_ms) > LOG_INTERVAL_MS)
+		pg_atomic_write_u32(&pgr_gate->attempts, 1);
+	/* The upstream opens a file of WAL only after it has agreed to stream. */
+	PG_TRY();
 	{
-		leave_if_closed();
-		leave_if_room_is_short();
-		/* With 0 it would not tell what it has flushed, and commits wait for that. */
-		wal_receiver_status_interval = Max(wal_receiver_status_interval, 1);
-		/* Received something: the pauses between attempts begin anew. */
-		if (pg_atomic_read_u32(&pgr_gate->attempts) > 1 &&
-			pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_gate->attempt_ms) > LOG_INTERVAL_MS)
-			pg_atomic_write_u32(&pgr_gate->attempts, 1);
+		length = (original.walrcv_receive)(conn, buffer, wait_fd);
 	}
-	return (original.walrcv_receive)(conn, buffer, wait_fd);
+	PG_CATCH();
+	{
+		note_error();
+	}
+	PG_END_TRY();
+	return length;
 }
 
 /*

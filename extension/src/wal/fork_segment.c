@@ -95,3 +95,20 @@ pgr_segments_complete(void)
 		completed += complete(timeline[i]);
 	return completed;
 }
+
+XLogRecPtr
+pgr_segments_missing_fork(TimeLineID timeline)
+{
+	TimeLineID parent;
+	XLogRecPtr fork;
+
+	for (; pgr_history_read(timeline, &parent, &fork) == PGR_HISTORY_REAL && parent < timeline; timeline = parent)
+	{
+		int file = pgr_wal_open(timeline, fork, O_RDONLY);
+
+		if (file < 0)
+			return errno == ENOENT ? fork : InvalidXLogRecPtr;
+		close(file);
+	}
+	return InvalidXLogRecPtr;
+}

@@ -119,6 +119,30 @@ class SecondSiteTest {
         }
     }
 
+    /** Each start is a promotion, and with an archive that renames the former timeline's last segment to .partial. */
+    @Test
+    @Guards({P7, P11})
+    void aFollowerThatMissedTwoPromotionsComesBack() throws IOException {
+        try (var first = Cluster.of(1).set("archive_mode", "on").set("archive_command", "true").start();
+                var second = found(1)) {
+            var source = first.nodes().getFirst();
+            var follower = second.nodes().getFirst();
+            name(second, "host=a1,a2,a3", first);
+            follow("Let the second site follow", 0, second);
+            awaitFollowing(second, first);
+            follower.stop();
+            for (int row = 1; row <= 2; row++) {
+                insert(first, row);
+                source.kill();
+                source.start();
+                first.awaitPrimary();
+            }
+            insert(first, 3);
+            follower.start();
+            awaitRows(second, 3);
+        }
+    }
+
     private static void awaitRefusal(Cluster cluster) {
         Await.condition("members() says why it does not follow", Cluster.WHOLE_LIMIT, () -> count(cluster.nodes(),
                 "select count(*) from pg_replica.members() where reason like '%has another timeline%'") == 1,

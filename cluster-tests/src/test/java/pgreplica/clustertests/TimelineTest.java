@@ -2,12 +2,14 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P5;
 import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
 
@@ -44,6 +46,39 @@ class TimelineTest {
             cluster.awaitWhole();
             assertThat(timelines).doesNotHaveDuplicates().isSorted();
             assertHistoriesAgree(cluster);
+        }
+    }
+
+    /**
+     * With an archive, a promotion renames the last segment of the former timeline to .partial. A standby that has
+     * missed two promotions within one segment asks for that very file.
+     */
+    @Test
+    @Guards({P7, P11})
+    @Timeout(300)
+    void aStandbyThatMissedTwoPromotionsComesBack() {
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "true").defaultSegments()
+                .start()) {
+            var first = cluster.awaitPrimary();
+            var second = cluster.others(first).getFirst();
+            var away = cluster.others(first).getLast();
+            away.stop();
+            for (var next : List.of(second, first)) {
+                next.awaitStreaming(Cluster.WHOLE_LIMIT);
+                Await.condition(next + " can take over", Cluster.WHOLE_LIMIT, () -> cluster.awaitPrimary()
+                        .sql("select takeover_obstacle is null from pg_replica.members() where node = '" + next + "'")
+                        .single().equals("t"), cluster::describe);
+                cluster.awaitPrimary().sql("select pg_replica.switchover('" + next + "')");
+                Await.condition(next + " is the primary", Cluster.PRIMARY_LIMIT, next::isWritable, cluster::describe);
+            }
+            first.sql("app", "create table later ()");
+            away.start();
+            Await.condition("members() says why " + away + " does not stream", Cluster.WHOLE_LIMIT,
+                    () -> first.sql("select reason from pg_replica.members() where node = '" + away + "'").values()
+                            .toString().contains("has already been removed"),
+                    cluster::describe);
+            cluster.awaitWhole();
+            Checks.allNodesIdentical(cluster);
         }
     }
 
