@@ -144,7 +144,9 @@ final class OperatorCommands {
                     : "";
             case FAILOVER -> {
                 boolean waits = request.lossAllowed() && turn.leadership.leaving.isEmpty();
-                String primary = !waits || turn.raft.isLeader() && !Primary.servesHere(turn) ? "" : Primary.name(turn);
+                // A server here that has lost the leadership is no answer, though it is a primary until it restarts.
+                boolean here = turn.raft.isLeader() || Primary.name(turn).equals(turn.self().name());
+                String primary = !waits || here && !Primary.servesHere(turn) ? "" : Primary.name(turn);
                 yield primary.isEmpty() ? "" : "node " + primary + " is primary; acknowledged commits may be lost";
             }
             case SWITCHOVER -> isPrimaryHere(turn, request) && turn.leadership.leaving.isEmpty()

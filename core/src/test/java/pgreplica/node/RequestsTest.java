@@ -329,6 +329,19 @@ class RequestsTest {
     }
 
     @Test
+    void aPrimaryThatHasLostTheLeadershipDoesNotAnswerThatItIsThePrimary() {
+        n2NeverConfirmsTheLast16Bytes();
+        cluster.give("n1", new Event.Requested(1, "failover", List.of("allow_loss")));
+        cluster.kill("n2");
+        cluster.kill("n3");
+        cluster.run(2500);
+        cluster.start("n2");
+        while (cluster.last("n1", Action.Reply.class).isEmpty()) cluster.run(10);
+        boolean namesItself = cluster.last("n1", Action.Reply.class).get().text().startsWith("node n1 is primary");
+        cluster.inside("n1", turn -> assertThat(!namesItself || Primary.servesHere(turn)).isTrue());
+    }
+
+    @Test
     void aTargetThatIsNotSeenStreamingDoesNotTakeOver() {
         allow("n2");
         cluster.run(600);
