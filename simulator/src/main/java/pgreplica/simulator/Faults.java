@@ -327,6 +327,8 @@ final class Faults {
             host.electionTimeoutMillis = 1000;
             host.boot();
             host.restartForSettings();
+            // A server that was down or stopping just then may have read the former settings.
+            world.in(10_000, host::restartForSettings);
             // Where no node is left that sorts as the data is sorted, an operator has to say what then.
             allowMismatch(host, true);
         }
