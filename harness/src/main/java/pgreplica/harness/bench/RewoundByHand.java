@@ -61,6 +61,8 @@ final class RewoundByHand implements AutoCloseable {
             Files.createDirectories(home);
             exec(List.of("cp", "-a", "--reflink=auto", former.files().data().toString(), data.toString()));
             Files.deleteIfExists(data.resolve("postmaster.pid"));
+            // Only a node has it while it is the primary, and pg_rewind cannot recover data that has it.
+            Files.deleteIfExists(data.resolve("standby.signal"));
             var settings = Files.readAllLines(former.files().config()).stream()
                     .filter(line -> !line.startsWith("pg_replica.") && !line.startsWith("shared_preload_libraries"))
                     .collect(Collectors.joining("\n"));
