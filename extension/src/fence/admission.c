@@ -161,6 +161,7 @@ authentication(Port *port, int status)
 {
 	const char *name = port->application_name ? port->application_name : "";
 	bool physical = am_walsender && !am_db_walsender;
+	bool nodes_role = strcmp(port->user_name, pgr_replication_user) == 0;
 	bool ours = strcmp(name, REWIND_NAME) == 0 || strcmp(name, CLONE_NAME) == 0 ||
 				(physical && pgr_admission_is_of_a_node(name));
 
@@ -173,13 +174,12 @@ authentication(Port *port, int status)
 
 	if (ours && !is_admitted(name))
 		refuse(name);
+	pgr_listed_files_begin(nodes_role && (strcmp(name, REWIND_NAME) == 0 || strcmp(name, CLONE_NAME) == 0));
 	/* anybody can choose a name */
-	if (strcmp(port->user_name, pgr_replication_user) == 0)
+	if (nodes_role)
 	{
 		if (strcmp(name, REWIND_NAME) == 0)
 			admit_to_reserved_session();
-		if (strcmp(name, REWIND_NAME) == 0 || strcmp(name, CLONE_NAME) == 0)
-			pgr_listed_files_begin();
 		if (ours || strncmp(name, "pg_replica", 10) == 0)
 			pgr_login_is_of_a_node();
 	}

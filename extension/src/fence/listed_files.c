@@ -31,12 +31,17 @@
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 
+#include "base/hot.h"
 #include "fence/listed_files.h"
 
 /* A link may lead back to where it lies. */
 #define DEPTH_MAX 16
 
-static post_parse_analyze_hook_type former_analyze = NULL;
+/* An operator's pg_rewind has no name, and would fail at the socket standby.signal.  Its query begins like this. */
+#define LIST_OF_PG_REWIND "WITH RECURSIVE files "
+
+static post_parse_analyze_hook_type former_analyze PGR_HOT_DATA = NULL;
+static bool all_queries PGR_HOT_DATA = false;
 
 static List *
 add_unreadable(List *found, const char *directory, int depth)
@@ -154,19 +159,23 @@ leave_out(Node *node, void *argument)
 	return false;
 }
 
-static void
+static PGR_HOT void
 analyze(ParseState *state, Query *query, PgrJumbleState *jumble)
 {
+	const char *text = state->p_sourcetext;
 	LeftOut left_out = {0};
 
 	if (former_analyze != NULL)
 		former_analyze(state, query, jumble);
-	(void) leave_out((Node *) query, &left_out);
+	if (all_queries ||
+		(text != NULL && text[0] == 'W' && strncmp(text, LIST_OF_PG_REWIND, strlen(LIST_OF_PG_REWIND)) == 0))
+		(void) leave_out((Node *) query, &left_out);
 }
 
 void
-pgr_listed_files_begin(void)
+pgr_listed_files_begin(bool of_a_node)
 {
+	all_queries = of_a_node;
 	former_analyze = post_parse_analyze_hook;
 	post_parse_analyze_hook = analyze;
 }

@@ -12,7 +12,7 @@
  */
 #define PGR_HAS_WAL "pg_rewind.has_wal"
 
-/* In a session for pg_rewind, when it begins. */
-extern void pgr_listed_files_begin(void);
+/* When a session begins.  In one of a node all queries are looked at, in others only that of pg_rewind. */
+extern void pgr_listed_files_begin(bool of_a_node);
 
 #endif /* PGR_LISTED_FILES_H */

@@ -1,6 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P7;
 
@@ -15,12 +16,25 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.Writer;
+import pgreplica.harness.bench.RejoinBench;
 
 /** A former primary learns where the cluster went on without it before its server replays anything. */
 @Tag("cluster")
 @Timeout(300)
 class FormerPrimaryTest {
     private static final String SERVER_STARTS = "starting PostgreSQL";
+
+    /**
+     * The benchmark also rewinds a copy by hand, from a primary whose standby.signal is a socket and cannot be read.
+     */
+    @Test
+    @Guards(P11)
+    @Tag("essential")
+    @Tag("turn-2")
+    void anOperatorsOwnRewindTakesThePrimaryAsItsSource() {
+        var version = String.valueOf(Cluster.of(3).majorVersion());
+        assertThatNoException().isThrownBy(() -> RejoinBench.run(RejoinBench.Case.crash, 1, 0, "off", version));
+    }
 
     /** Deposed while it was frozen, and then killed at any moment of its way back. */
     @Test

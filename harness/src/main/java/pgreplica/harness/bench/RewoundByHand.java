@@ -4,7 +4,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
@@ -120,9 +119,7 @@ final class RewoundByHand implements AutoCloseable {
     }
 
     private List<String> server(String program, String... arguments) {
-        var command = new ArrayList<>(List.of(former.program(program)));
-        command.addAll(List.of(arguments));
-        return Account.forServers().command(command);
+        return former.command(program, arguments);
     }
 
     private static void exec(List<String> command) {
