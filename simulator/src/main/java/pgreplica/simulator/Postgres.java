@@ -46,6 +46,7 @@ final class Postgres {
     private long orphansUntil;
     private boolean replaying;
     long replayStopsAt = Long.MAX_VALUE;
+    long restartedByOperatorMillis = -1;
     private boolean minimumRecoveryPending;
     private List<String> admitted = List.of();
 
@@ -284,6 +285,7 @@ final class Postgres {
     void restartByOperator() {
         if (phase == Phase.DOWN || phase == Phase.STOPPING || host.frozen) return;
         world.say(host, "IS RESTARTED by an operator");
+        restartedByOperatorMillis = world.nowMillis;
         restart(Action.Restart.of(false, "an operator restarts it"));
     }
 
@@ -477,10 +479,12 @@ final class Postgres {
                     promotion.failure());
         }
         boolean primary = phase == Phase.PRIMARY;
+        // As in the host, the end of WAL is proven only when no complete record waits for replay.
+        boolean proven = primary || !replaying && data.wal.completeEnd() <= replayStopsAt;
         var branch = data.wal.branch();
         return new Observation(phase, data.systemIdentifier, new Timeline(branch.timeline()),
                 new Lsn(primary ? buffers.endBehind(data.wal) : Math.min(data.wal.completeEnd(), replayStopsAt)),
-                new Lsn(data.wal.end()), primary || !replaying, isStreaming(),
+                new Lsn(data.wal.end()), proven, isStreaming(),
                 receiver.upstream(), new Timeline(branch.parentTimeline()),
                 branch.parentTimeline() == 0 ? Lsn.ZERO : new Lsn(branch.start()), data.checkpointBranch == branch.id(),
                 data.pristine, flags, data.identity, data.slots, primary ? receivers() : List.of(), Lsn.ZERO,
