@@ -71,16 +71,19 @@ final class Shortages {
         for (var host : stopped) host.postgres.replayStopsAt = primary.postgres.wal().end();
         while (!stopped.isEmpty()) {
             world.runUntil(world.nowMillis + LOOK_MILLIS);
+            // An operator who still brings a longer list of nodes into force waits for nobody, and ends this story.
+            if (world.hosts.stream().anyMatch(host -> host.postgres.restartedByOperatorMillis >= began)) {
+                for (var host : stopped) host.postgres.replayStopsAt = Long.MAX_VALUE;
+                return;
+            }
             stopped.removeIf(host -> host.postgres.replayStopsAt == Long.MAX_VALUE);
             for (var host : stopped) {
                 if (host.postgres.wal().completeEnd() < host.postgres.replayStopsAt) continue;
                 host.give(new Event.ReplayStopped(world.nowMillis - began, "its primary has more max_connections"));
             }
-            // An operator who still brings a longer list of nodes into force waits for nobody.
-            boolean disturbed = world.hosts.stream().anyMatch(host -> host.postgres.restartedByOperatorMillis >= began);
             var away = standbys.stream().filter(host -> host.postgres.phase() != Phase.STANDBY)
                     .map(host -> host.id).toList();
-            if (away.size() > 1 && !disturbed) throw new Promises.Broken("P11: " + away + " restart at the same time");
+            if (away.size() > 1) throw new Promises.Broken("P11: " + away + " restart at the same time");
             if (world.nowMillis - began > RESTARTED_WITHIN_MILLIS) {
                 throw new Promises.Broken("P11: replay on " + stopped.getFirst().id + " stays stopped");
             }
