@@ -3,6 +3,7 @@ package pgreplica.simulator;
 import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.NodeId;
+import pgreplica.instance.Observation.Phase;
 
 /**
  * Checks the answers to operators: each request is answered once, in time, and what the answer says is so (P11, P4,
@@ -54,7 +55,10 @@ final class Answers {
             throw new Promises.Broken("A6: " + host.id + " says \"" + text + "\" and takes writes");
         }
         boolean promoted = ok && text.startsWith("node " + host.id + " is primary");
-        if (promoted && !host.postgres.isPrimary()) {
+        // The core learns of an operator's stop only at its next look at the server.
+        boolean unseen = host.postgres.phase() == Phase.STOPPING
+                && host.state().filter(state -> state.observed().isPrimary()).isPresent();
+        if (promoted && !host.postgres.isPrimary() && !unseen) {
             throw new Promises.Broken("B7: " + host.id + " says \"" + text + "\" and is no primary");
         }
     }

@@ -25,6 +25,8 @@ final class Network {
     /** Both have called each other: if one connection ends, so does the other. */
     private final boolean[][] mutual;
     private final int[][] lifeSeen;
+    /** The life of the process that has dialled. */
+    private final int[][] lifeOfDialler;
     private final long[][] unreachableSince;
     private final boolean[][] held;
     private final List<Late> late = new ArrayList<>();
@@ -40,6 +42,7 @@ final class Network {
         connected = new boolean[size][size];
         mutual = new boolean[size][size];
         lifeSeen = new int[size][size];
+        lifeOfDialler = new int[size][size];
         unreachableSince = new long[size][size];
         held = new boolean[size][size];
     }
@@ -122,7 +125,8 @@ final class Network {
     private void lookForLoss(Host host, Host other) {
         int i = host.index;
         int j = other.index;
-        if (!host.isRunning()) {
+        // A connection that the other host did not return would otherwise outlive a quick restart here.
+        if (!host.isRunning() || !mutual[i][j] && lifeOfDialler[i][j] != host.life) {
             connected[i][j] = false;
             return;
         }
@@ -150,7 +154,8 @@ final class Network {
         boolean possible = host.isRunning() && other.isRunning() && !cut[i][j] && !cut[j][i]
                 && !host.isStuck() && !other.isStuck() && host.lists(other) && other.takesCallsOf(host);
         // The other host has not noticed yet that the last connection has ended.
-        boolean stale = connected[j][i] && (mutual[j][i] || lifeSeen[j][i] != host.life);
+        boolean stale = connected[j][i]
+                && (mutual[j][i] || lifeSeen[j][i] != host.life || lifeOfDialler[j][i] != other.life);
         if (!possible || stale) return;
         boolean both = !connected[j][i] && other.lists(host);
         if (both) open(other, host);
@@ -164,6 +169,7 @@ final class Network {
     private void open(Host host, Host other) {
         connected[host.index][other.index] = true;
         lifeSeen[host.index][other.index] = other.life;
+        lifeOfDialler[host.index][other.index] = host.life;
         unreachableSince[host.index][other.index] = 0;
     }
 }
