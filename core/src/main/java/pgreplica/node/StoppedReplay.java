@@ -6,7 +6,7 @@ import pgreplica.instance.Observation.Phase;
 /**
  * A standby stops its replay at a setting that is higher on its primary, and gets that value with its next start. All
  * standbys stop at the same record, and the primary needs the votes of some. So they restart one after the other, in
- * the order of {@code members()}.
+ * the order of their names: that of their lists differs once a node was taken out and added again.
  */
 final class StoppedReplay {
     /** Longer than a restart takes. Nodes of release 1.1.0 go by these turns alone. */
@@ -20,8 +20,7 @@ final class StoppedReplay {
         boolean othersAreThrough = true;
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
-            if (node.equals(turn.self())) break;
-            if (isPrimary(turn, node)) continue;
+            if (node.compareTo(turn.self()) >= 0 || isPrimary(turn, node)) continue;
             before++;
             othersAreThrough &= isThrough(turn, node);
         }

@@ -30,6 +30,18 @@ class StoppedReplayTest {
     }
 
     @Test
+    void theOrderOfANodesOwnListDoesNotCount() {
+        cluster.inside("n5", turn -> {
+            var had = turn.settings;
+            turn.settings = new Settings(had.self(), had.listed().reversed(), had.electionTimeoutMillis(),
+                    had.priority(), had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(),
+                    had.version(), had.collation(), had.beforeStart(), had.wallClockOffsetMillis());
+            StoppedReplay.told(turn, 0, "its primary has more");
+            assertThat(turn.operation.restarting()).isFalse();
+        });
+    }
+
+    @Test
     void theNextRestartsAsSoonAsAllBeforeItAreThrough() {
         replayOn("n2");
         assertThat(restarts("n4", 1000)).isFalse();
