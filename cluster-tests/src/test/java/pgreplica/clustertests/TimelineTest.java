@@ -57,12 +57,14 @@ class TimelineTest {
     @Guards({P7, P11})
     @Timeout(300)
     void aStandbyThatMissedTwoPromotionsComesBack() {
+        // The reason is shown for three election timeouts, until the standby is cloned.
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "true").defaultSegments()
-                .start()) {
+                .set("pg_replica.election_timeout", "2s").start()) {
             var first = cluster.awaitPrimary();
             var second = cluster.others(first).getFirst();
             var away = cluster.others(first).getLast();
             away.stop();
+            first.sql("app", "create table missed ()");
             for (var next : List.of(second, first)) {
                 next.awaitStreaming(Cluster.WHOLE_LIMIT);
                 Await.condition(next + " can take over", Cluster.WHOLE_LIMIT, () -> cluster.awaitPrimary()
