@@ -109,6 +109,8 @@ class LostTimelineTest {
         lost.start();
         // While it restarts to be cloned, there may be no majority.
         lost.awaitStreaming(Cluster.WHOLE_LIMIT);
+        // A clone can take less time than the lease that a new leader waits out.
+        assertThat(cluster.awaitPrimary()).isSameAs(behind);
         behind.sql("create table of_its_own as select generate_series(1, 100000)");
         former.start();
         cluster.awaitWhole();
