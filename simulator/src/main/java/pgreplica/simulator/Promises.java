@@ -196,6 +196,8 @@ final class Promises {
     void shows(Host host, Wal.Branch branch, long lsn) {
         if (host.state().isEmpty() || !host.waitsByLog || !host.postgres.isOpen()) return;
         var sync = host.state().get().cluster().sync();
+        // The step that ends the waiting also lets the commits through, before waitsByLog follows.
+        if (!sync.waits()) return;
         long holders = world.hosts.stream().filter(other -> sync.has(other.id, other.postgres.incarnation())
                 && other.postgres.wal().contains(branch, lsn)).count();
         if (holders > sync.standbys()) return;
