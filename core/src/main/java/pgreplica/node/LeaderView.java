@@ -146,9 +146,9 @@ final class LeaderView implements View {
         var own = OwnData.report(turn);
         var reports = Reports.of(turn);
         reports.put(turn.self(), own);
-        var setBack = Reports.primaryThatWasSetBack(turn, reports);
-        if (setBack.isPresent()) reports.remove(setBack.get());
-        else if (holdsWhatTheLastPrimaryHeld(turn, own)) return 0;
+        var latest = turn.cluster.latest();
+        if (latest.isPresent() && Reports.wasSetBack(latest.get(), reports)) reports.remove(latest.get().node());
+        else if (holdsWhatTheLastPrimaryHeld(turn, reports, own)) return 0;
         int valid = 0;
         for (var report : reports.entrySet()) {
             boolean counts = report.getValue().isValid() && report.getValue().compareProgress(own) <= 0
@@ -164,16 +164,22 @@ final class LeaderView implements View {
     }
 
     /**
-     * Every acknowledged commit is on the last primary: it acknowledged the commit itself, or had it when it took over.
-     * So its report replaces all others, if its data is still the same incarnation (A9).
+     * Every acknowledged commit is on the last primary that served, and on each node that was promoted since: it
+     * acknowledged the commit itself, or had it when it took over. So the report of such a node replaces all others, if
+     * its data is still the same incarnation (A9). No primary serves before its fork is recorded.
      */
-    private static boolean holdsWhatTheLastPrimaryHeld(Turn turn, WalReport own) {
-        var latest = turn.cluster.latest();
-        if (!own.isValid() || latest.isEmpty()) return false;
-        var last = latest.get().node();
-        var report = last.equals(turn.self()) ? own : Reports.of(turn).get(last);
-        return report != null && report.isValid() && report.timeline().equals(latest.get().timeline())
-                && turn.cluster.sync().has(last, report.incarnation()) && report.compareProgress(own) <= 0;
+    private static boolean holdsWhatTheLastPrimaryHeld(Turn turn, SortedMap<NodeId, WalReport> reports, WalReport own) {
+        var appointments = turn.cluster.appointments();
+        for (int i = appointments.size() - 1; i >= 0 && own.isValid(); i--) {
+            var appointment = appointments.get(i);
+            var report = reports.get(appointment.node());
+            boolean counts = report != null && report.isValid() && report.timeline().equals(appointment.timeline())
+                    && turn.cluster.sync().has(appointment.node(), report.incarnation())
+                    && !Reports.wasSetBack(appointment, reports);
+            if (counts && report.compareProgress(own) <= 0) return true;
+            if (appointment.fork().isPresent()) break;
+        }
+        return false;
     }
 
     @Override

@@ -4,6 +4,7 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import pgreplica.base.NodeId;
+import pgreplica.cluster.Appointment;
 import pgreplica.instance.WalReport;
 
 /** The reports that the other nodes have given the leader about their WAL. */
@@ -35,19 +36,18 @@ final class Reports {
     }
 
     /**
-     * The last primary, if another node has WAL of its timeline that it lacks. A primary sends only what is on its
-     * disk, so that disk was set back, and acknowledged commits may be gone from it (B12).
+     * Whether another node has WAL of this primary's timeline that the primary lacks. A primary sends only what is on
+     * its disk, so that disk was set back, and acknowledged commits may be gone from it (B12).
      */
-    static Optional<NodeId> primaryThatWasSetBack(Turn turn, SortedMap<NodeId, WalReport> reports) {
-        var latest = turn.cluster.latest();
-        var its = latest.isEmpty() ? null : reports.get(latest.get().node());
+    static boolean wasSetBack(Appointment primary, SortedMap<NodeId, WalReport> reports) {
+        var its = reports.get(primary.node());
         // A primary that still runs may have written more since its report.
-        if (its == null || its.primary()) return Optional.empty();
+        if (its == null || its.primary()) return false;
         for (var other : reports.values()) {
-            boolean ofItsTimeline = other.isValid() && other.timeline().equals(latest.get().timeline());
-            if (ofItsTimeline && other.compareProgress(its) > 0) return Optional.of(latest.get().node());
+            boolean ofItsTimeline = other.isValid() && other.timeline().equals(primary.timeline());
+            if (ofItsTimeline && other.compareProgress(its) > 0) return true;
         }
-        return Optional.empty();
+        return false;
     }
 
     /**

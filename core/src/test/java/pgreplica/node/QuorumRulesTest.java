@@ -165,6 +165,35 @@ class QuorumRulesTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId(last));
     }
 
+    /** A node that was appointed and never served has acknowledged nothing that the primary before it lacks. */
+    @Test
+    void anAppointmentWithoutAPromotionLeavesTheLastPrimaryItsSay() {
+        commitSet("n1", incarnationOf("n1"), 9, 9);
+        var served = committedLatest().timeline();
+        cluster.inside("n1", turn -> Consensus.propose(turn,
+                new ClusterCommand.Appoint(new NodeId("n3"), served.next(), served, "", 0, "")));
+        cluster.run(10);
+        cluster.kill("n1");
+        cluster.start("n1");
+        cluster.run(6000);
+        assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
+    }
+
+    /** A8: a later primary has served, so the one before it may lack commits. */
+    @Test
+    void thePrimaryBeforeTheLastReplacesNoReport() {
+        cluster.kill("n1");
+        cluster.run(5000);
+        var last = cluster.open().orElseThrow().name();
+        commitSet(last, incarnationOf("n1"), last.equals("n2") ? incarnationOf("n2") : 9,
+                last.equals("n3") ? incarnationOf("n3") : 9);
+        cluster.kill(last);
+        cluster.start("n1");
+        cluster.run(6000);
+        assertThat(cluster.last("n1", Action.Promote.class)).as(() -> String.join("\n", cluster.log)).isEmpty();
+        assertThat(cluster.log).anyMatch(line -> line.contains("rule 90"));
+    }
+
     private Appointment committedLatest() {
         return cluster.member("n2").state.cluster().latest().orElseThrow();
     }
@@ -194,11 +223,17 @@ class QuorumRulesTest {
         return cluster.member(name).state.instance().identity().incarnation();
     }
 
-    private void primaryComesBackToASetOf(long first, long second) {
+    /** Has the leader commit a sync set of these incarnations of n1, n2 and n3. */
+    private TreeSet<SyncSet.Member> commitSet(String leader, long first, long second, long third) {
         var members = new TreeSet<>(List.of(new SyncSet.Member(N1, first), new SyncSet.Member(new NodeId("n2"), second),
-                new SyncSet.Member(new NodeId("n3"), 9)));
-        cluster.inside("n1", turn -> Consensus.propose(turn, new ClusterCommand.SetSync(new SyncSet(members, 1))));
+                new SyncSet.Member(new NodeId("n3"), third)));
+        cluster.inside(leader, turn -> Consensus.propose(turn, new ClusterCommand.SetSync(new SyncSet(members, 1))));
         cluster.run(10);
+        return members;
+    }
+
+    private void primaryComesBackToASetOf(long first, long second) {
+        var members = commitSet("n1", first, second, 9);
         cluster.kill("n1");
         cluster.run(3000);
         assertThat(cluster.member("n2").state.cluster().sync().members()).isEqualTo(members);
