@@ -109,8 +109,8 @@ test_all() {
         "mutants --net scenario p04_only_the_last_appointed_comes_back"
     for version in $versions; do stage cluster-tests --pg "$version"; done
     if [ -z "$versions" ]; then
-        # Small WAL segments make a cluster cheaper. The other versions keep PostgreSQL's default.
-        stage cluster-tests --turn="$turn" -Dpgreplica.segment=1
+        # Cheap: small WAL segments, and a password that is quick to check. The other versions keep the defaults.
+        stage cluster-tests --turn="$turn" -Dpgreplica.cheap=true
         on_others $((17 + turn)) --essential
         on_others 16 --essential -Dtest=KilledPrimaryTest
     fi

@@ -19,7 +19,7 @@ public final class Await {
     public static <T> T value(String what, Duration limit, Supplier<Optional<T>> probe, Supplier<String> explain) {
         long start = System.nanoTime();
         long deadline = start + limit.toNanos();
-        try (var _ = StatusSessions.keep()) {
+        try (var _ = KeptSessions.keep()) {
             while (true) {
                 long asked = System.nanoTime();
                 HarnessException refused = null;
@@ -53,7 +53,7 @@ public final class Await {
     /** Whether the condition came true in time. For conditions whose absence is an answer, too. */
     public static boolean comesTrue(Duration limit, BooleanSupplier holds) {
         long deadline = System.nanoTime() + limit.toNanos();
-        try (var _ = StatusSessions.keep()) {
+        try (var _ = KeptSessions.keep()) {
             while (true) {
                 long asked = System.nanoTime();
                 if (holds.getAsBoolean()) return true;
@@ -66,7 +66,7 @@ public final class Await {
     /** Throws as soon as the condition stops holding, returns when it held for the whole time. */
     public static void staysTrue(String what, Duration span, BooleanSupplier holds, Supplier<String> explain) {
         long deadline = System.nanoTime() + span.toNanos();
-        try (var _ = StatusSessions.keep()) {
+        try (var _ = KeptSessions.keep()) {
             while (System.nanoTime() - deadline < 0) {
                 long asked = System.nanoTime();
                 if (!holds.getAsBoolean()) throw new HarnessException("no longer true: " + what + "\n" + explain.get());

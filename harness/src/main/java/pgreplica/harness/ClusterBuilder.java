@@ -38,7 +38,7 @@ public final class ClusterBuilder {
     private boolean configInside;
     private String superuser = "postgres";
     /** Every start, clone and promotion writes whole WAL segments, so small ones make a test cheaper. */
-    private int segmentMegabytes = Integer.getInteger("pgreplica.segment", Blueprint.DEFAULT_SEGMENT_MEGABYTES);
+    private int segmentMegabytes = Boolean.getBoolean("pgreplica.cheap") ? 1 : Blueprint.DEFAULT_SEGMENT_MEGABYTES;
     private boolean breakable;
     private Cluster lender;
     private Path otherBuild;

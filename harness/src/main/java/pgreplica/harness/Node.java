@@ -338,8 +338,13 @@ public final class Node {
     }
 
     public Rows sql(String database, String sql, Duration limit) {
-        try (var session = Session.open(superuser(database), QUERY_LIMIT)) {
-            return session.query(sql, limit);
+        try {
+            if (KeptSessions.isPolling() && database.equals("postgres") && sql.matches("(select|show) [^;]*")) {
+                return KeptSessions.ask(this, QUERY_LIMIT, session -> session.query(sql, limit));
+            }
+            try (var session = Session.open(superuser(database), QUERY_LIMIT)) {
+                return session.query(sql, limit);
+            }
         } catch (IOException | SqlFailure failure) {
             throw new HarnessException(name() + ": " + sql + ": " + failure.getMessage(), failure);
         }

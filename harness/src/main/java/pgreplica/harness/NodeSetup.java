@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 
 import pgreplica.harness.run.Account;
+import pgreplica.harness.wire.Scram;
 
 /**
  * Makes a node's directories, its data directory and its configuration.
@@ -106,8 +107,9 @@ final class NodeSetup {
         var passwords = blueprint.passwords();
         var sql = new ArrayList<String>();
         sql.add("alter role " + blueprint.options().superuser() + " password '" + passwords.superuser() + "'");
-        sql.add("create role " + Blueprint.REPLICATION + " login replication password '" + passwords.replication()
-                + "'");
+        var replication = Boolean.getBoolean("pgreplica.cheap") ? Scram.cheapVerifier(passwords.replication())
+                : passwords.replication();
+        sql.add("create role " + Blueprint.REPLICATION + " login replication password '" + replication + "'");
         for (var function : List.of("pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)",
                 "pg_read_binary_file(text)", "pg_read_binary_file(text, bigint, bigint, boolean)")) {
             sql.add("grant execute on function pg_catalog." + function + " to " + Blueprint.REPLICATION);

@@ -29,7 +29,7 @@ final class StatusQuery {
         var life = node.life();
         if (life != NodeStatus.Life.RUNNING) return without(node, life, Optional.empty());
         try {
-            return StatusSessions.ask(node, LIMIT, session -> ask(node, life, session));
+            return KeptSessions.ask(node, LIMIT, session -> ask(node, life, session));
         } catch (IOException | SqlFailure failure) {
             return without(node, life, Optional.of(String.valueOf(failure.getMessage())));
         }

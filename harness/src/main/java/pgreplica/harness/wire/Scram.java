@@ -14,7 +14,7 @@ import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
 /** The client's side of SCRAM-SHA-256 (RFC 5802, RFC 7677) without channel binding. */
-final class Scram {
+public final class Scram {
     static final String MECHANISM = "SCRAM-SHA-256";
     private static final String HEADER = "n,,";
 
@@ -27,6 +27,17 @@ final class Scram {
 
     Scram(String password) {
         this.password = password;
+    }
+
+    /**
+     * The password as a server stores it, derived in one round instead of 4096. The client repeats these rounds at each
+     * login, which is nothing for a person and much for tests that start a thousand standbys.
+     */
+    public static String cheapVerifier(String password) {
+        var salt = base64(ascii("pg_replica tests"));
+        var salted = new Scram(password).salted(salt, 1);
+        return MECHANISM + "$1:" + salt + "$" + base64(digest(hmac(salted, ascii("Client Key")))) + ":"
+                + base64(hmac(salted, ascii("Server Key")));
     }
 
     byte[] first() {

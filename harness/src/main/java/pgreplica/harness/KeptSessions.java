@@ -1,7 +1,9 @@
 package pgreplica.harness;
 
 import java.io.IOException;
+import java.nio.file.Files;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -10,18 +12,19 @@ import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
 /**
- * The sessions in which nodes are asked for their status. To open one costs a server more than all that is asked in it,
- * so while somebody waits for a condition, each node keeps the one that it was asked in last.
+ * The sessions in which nodes are polled. To open one costs a server more than all that is asked in it, so while
+ * somebody waits for a condition, each node keeps the one that it was asked in last.
  */
-final class StatusSessions {
+final class KeptSessions {
     private static final Map<Node, Session> KEPT = new HashMap<>();
-    private static int waiting;
+    /** Each thread once for each wait that it is in. */
+    private static final List<Thread> WAITING = new ArrayList<>();
 
-    interface Question {
-        NodeStatus ask(Session session) throws IOException, SqlFailure;
+    interface Question<T> {
+        T ask(Session session) throws IOException, SqlFailure;
     }
 
-    private StatusSessions() {}
+    private KeptSessions() {}
 
     interface Wait extends AutoCloseable {
         @Override
@@ -30,19 +33,23 @@ final class StatusSessions {
 
     /** Keeps sessions open from now on, until the last wait has ended. */
     static synchronized Wait keep() {
-        waiting++;
+        WAITING.add(Thread.currentThread());
         return () -> endWait().forEach(Session::close);
     }
 
     private static synchronized List<Session> endWait() {
-        waiting--;
-        if (waiting > 0) return List.of();
+        WAITING.remove(Thread.currentThread());
+        if (!WAITING.isEmpty()) return List.of();
         var sessions = List.copyOf(KEPT.values());
         KEPT.clear();
         return sessions;
     }
 
-    static NodeStatus ask(Node node, Duration limit, Question question) throws IOException, SqlFailure {
+    static synchronized boolean isPolling() {
+        return WAITING.contains(Thread.currentThread());
+    }
+
+    static <T> T ask(Node node, Duration limit, Question<T> question) throws IOException, SqlFailure {
         var kept = take(node);
         if (kept.isPresent()) {
             try {
@@ -51,15 +58,25 @@ final class StatusSessions {
                 // The server may have started anew.
             }
         }
+        if (isStarting(node)) throw new IOException("the database system is starting up");
         return ask(node, Session.open(node.superuser("postgres"), limit), question);
     }
 
-    private static NodeStatus ask(Node node, Session session, Question question) throws IOException, SqlFailure {
+    /** A server forks a process even to refuse a session. It tells pg_ctl in this file that it would refuse. */
+    private static boolean isStarting(Node node) {
+        try {
+            return Files.readString(node.files().data().resolve("postmaster.pid")).contains("\nstarting\n");
+        } catch (IOException absent) {
+            return false;
+        }
+    }
+
+    private static <T> T ask(Node node, Session session, Question<T> question) throws IOException, SqlFailure {
         boolean answered = false;
         try {
-            var status = question.ask(session);
+            var answer = question.ask(session);
             answered = true;
-            return status;
+            return answer;
         } finally {
             if (!answered || !kept(node, session)) session.close();
         }
@@ -71,6 +88,6 @@ final class StatusSessions {
     }
 
     private static synchronized boolean kept(Node node, Session session) {
-        return waiting > 0 && KEPT.putIfAbsent(node, session) == null;
+        return !WAITING.isEmpty() && KEPT.putIfAbsent(node, session) == null;
     }
 }
