@@ -30,7 +30,6 @@ class FormerPrimaryTest {
     @Test
     @Guards(P11)
     @Tag("essential")
-    @Tag("turn-2")
     void anOperatorsOwnRewindTakesThePrimaryAsItsSource() {
         var version = String.valueOf(Cluster.of(3).majorVersion());
         assertThatNoException().isThrownBy(() -> RejoinBench.run(RejoinBench.Case.crash, 1, 0, "off", version));
