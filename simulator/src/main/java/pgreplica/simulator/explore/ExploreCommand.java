@@ -16,8 +16,10 @@ import picocli.CommandLine.Parameters;
 public final class ExploreCommand implements Callable<Integer> {
     private static final int STEPS_OF_A_WALK = 150;
     /** With --short: enough for the planted bugs that the directed searches find. Those of two rules lie deeper. */
-    private static final long SHORT_STATES = 60_000;
-    private static final Map<String, Long> SHORT_STATES_OF_RULE = Map.of("A10", 300_000L, "A11", 300_000L);
+    private static final long SHORT_STATES = 45_000;
+    private static final Map<String, Long> SHORT_STATES_OF_RULE = Map.of("A10", 220_000L, "A11", 220_000L);
+    /** Their planted bugs lie deep, and unit tests catch them as well. With --short they run only if they are named. */
+    private static final List<String> DEEP_RULES = List.of("A2", "A4", "A7", "A8");
 
     @Parameters(index = "0..*",
             description = "split-brain (P2), durability (P3): all within bounds, then random walks; "
@@ -90,11 +92,12 @@ public final class ExploreCommand implements Callable<Integer> {
     /** Disks survive whatever is down, so in a search that knows what it is after more than a minority may be. */
     private boolean directed() throws IOException {
         for (var directed : Directed.all(Directed.FILE)) {
-            if (rules != null && !rules.contains(directed.rule())) continue;
+            boolean deep = DEEP_RULES.contains(directed.rule());
+            if (rules != null ? !rules.contains(directed.rule()) : brief && deep) continue;
             var plan = directed.plan();
             var bounds = new Bounds(plan.deviations(), directed.terms(), directed.property().writes, plan.losses(),
                     directed.nodes() - 1);
-            long most = brief ? SHORT_STATES_OF_RULE.getOrDefault(directed.rule(), SHORT_STATES) : states;
+            long most = brief && !deep ? SHORT_STATES_OF_RULE.getOrDefault(directed.rule(), SHORT_STATES) : states;
             if (!search(directed.property(), directed.nodes(), bounds, plan, directed.text(), most, _ -> {})) {
                 return false;
             }

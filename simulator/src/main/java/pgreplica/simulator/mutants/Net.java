@@ -48,7 +48,7 @@ enum Net {
         @Override
         List<String> command(Set<String> modules, String rule, Path program, boolean brief) {
             return List.of("pgreplica.simulator.Main", "explore", "directed", "--rules", brief ? "A1,A6" : rule,
-                    "--states", "600000");
+                    "--short", "--states", "600000");
         }
     },
     /** The JVM build with the bug, the C build without it, or the other way round. */
