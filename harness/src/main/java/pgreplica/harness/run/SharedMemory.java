@@ -43,8 +43,8 @@ public final class SharedMemory {
         var found = new TreeSet<String>();
         try {
             for (var line : Files.readAllLines(Path.of("/proc/" + pid + "/maps"))) {
+                if (!line.contains(" " + SYSTEM_V) && !line.contains(" " + POSIX + "/PostgreSQL.")) continue;
                 var fields = line.split(" +", 6);
-                if (fields.length < 6) continue;
                 if (fields[5].startsWith(SYSTEM_V)) found.add(fields[4]);
                 if (fields[5].startsWith(POSIX + "/PostgreSQL.") && !fields[5].contains(" ")) found.add(fields[5]);
             }
