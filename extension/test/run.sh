@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Builds and runs the tests of the C host that need no server, or the one that is named: run.sh [NAME]
+# Builds and runs the tests of the C host that need no server, or the one that is named, or those that
+# are made of one source: run.sh [NAME | src/FOLDER/FILE.c]
 set -euo pipefail
 cd "$(dirname "$0")"
 PG_CONFIG=${PG_CONFIG:-pg_config}
@@ -9,11 +10,17 @@ work=$(mktemp -d)
 memory=$(mktemp -d -p /dev/shm 2>/dev/null || mktemp -d)
 trap 'rm -rf "$work" "$memory"' EXIT
 
+# $1 a test, then what it is built of.
+is_wanted() {
+    [[ -z $only || $only = "$1" || " $* " = *" ../$only "* ]] ||
+        sed -n 's/^#include "\([a-z_]*\.h\)"$/\1/p' "$1.c" | xargs grep -sqF "#include \"../$only\"" "$1.c"
+}
+
 # Code that a test includes but does not reach may refer to symbols that are missing.
 build() {
     local program=$1
     shift
-    if [ -n "$only" ] && [ "$only" != "$program" ]; then
+    if ! is_wanted "$program" "$@"; then
         # The line that runs it finds a program that does nothing.
         ln -s "$(type -P true)" "$work/$program"
         return
@@ -99,7 +106,7 @@ build repair_test repair_test.c ../src/rejoin/retract_repair.c ../src/base/files
 build cut_test cut_test.c ../src/rejoin/retract_cut.c ../src/base/files.c "$(through pwrite fsync unlink)"
 "$work/cut_test" "$work"
 # ThreadSanitizer's calls in this object go to the model, not to its library.
-[ "${only:-memory_order_test}" != memory_order_test ] ||
+! is_wanted memory_order_test ||
     gcc -std=gnu11 -O0 -g -fsanitize=thread --param=tsan-instrument-func-entry-exit=0 -ffunction-sections \
         -fdata-sections -Wall -Werror -D_GNU_SOURCE -I../src -I"$("$PG_CONFIG" --includedir-server)" \
         -c memory_order_test.c -o "$work/memory_order_test.o"
