@@ -142,7 +142,8 @@ final class Run {
 
     private void loseTheMajority(Dice dice) {
         var survivor = world.hosts.get(dice.below(world.hosts.size()));
-        boolean possible = world.hosts.size() > 2 && !survivor.witness && survivor.upgradesAtBoot == 0;
+        boolean possible = world.hosts.size() > 2 && survivor.present && !survivor.witness
+                && survivor.upgradesAtBoot == 0;
         if (!possible || !dice.chance(0.1)) return;
         new LostMajority(world, dice, survivor).strike();
         world.runUntil(world.nowMillis + 25_000);
