@@ -49,7 +49,8 @@ class HalfASegmentTest {
         var primary = primaryOfHalfASegment();
         primary.kill();
         cluster.awaitPrimaryOtherThan(primary);
-        cluster.others(primary).forEach(node -> assertThat(node.log()).as("log of " + node).doesNotContain("PANIC"));
+        cluster.others(primary).forEach(node -> assertThat(node.log()).as("log of " + node)
+                .doesNotContain("PANIC", "its promotion failed"));
         primary.start();
         connectAndCompare(primary);
     }
