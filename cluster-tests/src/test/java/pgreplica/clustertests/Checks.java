@@ -100,6 +100,7 @@ final class Checks {
 
     /** Gives all nodes a new segment of WAL with this many bytes. The commit flushes them. */
     static void beginSegment(Cluster cluster, int bytes) {
+        assertThat(cluster.blueprint().options().segmentMegabytes() << 20).as("a segment").isGreaterThan(bytes);
         var primary = cluster.awaitPrimary();
         primary.sql("select pg_switch_wal()");
         primary.sql("select pg_logical_emit_message(true, '', repeat('x', " + bytes / 100

@@ -56,7 +56,7 @@ class HalfASegmentTest {
     }
 
     private Node primaryOfHalfASegment() {
-        cluster = Cluster.of(3).create();
+        cluster = Cluster.of(3).defaultSegments().create();
         links = new Links(cluster);
         links.between();
         cluster.startAll();

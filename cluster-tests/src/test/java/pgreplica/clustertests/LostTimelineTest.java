@@ -39,7 +39,7 @@ class LostTimelineTest {
     @Guards(P11)
     @Tag("essential")
     void aStandbyWaitingForALostTimelineFollowsTheFormerPrimary() {
-        cluster = Cluster.of(3).syncMode("quorum").create();
+        cluster = Cluster.of(3).defaultSegments().syncMode("quorum").create();
         links = new Links(cluster);
         links.between();
         cluster.startAll();
