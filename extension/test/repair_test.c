@@ -24,6 +24,34 @@
 #define STATUSES_PER_BYTE 4
 #define IN_A_FILE (SLRU_PAGES_PER_SEGMENT * BLCKSZ * STATUSES_PER_BYTE)
 
+/* A file was written to, and not synced since. */
+static bool unsynced = false;
+
+extern ssize_t __real_pwrite(int file, const void *bytes, size_t length, off_t at);
+extern int __real_close(int file);
+
+ssize_t
+__wrap_pwrite(int file, const void *bytes, size_t length, off_t at)
+{
+	unsynced = true;
+	return __real_pwrite(file, bytes, length, at);
+}
+
+int
+__wrap_fsync(int file)
+{
+	unsynced = false;
+	return 0;
+}
+
+/* The WAL that tells of a repair is cut afterwards, so the repair has to be on disk. */
+int
+__wrap_close(int file)
+{
+	CHECK(!unsynced);
+	return __real_close(file);
+}
+
 /* The server's function, for ordinary transaction ids. */
 bool
 TransactionIdPrecedes(TransactionId one, TransactionId other)

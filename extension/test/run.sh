@@ -101,7 +101,7 @@ build session_test session_test.c ../src/base/text.c
 "$work/session_test"
 build retract_test retract_test.c ../src/rejoin/retract_decision.c
 "$work/retract_test"
-build repair_test repair_test.c ../src/rejoin/retract_repair.c ../src/base/files.c
+build repair_test repair_test.c ../src/rejoin/retract_repair.c ../src/base/files.c "$(through pwrite fsync close)"
 "$work/repair_test" "$work"
 build cut_test cut_test.c ../src/rejoin/retract_cut.c ../src/base/files.c "$(through pwrite fsync unlink)"
 "$work/cut_test" "$work"
