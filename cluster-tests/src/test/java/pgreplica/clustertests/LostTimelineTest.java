@@ -55,6 +55,10 @@ class LostTimelineTest {
         links.toServer(former).silentAfter(0);
         former.sql("select pg_switch_wal()");
         former.kill();
+        Await.condition("a standby has the new history", Cluster.PRIMARY_LIMIT,
+                () -> standbys.stream().anyMatch(node -> streamsWithHistoryBehind(timeline, node)), cluster::describe);
+        // It streams the old timeline's segment once more, and looks for a new timeline only when that connection ends.
+        standbys.forEach(node -> links.toServer(node).silentAfter(FILLED / 2));
         var waiting = Await.value("a standby waits for the new timeline", Cluster.PRIMARY_LIMIT,
                 () -> standbys.stream().filter(node -> asksBehind(timeline, node)).findFirst(), cluster::describe);
         var lost = standbys.stream().filter(node -> node != waiting).findFirst().orElseThrow();
@@ -139,6 +143,12 @@ class LostTimelineTest {
         standby.start().awaitStreaming(Cluster.WHOLE_LIMIT);
         assertThat(history).doesNotExist();
         Checks.allNodesIdentical(cluster);
+    }
+
+    private static boolean streamsWithHistoryBehind(int timeline, Node standby) {
+        return !standby.sql("select count(*) from pg_stat_wal_receiver, pg_ls_waldir() where status = 'streaming' "
+                + "and name like '%.history' and name > '" + "%08X.history".formatted(timeline) + "'").single()
+                .equals("0");
     }
 
     private static boolean asksBehind(int timeline, Node standby) {
