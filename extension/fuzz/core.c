@@ -2,13 +2,13 @@
  * core.c
  *		The core under a fuzzer: one process, many cores one after the other.
  *
- * node/core.c never calls a core again that has refused an event.  Here a start
+ * runtime/core.c never calls a core again that has refused an event.  Here a start
  * follows, which makes the core forget everything, so its exported functions
  * are called directly.
  */
 #include "core.h"
 
-#include "node/core.h"
+#include "runtime/core.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,8 +9,8 @@
 #include "host.h"
 
 #include "http/answer.h"
-#include "node/core.h"
-#include "node/core_guard.h"
+#include "runtime/core.h"
+#include "runtime/core_guard.h"
 #include "state/published_tables.h"
 
 static PgrPublished pages[PGR_PUBLISHED_TABLES];

@@ -25,13 +25,13 @@ core_object() {
     local key optimised=-O1
     [ "$seconds" -gt 30 ] || optimised=-O0
     key=$({
-        cat "$generated/KEY" ../src/node/core.[ch] core.c
+        cat "$generated/KEY" ../src/runtime/core.[ch] core.c
         echo "$optimised"
     } | sha256sum)
     [ "$(cat "$work/core.KEY" 2>/dev/null)" = "$key" ] && return
     nice "$CLANG" -std=gnu11 "$optimised" -fwrapv -fno-strict-aliasing -w -fsanitize=fuzzer-no-link \
         -iquote "$generated" -c "$generated/all.c" -o "$work/generated.o"
-    nice "$CLANG" -std=gnu11 -O1 -g -fwrapv -fsanitize=fuzzer-no-link -I../src -c ../src/node/core.c -o \
+    nice "$CLANG" -std=gnu11 -O1 -g -fwrapv -fsanitize=fuzzer-no-link -I../src -c ../src/runtime/core.c -o \
         "$work/host_core.o"
     nice "$CLANG" -std=gnu11 -O1 -g -fwrapv -fsanitize=fuzzer-no-link -Wall -Wextra -Werror -I../src -c core.c -o \
         "$work/core.o"

@@ -1,6 +1,6 @@
 /*
  * breakable_core.c
- *		The real core with ways to die: in place of node/core.o, for tests on real
+ *		The real core with ways to die: in place of runtime/core.o, for tests on real
  *		servers of what becomes of the server then.
  *
  * A file "core_breaks" in the data directory names the way; it is gone before
@@ -9,7 +9,7 @@
  */
 #define pgr_core_step real_core_step
 #define pgr_core_collect real_core_collect
-#include "../src/node/core.c"
+#include "../src/runtime/core.c"
 #undef pgr_core_step
 #undef pgr_core_collect
 

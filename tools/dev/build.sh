@@ -159,7 +159,7 @@ build_breakable() {
     say "compiling the extension with a core that can be broken"
     nice "$compiler" -std=gnu11 -O2 -fPIC -fvisibility=hidden -Wall -Werror -Iextension/src \
         -c extension/test/breakable_core.c -o "$out/breakable_core.o"
-    mapfile -t objects < <(find "$build/extension" -name '*.o' ! -path '*/src/node/core.o' | sort)
+    mapfile -t objects < <(find "$build/extension" -name '*.o' ! -path '*/src/runtime/core.o' | sort)
     nice "$compiler" -shared "${objects[@]}" "$out/breakable_core.o" -lm -o "$out/pg_replica.so"
 }
 

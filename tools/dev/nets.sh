@@ -22,7 +22,7 @@ build_twin() {
     (
         flock 9
         key=$({
-            cat "$generated/KEY" simulator/src/main/c/twin.c extension/src/node/core.[ch]
+            cat "$generated/KEY" simulator/src/main/c/twin.c extension/src/runtime/core.[ch]
             echo "$compiler $*"
         } |
             sha256sum)
@@ -40,7 +40,7 @@ link_twin() {
     local compiler=$1 generated=$2 program=$3
     shift 3
     nice "$compiler" -std=gnu11 -O2 -Wall -Werror -Iextension/src "$@" \
-        simulator/src/main/c/twin.c extension/src/node/core.c "$generated" -lm -o "$program"
+        simulator/src/main/c/twin.c extension/src/runtime/core.c "$generated" -lm -o "$program"
 }
 
 # The very object that the library is made of.
@@ -48,7 +48,7 @@ build_shipped_twin() {
     build
     (
         flock 9
-        [ -n "$(find "$BUILD/extension/generated.o" simulator/src/main/c/twin.c extension/src/node/core.[ch] \
+        [ -n "$(find "$BUILD/extension/generated.o" simulator/src/main/c/twin.c extension/src/runtime/core.[ch] \
             -newer "$BUILD/twin" 2>&1)" ] || exit 0
         link_twin gcc "$BUILD/extension/generated.o" "$BUILD/twin.new"
         mv -f "$BUILD/twin.new" "$BUILD/twin"

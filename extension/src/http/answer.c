@@ -7,8 +7,8 @@
 #include "postgres.h"
 
 #include "http/answer.h"
-#include "node/core.h"
-#include "node/core_guard.h"
+#include "runtime/core.h"
+#include "runtime/core_guard.h"
 #include "state/published_tables.h"
 
 #define QUESTION_TAG 128

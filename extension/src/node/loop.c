@@ -18,7 +18,7 @@
 #include "base/clock.h"
 #include "fence/fence.h"
 #include "node/border.h"
-#include "node/core_guard.h"
+#include "runtime/core_guard.h"
 #include "node/loop.h"
 #include "node/sync_setting.h"
 #include "node/trace.h"

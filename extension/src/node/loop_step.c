@@ -5,8 +5,8 @@
 #include "postgres.h"
 
 #include "base/clock.h"
-#include "node/core.h"
-#include "node/core_guard.h"
+#include "runtime/core.h"
+#include "runtime/core_guard.h"
 #include "node/loop.h"
 #include "node/trace.h"
 #include "state/findings.h"

@@ -22,7 +22,7 @@
 #include "base/clock.h"
 #include "base/guard.h"
 #include "base/process.h"
-#include "node/core_guard.h"
+#include "runtime/core_guard.h"
 #include "node/loop.h"
 #include "node/worker.h"
 #include "peers/auth.h"

@@ -13,7 +13,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "node/core.h"
+#include "runtime/core.h"
 
 #include <errno.h>
 #include <stdio.h>

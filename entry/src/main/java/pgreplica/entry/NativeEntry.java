@@ -10,7 +10,7 @@ import pgreplica.codec.Session;
 
 /**
  * Where the host calls in: bytes in, bytes out. The core never calls back, and no exception leaves. The C file
- * node/core.c wraps these functions into those the host sees.
+ * runtime/core.c wraps these functions into those the host sees.
  */
 public final class NativeEntry {
     static final int REPLY_TOO_LARGE = -1;

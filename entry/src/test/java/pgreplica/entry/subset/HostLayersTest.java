@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 class HostLayersTest {
     /** The first are the files beside the folders. */
     private static final List<String> FROM_THE_TOP = List.of("", "sql", "http", "node", "receiver", "rejoin",
-            "assistant", "peers", "restart", "fence", "state", "wal", "settings", "base");
+            "assistant", "peers", "restart", "fence", "state", "wal", "settings", "runtime", "base");
 
     private final HostSources host = HostSources.in(Path.of("../extension/src"));
 

@@ -14,7 +14,7 @@ import javax.tools.ToolProvider;
 /** A copy of the sources that a bug is planted in, compiled apart from everything else; gone when it is closed. */
 final class Workshop implements AutoCloseable {
     private static final List<String> MODULES = List.of("core", "codec", "simulator");
-    private static final List<String> NATIVE = List.of("extension/src/node/core.c", "extension/src/node/core.h",
+    private static final List<String> NATIVE = List.of("extension/src/runtime/core.c", "extension/src/runtime/core.h",
             "simulator/src/main/c/twin.c");
     /** A net that has no answer after this has caught nothing. */
     private static final int PATIENCE_SECONDS = 600;
@@ -90,7 +90,7 @@ final class Workshop implements AutoCloseable {
     private void compileNative() throws IOException {
         run(List.of("gcc", "-std=gnu11", "-O2", "-w", "-I" + home.resolve("extension/src"),
                 home.resolve("simulator/src/main/c/twin.c").toString(),
-                home.resolve("extension/src/node/core.c").toString(), program + ".o", "-lm", "-o",
+                home.resolve("extension/src/runtime/core.c").toString(), program + ".o", "-lm", "-o",
                 home.resolve("twin").toString()), 120);
     }
 

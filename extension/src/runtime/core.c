@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * node/core.c
+ * runtime/core.c
  *		The functions of the Java core, with the rules of their use enforced.
  *
  * The generated code gives the pgr_java_* functions.  It cannot defend itself:
@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "node/core.h"
+#include "runtime/core.h"
 
 #include <string.h>
 #include <sys/mman.h>

@@ -1,5 +1,5 @@
 /*
- * node/core_guard.c
+ * runtime/core_guard.c
  *		The Java core, kept from taking the server down with it.
  *
  * Compiled Java divides by zero with SIGFPE, overflows the stack with SIGSEGV
@@ -15,8 +15,8 @@
 #include <setjmp.h>
 #include <signal.h>
 
-#include "node/core.h"
-#include "node/core_guard.h"
+#include "runtime/core.h"
+#include "runtime/core_guard.h"
 
 /*
  * Collecting and comparing the state costs as much as several steps, so it is

@@ -1,5 +1,5 @@
 /*
- * node/core_guard.h
+ * runtime/core_guard.h
  *		The Java core, kept from taking the server down with it.
  *
  * Each function answers false, or a negative number, when the core broke an invariant or died

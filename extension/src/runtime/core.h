@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
- * node/core.h
+ * runtime/core.h
  *		The Java core as C sees it.
  *
- * This header and node/core.c know nothing of Postgres, so that the twin test
+ * This header and runtime/core.c know nothing of Postgres, so that the twin test
  * can link them into a plain program.  docs/internals/border.md describes the bytes.
  *
  *-------------------------------------------------------------------------
