@@ -1,11 +1,9 @@
 /*
  * archived_test.c
- *		All WAL that came with a copy of the data is called archived, and none
- *		that is still to be written; of the histories on a standby only those of
- *		numbers that were left out.  And what is removed of it.
+ *		Of the histories on a standby only those of numbers that were left out are called
+ *		archived.  And no WAL is removed that is still to be archived.
  *
- * A plain program: it links wal/archive_status.c, and pg_control is told here.  See
- * run.sh beside it.
+ * A plain program: it links wal/archive_status.c.  See run.sh beside it.
  */
 #include "postgres.h"
 
@@ -15,12 +13,10 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "catalog/pg_control.h"
 
 #include "wal/archive_status.h"
 #include "check.h"
 #include "wal/timeline_history.h"
-#include "base/control_file.h"
 
 #define CHECK(condition) CHECK_OR_SAY(condition, "%s", "")
 
@@ -29,15 +25,6 @@
 
 int XLogArchiveMode = ARCHIVE_MODE_ON;
 int wal_segment_size = SEGMENT;
-
-static ControlFileData control = {.xlog_seg_size = SEGMENT};
-
-bool
-pgr_control_read(const char *path, ControlFileData *out)
-{
-	*out = control;
-	return true;
-}
 
 /* The third timeline was left out, and so was the fourth. */
 int
@@ -97,19 +84,7 @@ main(int argc, char **argv)
 		  mkdir(STATUS, 0700) == 0);
 	for (int segment = 3; segment <= 6; segment++)
 		make("copy/" XLOGDIR "/0000000200000000%08X", segment);
-	make(STATUS "0000000200000000%08X.ready", 3);
-
-	/* The source was writing the fifth when it had been copied, and has the sixth in store. */
-	control.minRecoveryPoint = (XLogRecPtr) 5 * SEGMENT + 100;
-	pgr_archive_status_from_source("copy", false);
-	CHECK(!is_there(STATUS "0000000200000000%08X.ready", 3));
-	for (int segment = 3; segment <= 6; segment++)
-		CHECK_OR_SAY(is_there(STATUS "0000000200000000%08X.done", segment) == (segment < 5), " for segment %d",
-					 segment);
-
-	/* A base backup has nothing but what it needs, also that of a standby, which has such a point, too. */
-	pgr_archive_status_from_source("copy", true);
-	CHECK(is_there(STATUS "0000000200000000%08X.done", 5) && is_there(STATUS "0000000200000000%08X.done", 6));
+	make(STATUS "0000000200000000%08X.ready", 4);
 
 	/* A standby's archiver tries the real history, which is its work, and one placeholder. */
 	CHECK(chdir("copy") == 0);
@@ -121,9 +96,7 @@ main(int argc, char **argv)
 	CHECK(!is_there(XLOGDIR "/archive_status/%08X.history.done", 4));
 
 	/* A segment that is still to be archived stays, unless there is a copy. */
-	CHECK(rename(XLOGDIR "/archive_status/000000020000000000000004.done",
-				 XLOGDIR "/archive_status/000000020000000000000004.ready") == 0 &&
-		  mkdir("copies", 0700) == 0);
+	CHECK(mkdir("copies", 0700) == 0);
 	CHECK(pgr_archive_status_remove_archived((XLogRecPtr) 5 * SEGMENT + 100, NULL) == 1);
 	CHECK(!is_there(XLOGDIR "/0000000200000000%08X", 3) && is_there(XLOGDIR "/0000000200000000%08X", 4));
 	make("copies/0000000200000000%08X", 4);

@@ -21,7 +21,6 @@
 #include "state/state_directory.h"
 
 /* Stand-ins for the rest of the host and for the server. */
-PgrRefusal pgr_source_refusal = PGR_REFUSAL_NONE;
 static PgrWorkShared work;
 
 static int64 now_ms;
@@ -78,10 +77,9 @@ pgr_job_file_read(PgrJob *job, bool *found, char *problem, size_t size)
 	return true;
 }
 
-bool
-pgr_job_file_write(const PgrJob *job, char *problem, size_t size)
+void
+pgr_job_file_step(PgrJob *job, PgrStep step)
 {
-	return true;
 }
 
 bool
@@ -121,28 +119,17 @@ pgr_conninfo_forget_environment(void)
 }
 
 void
-pgr_progress_phase(PgrWorkPhase phase)
+pgr_attempt_show(PgrWorkPhase phase)
 {
 }
 
 /* The second one succeeds. */
-static bool
-attempt(const PgrJob *job)
+bool
+pgr_attempt_run(PgrJob *job, PgrRefusal *refusal)
 {
 	last = *job;
+	*refusal = PGR_REFUSAL_NONE;
 	return ++n_attempts == 2;
-}
-
-bool
-pgr_rewind_attempt(PgrJob *job)
-{
-	return attempt(job);
-}
-
-bool
-pgr_clone_attempt(PgrJob *job)
-{
-	return attempt(job);
 }
 
 /* A rewind from node n2 fails at this step, and gets this answer. */

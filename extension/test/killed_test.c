@@ -2,10 +2,11 @@
  * killed_test.c
  *		A rewind and a clone that are killed before any single change of a file,
  *		and once more while they go on, end with the source's data and the node's
- *		own files (P8, A9).
+ *		own files (P8, A9).  So they do if that change fails instead.
  *
- * A plain program: it runs the real helper from its job file to the end, plays
- * pg_rewind and pg_basebackup, and needs no server.  See run.sh beside it.
+ * A plain program: it runs the real helper, with its compiled Java, from its job file to the end, plays
+ * pg_rewind and pg_basebackup, and needs no server.  The heap is so small that Java collects in the
+ * middle of the work.  See run.sh beside it.
  */
 #include "postgres.h"
 
@@ -19,20 +20,75 @@
 #include "state/state_directory.h"
 
 #define KILLED 99
+#define COLLECTED 98
 #define IN_SPACE "/" TABLESPACE_VERSION_DIRECTORY "/5/1"
 #define COPY "/" PGR_CLONE_DIRECTORY ".n1"
 
 /* After this many more changes of files the process ends, as if it was killed; -1: never. */
 static int changes_left = -1;
 
-#define CHANGES(result, function, parameters, arguments) \
-	result __real_##function parameters;                 \
-	result __wrap_##function parameters;                 \
-	result __wrap_##function parameters                  \
-	{                                                    \
-		if (changes_left >= 0 && changes_left-- == 0)    \
-			_exit(KILLED);                               \
-		return __real_##function arguments;              \
+/* That change fails, and the process goes on. */
+static bool change_fails = false;
+
+/* True while the test plays a program, which does not look at what fails. */
+static bool plays = false;
+
+extern int32 pgr_java_collections;
+
+static bool
+is_due(void)
+{
+	if (changes_left < 0 || (change_fails && plays) || changes_left-- > 0)
+		return false;
+	if (!change_fails)
+		_exit(KILLED);
+	errno = EIO;
+	return true;
+}
+
+/* Only the change that failed is a reason for the helper to give up, and it is started again then. */
+static void
+gives_up(void)
+{
+	if (change_fails && changes_left < 0)
+		_exit(KILLED);
+	printf("an attempt failed: %s\n", pgr_work->failure);
+	exit(1);
+}
+
+/* The pause after a failed attempt. */
+void
+pg_usleep(long microseconds)
+{
+	gives_up();
+}
+
+/* FATAL. */
+bool
+errstart_cold(int level, const char *domain)
+{
+	gives_up();
+	return false;
+}
+
+void __wrap__exit(int status) pg_attribute_noreturn();
+void __real__exit(int status) pg_attribute_noreturn();
+
+/* A helper may finish its work although a change has failed.  The runtime collects once when it starts. */
+void
+__wrap__exit(int status)
+{
+	if (status == 0 && change_fails && changes_left < 0)
+		status = KILLED;
+	__real__exit(status == 0 && pgr_java_collections > 1 ? COLLECTED : status);
+}
+
+#define CHANGES(result, function, parameters, arguments)    \
+	result __real_##function parameters;                    \
+	result __wrap_##function parameters;                    \
+	result __wrap_##function parameters                     \
+	{                                                       \
+		return is_due() ? -1 : __real_##function arguments; \
 	}
 /* The writes of a killed process stay, so syncing would only take time. */
 #define SYNCS(function)            \
@@ -81,15 +137,18 @@ make_link(const char *path, const char *place)
 bool
 pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument)
 {
+	if (strstr(sql, "pg_control_checkpoint") != NULL)
+		row((char *[]){"2"}, argument);
+	if (strstr(sql, "from pg_tablespace") == NULL)
+		return true;
 	row((char *[]){"1", "f", at_home("kept")}, argument);
 	row((char *[]){"2", "f", at_home("new")}, argument);
 	return true;
 }
 
 static void
-play_pg_rewind(PgrProgram *tool)
+play_pg_rewind(void)
 {
-	tool->line("pg_rewind: need to copy 1 MB", tool->argument);
 	(void) unlink(PGR_REWIND_DIRECTORY "/pg_wal/000000010000000000000002");
 	make_copy(PGR_REWIND_DIRECTORY);
 	put(PGR_REWIND_DIRECTORY "/pg_tblspc/1" IN_SPACE, "new");
@@ -115,13 +174,33 @@ play_pg_basebackup(void)
 	put(PGR_CLONE_DIRECTORY "/pg_tblspc/2" IN_SPACE, "new");
 }
 
+static const char *line;
+
 bool
-pgr_tools_run(PgrProgram *tool)
+pgr_program_start(PgrProgram *program, char **words, int lock_fd, int limit_ms)
 {
-	if (strcmp(tool->name, "pg_rewind") == 0)
-		play_pg_rewind(tool);
+	plays = true;
+	if (strcmp(words[0], "pg_rewind") == 0)
+		play_pg_rewind();
 	else
 		play_pg_basebackup();
+	plays = false;
+	line = "pg_rewind: need to copy 1 MB";
+	return true;
+}
+
+const char *
+pgr_program_line(PgrProgram *program)
+{
+	const char *next = line;
+
+	line = NULL;
+	return next;
+}
+
+bool
+pgr_program_finish(PgrProgram *program, bool now)
+{
 	return true;
 }
 
@@ -140,6 +219,7 @@ begin(PgrWork work, bool wal_elsewhere)
 	PgrJob job = {.node = "n1", .work = work, .source = "n2", .identity_length = 3, .identity = "new"};
 	const char *const disks[] = {"kept", "new", "dropped", "wal"};
 
+	(void) pgr_file_tree_remove(at_home("state/rewound"));
 	for (size_t i = 0; i < lengthof(disks); i++)
 		if (!pgr_file_tree_remove(at_home(disks[i])) || mkdir(at_home(disks[i]), S_IRWXU) != 0)
 			abort();
@@ -169,6 +249,8 @@ has(const char *path, const char *content)
 	return same;
 }
 
+static bool java_has_collected = false;
+
 /* False: the work was complete before that change. */
 static bool
 is_killed(int change)
@@ -181,10 +263,12 @@ is_killed(int change)
 	if (child == 0)
 	{
 		changes_left = change;
+		change_fails = change_fails && change >= 0;
 		pgr_job_main();
 	}
 	(void) waitpid(child, &status, 0);
-	CHECK_OR_SAY(WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == KILLED), ": %d", status);
+	CHECK_OR_SAY(WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) >= COLLECTED), ": %d", status);
+	java_has_collected = java_has_collected || WEXITSTATUS(status) == COLLECTED;
 	/* A postmaster has to come as far as to go on with the work, and Red Hat's units have to start it. */
 	CHECK_OR_SAY(pgr_file_exists("PG_VERSION") && pgr_file_exists("global/pg_control"), " after a kill");
 	CHECK_OR_SAY(pgr_file_exists("base"), " after a kill");
@@ -234,7 +318,7 @@ has_ended_well(const char *story)
 
 /* The second kill comes at another one of the first changes each time. */
 static void
-kill_at_each_change(const char *story, PgrWork work, bool wal_elsewhere, bool rewind_fails)
+kill_at_each_change(const char *story, PgrWork work, bool wal_elsewhere, bool rewind_fails, bool fails)
 {
 	bool killed = true;
 	int change;
@@ -242,7 +326,9 @@ kill_at_each_change(const char *story, PgrWork work, bool wal_elsewhere, bool re
 	for (change = 0; killed && failures == 0; change++)
 	{
 		begin(work, wal_elsewhere);
+		change_fails = fails;
 		killed = is_killed(change);
+		change_fails = false;
 		clone_instead(rewind_fails);
 		(void) is_killed(change * 7 % 150);
 		clone_instead(false);
@@ -265,8 +351,11 @@ main(int argc, char **argv)
 	DataDir = data;
 	if (mkdir(home, S_IRWXU) != 0 || !pgr_state_directory_open(at_home("state"), problem, sizeof(problem)))
 		abort();
-	kill_at_each_change("a rewind", PGR_WORK_REWIND, true, false);
-	kill_at_each_change("a clone", PGR_WORK_CLONE, false, false);
-	kill_at_each_change("a rewind that becomes a clone", PGR_WORK_REWIND, false, true);
+	kill_at_each_change("a rewind", PGR_WORK_REWIND, true, false, false);
+	kill_at_each_change("a clone", PGR_WORK_CLONE, false, false, false);
+	kill_at_each_change("a rewind that becomes a clone", PGR_WORK_REWIND, false, true, false);
+	kill_at_each_change("a rewind on a failing disk", PGR_WORK_REWIND, false, false, true);
+	kill_at_each_change("a clone on a failing disk", PGR_WORK_CLONE, true, false, true);
+	CHECK_OR_SAY(java_has_collected, " in any attempt");
 	return verdict("killed_test");
 }

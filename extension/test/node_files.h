@@ -1,7 +1,7 @@
 /*
  * node_files.h
  *		A node's data directory before a rewind or clone, the source's copy, and
- *		what has to be there afterwards.  For swap_test.c and killed_test.c.
+ *		what has to be there afterwards.  For killed_test.c.
  */
 #ifndef PGR_NODE_FILES_H
 #define PGR_NODE_FILES_H
@@ -16,6 +16,8 @@
 #include "base/files.h"
 #include "check.h"
 #include "rejoin/work.h"
+
+#define PGR_REWIND_DIRECTORY "pg_replica.rewind"
 
 char *DataDir;
 
@@ -33,6 +35,7 @@ static const struct
 				{"restore_command", "./fetch.sh %f %p"},
 				{"pg_replica.conninfo_options", "sslmode=verify-full sslcert='client.crt' sslkey=client.key"},
 				{"log_directory", "log"},
+				{"archive_mode", "on"},
 				{"archive_command", "test ! -f archive/%f && cp %p archive/%f"}};
 
 const char *
@@ -49,7 +52,6 @@ GetConfigOption(const char *name, bool missing_ok, bool restrict_privileged)
 	return NULL;
 }
 
-/* Makes the directories of the path, and the file with this content. */
 /* They include one file by its name, and one by its whole path. */
 static const char *
 access_rules(void)
@@ -61,6 +63,7 @@ access_rules(void)
 	return rules;
 }
 
+/* Makes the directories of the path, and the file with this content. */
 static void
 put(const char *path, const char *content)
 {

@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 PG_CONFIG=${PG_CONFIG:-pg_config}
+GENERATED_OBJECT=${GENERATED_OBJECT:-../../build/extension/generated.o}
 only=${1:-}
 work=$(mktemp -d)
 # For a test that makes and removes some hundred thousand files.
@@ -53,28 +54,26 @@ build disk_test disk_test.c "$(through open pwrite fdatasync nanosleep)"
 build segments_test segments_test.c ../src/wal/fork_segment.c
 "$work/segments_test" "$work"
 # A test says how long a program may do nothing.
-build tool_test tool_test.c ../fuzz/host.c ../src/base/program.c ../src/rejoin/tools.c ../src/rejoin/order.c \
-    ../src/rejoin/left_out.c ../src/rejoin/own_files.c ../src/base/text.c \
+build tool_test tool_test.c ../fuzz/host.c ../src/base/program.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # If this test waited in vain, it would never end.
-timeout 60 "$work/tool_test" "$work"
+timeout 60 "$work/tool_test"
 build query_test query_test.c ../src/peers/query.c
 "$work/query_test"
 build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
-build swap_test swap_test.c ../fuzz/host.c ../src/rejoin/swap_data.c ../src/rejoin/own_files.c ../src/base/files.c \
-    ../src/base/text.c "$(through fsync)"
-"$work/swap_test" "$work"
+build modes_test modes_test.c ../src/base/files.c
+"$work/modes_test" "$work"
+# What these stories never call is not there.
 build killed_test killed_test.c ../src/base/{files,text}.c ../src/state/{identity,state_directory}.c \
-    ../src/rejoin/{job,job_file,order,rewind,clone,swap_data,own_files,tablespaces,common_wal,backup_label}.c \
-    "$(through rename renameat renameat2 unlink unlinkat rmdir mkdir symlink link chmod write fsync fdatasync)"
+    ../src/rejoin/{job,job_file,order,attempt,file_calls,server_calls,backup_label}.c ../src/runtime/*.c \
+    "$GENERATED_OBJECT" -DPGR_CORE_HEAP=393216 -no-pie -Wl,--unresolved-symbols=ignore-all \
+    "$(through rename renameat renameat2 unlink unlinkat rmdir mkdir symlink link chmod write fsync fdatasync _exit)"
 "$work/killed_test" "$memory"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"
 "$work/job_test"
 build start_test start_test.c ../fuzz/host.c ../src/start_children.c ../src/base/process.c "$(through poll)"
 "$work/start_test"
-build tablespaces_test tablespaces_test.c ../src/rejoin/tablespaces.c ../src/base/files.c
-"$work/tablespaces_test" "$work"
 build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \
     ../src/wal/timeline_history.c ../src/base/files.c "$(through fsync)"
 "$work/promote_test" "$work"

@@ -174,7 +174,7 @@ unit() {
 one_unit() {
     local file module begun
     if [ -f "extension/test/${1%.c}.c" ]; then
-        need_c
+        if [ "${1%.c}" = killed_test ]; then build; else need_c; fi
         nice extension/test/run.sh "${1%.c}"
         return
     fi
@@ -195,8 +195,7 @@ one_unit() {
 
 # Writes this version's missing goldens, which all later ones must read. Existing ones are never written.
 goldens() {
-    need_java
-    need_c
+    build
     quiet_maven -pl core,codec -Dtest=GoldenTest -Dsurefire.failIfNoSpecifiedTests=false -Dpgreplica.goldens=write test
     PGR_GOLDENS='write' extension/test/run.sh
 }
@@ -260,7 +259,7 @@ pit() {
 }
 
 wire() {
-    need_c
+    [ -n "${GENERATED_OBJECT:-}" ] || build
     nice extension/test/run.sh
 }
 
@@ -312,7 +311,7 @@ arm64() {
     [ "$(uname -m)" != aarch64 ] || die "this machine needs no emulation: run ./dev test"
     need_c
     build_extension "$out" "$PG_CONFIG"
-    wire
+    GENERATED_OBJECT=$out/extension/generated.o wire
     link_twin gcc "$out/extension/generated.o" "$out/twin"
     run_twin arm64/twin 100000
     packaging/docker/test-entrypoint "$out" "$("$PG_CONFIG" --bindir)"

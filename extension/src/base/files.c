@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/file_perm.h"
@@ -310,12 +309,4 @@ pgr_file_tree_size(const char *path)
 					: S_ISREG(status.st_mode) ? status.st_size
 											  : 0;
 	return size;
-}
-
-uint64
-pgr_file_space_to_spare(const char *directory)
-{
-	struct statvfs space;
-
-	return statvfs(directory, &space) == 0 ? (uint64) space.f_bavail * space.f_frsize / 2 : 0;
 }

@@ -40,9 +40,6 @@ extern bool pgr_file_tree_fsync(const char *path);
 /* Bytes in regular files below a directory; what vanishes meanwhile is not counted. */
 extern uint64 pgr_file_tree_size(const char *path);
 
-/* Half of the free space on the disk of this directory.  The other half stays for votes and WAL. */
-extern uint64 pgr_file_space_to_spare(const char *directory);
-
 /* Writes all of it at this offset, whatever interrupts it. */
 extern bool pgr_file_write_at(int fd, const void *content, size_t length, off_t offset);
 

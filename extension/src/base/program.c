@@ -31,20 +31,9 @@
 #define TERM_LIMIT_MS 10000
 
 static void
-program_path(const char *name, char *path, size_t size)
+become(char **words, int lock_fd, int output)
 {
 	const char *slash = strrchr(my_exec_path, '/');
-
-	snprintf(path, size, "%.*s%s", name[0] == '/' || slash == NULL ? 0 : (int) (slash + 1 - my_exec_path), my_exec_path,
-			 name);
-}
-
-static void
-run_program(const PgrProgram *tool, int output)
-{
-	char path[MAXPGPATH];
-	char **argv;
-	int n = 0;
 	int input = open("/dev/null", O_RDONLY);
 
 	/* A helper that is told to end takes its process group along.  This covers one that dies in another way. */
@@ -53,40 +42,32 @@ run_program(const PgrProgram *tool, int output)
 	(void) dup2(output, STDOUT_FILENO);
 	(void) dup2(output, STDERR_FILENO);
 	/* No server may start here while this program lives. */
-	if (tool->lock_fd != NULL && *tool->lock_fd >= 0)
-		(void) fcntl(*tool->lock_fd, F_SETFD, 0);
+	if (lock_fd >= 0)
+		(void) fcntl(lock_fd, F_SETFD, 0);
 	/* Progress and errors are read by a program. */
 	(void) setenv("LC_ALL", "C", 1);
-
-	program_path(tool->name, path, sizeof(path));
-	while (tool->arguments[n] != NULL)
-		n++;
-	argv = calloc(n + 2, sizeof(char *));
-	if (argv != NULL)
-	{
-		argv[0] = path;
-		memcpy(argv + 1, tool->arguments, n * sizeof(char *));
-		(void) execv(path, argv);
-	}
-	dprintf(STDERR_FILENO, "could not execute \"%s\": %s\n", path, strerror(errno));
+	words[0] = pgr_sprintf("%.*s%s", words[0][0] == '/' || slash == NULL ? 0 : (int) (slash + 1 - my_exec_path),
+						   my_exec_path, words[0]);
+	(void) execv(words[0], words);
+	dprintf(STDERR_FILENO, "could not execute \"%s\": %s\n", words[0], strerror(errno));
 	_exit(127);
 }
 
-static void
-take_line(PgrProgram *tool, const char *line)
+bool
+pgr_program_start(PgrProgram *program, char **words, int lock_fd, int limit_ms)
 {
-	if (line[0] == '\0' || (tool->progress != NULL && tool->progress(line)))
-		return;
-	/* The program's own words, in English; behind them come the server's. */
-	if (strstr(line, ": error: connection to server ") != NULL)
-		tool->got_no_connection = true;
-	/* The first line of an error says more than what follows it. */
-	if (strstr(tool->last_line, "error: ") == NULL && strstr(tool->last_line, "FATAL: ") == NULL)
-		strlcpy(tool->last_line, line, sizeof(tool->last_line));
-	if (tool->line != NULL)
-		tool->line(line, tool->argument);
-	if (!tool->silent)
-		ereport(LOG, (errmsg("%s", line)));
+	int pipes[2];
+
+	if (pipe2(pipes, O_CLOEXEC) != 0)
+		return false;
+	fflush(NULL);
+	*program = (PgrProgram){.pid = fork(), .output = pipes[0], .limit_ms = limit_ms, .begun_ms = pgr_now_ms()};
+	if (program->pid == 0)
+		become(words, lock_fd, pipes[1]);
+	close(pipes[1]);
+	if (program->pid < 0)
+		close(pipes[0]);
+	return program->pid > 0;
 }
 
 /*
@@ -104,111 +85,72 @@ used_ms(pid_t pid)
 	return (int64) used.tv_sec * 1000 + used.tv_nsec / 1000000;
 }
 
-/* Reads lines until the program closes its output; false: it was ended. */
 static bool
-read_output(PgrProgram *tool, int fd, pid_t pid)
+await_output(PgrProgram *program)
 {
-	char line[1024];
-	size_t length = 0;
-	int64 heard = pgr_now_ms();
+	struct pollfd poller = {program->output, POLLIN, 0};
+	int64 worked = pgr_now_ms();
 	int64 used = 0;
 
-	for (;;)
+	while (!program->is_stuck)
 	{
-		struct pollfd poller = {fd, POLLIN, 0};
-		char buffer[1024];
-		const char *reason = tool->reason_to_end != NULL ? tool->reason_to_end() : NULL;
-		ssize_t got;
-
-		if (pgr_now_ms() - heard > STALL_LIMIT_MS && used_ms(pid) > used)
+		if (program->limit_ms > 0 && pgr_now_ms() - program->begun_ms > program->limit_ms)
+			program->is_stuck = true;
+		else if (poll(&poller, 1, POLL_MS) > 0)
+			return true;
+		else if (program->limit_ms == PGR_MUST_WORK && pgr_now_ms() - worked > STALL_LIMIT_MS)
 		{
-			heard = pgr_now_ms();
-			used = used_ms(pid);
-		}
-		if (reason == NULL && !tool->may_rest && pgr_now_ms() - heard > STALL_LIMIT_MS)
-			reason = "ended because it did nothing for 10 minutes";
-		if (reason != NULL)
-		{
-			strlcpy(tool->last_line, reason, sizeof(tool->last_line));
-			(void) kill(pid, SIGTERM);
-			return false;
-		}
-		if (poll(&poller, 1, POLL_MS) <= 0)
-			continue;
-		got = read(fd, buffer, sizeof(buffer));
-		if (got < 0 && errno == EINTR)
-			continue;
-		if (got <= 0)
-			break;
-		heard = pgr_now_ms();
-		for (ssize_t i = 0; i < got; i++)
-		{
-			if (buffer[i] != '\n' && buffer[i] != '\r')
-			{
-				if (length < sizeof(line) - 1)
-					line[length++] = buffer[i];
-				continue;
-			}
-			line[length] = '\0';
-			take_line(tool, line);
-			length = 0;
+			program->is_stuck = used_ms(program->pid) <= used;
+			worked = pgr_now_ms();
+			used = used_ms(program->pid);
 		}
 	}
-	line[length] = '\0';
-	take_line(tool, line);
-	return true;
+	return false;
 }
 
-/* Returns the status of the program.  If it was "asked" to end and does not, it is killed. */
-static int
-wait_for_end(const PgrProgram *tool, pid_t pid, bool asked)
+/* These programs say little, so it is read byte by byte. */
+const char *
+pgr_program_line(PgrProgram *program)
 {
+	size_t length = 0;
+	char byte;
+
+	while (await_output(program) && read(program->output, &byte, 1) == 1)
+	{
+		bool ends_line = byte == '\n' || byte == '\r';
+
+		if (ends_line && length > 0)
+			break;
+		if (!ends_line && length < sizeof(program->line) - 1)
+			program->line[length++] = byte;
+	}
+	program->line[length] = '\0';
+	return length > 0 ? program->line : NULL;
+}
+
+bool
+pgr_program_finish(PgrProgram *program, bool now)
+{
+	bool was_asked = now || program->is_stuck;
+	bool may_stay = was_asked;
 	int64 since = pgr_now_ms();
 	int status = 0;
 	pid_t ended;
 
-	while ((ended = waitpid(pid, &status, asked ? WNOHANG : 0)) <= 0)
+	if (was_asked)
+		(void) kill(program->pid, SIGTERM);
+	close(program->output);
+	while ((ended = waitpid(program->pid, &status, may_stay ? WNOHANG : 0)) == 0 || (ended < 0 && errno == EINTR))
 	{
-		if (ended < 0 && errno != EINTR)
-			break;
-		if (asked && pgr_now_ms() - since > TERM_LIMIT_MS)
+		if (may_stay && pgr_now_ms() - since > TERM_LIMIT_MS)
 		{
-			ereport(LOG, (errmsg("pg_replica kills %s, which did not end within %d s when it was told to", tool->name,
-								 TERM_LIMIT_MS / 1000)));
-			(void) kill(pid, SIGKILL);
-			asked = false;
+			ereport(LOG, (errmsg("pg_replica kills process %d, which did not end within %d s when it was told to",
+								 (int) program->pid, TERM_LIMIT_MS / 1000)));
+			(void) kill(program->pid, SIGKILL);
+			may_stay = false;
 		}
-		else if (asked)
+		else if (may_stay)
 			(void) poll(NULL, 0, POLL_MS);
 	}
-	return status;
-}
-
-bool
-pgr_program_run(PgrProgram *tool)
-{
-	int pipes[2];
-	pid_t pid;
-	int status;
-	bool heard_out;
-
-	tool->last_line[0] = '\0';
-	tool->got_no_connection = false;
-	if (pipe2(pipes, O_CLOEXEC) != 0)
-		return pgr_fail(tool->last_line, sizeof(tool->last_line), "could not make a pipe: %s", strerror(errno));
-	fflush(NULL);
-	pid = fork();
-	if (pid == 0)
-		run_program(tool, pipes[1]);
-	close(pipes[1]);
-	if (pid < 0)
-	{
-		snprintf(tool->last_line, sizeof(tool->last_line), "could not fork: %s", strerror(errno));
-		close(pipes[0]);
-		return false;
-	}
-	heard_out = read_output(tool, pipes[0], pid);
-	close(pipes[0]);
-	status = wait_for_end(tool, pid, !heard_out);
-	return heard_out && WIFEXITED(status) && WEXITSTATUS(status) == 0;
+	return !was_asked && WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }

@@ -100,12 +100,3 @@ pgr_text_make_ascii(char *text)
 		if (*text < ' ' || *text > '~')
 			*text = *text == '\n' || *text == '\t' ? ' ' : '?';
 }
-
-bool
-pgr_text_is_among(const char *text, const char *const *list, size_t n)
-{
-	for (size_t i = 0; i < n; i++)
-		if (strcmp(text, list[i]) == 0)
-			return true;
-	return false;
-}

@@ -45,7 +45,4 @@ extern uint32 pgr_text_checksum(const char *text, size_t length);
 /* In place: line ends and tabs become blanks, and all else that is not printable ASCII becomes '?'. */
 extern void pgr_text_make_ascii(char *text);
 
-/* Whether the list has this text. */
-extern bool pgr_text_is_among(const char *text, const char *const *list, size_t n);
-
 #endif /* PGR_TEXT_H */

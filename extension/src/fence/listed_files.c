@@ -9,7 +9,7 @@
  * mounted: it is fsck's, and cannot be read.
  *
  * pg_rewind also copies all WAL, of which the other node mostly has a part, and says so
- * (rejoin/common_wal.c).  Files that are only prepared for future WAL are of no use to it.
+ * (CommonWal.java).  Files that are only prepared for future WAL are of no use to it.
  */
 #include "postgres.h"
 #include "base/compat.h"

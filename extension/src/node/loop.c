@@ -191,8 +191,8 @@ tell_progress(PgrLoop *loop, int64 now)
 	if (seen[0] == PGR_WORK_NONE || memcmp(seen, told, sizeof(told)) == 0)
 		return;
 	memcpy(told, seen, sizeof(told));
-	pgr_event_progress(&loop->event, (PgrWork) seen[0], pgr_progress_phase_name((PgrWorkPhase) seen[1]),
-					   (int64) seen[2], (int64) seen[3]);
+	pgr_event_progress(&loop->event, (PgrWork) seen[0], pgr_order_phase_name((PgrWorkPhase) seen[1]), (int64) seen[2],
+					   (int64) seen[3]);
 	pgr_loop_step(loop);
 }
 

@@ -75,15 +75,12 @@ cut(TimeLineID timeline, XLogRecPtr fork)
 bool
 pgr_former_primary_needs_rewind(PgrJob *job)
 {
-	char problem[512];
-
 	while (await_answer())
 	{
 		*job = pgr_order_attempt().job;
 		if (job->work != PGR_WORK_NONE)
 		{
-			if (!pgr_job_file_write(job, problem, sizeof(problem)))
-				ereport(FATAL, (errmsg("pg_replica cannot begin the work on its data: %s", problem)));
+			pgr_job_file_step(job, PGR_STEP_ORDERED);
 			return true;
 		}
 		if (XLogRecPtrIsInvalid(job->fork) || cut(job->timeline, job->fork))

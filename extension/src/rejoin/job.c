@@ -45,14 +45,13 @@ give_up(void)
 
 /* The core decides what follows a failed attempt (Rejoining.java).  Without its answer the job stays as it is. */
 static void
-await_next_attempt(PgrJob *job)
+await_next_attempt(PgrJob *job, PgrRefusal refusal)
 {
 	int64 failed_ms = pgr_now_ms();
 	PgrAttempt next;
-	char problem[512];
 
-	pgr_progress_phase(PGR_PHASE_WAITING);
-	pgr_order_ask(job, pgr_source_refusal);
+	pgr_attempt_show(PGR_PHASE_WAITING);
+	pgr_order_ask(job, refusal);
 	while ((next = pgr_order_attempt()).awaits_answer)
 	{
 		if (pgr_now_ms() - failed_ms >= ANSWER_WITHIN_MS)
@@ -72,8 +71,7 @@ await_next_attempt(PgrJob *job)
 	}
 	next.job.standby[0] = '\0';
 	*job = next.job;
-	if (!pgr_job_file_write(job, problem, sizeof(problem)))
-		ereport(FATAL, (errmsg("pg_replica cannot go on with its work: %s", problem)));
+	pgr_job_file_step(job, job->step);
 	while (pgr_now_ms() - failed_ms < next.after_ms)
 		pg_usleep(LOOK_MS * 1000L);
 }
@@ -83,7 +81,7 @@ finish(const PgrJob *job)
 {
 	char problem[512];
 
-	pgr_progress_phase(PGR_PHASE_FINISHING);
+	pgr_attempt_show(PGR_PHASE_FINISHING);
 	if (!pgr_label_accept())
 		ereport(FATAL, (errmsg("pg_replica could not write \"%s\": %m", PGR_LABEL_FILE)));
 	if ((job->identity_length > 0 &&
@@ -96,6 +94,7 @@ void
 pgr_job_main(void)
 {
 	PgrJob job;
+	PgrRefusal refusal;
 	bool found;
 	char problem[512];
 
@@ -110,10 +109,9 @@ pgr_job_main(void)
 	{
 		pg_atomic_write_u32(&pgr_work->work, job.work);
 		(void) pg_atomic_fetch_add_u32(&pgr_work->attempt, 1);
-		pgr_source_refusal = PGR_REFUSAL_NONE;
-		if (job.work == PGR_WORK_REWIND ? pgr_rewind_attempt(&job) : pgr_clone_attempt(&job))
+		if (pgr_attempt_run(&job, &refusal))
 			break;
-		await_next_attempt(&job);
+		await_next_attempt(&job, refusal);
 	}
 	finish(&job);
 	_exit(0);

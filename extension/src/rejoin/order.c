@@ -138,3 +138,22 @@ pgr_order_note_pending(PgrWork work)
 {
 	pending = work;
 }
+
+const char *
+pgr_order_phase_name(PgrWorkPhase phase)
+{
+	static const char *const names[] = {
+		[PGR_PHASE_NONE] = "preparing",		 [PGR_PHASE_SAVING] = "looking for the fork",
+		[PGR_PHASE_REWINDING] = "rewinding", [PGR_PHASE_COPYING] = "copying",
+		[PGR_PHASE_SWAPPING] = "swapping",	 [PGR_PHASE_FINISHING] = "finishing"};
+	static char waiting[PGR_WHY_SIZE + 64];
+	char failure[PGR_WHY_SIZE];
+
+	if (phase != PGR_PHASE_WAITING)
+		return names[phase];
+	SpinLockAcquire(&pgr_work->mutex);
+	strlcpy(failure, pgr_work->failure, sizeof(failure));
+	SpinLockRelease(&pgr_work->mutex);
+	snprintf(waiting, sizeof(waiting), "waiting for the next attempt%s%s", failure[0] != '\0' ? ": " : "", failure);
+	return waiting;
+}

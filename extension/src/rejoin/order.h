@@ -135,7 +135,7 @@ extern void pgr_order_try_again(int64 id, PgrWork work, const char *source, uint
 /* The attempt that was asked about, or the answer. */
 extern PgrAttempt pgr_order_attempt(void);
 
-/* rejoin/progress.c: "copying", for WorkProgress; what is waited for after a failure comes with it. */
-extern const char *pgr_progress_phase_name(PgrWorkPhase phase);
+/* "copying", for WorkProgress; what is waited for after a failure comes with it. */
+extern const char *pgr_order_phase_name(PgrWorkPhase phase);
 
 #endif /* PGR_ORDER_H */

@@ -17,9 +17,9 @@
 #include "access/xlogrecovery.h"
 
 #include "base/control_file.h"
-#include "rejoin/abandoned_wal.h"
 #include "rejoin/retract.h"
 #include "rejoin/retract_steps.h"
+#include "rejoin/work.h"
 #include "state/machine_crash.h"
 
 static void
@@ -87,6 +87,6 @@ pgr_retract(TimeLineID timeline, XLogRecPtr fork, char *why, size_t why_size)
 					  (unsigned long long) (lost.end - fork))));
 	if (!pgr_retract_repair(&control, &lost, timeline, fork))
 		return failed("taking back what lost transactions did", why, why_size);
-	pgr_abandoned_wal_keep(XLOGDIR, timeline, fork, lost.end, control.xlog_seg_size);
+	pgr_attempt_keep_wal(timeline, fork, lost.end);
 	return pgr_retract_cut(timeline, fork) || failed("cutting its WAL", why, why_size);
 }

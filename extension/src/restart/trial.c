@@ -18,9 +18,9 @@
 #include "utils/memutils.h"
 #include "utils/varlena.h"
 
-#include "base/clock.h"
 #include "base/files.h"
 #include "base/program.h"
+#include "base/text.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
 #include "settings/settings.h"
@@ -43,19 +43,10 @@ typedef struct Output
 	bool is_final;
 } Output;
 
-static int64 begun_ms;
-
-static const char *
-reason_to_end(void)
-{
-	return pgr_now_ms() - begun_ms > LIMIT_MS ? "a trial of the start did not end" : NULL;
-}
-
 /* The message before "configuration file contains errors" says where the error is. */
 static void
-take_line(const char *line, void *argument)
+take_line(const char *line, Output *output)
 {
-	Output *output = argument;
 	const char *message = strstr(line, ":  ");
 
 	if (output->is_final)
@@ -72,31 +63,36 @@ take_line(const char *line, void *argument)
 static bool
 run(const char *name, List *settings, Output *output)
 {
-	PgrProgram program = {
-		.name = my_exec_path, .silent = true, .line = take_line, .argument = output, .reason_to_end = reason_to_end};
 	char *const *given = pgr_restart_arguments();
+	PgrProgram program;
+	char **words;
 	int n = 0;
 	ListCell *cell;
 	bool succeeded;
 
 	while (given[n] != NULL)
 		n++;
-	program.arguments = palloc0((n + 2 * list_length(settings) + 2) * sizeof(char *));
-	program.arguments[0] = "-C";
-	program.arguments[1] = unconstify(char *, name);
-	memcpy(program.arguments + 2, given + 1, (n - 1) * sizeof(char *));
+	words = palloc0((n + 2 * list_length(settings) + 3) * sizeof(char *));
+	words[0] = my_exec_path;
+	words[1] = "-C";
+	words[2] = unconstify(char *, name);
+	memcpy(words + 3, given + 1, (n - 1) * sizeof(char *));
+	n += 2;
 	foreach (cell, settings)
 	{
-		program.arguments[++n] = "-c";
-		program.arguments[++n] = lfirst(cell);
+		words[n++] = "-c";
+		words[n++] = lfirst(cell);
 	}
+	succeeded = pgr_program_start(&program, words, -1, LIMIT_MS);
+	pfree(words);
+	if (!succeeded)
+		return pgr_fail(output->text, output->size, "a trial of the start could not begin: %m");
 	output->text[0] = '\0';
-	begun_ms = pgr_now_ms();
-	succeeded = pgr_program_run(&program);
+	for (const char *line; (line = pgr_program_line(&program)) != NULL;)
+		take_line(line, output);
+	succeeded = pgr_program_finish(&program, false);
 	if (!succeeded && output->text[0] == '\0')
-		strlcpy(output->text, program.last_line[0] != '\0' ? program.last_line : "a trial of the start crashed",
-				output->size);
-	pfree(program.arguments);
+		snprintf(output->text, output->size, "a trial of the start %s", program.is_stuck ? "did not end" : "crashed");
 	return succeeded;
 }
 

@@ -16,6 +16,7 @@
 
 /* exported by NativeEntry.java */
 extern int32_t pgr_java_step(const void *event, int32_t len, void *actions, int32_t capacity);
+extern int32_t pgr_java_rejoin(PgrCoreHost host);
 extern int32_t pgr_java_collect(void);
 extern int64_t pgr_java_headroom(void);
 extern int32_t pgr_java_state(void *out, int32_t capacity);
@@ -119,6 +120,15 @@ pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capac
 	if (answer >= 0 && collections != pgr_java_collections)
 		return break_down(PGR_CORE_INVARIANT_BROKEN, "broken invariant: nothing is collected inside a step");
 	return answer;
+}
+
+/* One attempt of a rewind or clone: 1 if it succeeded.  Its garbage has no bound, so Java collects when it must. */
+int
+pgr_core_rejoin(PgrCoreHost host)
+{
+	int answer = ready();
+
+	return answer != PGR_CORE_OK ? answer : checked(pgr_java_rejoin(host));
 }
 
 int

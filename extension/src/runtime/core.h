@@ -38,6 +38,9 @@
 #define PGR_CORE_STEP_HEADROOM (PGR_CORE_HEAP / 2)
 #define PGR_CORE_GARBAGE (256 * 1024)
 
+/* Carries out a call of pgreplica.rejoin, and returns the reply. */
+typedef const void *(*PgrCoreHost)(char *words, int32_t n_words);
+
 /*
  * After a negative answer of any of them the core is never entered again in
  * this process: every later call gives the same answer.
@@ -49,6 +52,7 @@
  */
 extern int pgr_core_init(void);
 extern int pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity);
+extern int pgr_core_rejoin(PgrCoreHost host);
 extern int pgr_core_collect(void);
 extern int64_t pgr_core_headroom(void);
 extern int pgr_core_state(uint8_t *out, int32_t capacity);

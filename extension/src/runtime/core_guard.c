@@ -15,7 +15,6 @@
 #include <setjmp.h>
 #include <signal.h>
 
-#include "runtime/core.h"
 #include "runtime/core_guard.h"
 
 /*
@@ -84,54 +83,31 @@ death_text(int signal_number)
 	}
 }
 
-static void
-describe(int answer, char *problem, size_t size)
+static int
+leave(int answer, char *problem, size_t size)
 {
 	uint8 text[512];
-	int length;
 
-	if (died_of != 0)
-	{
-		snprintf(problem, size, "the core died of %s", death_text(died_of));
-		return;
-	}
-	length = pgr_core_failure(text, sizeof(text) - 1);
-	text[Max(length, 0)] = '\0';
-	snprintf(problem, size, "the core answered with code %d: %s", answer, (char *) text);
-}
-
-typedef enum Call
-{
-	CALL_INIT,
-	CALL_STEP,
-	CALL_COLLECT,
-	CALL_STATE
-} Call;
-
-/* The one place from which Java is entered. */
-static int
-enter(Call call, const uint8 *event, int32 length, uint8 *actions, int32 capacity, char *problem, size_t size)
-{
-	volatile int answer = PGR_CORE_INVARIANT_BROKEN;
-
-	if (died_of == 0 && sigsetjmp(escape, 0) == 0)
-	{
-		inside = true;
-		if (call == CALL_INIT)
-			answer = pgr_core_init();
-		else if (call == CALL_STEP)
-			answer = pgr_core_step(event, length, actions, capacity);
-		else if (call == CALL_STATE)
-			answer = pgr_core_state(actions, capacity);
-		else
-			answer = pgr_core_collect();
-	}
 	inside = false;
 	if (died_of != 0)
-		answer = PGR_CORE_INVARIANT_BROKEN;
-	if (answer < 0)
-		describe(answer, problem, size);
+		snprintf(problem, size, "the core died of %s", death_text(died_of));
+	else if (answer < 0)
+		snprintf(problem, size, "the core answered with code %d: %.*s", answer, pgr_core_failure(text, sizeof(text)),
+				 (char *) text);
 	return answer;
+}
+
+/* The one way into Java: the body of a function that has "problem" and "size", and returns the call's answer. */
+#define RETURN_GUARDED(call)                                    \
+	if (sigsetjmp(escape, 0) != 0)                              \
+		return leave(PGR_CORE_INVARIANT_BROKEN, problem, size); \
+	inside = true;                                              \
+	return leave(call, problem, size)
+
+static int
+run(int (*function)(void), char *problem, size_t size)
+{
+	RETURN_GUARDED(function());
 }
 
 void
@@ -155,7 +131,7 @@ pgr_core_guard_start(char *problem, size_t size)
 		return false;
 	}
 	sigprocmask(SIG_SETMASK, NULL, &mask);
-	answer = enter(CALL_INIT, NULL, 0, NULL, 0, problem, size);
+	answer = run(pgr_core_init, problem, size);
 
 	/* The start of the Java runtime may have changed the signal mask and the locale, which belong to Postgres. */
 	sigprocmask(SIG_SETMASK, &mask, NULL);
@@ -171,13 +147,19 @@ pgr_core_guard_start(char *problem, size_t size)
 int32
 pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity, char *problem, size_t size)
 {
-	return enter(CALL_STEP, event, length, actions, capacity, problem, size);
+	RETURN_GUARDED(pgr_core_step(event, length, actions, capacity));
+}
+
+int
+pgr_core_guard_rejoin(PgrCoreHost host, char *problem, size_t size)
+{
+	RETURN_GUARDED(pgr_core_rejoin(host));
 }
 
 int32
 pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size)
 {
-	return enter(CALL_STATE, NULL, 0, out, capacity, problem, size);
+	RETURN_GUARDED(pgr_core_state(out, capacity));
 }
 
 bool
@@ -188,7 +170,7 @@ pgr_core_guard_tidy(bool idle, char *problem, size_t size)
 
 	if (garbage < (idle ? IDLE_GARBAGE : BUSY_GARBAGE) && headroom >= PGR_CORE_STEP_HEADROOM)
 		return true;
-	if (enter(CALL_COLLECT, NULL, 0, NULL, 0, problem, size) < 0)
+	if (run(pgr_core_collect, problem, size) < 0)
 		return false;
 	headroom_after_collection = pgr_core_headroom();
 	return true;

@@ -9,11 +9,16 @@
 #ifndef PGR_CORE_GUARD_H
 #define PGR_CORE_GUARD_H
 
+#include "runtime/core.h"
+
 extern bool pgr_core_guard_start(char *problem, size_t size);
 
 /* The length of the actions, or a negative number. */
 extern int32 pgr_core_guard_step(const uint8 *event, int32 length, uint8 *actions, int32 capacity, char *problem,
 								 size_t size);
+
+/* As pgr_core_rejoin(). */
+extern int pgr_core_guard_rejoin(PgrCoreHost host, char *problem, size_t size);
 
 /* The length of the state's encoding, or a negative number. */
 extern int32 pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size);

@@ -21,9 +21,9 @@
 #include "assistant/archive_backlog.h"
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "node/worker.h"
-#include "rejoin/abandoned_wal.h"
 #include "restart/loaded_files.h"
 #include "restart/restart.h"
 #include "settings/problems.h"
@@ -299,16 +299,18 @@ report_nodes(PgrReport *to)
 static void
 report_rewound(PgrReport *to)
 {
-	uint64 bytes;
-	int sets = pgr_abandoned_wal_count(&bytes);
+	char *directory = psprintf("%s/rewound", pgr_state_dir);
+	int sets = 0;
 
+	pgr_file_foreach (set, directory, NULL)
+		sets++;
 	if (sets == 0)
 		pgr_check_report(to, "rewound WAL", "none", true, "", "");
 	else
 		pgr_check_report(
 			to, "rewound WAL",
-			psprintf("%d kept in \"%s\", " UINT64_FORMAT " bytes", sets, PGR_ABANDONED_DIRECTORY, bytes), true, "",
-			"It holds commits that this server had and no other, for pg_waldump. Remove what nobody needs.");
+			psprintf("%d kept in \"%s\", " UINT64_FORMAT " bytes", sets, directory, pgr_file_tree_size(directory)),
+			true, "", "It holds commits that this server had and no other, for pg_waldump. Remove what nobody needs.");
 }
 
 void

@@ -8,12 +8,6 @@
 #include "access/xlogdefs.h"
 
 /*
- * After a rewind or a clone: all WAL that came with this data is the source's to
- * archive.  A base backup has no room for later WAL, as a rewound directory may.
- */
-extern void pgr_archive_status_from_source(const char *data_directory, bool is_base_backup);
-
-/*
  * The next timeline number that the cluster left out, and whose placeholder is
  * not archived: its name, of MAXFNAMELEN.  "tried": of those that this node's
  * archiver tries to hand in, otherwise of the others.  False: there is none.

@@ -7,9 +7,10 @@ import org.teavm.interop.Function;
 import pgreplica.codec.HttpCodec;
 import pgreplica.codec.Malformed;
 import pgreplica.codec.Session;
+import pgreplica.rejoin.Helper;
 
 /**
- * Where the host calls in: bytes in, bytes out. The core never calls back, and no exception leaves. The C file
+ * Where the host calls in: bytes in, bytes out. Only a rewind or clone calls back, and no exception leaves. The C file
  * runtime/core.c wraps these functions into those the host sees.
  */
 public final class NativeEntry {
@@ -19,6 +20,7 @@ public final class NativeEntry {
     static final int MALFORMED_EVENT = -4;
 
     private static final Session SESSION = new Session();
+    private static final Helper HELPER = new Helper();
     private static byte[] failure = new byte[0];
 
     private NativeEntry() {}
@@ -28,6 +30,7 @@ public final class NativeEntry {
         Function.get(TransferFunction.class, NativeEntry.class, "step");
         Function.get(OutputFunction.class, NativeEntry.class, "state");
         Function.get(OutputFunction.class, NativeEntry.class, "failure");
+        Function.get(RejoinFunction.class, NativeEntry.class, "rejoin");
         Function.get(CodeFunction.class, NativeEntry.class, "collect");
         Function.get(HeadroomFunction.class, NativeEntry.class, "headroom");
     }
@@ -39,6 +42,10 @@ public final class NativeEntry {
 
     abstract static class OutputFunction extends Function {
         abstract int call(Address out, int capacity);
+    }
+
+    abstract static class RejoinFunction extends Function {
+        abstract int call(NativeHost.CallFunction host);
     }
 
     abstract static class CodeFunction extends Function {
@@ -61,6 +68,16 @@ public final class NativeEntry {
         } catch (Throwable broken) {
             // Uncaught, it would abort() the process, and Postgres answers an aborted
             // child by restarting every backend. Report instead; the host decides.
+            return failed(INVARIANT_BROKEN, broken);
+        }
+    }
+
+    /** One attempt of the helper: 1 if it succeeded. */
+    @Export(name = "pgr_java_rejoin")
+    static int rejoin(NativeHost.CallFunction host) {
+        try {
+            return HELPER.attempt(new NativeHost(host)) ? 1 : 0;
+        } catch (Throwable broken) {
             return failed(INVARIANT_BROKEN, broken);
         }
     }

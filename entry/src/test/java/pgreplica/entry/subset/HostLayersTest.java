@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
+import pgreplica.rejoin.Call;
 
 /** The layers of the C host: a file may use its own folder and those further down this list. */
 class HostLayersTest {
@@ -37,6 +38,12 @@ class HostLayersTest {
     @Test
     void eachFunctionHasAWordOfItsFileOrFolder() {
         assertThat(host.misnamed()).isEmpty();
+    }
+
+    @Test
+    void theHostKnowsEachCallOfTheHelper() {
+        var all = String.join("\n", host.files().values());
+        assertThat(Call.values()).allMatch(call -> all.contains("IS(\"" + call + "\")"));
     }
 
     @Test

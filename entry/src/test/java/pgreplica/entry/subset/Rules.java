@@ -73,7 +73,8 @@ final class Rules {
                             && call.name().equals("<init>") && call.descriptor().startsWith("([B"),
                     "use pgreplica.codec.Ascii"),
             new Rule("letter case", use -> isCall(use, "java/lang/String", "toUpperCase")
-                    || isCall(use, "java/lang/String", "toLowerCase"),
+                    || isCall(use, "java/lang/String", "toLowerCase")
+                    || isCall(use, "java/lang/String", "regionMatches"),
                     "map ASCII letters in a loop"),
             new Rule("stream", use -> isTypeBelow(use, "java/util/stream/"), "write a loop"),
             new Rule("assert", use -> isCall(use, "java/lang/Class", "desiredAssertionStatus"),

@@ -1,0 +1,163 @@
+/*
+ * rejoin/server_calls.c
+ *		The calls of Java that need PostgreSQL's settings, formats, client library or programs.
+ */
+#include "postgres.h"
+#include "base/compat.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "access/xlog_internal.h"
+#include "common/controldata_utils.h"
+
+#include "assistant/wal_room.h"
+#include "base/files.h"
+#include "base/guard.h"
+#include "base/program.h"
+#include "base/text.h"
+#include "fence/listed_files.h"
+#include "peers/conninfo.h"
+#include "peers/other_cluster.h"
+#include "rejoin/calls.h"
+#include "rejoin/lost_wal.h"
+#include "rejoin/work.h"
+#include "restart/restart.h"
+#include "settings/auto_conf.h"
+#include "state/consent.h"
+#include "state/node_table.h"
+#include "wal/archive_status.h"
+#include "wal/wal_position.h"
+
+typedef struct Rows
+{
+	char **word;
+	StringInfo reply;
+} Rows;
+
+static PgrQuery query;
+static PgrProgram program;
+
+static void
+alter_system(void *word)
+{
+	pgr_auto_conf_write(pgr_auto_conf_read(), &(PgrNewSetting){((char **) word)[1], ((char **) word)[2]}, 1);
+}
+
+static bool
+control_call(char **word, StringInfo reply)
+{
+	ControlFileData it;
+
+	if (!pgr_control_read(pgr_sprintf("%s/" XLOG_CONTROL_FILE, word[1]), &it))
+		return false;
+	if (IS("WAL_END"))
+		return REPLY(UINT64_FORMAT, pgr_wal_end_behind(atoll(word[2]), atoll(word[3]), &it));
+	if (IS("CONTROL"))
+		return REPLY("%d %u %u %u %X/%X %X/%X %u %u %X/%X",
+					 it.state == DB_SHUTDOWNED || it.state == DB_SHUTDOWNED_IN_RECOVERY, it.data_checksum_version,
+					 it.xlog_seg_size, it.checkPointCopy.ThisTimeLineID, LSN_FORMAT_ARGS(it.checkPoint),
+					 LSN_FORMAT_ARGS(it.checkPointCopy.redo), it.checkPointCopy.nextOid, it.minRecoveryPointTLI,
+					 LSN_FORMAT_ARGS(it.minRecoveryPoint)) &&
+			   REPLY(UINT64_FORMAT, it.system_identifier) &&
+			   REPLY("max_connections = %d\nmax_worker_processes = %d\nmax_wal_senders = %d\n"
+					 "max_prepared_transactions = %d\nmax_locks_per_transaction = %d\ntrack_commit_timestamp = %d\n",
+					 it.MaxConnections, it.max_worker_processes, it.max_wal_senders, it.max_prepared_xacts,
+					 it.max_locks_per_xact, it.track_commit_timestamp);
+	if (word[2][0] != 't')
+		it.data_checksum_version = 0;
+	/* pg_rewind names where the source's next record will begin.  An idle source may not write that for long. */
+	it.minRecoveryPoint = pgr_wal_end_before(it.minRecoveryPoint);
+	update_controlfile(word[1], &it, true);
+	return true;
+}
+
+static void
+reply_with_row(char *const *values, void *argument)
+{
+	Rows *rows = argument;
+
+	for (int i = 0; i < atoi(rows->word[2]); i++)
+		appendBinaryStringInfo(rows->reply, values[i], strlen(values[i]) + 1);
+}
+
+/* The bytes take the place of their digits. */
+static void
+write_piece(char *const *values, void *argument)
+{
+	char **word = ((Rows *) argument)->word;
+	StringInfo reply = ((Rows *) argument)->reply;
+	int length = pgr_text_from_hex(values[0], strlen(values[0]), (uint8 *) values[0], SIZE_MAX);
+	int fd = open(word[2], O_WRONLY | O_CLOEXEC);
+
+	if (fd >= 0 && length >= 0 && pgr_file_write_at(fd, values[0], length, atoll(word[3])))
+		(void) REPLY("%d", length);
+	else
+		(void) REPLY("%m");
+	(void) close(fd);
+}
+
+static bool
+query_call(char **word, StringInfo reply)
+{
+	if (IS("CONNECT"))
+	{
+		pgr_query_close(&query);
+		query.keeps_password = pgr_is_other_cluster(word[2]);
+	}
+	if (IS("CONNECT") ? pgr_query_connect(&query, word[1])
+					  : pgr_query_ask(&query, word[1], IS("ASK") ? reply_with_row : write_piece, &(Rows){word, reply}))
+		return true;
+	resetStringInfo(reply);
+	return !(REPLY("%d", query.refusal) && REPLY("%s", query.problem));
+}
+
+bool
+pgr_server_call(char **word, StringInfo reply)
+{
+	char text[PGR_CONNINFO_SIZE + 128];
+	const char *value;
+	int node;
+
+	if (IS("SETTING"))
+		return (value = GetConfigOption(word[1], true, false)) != NULL && REPLY("%s", value);
+	if (IS("IS_ON_COMMAND_LINE"))
+		return pgr_find_setting(word[1])->source > PGC_S_FILE;
+	if (IS("ALTER_SYSTEM"))
+		return pgr_guarded(alter_system, word, text, sizeof(text)) || !REPLY("%s", text);
+	if (IS("CONTROL") || IS("CORRECT_CONTROL") || IS("WAL_END"))
+		return control_call(word, reply);
+	if (IS("IS_SHORT_OF_ROOM"))
+		return pgr_wal_room_is_short(0);
+	if (IS("REMOVE_ARCHIVED_WAL"))
+		return REPLY("%d", pgr_archive_status_remove_archived(atoll(word[1]), word[2]));
+	if (IS("IS_OWN_LABEL"))
+		return pgr_label_is_accepted(word[1]);
+	if (IS("REMOVE_IDENTITY"))
+		return pgr_identity_remove();
+	if (IS("REMOVE_CONSENT"))
+		return pgr_consent_remove();
+	if (IS("ADDRESS"))
+		return (node = pgr_node_number(word[1])) >= 0 && REPLY("%s", pgr_config.nodes[node].host) &&
+			   REPLY("%d", pgr_config.nodes[node].port);
+	if (IS("CONNINFO"))
+		return pgr_other_cluster_conninfo(text, PGR_CONNINFO_SIZE, word[1], word[2][0] != '\0' ? word[2] : NULL,
+										  word[3]) &&
+			   (word[4][0] == '\0' || pgr_conninfo_add_option(text, sizeof(text), PGR_HAS_WAL, word[4])) &&
+			   REPLY("%s", text);
+	if (IS("CONNECT") || IS("ASK") || IS("FETCH"))
+		return query_call(word, reply);
+	if (IS("DISCONNECT"))
+		return pgr_query_close(&query), true;
+	if (IS("SET_VARIABLE"))
+		return setenv(word[1], word[2], 1) == 0;
+	if (IS("START"))
+		return pgr_program_start(&program, word + 2, pgr_data_lock_fd,
+								 word[1][0] == 't' ? PGR_MAY_REST : PGR_MUST_WORK);
+	if (IS("LINE"))
+		return (value = pgr_program_line(&program)) != NULL && REPLY("%s", value);
+	if (IS("FINISH"))
+		return REPLY("%s", program.is_stuck ? "ended because it did nothing for 10 minutes" : word[1]) &&
+			   pgr_program_finish(&program, word[1][0] != '\0');
+	return pgr_file_call(word, reply);
+}
