@@ -20,7 +20,6 @@
 #include "base/files.h"
 #include "before_start.h"
 #include "rejoin/former_primary.h"
-#include "rejoin/job.h"
 #include "rejoin/work.h"
 #include "restart/loaded_files.h"
 #include "restart/restart.h"

@@ -30,7 +30,6 @@
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/shell_command.h"
-#include "base/text.h"
 #include "settings/settings.h"
 #include "wal/archive_status.h"
 
@@ -40,8 +39,9 @@
 #define PAUSE_LIMIT_MS 640000 /* after failures */
 #define WAITS_TOO_LONG_S 300  /* a command may hang, or be empty, without an error */
 
-bool
-pgr_archive_backlog_file(const char *entry, char *name, size_t size)
+/* The file that an entry "name.ready" of archive_status stands for; false: it is something else. */
+static bool
+file_of(const char *entry, char *name, size_t size)
 {
 	size_t length = strlen(entry);
 
@@ -82,7 +82,7 @@ pgr_archive_backlog_count(void)
 		files += IsXLogFileName(copy.name);
 	if (is_without_archiver())
 		pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
-			files += pgr_archive_backlog_file(entry.name, name, sizeof(name));
+			files += file_of(entry.name, name, sizeof(name));
 	return files;
 }
 
@@ -101,7 +101,7 @@ pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size
 	if (XLogArchiveMode == ARCHIVE_MODE_OFF || is_without_archiver())
 		return true;
 	pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
-		if (pgr_archive_backlog_file(entry.name, name, sizeof(name)) && stat(entry.path, &status) == 0)
+		if (file_of(entry.name, name, sizeof(name)) && stat(entry.path, &status) == 0)
 			since = files++ == 0 ? status.st_mtime : Min(since, status.st_mtime);
 	snprintf(value, value_size, "%d files wait", files);
 	if (files == 0 || (!fails && time(NULL) - since < WAITS_TOO_LONG_S))
@@ -125,7 +125,7 @@ pgr_archive_backlog_begins(void)
 		return first;
 	pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
 	{
-		if (!pgr_archive_backlog_file(entry.name, name, sizeof(name)) || !IsXLogFileName(name))
+		if (!file_of(entry.name, name, sizeof(name)) || !IsXLogFileName(name))
 			continue;
 		XLogFromFileName(name, &timeline, &segment, wal_segment_size);
 		if (XLogRecPtrIsInvalid(first) || segment * wal_segment_size < first)
@@ -157,7 +157,7 @@ find_file(void)
 			take_if_earlier(directory, copy.name);
 	if (is_without_archiver())
 		pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
-			if (pgr_archive_backlog_file(entry.name, name, sizeof(name)))
+			if (file_of(entry.name, name, sizeof(name)))
 				take_if_earlier(XLOGDIR, name);
 	handing.is_unused = handing.name[0] == '\0' && may_lack_numbers && !RecoveryInProgress();
 	if (handing.is_unused && (may_lack_numbers = pgr_archive_status_lacks_number(false, name)))
@@ -238,7 +238,7 @@ pgr_archive_backlog_tend(void)
 			pgr_archive_status_numbers_are_others();
 	}
 	if (pgr_config.valid && has_command() && find_file() &&
-		pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, "f", handing.name, handing.path) &&
+		pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, handing.name, handing.path) &&
 		pgr_shell_begin(&handing.shell, command, false))
 		handing.next_ms = now;
 }

@@ -26,7 +26,4 @@ extern bool pgr_archiver_keeps_up(char *value, size_t value_size, char *why, siz
  */
 extern XLogRecPtr pgr_archive_backlog_begins(void);
 
-/* The file that an entry "name.ready" of archive_status stands for; false: it is something else. */
-extern bool pgr_archive_backlog_file(const char *entry, char *name, size_t size);
-
 #endif /* PGR_UNARCHIVED_H */

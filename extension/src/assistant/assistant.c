@@ -35,7 +35,6 @@
 #include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/machine_crash.h"
-#include "state/shared_memory.h"
 #include "state/wake.h"
 #include "wal/standby_signal.h"
 #include "wal/wal_position.h"

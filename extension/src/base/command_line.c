@@ -21,7 +21,7 @@
 char **
 pgr_command_line_strings(const char *path, int spare, int *count)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd PGR_CLOSES = open(path, O_RDONLY | O_CLOEXEC);
 	char *text = malloc(STRINGS_MAX + 1);
 	ssize_t length;
 	char **strings;
@@ -30,7 +30,6 @@ pgr_command_line_strings(const char *path, int spare, int *count)
 	if (fd < 0 || text == NULL)
 		return NULL;
 	length = pgr_file_read_from(fd, text, STRINGS_MAX);
-	close(fd);
 	length = Max(length, 0);
 	text[length] = '\0';
 	for (ssize_t i = 0; i < length; i++)

@@ -17,27 +17,22 @@
 
 #define COPY_BUFFER (256 * 1024)
 
-/* Closes without touching the errno of what failed before. */
-static bool
-close_after_failure(int fd)
+void
+pgr_file_close(const int *fd)
 {
 	int saved = errno;
 
-	close(fd);
+	if (*fd >= 0)
+		close(*fd);
 	errno = saved;
-	return false;
 }
 
 bool
 pgr_file_fsync(const char *path)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd PGR_CLOSES = open(path, O_RDONLY | O_CLOEXEC);
 
-	if (fd < 0)
-		return false;
-	if (fsync(fd) != 0)
-		return close_after_failure(fd);
-	return close(fd) == 0;
+	return fd >= 0 && fsync(fd) == 0;
 }
 
 bool
@@ -94,42 +89,31 @@ bool
 pgr_file_write(const char *path, const void *content, size_t length)
 {
 	char *temporary = pgr_sprintf("%s.new", path);
-	int fd;
+	int fd PGR_CLOSES = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(path));
 
-	fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(path));
-	if (fd < 0)
-		return false;
-	if (!pgr_file_write_at(fd, content, length, 0) || fsync(fd) != 0)
-		return close_after_failure(fd);
-	if (close(fd) != 0 || rename(temporary, path) != 0)
-		return false;
-	return pgr_file_fsync_parent(path);
+	return fd >= 0 && pgr_file_write_at(fd, content, length, 0) && fsync(fd) == 0 && rename(temporary, path) == 0 &&
+		   pgr_file_fsync_parent(path);
 }
 
 char *
 pgr_file_read(const char *path, size_t limit, size_t *length)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd PGR_CLOSES = open(path, O_RDONLY | O_CLOEXEC);
 	struct stat status;
 	char *content = NULL;
 	ssize_t got = -1;
 
-	if (fd < 0)
+	if (fd < 0 || fstat(fd, &status) != 0)
 		return NULL;
-	if (fstat(fd, &status) == 0)
-	{
-		if (!S_ISREG(status.st_mode) || (uint64) status.st_size > limit)
-			errno = EFBIG;
-		else if ((content = malloc(status.st_size + 1)) != NULL)
-			got = pgr_file_read_from(fd, content, status.st_size);
-	}
+	if (!S_ISREG(status.st_mode) || (uint64) status.st_size > limit)
+		errno = EFBIG;
+	else if ((content = malloc(status.st_size + 1)) != NULL)
+		got = pgr_file_read_from(fd, content, status.st_size);
 	if (got < 0)
 	{
 		free(content);
-		close_after_failure(fd);
 		return NULL;
 	}
-	close(fd);
 	content[got] = '\0';
 	if (length != NULL)
 		*length = got;
@@ -148,24 +132,17 @@ bool
 pgr_file_copy(const char *from, const char *to)
 {
 	static char buffer[COPY_BUFFER];
-	int source = open(from, O_RDONLY | O_CLOEXEC);
-	int target;
+	int source PGR_CLOSES = open(from, O_RDONLY | O_CLOEXEC);
+	int target PGR_CLOSES = source < 0 ? -1 : open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(to));
 	off_t at = 0;
 	ssize_t n;
-	bool done;
 
-	if (source < 0)
-		return false;
-	target = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(to));
 	if (target < 0)
-		return close_after_failure(source);
+		/* cppcheck-suppress resourceLeak ; PGR_CLOSES */
+		return false;
 	while ((n = pgr_file_read_from(source, buffer, sizeof(buffer))) > 0 && pgr_file_write_at(target, buffer, n, at))
 		at += n;
-	done = n == 0 && fsync(target) == 0;
-	close_after_failure(source);
-	if (!done)
-		return close_after_failure(target);
-	return close(target) == 0;
+	return n == 0 && fsync(target) == 0;
 }
 
 static int

@@ -9,6 +9,10 @@
 #ifndef PGR_FILES_H
 #define PGR_FILES_H
 
+/* Behind the name of a file descriptor: it is closed at the end of its block, unless it is -1.  errno stays. */
+#define PGR_CLOSES __attribute__((cleanup(pgr_file_close)))
+extern void pgr_file_close(const int *fd);
+
 extern bool pgr_file_fsync(const char *path);
 
 /* fsyncs the directory that holds the path. */

@@ -103,8 +103,7 @@ pgr_shell_failure(int status, char *out, size_t size)
 }
 
 bool
-pgr_shell_fill_in(char *out, size_t size, const char *command, const char *name_letters, const char *name,
-				  const char *path)
+pgr_shell_fill_in(char *out, size_t size, const char *command, const char *name, const char *path)
 {
 	out[0] = '\0';
 	for (const char *at = command; *at != '\0'; at++)
@@ -112,7 +111,7 @@ pgr_shell_fill_in(char *out, size_t size, const char *command, const char *name_
 		char letter[2] = {*at, '\0'};
 		const char *part = letter;
 
-		if (at[0] == '%' && at[1] != '\0' && (at[1] == '%' || at[1] == 'p' || strchr(name_letters, at[1]) != NULL))
+		if (at[0] == '%' && (at[1] == '%' || at[1] == 'p' || at[1] == 'f'))
 			part = *++at == '%' ? "%" : *at == 'p' ? path : name;
 		if (strlcat(out, part, size) >= size)
 			return false;

@@ -27,11 +27,7 @@ extern void pgr_shell_kill(PgrShell *shell);
 /* Describes a status of wait() that is not 0. */
 extern void pgr_shell_failure(int status, char *out, size_t size);
 
-/*
- * A command such as archive_command with %% replaced, %p by the path, and % with one of "name_letters" by the name.
- * False: it does not fit.
- */
-extern bool pgr_shell_fill_in(char *out, size_t size, const char *command, const char *name_letters, const char *name,
-							  const char *path);
+/* A command such as archive_command with %% replaced, %p by the path and %f by the name.  False: it does not fit. */
+extern bool pgr_shell_fill_in(char *out, size_t size, const char *command, const char *name, const char *path);
 
 #endif /* PGR_SHELL_H */

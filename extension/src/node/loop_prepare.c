@@ -14,7 +14,6 @@
 #include "runtime/core_guard.h"
 #include "node/loop.h"
 #include "node/trace.h"
-#include "node/worker.h"
 #include "peers/auth.h"
 #include "peers/connections.h"
 #include "settings/settings.h"

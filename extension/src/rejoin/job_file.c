@@ -46,24 +46,20 @@ parse_fork(const char *text, PgrJob *job)
 static bool
 parse(const char *text, PgrJob *job)
 {
-	char number[16];
+	char work[16], step[16], failures[16];
 	char identity[2 * PGR_IDENTITY_MAX + 1];
 	int length;
 
 	memset(job, 0, sizeof(*job));
 	if (pgr_text_format_of(text, "work") != FORMAT || strstr(text, "\nend\n") == NULL ||
 		!line_value(text, "node", job->node, sizeof(job->node)) ||
-		!line_value(text, "source", job->source, sizeof(job->source)))
+		!line_value(text, "source", job->source, sizeof(job->source)) ||
+		!line_value(text, "work", work, sizeof(work)) || !line_value(text, "step", step, sizeof(step)) ||
+		!line_value(text, "failures", failures, sizeof(failures)))
 		return false;
-	if (!line_value(text, "work", number, sizeof(number)))
-		return false;
-	job->work = atoi(number);
-	if (!line_value(text, "step", number, sizeof(number)))
-		return false;
-	job->step = atoi(number);
-	if (!line_value(text, "failures", number, sizeof(number)))
-		return false;
-	job->failures = atoi(number);
+	job->work = atoi(work);
+	job->step = atoi(step);
+	job->failures = atoi(failures);
 	(void) line_value(text, "why", job->why, sizeof(job->why));
 	/* Releases before 1.1 know nothing of it, and take the copy from the source. */
 	(void) line_value(text, "standby", job->standby, sizeof(job->standby));

@@ -17,6 +17,7 @@
 #include "access/xlogrecovery.h"
 
 #include "base/control_file.h"
+#include "base/text.h"
 #include "rejoin/retract.h"
 #include "rejoin/retract_steps.h"
 #include "rejoin/work.h"
@@ -53,13 +54,6 @@ look(const ControlFileData *control, PgrLostWal *lost, PgrRetractFacts *facts)
 	return pgr_retract_hinders(facts);
 }
 
-static bool
-failed(const char *what, char *why, size_t why_size)
-{
-	snprintf(why, why_size, "%s failed: %s", what, strerror(errno));
-	return false;
-}
-
 bool
 pgr_retract(TimeLineID timeline, XLogRecPtr fork, char *why, size_t why_size)
 {
@@ -69,7 +63,7 @@ pgr_retract(TimeLineID timeline, XLogRecPtr fork, char *why, size_t why_size)
 	PgrHindrance hindrance;
 
 	if (!pgr_control_read(XLOG_CONTROL_FILE, &control))
-		return failed("reading " XLOG_CONTROL_FILE, why, why_size);
+		return pgr_fail(why, why_size, "reading " XLOG_CONTROL_FILE " failed: %m");
 	hindrance = look(&control, &lost, &facts);
 	if (hindrance != PGR_NOTHING_HINDERS)
 	{
@@ -78,7 +72,7 @@ pgr_retract(TimeLineID timeline, XLogRecPtr fork, char *why, size_t why_size)
 	}
 	if (!facts.has_lost_wal)
 		return !pgr_retract_was_begun(timeline, fork) || pgr_retract_cut(timeline, fork) ||
-			   failed("cutting its WAL", why, why_size);
+			   pgr_fail(why, why_size, "cutting its WAL failed: %m");
 
 	ereport(LOG, (errmsg("pg_replica takes back this node's WAL from %X/%X to %X/%X on timeline %u",
 						 LSN_FORMAT_ARGS(lost.end), LSN_FORMAT_ARGS(fork), timeline),
@@ -86,7 +80,7 @@ pgr_retract(TimeLineID timeline, XLogRecPtr fork, char *why, size_t why_size)
 					  "%llu bytes of its WAL are not part of the cluster's history. No data file has anything of them.",
 					  (unsigned long long) (lost.end - fork))));
 	if (!pgr_retract_repair(&control, &lost, timeline, fork))
-		return failed("taking back what lost transactions did", why, why_size);
+		return pgr_fail(why, why_size, "taking back what lost transactions did failed: %m");
 	pgr_attempt_keep_wal(timeline, fork, lost.end);
-	return pgr_retract_cut(timeline, fork) || failed("cutting its WAL", why, why_size);
+	return pgr_retract_cut(timeline, fork) || pgr_fail(why, why_size, "cutting its WAL failed: %m");
 }

@@ -62,11 +62,10 @@ static bool
 holds_what_it_says(const char *path, XLogRecPtr start)
 {
 	XLogPageHeaderData header;
-	int file = open(path, O_RDONLY | O_CLOEXEC);
+	int file PGR_CLOSES = open(path, O_RDONLY | O_CLOEXEC);
 	bool read_whole = file >= 0 && pread(file, &header, sizeof(header), 0) == (ssize_t) sizeof(header);
 
-	if (file >= 0)
-		close(file);
+	/* cppcheck-suppress resourceLeak ; PGR_CLOSES */
 	return read_whole && header.xlp_magic == XLOG_PAGE_MAGIC && header.xlp_pageaddr == start;
 }
 
@@ -102,8 +101,7 @@ clear_behind(const Fork *fork)
 {
 	off_t at = XLogSegmentOffset(fork->at, wal_segment_size);
 	char name[MAXFNAMELEN];
-	int file;
-	bool good;
+	int file PGR_CLOSES = -1;
 
 	if (at == 0)
 	{
@@ -113,9 +111,7 @@ clear_behind(const Fork *fork)
 	file = open_forked(fork);
 	if (file < 0)
 		return errno == ENOENT;
-	good = clear(file, at, at + FIRST_BYTES) && clear(file, at, wal_segment_size);
-	close(file);
-	return good;
+	return clear(file, at, at + FIRST_BYTES) && clear(file, at, wal_segment_size);
 }
 
 bool
@@ -134,13 +130,10 @@ pgr_retract_was_begun(TimeLineID timeline, XLogRecPtr fork_at)
 {
 	Fork fork = {timeline, fork_at};
 	char zeros[FIRST_BYTES] = {0}, there[FIRST_BYTES];
-	int file = open_forked(&fork);
-	bool begun;
+	int file PGR_CLOSES = open_forked(&fork);
 
 	if (file < 0)
 		return errno == ENOENT;
-	begun = pread(file, there, FIRST_BYTES, XLogSegmentOffset(fork_at, wal_segment_size)) == FIRST_BYTES &&
-			memcmp(there, zeros, FIRST_BYTES) == 0;
-	close(file);
-	return begun;
+	return pread(file, there, FIRST_BYTES, XLogSegmentOffset(fork_at, wal_segment_size)) == FIRST_BYTES &&
+		   memcmp(there, zeros, FIRST_BYTES) == 0;
 }

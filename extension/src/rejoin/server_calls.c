@@ -88,13 +88,12 @@ write_piece(char *const *values, void *argument)
 	char **word = ((Rows *) argument)->word;
 	StringInfo reply = ((Rows *) argument)->reply;
 	int length = pgr_text_from_hex(values[0], strlen(values[0]), (uint8 *) values[0], SIZE_MAX);
-	int fd = open(word[2], O_WRONLY | O_CLOEXEC);
+	int fd PGR_CLOSES = open(word[2], O_WRONLY | O_CLOEXEC);
 
 	if (fd >= 0 && length >= 0 && pgr_file_write_at(fd, values[0], length, atoll(word[3])))
 		(void) REPLY("%d", length);
 	else
 		(void) REPLY("%m");
-	(void) close(fd);
 }
 
 static bool

@@ -117,22 +117,16 @@ static void
 report_findings(PgrReport *to)
 {
 	char *missing = pgr_worker_is_missing();
+	char text[PGR_FINDING_SIZE];
 
 	for (int i = 0; pgr_worker != NULL && i < lengthof(findings); i++)
 	{
-		char text[PGR_FINDING_SIZE];
-
 		pgr_finding_get(findings[i].which, text, sizeof(text));
 		if (text[0] != '\0')
 			pgr_check_report(to, findings[i].setting, "", false, text, findings[i].fix);
 	}
-	if (pgr_worker != NULL)
-	{
-		char why[256];
-
-		if (!pgr_assistant_disks_are_well(why, sizeof(why)))
-			pgr_check_report(to, "disk", "", false, why, "Look at the disks, their space and the kernel's log.");
-	}
+	if (pgr_worker != NULL && !pgr_assistant_disks_are_well(text, sizeof(text)))
+		pgr_check_report(to, "disk", "", false, text, "Look at the disks, their space and the kernel's log.");
 	if (missing != NULL)
 		pgr_check_report(to, "node worker", "", false, missing,
 						 "See the other rows of this table and the server log. After a mistake in the configuration, "
@@ -147,14 +141,12 @@ report_unarchived(PgrReport *to)
 {
 	int files = pgr_archive_backlog_count();
 
-	pgr_check_report(to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
-					 files == 0 ? ""
-								: "this node had not archived it as primary, and it is missing in the archive until "
-								  "archive_command takes it",
-					 files == 0 ? ""
-								: psprintf("See the server log. With archive_library: bring them into the archive from "
-										   "pg_wal and from \"%s\", and remove those there.",
-										   PGR_BACKLOG_DIRECTORY));
+	pgr_check_judge(
+		to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
+		"this node had not archived it as primary, and it is missing in the archive until archive_command takes it",
+		psprintf("See the server log. With archive_library: bring them into the archive from pg_wal and "
+				 "from \"%s\", and remove those there.",
+				 PGR_BACKLOG_DIRECTORY));
 }
 
 /* A check in another module: it gives the row's value and, if it is false, the problem. */
@@ -180,14 +172,12 @@ report_replay(PgrReport *to)
 	if (pgr_restart != NULL)
 		(void) pgr_restart_failure_get(failure, sizeof(failure));
 	if (failure[0] != '\0')
-	{
 		pgr_check_report(to, "replay", "stopped", false, failure,
 						 "Mend what it names. The server goes on by itself, or when it is restarted.");
-		return;
-	}
-	pgr_check_report(to, "replay", well ? "not paused" : "paused", well,
-					 well ? "" : "the server cannot follow another primary, and commits may wait for it",
-					 well ? "" : "SELECT pg_wal_replay_resume() here.");
+	else
+		pgr_check_judge(to, "replay", well ? "not paused" : "paused", well,
+						"the server cannot follow another primary, and commits may wait for it",
+						"SELECT pg_wal_replay_resume() here.");
 }
 
 /* Files that the server has loaded, and that a restart would not find. */
@@ -197,12 +187,10 @@ report_loaded_files(PgrReport *to)
 	char path[MAXPGPATH];
 	bool gone = pgr_loaded_file_is_gone(path, sizeof(path));
 
-	pgr_check_report(
+	pgr_check_judge(
 		to, "loaded files", gone ? path : "", !gone,
-		gone ? "the server has loaded this file, and it is gone from disk: the server cannot start again" : "",
-		gone
-			? "Install its package again, or take the library out of shared_preload_libraries; then restart the server."
-			: "");
+		"the server has loaded this file, and it is gone from disk: the server cannot start again",
+		"Install its package again, or take the library out of shared_preload_libraries; then restart the server.");
 }
 
 /* An operator who has changed a setting looks at this row before the restart. */
@@ -212,8 +200,8 @@ report_next_start(PgrReport *to)
 	PgrNextStart next;
 	bool well = !pgr_next_start_get(0, &next) || next.obstacle[0] == '\0';
 
-	pgr_check_report(to, "next start", "", well, well ? "" : next.obstacle,
-					 well ? "" : "Mend it, or take the change back, before the server restarts.");
+	pgr_check_judge(to, "next start", "", well, next.obstacle,
+					"Mend it, or take the change back, before the server restarts.");
 }
 
 /* A server keeps what it had as a primary, and as a standby it may keep WAL for nobody. */
@@ -223,12 +211,10 @@ report_slots(PgrReport *to)
 	char names[1024];
 	bool left = pgr_slots_of_others(names, sizeof(names), InvalidXLogRecPtr) > 0 && RecoveryInProgress();
 
-	pgr_check_report(
-		to, "slots of others", names[0] == '\0' ? "none" : names, !left,
-		left ? "nobody reads from them, and WAL is kept for them, and with hot_standby_feedback the primary keeps "
-			   "dead rows of catalogs; slots stay on the server that was primary when they were made"
-			 : "",
-		left ? "Where no consumer reads from this standby: SELECT pg_drop_replication_slot('...') here." : "");
+	pgr_check_judge(to, "slots of others", names[0] == '\0' ? "none" : names, !left,
+					"nobody reads from them, and WAL is kept for them, and with hot_standby_feedback the primary keeps "
+					"dead rows of catalogs; slots stay on the server that was primary when they were made",
+					"Where no consumer reads from this standby: SELECT pg_drop_replication_slot('...') here.");
 }
 
 /* A reader that got more WAL from the former primary than this server did asks for a start that does not exist. */
@@ -359,10 +345,9 @@ pgr_check_report_all(PgrReport *to)
 		report_loaded_files(to);
 		report_next_start(to);
 		pgr_report_load(to);
-	}
-	if (pgr_worker != NULL)
 		report_judgement(to, "replication password", pgr_role_password_is_well,
 						 "Reload this server: then it gives the role its password, or the server log says why not.");
+	}
 	if (pgr_worker != NULL && pgr_health_check_command[0] != '\0')
 		report_judgement(to, "health check", pgr_assistant_health_is_well,
 						 "The server log says how the command ended.");

@@ -24,6 +24,11 @@ typedef struct PgrReport
 extern void pgr_check_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem,
 							 const char *fix);
 
+/* The same, but a row that is ok has neither problem nor fix. */
+#define pgr_check_judge(to, setting, value, ok, problem, fix)  \
+	((ok) ? pgr_check_report(to, setting, value, true, "", "") \
+		  : pgr_check_report(to, setting, value, false, problem, fix))
+
 /* All that check() looks at, in a transaction. */
 extern void pgr_check_report_all(PgrReport *to);
 

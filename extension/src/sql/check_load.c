@@ -66,15 +66,12 @@ report_waiting_commits(PgrReport *to)
 	int n = waiting_commits(&longest);
 	bool hang = longest >= HANGS_AFTER_S;
 
-	pgr_check_report(
-		to, "waiting commits", n == 0 ? "none" : psprintf("%d", n), !hang,
-		!hang ? ""
-			  : psprintf("a commit has waited for %d s for a standby that synchronous_standby_names lists: %s", longest,
-						 pgr_sync_names()),
-		!hang							? ""
-		: pgr_sync_mode == PGR_SYNC_OFF ? "Remove synchronous_standby_names (ALTER SYSTEM RESET "
-										  "synchronous_standby_names) and reload, or start that standby."
-										: "pg_replica.members() says why the standbys do not stream.");
+	pgr_check_judge(to, "waiting commits", n == 0 ? "none" : psprintf("%d", n), !hang,
+					psprintf("a commit has waited for %d s for a standby that synchronous_standby_names lists: %s",
+							 longest, pgr_sync_names()),
+					pgr_sync_mode == PGR_SYNC_OFF ? "Remove synchronous_standby_names (ALTER SYSTEM RESET "
+													"synchronous_standby_names) and reload, or start that standby."
+												  : "pg_replica.members() says why the standbys do not stream.");
 }
 
 static int
@@ -166,11 +163,10 @@ report_unlogged(PgrReport *to)
 	char *found = unlogged_tables();
 	bool any = found[0] != '\0' && !RecoveryInProgress();
 
-	pgr_check_report(
+	pgr_check_judge(
 		to, "unlogged tables", found[0] == '\0' ? "none" : found, !any,
-		any ? "they are empty after every restart of this server, a planned one included, and after every failover"
-			: "",
-		any ? "ALTER TABLE ... SET LOGGED for each whose rows are to stay, or fill them again after a restart." : "");
+		"they are empty after every restart of this server, a planned one included, and after every failover",
+		"ALTER TABLE ... SET LOGGED for each whose rows are to stay, or fill them again after a restart.");
 }
 
 static bool
@@ -208,8 +204,7 @@ report_locales(PgrReport *to)
 	}
 	systable_endscan(scan);
 	table_close(databases, AccessShareLock);
-	pgr_check_report(to, "locales", "", problem[0] == '\0', problem,
-					 problem[0] == '\0' ? "" : "Install the locale and restart the server.");
+	pgr_check_judge(to, "locales", "", problem[0] == '\0', problem, "Install the locale and restart the server.");
 }
 
 /* The nodes have room of their own, unless others take that, too. */
@@ -218,18 +213,14 @@ report_slot_room(PgrReport *to)
 {
 	ReplicationSlot slot;
 	int used = 0;
-	int room;
 
 	/* The slots of REPACK come last, and have room of their own. */
 	for (int i = 0; pgr_slot_next(&i, &slot) && i <= max_replication_slots;)
 		used++;
-	room = max_replication_slots - used;
-	pgr_check_report(
-		to, "replication slots", psprintf("%d of %d", used, max_replication_slots), room >= pgr_node_count(),
-		room >= pgr_node_count() ? "" : "there may be none left for a standby that comes back or is cloned",
-		room >= pgr_node_count()
-			? ""
-			: "Drop slots that nobody uses, or raise max_replication_slots and restart the server.");
+	pgr_check_judge(to, "replication slots", psprintf("%d of %d", used, max_replication_slots),
+					max_replication_slots - used >= pgr_node_count(),
+					"there may be none left for a standby that comes back or is cloned",
+					"Drop slots that nobody uses, or raise max_replication_slots and restart the server.");
 }
 
 void

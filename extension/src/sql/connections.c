@@ -81,7 +81,6 @@ report_connection(PgrReport *to, const char *name, int node)
 	char *facts = NULL;
 	PgrQuery query;
 	bool connected = pgr_check_connect(&query, node, LIMIT_MS);
-	bool denied;
 
 	if (connected)
 	{
@@ -90,15 +89,13 @@ report_connection(PgrReport *to, const char *name, int node)
 		pgr_query_close(&query);
 		try_replication(&query, node);
 	}
-	denied = query.refusal == PGR_REFUSAL_DENIED;
 	CHECK_FOR_INTERRUPTS();
-	pgr_check_report(to, psprintf("connection to %s", name),
-					 !connected				 ? "none"
-					 : encryption[0] == '\0' ? "not encrypted"
-											 : encryption,
-					 !denied, denied ? psprintf("%s %s", name, query.problem) : "",
-					 denied ? "Mend what it names: should that node be the primary, this one could not follow it."
-							: "");
+	pgr_check_judge(to, psprintf("connection to %s", name),
+					!connected				? "none"
+					: encryption[0] == '\0' ? "not encrypted"
+											: encryption,
+					query.refusal != PGR_REFUSAL_DENIED, psprintf("%s %s", name, query.problem),
+					"Mend what it names: should that node be the primary, this one could not follow it.");
 	return facts;
 }
 

@@ -39,15 +39,6 @@ is_expected(const char *name)
 	return false;
 }
 
-static void
-report(PgrReport *to, const char *name, const char *value, const char *problem, const char *fix)
-{
-	if (is_expected(name))
-		pgr_check_report(to, name, value, true, "", "");
-	else
-		pgr_check_report(to, name, value, false, problem, fix);
-}
-
 /*
  * How many values the nodes have of this fact.  "n1, n2: on; n3: off" goes to
  * "said", and without the values "n1, n2; n3".  Those that do not know the fact
@@ -98,12 +89,13 @@ report_settings(PgrReport *to, const PgrCompany *company)
 			continue;
 		(void) group(company, compared->setting, false, &nodes);
 		differ++;
-		report(to, compared->setting, values.data,
-			   psprintf("the nodes differ in it (%s): after a failover %s", nodes.data, compared->effect),
-			   compared->fix != NULL ? compared->fix
-									 : psprintf("Set it alike on all nodes; or, if this is planned, name %s in "
-												"pg_replica.expected_differences on all of them.",
-												compared->setting));
+		pgr_check_judge(to, compared->setting, values.data, is_expected(compared->setting),
+						psprintf("the nodes differ in it (%s): after a failover %s", nodes.data, compared->effect),
+						compared->fix != NULL
+							? compared->fix
+							: psprintf("Set it alike on all nodes; or, if this is planned, name %s in "
+									   "pg_replica.expected_differences on all of them.",
+									   compared->setting));
 	}
 	return differ;
 }
@@ -174,8 +166,8 @@ report_hba(PgrReport *to, const PgrCompany *company)
 	initStringInfo(&nodes);
 	if (group(company, PGR_FACT_HBA, false, &nodes) < 2)
 		return 0;
-	report(
-		to, PGR_FACT_HBA, to->table == NULL && superuser() ? differing_rules(company) : "",
+	pgr_check_judge(
+		to, PGR_FACT_HBA, to->table == NULL && superuser() ? differing_rules(company) : "", is_expected(PGR_FACT_HBA),
 		psprintf("the nodes do not let the same clients in (%s): after a failover some may be refused", nodes.data),
 		"Bring the same lines into pg_hba.conf on all nodes, and reload: a superuser's check() shows them. Or, if this "
 		"is planned, name " PGR_FACT_HBA " in pg_replica.expected_differences on all nodes.");
@@ -221,11 +213,12 @@ report_extensions(PgrReport *to, const PgrCompany *company)
 		}
 	if (all.len == 0)
 		return 0;
-	report(to, "extension files", "",
-		   psprintf("the nodes do not have the same files of %s: after a failover functions fail, or are those of "
-					"another release",
-					all.data),
-		   "Install the same packages on all nodes.");
+	pgr_check_judge(
+		to, "extension files", "", is_expected("extension files"),
+		psprintf("the nodes do not have the same files of %s: after a failover functions fail, or are those of "
+				 "another release",
+				 all.data),
+		"Install the same packages on all nodes.");
 	return 1;
 }
 

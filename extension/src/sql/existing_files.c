@@ -56,10 +56,9 @@ pgr_existing_files_refuse_former_cluster(const PgrInstallation *it)
 	char *remove = is_bound ? psprintf("remove \"%s/" PGR_IDENTITY_FILE "\"", DataDir) : "";
 
 	if (has_state || is_bound)
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("this server has belonged to a cluster, and would go on in that one"),
-						errhint("If that cluster is given up, %s%s%s. Then call this function again.", rename,
-								has_state && is_bound ? " and " : "", remove)));
+		REFUSE(errmsg("this server has belonged to a cluster, and would go on in that one"),
+			   errhint("If that cluster is given up, %s%s%s. Then call this function again.", rename,
+					   has_state && is_bound ? " and " : "", remove));
 }
 
 /* Will it be there when it is needed? */
@@ -91,8 +90,6 @@ pgr_existing_files_check(const PgrInstallation *it)
 	pgr_passfile = passfile;
 	for (int i = 0; i < problems.n; i++)
 		if (!is_to_be_made(it, found[i].setting))
-			ereport(ERROR,
-					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 errmsg("\"%s\" cannot be used: %s", found[i].value, found[i].problem),
-					 errdetail("The server would refuse writes after its restart."), errhint("%s", found[i].fix)));
+			REFUSE(errmsg("\"%s\" cannot be used: %s", found[i].value, found[i].problem),
+				   errdetail("The server would refuse writes after its restart."), errhint("%s", found[i].fix));
 }

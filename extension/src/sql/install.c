@@ -61,10 +61,8 @@ static void
 check_caller(const char *function, bool write)
 {
 	if (strcmp(get_database_name(MyDatabaseId), PGR_DATABASE) != 0)
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("%s() must be called in the database \"" PGR_DATABASE "\", to which the nodes connect",
-							   function),
-						errhint("Connect with \"psql -d " PGR_DATABASE "\".")));
+		REFUSE(errmsg("%s() must be called in the database \"" PGR_DATABASE "\", to which the nodes connect", function),
+			   errhint("Connect with \"psql -d " PGR_DATABASE "\"."));
 	if (!superuser())
 		ereport(ERROR, (errcode(ERRCODE_INSUFFICIENT_PRIVILEGE), errmsg("must be superuser to call %s()", function)));
 	/* files cannot be rolled back */
@@ -168,15 +166,13 @@ static void
 refuse_if_running(const PgrInstallation *it)
 {
 	if (pgr_worker != NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("this server runs as node \"%s\" of a cluster already, with other settings", pgr_node_name),
-				 it->n_settings > 0
-					 ? errdetail("This call would change %s to \"%s\".", it->settings[0].name, it->settings[0].value)
-					 : errdetail("The file \"%s\" is missing or has another content; each other server of "
-								 "the cluster has a copy.",
-								 it->secret_is_new ? it->secret_file : it->passfile),
-				 errhint("SELECT * FROM pg_replica.check() says what is wrong with its configuration.")));
+		REFUSE(errmsg("this server runs as node \"%s\" of a cluster already, with other settings", pgr_node_name),
+			   it->n_settings > 0
+				   ? errdetail("This call would change %s to \"%s\".", it->settings[0].name, it->settings[0].value)
+				   : errdetail("The file \"%s\" is missing or has another content; each other server of "
+							   "the cluster has a copy.",
+							   it->secret_is_new ? it->secret_file : it->passfile),
+			   errhint("SELECT * FROM pg_replica.check() says what is wrong with its configuration."));
 }
 
 /* ---- found() ------------------------------------------------------------ */
@@ -185,9 +181,8 @@ static void
 check_founder(void)
 {
 	if (pgr_worker == NULL && RecoveryInProgress())
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("this server is a standby, and the data of its primary is what counts"),
-						errhint("Call found() on the primary, and join() here.")));
+		REFUSE(errmsg("this server is a standby, and the data of its primary is what counts"),
+			   errhint("Call found() on the primary, and join() here."));
 }
 
 /*
@@ -229,11 +224,9 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 		/* those who joined already have our secret */
 		answering = pgr_install_reach(it, !it->secret_is_new);
 		if (answering >= 0 && it->secret_is_new)
-			ereport(ERROR,
-					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 errmsg("\"%s\" founds a cluster, or belongs to one already", it->config.nodes[answering].name),
-					 errhint("To take this server into the same cluster, call join() here with the secret that found() "
-							 "answered with there.")));
+			REFUSE(errmsg("\"%s\" founds a cluster, or belongs to one already", it->config.nodes[answering].name),
+				   errhint("To take this server into the same cluster, call join() here with the secret that found() "
+						   "answered with there."));
 		pgr_check_warn_of_unlogged_tables();
 	}
 	if (role_now(it->user, it->password) == ROLE_MISSING)
@@ -297,14 +290,12 @@ check_witness(const PgrInstallation *it)
 	char *data;
 
 	if (RecoveryInProgress())
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("this server is a standby, and a witness holds no data"),
-						errhint("Call join() without witness => true, or make a new server for the witness.")));
+		REFUSE(errmsg("this server is a standby, and a witness holds no data"),
+			   errhint("Call join() without witness => true, or make a new server for the witness."));
 	if ((data = users_data(it)) != NULL)
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("this server holds data, and a witness accepts no writes: %s", data),
-						errhint("Make a new server for the witness, with initdb or pg_createcluster. It may run beside "
-								"this one, on another port.")));
+		REFUSE(errmsg("this server holds data, and a witness accepts no writes: %s", data),
+			   errhint("Make a new server for the witness, with initdb or pg_createcluster. It may run beside "
+					   "this one, on another port."));
 }
 
 static void
@@ -313,9 +304,8 @@ refuse_users_data(const PgrInstallation *it)
 	char *data = users_data(it);
 
 	if (data != NULL)
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("this server holds data that would be replaced: %s", data),
-						errhint("If all that is on this server may go, call join() with discard => true.")));
+		REFUSE(errmsg("this server holds data that would be replaced: %s", data),
+			   errhint("If all that is on this server may go, call join() with discard => true."));
 }
 
 /* Is the data that is here the cluster's (true), or nothing, or given up? */
@@ -330,10 +320,8 @@ check_data(PgrInstallation *it, bool discard)
 	if (it->cluster_runs)
 		pgr_running_cluster_ask(it, &major, &theirs);
 	if (major != PG_VERSION_NUM / 10000)
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("this server is PostgreSQL %d, and the cluster is PostgreSQL %d", PG_VERSION_NUM / 10000,
-							   major),
-						errhint("Use the same major version on all servers.")));
+		REFUSE(errmsg("this server is PostgreSQL %d, and the cluster is PostgreSQL %d", PG_VERSION_NUM / 10000, major),
+			   errhint("Use the same major version on all servers."));
 	if (it->witness)
 	{
 		check_witness(it);
@@ -342,17 +330,15 @@ check_data(PgrInstallation *it, bool discard)
 	if (RecoveryInProgress())
 	{
 		if (theirs != system_identifier && !discard)
-			ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-							errmsg("this server is a standby of another server than the one that founds the cluster"),
-							errdetail("Its system identifier is " UINT64_FORMAT ", the other one's " UINT64_FORMAT ".",
-									  system_identifier, theirs),
-							errhint("If its data may be replaced, call join() with discard => true.")));
+			REFUSE(errmsg("this server is a standby of another server than the one that founds the cluster"),
+				   errdetail("Its system identifier is " UINT64_FORMAT ", the other one's " UINT64_FORMAT ".",
+							 system_identifier, theirs),
+				   errhint("If its data may be replaced, call join() with discard => true."));
 		return theirs == system_identifier;
 	}
 	if (known && theirs == system_identifier && !it->secret_is_new && !pgr_consent_given(system_identifier, 0))
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("this server founds the cluster, and its data is kept"),
-						errhint("Call join() on the other servers, and restart this one.")));
+		REFUSE(errmsg("this server founds the cluster, and its data is kept"),
+			   errhint("Call join() on the other servers, and restart this one."));
 	if (!discard)
 		refuse_users_data(it);
 	return false;

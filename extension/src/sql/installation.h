@@ -16,6 +16,9 @@
 
 #define PGR_INSTALLED_SETTINGS 9
 
+/* The server is not as this call needs it.  The arguments are those of ereport(). */
+#define REFUSE(...) ereport(ERROR, errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), __VA_ARGS__)
+
 typedef struct PgrInstallation
 {
 	/* sql/node_list.c */

@@ -90,14 +90,11 @@ usual_directory(void)
 	char *directory = psprintf("%s.pg_replica", DataDir);
 
 	if (pgr_install_is_volume(DataDir) && !pgr_file_exists(directory) && file_setting("pg_replica.state_dir") == NULL)
-		ereport(
-			ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this function needs a directory for what the node must not forget"),
-			 errdetail("The data directory is a volume of its own. \"%s\" would lie outside of it, and would be "
-					   "lost with the container.",
-					   directory),
-			 errhint("Name a directory that is as durable as the data, and not inside of it: directory => '...'.")));
+		REFUSE(errmsg("this function needs a directory for what the node must not forget"),
+			   errdetail("The data directory is a volume of its own. \"%s\" would lie outside of it, and would be "
+						 "lost with the container.",
+						 directory),
+			   errhint("Name a directory that is as durable as the data, and not inside of it: directory => '...'."));
 	return directory;
 }
 

@@ -29,7 +29,6 @@
 
 #include "base/files.h"
 #include "base/own_session.h"
-#include "peers/conninfo.h"
 #include "sql/configuration.h"
 #include "state/consent.h"
 

@@ -143,10 +143,8 @@ pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifi
 	}
 	PG_END_TRY();
 	if (facts.has_removed_this)
-		ereport(
-			ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("\"%s\" was taken out of the cluster", name),
-			 errhint("On a server of the cluster: SELECT pg_replica.add_node('%s'). Then call join() again.", name)));
+		REFUSE(errmsg("\"%s\" was taken out of the cluster", name),
+			   errhint("On a server of the cluster: SELECT pg_replica.add_node('%s'). Then call join() again.", name));
 	it->has_primary = facts.is_primary;
 	it->cluster_runs = facts.is_primary || !it->one_waits;
 	if (facts.version == 0)

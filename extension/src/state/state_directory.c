@@ -73,8 +73,7 @@ pgr_state_directory_open(const char *directory, char *problem, size_t size)
 	int fd;
 
 	strlcpy(directory_path, directory, sizeof(directory_path));
-	if (directory_fd >= 0)
-		close(directory_fd);
+	pgr_file_close(&directory_fd);
 	directory_fd = -1;
 
 	fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -89,10 +88,8 @@ pgr_state_directory_open(const char *directory, char *problem, size_t size)
 	}
 	if (fd < 0 || fstat(fd, &status) != 0)
 	{
-		failed(problem, size, "open directory", "");
-		if (fd >= 0)
-			close(fd);
-		return false;
+		pgr_file_close(&fd);
+		return failed(problem, size, "open directory", "");
 	}
 	if (status.st_uid != geteuid() || (status.st_mode & (S_IRWXG | S_IRWXO)) != 0)
 	{
@@ -151,51 +148,37 @@ static bool
 gave_up_room(void)
 {
 	struct stat status;
-	int fd;
-	bool done;
+	int fd PGR_CLOSES = -1;
 
 	/* Only the process that votes may take this room. */
 	if (lock_fd < 0 || (failure != ENOSPC && failure != EDQUOT))
 		return false;
 	fd = openat(directory_fd, PGR_STORE_ROOM, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
-	if (fd < 0)
-		return false;
 	/* With its last piece the file itself goes, since the disk may lack inodes. */
-	done = fstat(fd, &status) == 0 && (status.st_size > ROOM_PIECE ? ftruncate(fd, status.st_size - ROOM_PIECE)
-																   : unlinkat(directory_fd, PGR_STORE_ROOM, 0)) == 0;
-	close(fd);
-	return done;
+	return fd >= 0 && fstat(fd, &status) == 0 &&
+		   (status.st_size > ROOM_PIECE ? ftruncate(fd, status.st_size - ROOM_PIECE)
+										: unlinkat(directory_fd, PGR_STORE_ROOM, 0)) == 0;
 }
 
 static bool
 replace_file(const char *name, const void *content, int32 length, char *problem, size_t size)
 {
-	char temporary[PGR_STORE_NAME_MAX + 8];
-	int fd;
+	char *temporary = pgr_sprintf(TEMPORARY_PREFIX "%s", name);
+	int fd PGR_CLOSES = -1;
 
 	if (refuse_name(name, problem, size))
 		return false;
-	snprintf(temporary, sizeof(temporary), TEMPORARY_PREFIX "%s", name);
 	fd = openat(directory_fd, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
 	if (fd < 0)
 		return failed(problem, size, "create", temporary);
 	if (!pgr_file_write_at(fd, content, length, 0) || fsync(fd) != 0)
-	{
 		failed(problem, size, "write", temporary);
-		close(fd);
-		(void) unlinkat(directory_fd, temporary, 0);
-		return false;
-	}
-	close(fd);
-	if (renameat(directory_fd, temporary, directory_fd, name) != 0)
-	{
+	else if (renameat(directory_fd, temporary, directory_fd, name) != 0)
 		failed(problem, size, "rename to", name);
-		(void) unlinkat(directory_fd, temporary, 0);
-		return false;
-	}
-	if (fsync(directory_fd) != 0)
-		return failed(problem, size, "sync directory", "");
-	return true;
+	else
+		return fsync(directory_fd) == 0 || failed(problem, size, "sync directory", "");
+	(void) unlinkat(directory_fd, temporary, 0);
+	return false;
 }
 
 bool
@@ -215,8 +198,7 @@ append_to_file(const char *name, int64 offset, const void *content, int32 length
 {
 	struct stat status;
 	bool made = false;
-	bool done;
-	int fd;
+	int fd PGR_CLOSES = -1;
 
 	if (refuse_name(name, problem, size))
 		return false;
@@ -227,35 +209,24 @@ append_to_file(const char *name, int64 offset, const void *content, int32 length
 		fd = openat(directory_fd, name, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
 	}
 	if (fd < 0 || fstat(fd, &status) != 0)
-	{
-		failed(problem, size, "open", name);
-		if (fd >= 0)
-			close(fd);
-		return false;
-	}
+		return failed(problem, size, "open", name);
 	if (offset < 0 || offset > status.st_size || offset + length > PGR_STORE_FILE_MAX)
-	{
-		snprintf(problem, size, "\"%s/%s\" has %lld bytes, %d bytes at offset %lld do not fit", directory_path, name,
-				 (long long) status.st_size, (int) length, (long long) offset);
-		close(fd);
-		return false;
-	}
+		/* cppcheck-suppress resourceLeak ; PGR_CLOSES */
+		return pgr_fail(problem, size, "\"%s/%s\" has %lld bytes, %d bytes at offset %lld do not fit", directory_path,
+						name, (long long) status.st_size, (int) length, (long long) offset);
 
 	/*
 	 * Cut before writing: after a crash the file is then a beginning of the
 	 * new content, never the new content followed by a piece of the old.
 	 */
-	done = (offset == status.st_size || ftruncate(fd, offset) == 0) && pgr_file_write_at(fd, content, length, offset) &&
-		   fsync(fd) == 0 && (!made || fsync(directory_fd) == 0);
-	if (!done)
-	{
-		failed(problem, size, "write", name);
-		/* Otherwise the next process would read, and believe, what no fsync() confirmed. */
-		if (ftruncate(fd, offset) != 0)
-			strlcat(problem, ", nor cut it off again", size);
-	}
-	close(fd);
-	return done;
+	if ((offset == status.st_size || ftruncate(fd, offset) == 0) && pgr_file_write_at(fd, content, length, offset) &&
+		fsync(fd) == 0 && (!made || fsync(directory_fd) == 0))
+		return true;
+	failed(problem, size, "write", name);
+	/* Otherwise the next process would read, and believe, what no fsync() confirmed. */
+	if (ftruncate(fd, offset) != 0)
+		strlcat(problem, ", nor cut it off again", size);
+	return false;
 }
 
 bool
@@ -289,7 +260,7 @@ pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *p
 	struct stat status;
 	uint8 *content = NULL;
 	ssize_t got;
-	int fd;
+	int fd PGR_CLOSES = -1;
 
 	*missing = false;
 	*length = 0;
@@ -321,7 +292,6 @@ pgr_state_directory_read(const char *name, int32 *length, bool *missing, char *p
 		content[status.st_size] = '\0';
 		*length = (int32) status.st_size;
 	}
-	close(fd);
 	return content;
 }
 
@@ -378,8 +348,7 @@ list_names(char names[][PGR_STORE_NAME_MAX], char *problem, size_t size)
 	if (listing == NULL)
 	{
 		failed(problem, size, "list directory", "");
-		if (fd >= 0)
-			close(fd);
+		pgr_file_close(&fd);
 		return -1;
 	}
 	while (errno = 0, (entry = readdir(listing)) != NULL)
@@ -414,14 +383,9 @@ list_names(char names[][PGR_STORE_NAME_MAX], char *problem, size_t size)
 static bool
 sync_file(const char *name, char *problem, size_t size)
 {
-	int fd = openat(directory_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-	bool done = fd >= 0 && fsync(fd) == 0;
+	int fd PGR_CLOSES = openat(directory_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
 
-	if (!done)
-		failed(problem, size, "sync", name);
-	if (fd >= 0)
-		close(fd);
-	return done;
+	return (fd >= 0 && fsync(fd) == 0) || failed(problem, size, "sync", name);
 }
 
 bool
