@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Builds and runs the tests of the C host that need no server, or the one that is named, or those that
 # are made of one source: run.sh [NAME | src/FOLDER/FILE.c]
+# killed_test runs only if GENERATED_OBJECT names the compiled Java.
 set -euo pipefail
 cd "$(dirname "$0")"
 PG_CONFIG=${PG_CONFIG:-pg_config}
-GENERATED_OBJECT=${GENERATED_OBJECT:-../../build/extension/generated.o}
 only=${1:-}
 work=$(mktemp -d)
 # For a test that makes and removes some hundred thousand files.
@@ -64,12 +64,6 @@ build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
 build modes_test modes_test.c ../src/base/files.c
 "$work/modes_test" "$work"
-# What these stories never call is not there.
-build killed_test killed_test.c ../src/base/{files,text}.c ../src/state/{identity,state_directory}.c \
-    ../src/rejoin/{job,job_file,order,attempt,file_calls,server_calls,backup_label}.c ../src/runtime/*.c \
-    "$GENERATED_OBJECT" -DPGR_CORE_HEAP=393216 -no-pie -Wl,--unresolved-symbols=ignore-all \
-    "$(through rename renameat renameat2 unlink unlinkat rmdir mkdir symlink link chmod write fsync fdatasync _exit)"
-"$work/killed_test" "$memory"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"
 "$work/job_test"
 build start_test start_test.c ../fuzz/host.c ../src/start_children.c ../src/base/process.c "$(through poll)"
@@ -111,3 +105,10 @@ build cut_test cut_test.c ../src/rejoin/retract_cut.c ../src/base/files.c "$(thr
         -c memory_order_test.c -o "$work/memory_order_test.o"
 build memory_order_test weak_memory.c "$work/memory_order_test.o"
 "$work/memory_order_test"
+[ -n "${GENERATED_OBJECT:-}" ] || exit 0
+# The functions that these stories never reach are left out.
+build killed_test killed_test.c ../src/base/{files,text}.c ../src/state/{identity,state_directory}.c \
+    ../src/rejoin/{job,job_file,order,attempt,file_calls,server_calls,backup_label}.c ../src/runtime/*.c \
+    "$GENERATED_OBJECT" -DPGR_CORE_HEAP=393216 -no-pie -Wl,--unresolved-symbols=ignore-all \
+    "$(through rename renameat renameat2 unlink unlinkat rmdir mkdir symlink link chmod write fsync fdatasync _exit)"
+"$work/killed_test" "$memory"

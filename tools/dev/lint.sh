@@ -137,9 +137,17 @@ format_files() {
 
 format() { format_files write "$@"; }
 
+# $@: files, or languages.
 lint() {
-    local java c shell failed=0
+    local java c shell word files=() failed=0
     mkdir -p "$BUILD"
+    for word in "$@"; do
+        case $word in
+            java | c | shell) mapfile -t -O ${#files[@]} files < <(sources_in "$word") ;;
+            *) files+=("$word") ;;
+        esac
+    done
+    set -- "${files[@]}"
     mapfile -t java < <(sources_in java | among "$@")
     mapfile -t c < <(sources_in c | among "$@")
     mapfile -t shell < <(sources_in shell | among "$@")

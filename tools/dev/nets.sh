@@ -174,7 +174,8 @@ unit() {
 one_unit() {
     local file module begun
     if [ -f "extension/test/${1%.c}.c" ]; then
-        if [ "${1%.c}" = killed_test ]; then build; else need_c; fi
+        need_c
+        [ "${1%.c}" != killed_test ] || { build && local -x GENERATED_OBJECT=$BUILD/extension/generated.o; }
         nice extension/test/run.sh "${1%.c}"
         return
     fi
@@ -195,7 +196,8 @@ one_unit() {
 
 # Writes this version's missing goldens, which all later ones must read. Existing ones are never written.
 goldens() {
-    build
+    need_java
+    need_c
     quiet_maven -pl core,codec -Dtest=GoldenTest -Dsurefire.failIfNoSpecifiedTests=false -Dpgreplica.goldens=write test
     PGR_GOLDENS='write' extension/test/run.sh
 }
@@ -258,9 +260,11 @@ pit() {
     return "$failed"
 }
 
+# The others need not wait for the build, which the one test with compiled Java needs.
 wire() {
-    [ -n "${GENERATED_OBJECT:-}" ] || build
+    need_c
     nice extension/test/run.sh
+    one_unit killed_test
 }
 
 # The container image's entrypoint, without an engine; and the unit for systemd, where systemd is installed.
@@ -311,7 +315,7 @@ arm64() {
     [ "$(uname -m)" != aarch64 ] || die "this machine needs no emulation: run ./dev test"
     need_c
     build_extension "$out" "$PG_CONFIG"
-    GENERATED_OBJECT=$out/extension/generated.o wire
+    GENERATED_OBJECT=$out/extension/generated.o nice extension/test/run.sh
     link_twin gcc "$out/extension/generated.o" "$out/twin"
     run_twin arm64/twin 100000
     packaging/docker/test-entrypoint "$out" "$("$PG_CONFIG" --bindir)"

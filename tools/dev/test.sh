@@ -83,16 +83,19 @@ seed_of_commit() { printf '%d' "0x$(git rev-parse --short=7 HEAD 2>/dev/null || 
 
 # Without --pg: everything on the server that pg_config names, and what is essential on others.
 test_all() {
-    local start=$SECONDS version versions seed turn heap_checks=("sanitized 15000" "verify 30000")
+    local start=$SECONDS version versions seed turn of_turn
     versions=$(versions_in "$@")
     seed=$(seed_of_commit)
     # PostgreSQL 17, 18 and 19 take turns, and so do the slower cluster tests that no planted bug names.
     turn=$((seed % 3))
+    # Each of these compiles the generated C once more, which costs more than its run.
+    of_turn=("verify 30000 $seed" "sanitized 15000 $seed" "fuzz 2")
     need_java
     need_c
     rm -rf ./*/target/surefire-reports
     homes_in_memory test "$@"
-    beside alerts wire "arm64 --syntax"
+    # The build keeps only one processor busy.
+    beside alerts "arm64 --syntax" "lint c shell" wire
     stage build
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on nothing is compiled that another stage runs.
@@ -103,10 +106,9 @@ test_all() {
         beside "build --pg=$(fetched 16 $((17 + turn)) | paste -sd,)"
     fi
     # Three lines of about the same length, so that both processors have work until the end.
-    beside lint "unit core codec entry simulator"
-    beside "twin --promises 500000 $seed" "${heap_checks[seed % 2]} $seed" "fuzz 2" containers
-    beside "explore directed split-brain durability --short --deviations 1 --walks 50 --seed $seed" \
-        "mutants --net scenario p04_only_the_last_appointed_comes_back"
+    beside "lint java" "unit core codec entry simulator"
+    beside "twin --promises 500000 $seed" "${of_turn[turn]}" containers
+    beside "explore directed split-brain durability --short --deviations 1 --walks 50 --seed $seed"
     for version in $versions; do stage cluster-tests --pg "$version"; done
     if [ -z "$versions" ]; then
         # Cheap: small WAL segments, and a password that is quick to check. The other versions keep the defaults.
@@ -256,7 +258,7 @@ test_changed() {
         sed -nE 's,^(core|codec|entry|simulator|harness)/.*,\1,p' | sort -u)
     mapfile -t tests < <(tests_of_planted_bugs "${files[@]}")
     say "changed: ${files[*]}"
-    [[ " ${files[*]}" != *" extension/"* ]] || beside wire "arm64 --syntax"
+    [[ ! " ${files[*]}" =~ \ (extension/|core/[^\ ]*/rejoin/) ]] || beside "arm64 --syntax" wire
     stage build
     quiet_maven test-compile
     beside "lint ${files[*]}"

@@ -73,6 +73,7 @@ class ArchiveTest {
     /** The former primary has one more commit than the others, so a rewind takes its segments away. */
     @Test
     @Guards({P4, P11})
+    @Tag("turn-1")
     void aFormerPrimaryThatIsRewoundArchivesWhatItHadNot() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
             var former = cluster.awaitPrimary();
@@ -94,6 +95,7 @@ class ArchiveTest {
      */
     @Test
     @Guards({P4, P11})
+    @Tag("turn-2")
     void aNewPrimaryArchivesNothingTwice() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false")
                 .set("wal_keep_size", "0")

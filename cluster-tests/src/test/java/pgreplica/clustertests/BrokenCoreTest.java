@@ -39,6 +39,7 @@ class BrokenCoreTest {
     @Test
     @Guards({P14, P11})
     @Timeout(180)
+    @Tag("turn-2")
     void theServerAndItsClientsGoOnWhenTheCoreDiesOfASignal() throws Exception {
         die(Map.of("endless recursion", "SIGSEGV"));
     }

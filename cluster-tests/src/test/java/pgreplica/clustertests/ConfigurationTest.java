@@ -155,6 +155,7 @@ class ConfigurationTest {
     @Test
     @Guards(P12)
     @Timeout(180)
+    @Tag("turn-1")
     void aPasswordThatThePrimaryRefusesIsNamed() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var standby = cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst();

@@ -25,6 +25,7 @@ class CopyOfStandbyTest {
 
     @Test
     @Guards({P7, P11})
+    @Tag("turn-1")
     void sparesThePrimary() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();

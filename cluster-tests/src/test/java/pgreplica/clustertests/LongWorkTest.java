@@ -67,6 +67,7 @@ class LongWorkTest {
 
     @Test
     @Guards({P7, P8, P11})
+    @Tag("turn-2")
     void aRewindingNodeObeysVotesAndTellsItsProgress() {
         try (var cluster = Cluster.of(3).start()) {
             var rewinding = cluster.awaitPrimary();

@@ -162,6 +162,7 @@ class TablespacesTest {
      */
     @Test
     @Guards({P8, P11})
+    @Tag("turn-0")
     void aPlaceThatIsAnotherServersIsNotTouched() throws IOException, InterruptedException {
         link(unlinked, place(founder));
         cluster.startAll();

@@ -62,6 +62,7 @@ class UnhealthyPrimaryTest {
     /** The postmaster answers, and each session ends before it begins. On the standbys they do not. */
     @Test
     @Guards({P11, P13})
+    @Tag("turn-1")
     void aPrimaryWhoseSessionsAllFailHandsOver() {
         try (var cluster = Cluster.of(3).set("log_connections", "on").start()) {
             var former = cluster.awaitPrimary();

@@ -98,6 +98,7 @@ class WholeClusterTest {
      */
     @Test
     @Guards({P7, P11})
+    @Tag("turn-0")
     void aNodeKeepsItsOwnSettings() {
         try (var cluster = Cluster.of(3).configInside().start()) {
             var former = cluster.awaitPrimary();
@@ -129,6 +130,7 @@ class WholeClusterTest {
      */
     @Test
     @Guards({P5, P8, P11})
+    @Tag("turn-2")
     void aClusterWhoseNodesAllForgotItIsFoundedAnewOnlyByAnOperator() throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var owner = cluster.awaitPrimary();
