@@ -21,8 +21,8 @@
  * Collecting and comparing the state costs as much as several steps, so it is
  * done about once a second when idle, and half as often in the thick of it.
  */
-#define IDLE_GARBAGE (4 * PGR_CORE_GARBAGE)
-#define BUSY_GARBAGE (2 * IDLE_GARBAGE)
+#define IDLE_GARBAGE (7 * PGR_CORE_GARBAGE / 2)
+#define BUSY_GARBAGE (8 * PGR_CORE_GARBAGE)
 #define SIGNAL_STACK_SIZE (64 * 1024)
 
 static const int deadly[] = {SIGFPE, SIGSEGV, SIGBUS, SIGABRT, SIGILL};
