@@ -23,6 +23,9 @@ SHLIB_LINK = -lm -Wl,-Bsymbolic
 # Bitcode serves inlining into queries, and none of this is called from a query in a loop.
 override with_llvm = no
 
+# It takes longer than all other objects together, so a parallel make begins with it.
+all: generated.o
+
 PG_CONFIG ?= pg_config
 PGXS := $(shell $(PG_CONFIG) --pgxs)
 # A server that was configured in its own source tree does not look for an extension's files beside this one.

@@ -81,15 +81,22 @@ build_extension() {
     mv -f "$out/pg_replica.so.new" "$out/pg_replica.so"
 }
 
-# Two commands at a time take turns here.
-build() {
+# Two commands at a time take turns here, and in build.
+translate() {
     need_java
-    need_c
     mkdir -p "$BUILD"
     (
         flock 9
         build_java
         build_generated
+    ) 9>"$BUILD/lock"
+}
+
+build() {
+    need_c
+    translate
+    (
+        flock 9
         build_extension "$BUILD" "$PG_CONFIG"
     ) 9>"$BUILD/lock"
 }

@@ -94,11 +94,10 @@ test_all() {
     need_c
     rm -rf ./*/target/surefire-reports
     homes_in_memory test "$@"
-    # The build keeps only one processor busy.
     beside alerts "arm64 --syntax" "lint c shell" wire
-    stage build
+    stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
-    # From here on nothing is compiled that another stage runs.
+    # From here on no Java is compiled that another stage runs.
     quiet_maven test-compile
     if [ -z "$versions" ]; then
         # Their few tests take less time than the compiler's optimiser would.
@@ -109,6 +108,7 @@ test_all() {
     beside "lint java" "unit core codec entry simulator"
     beside "twin --promises 500000 $seed" "${of_turn[turn]}" containers
     beside "explore directed split-brain durability --short --deviations 1 --walks 50 --seed $seed"
+    stage build
     for version in $versions; do stage cluster-tests --pg "$version"; done
     if [ -z "$versions" ]; then
         # Cheap: small WAL segments, and a password that is quick to check. The other versions keep the defaults.
