@@ -259,10 +259,12 @@ test_changed() {
     mapfile -t tests < <(tests_of_planted_bugs "${files[@]}")
     say "changed: ${files[*]}"
     [[ ! " ${files[*]}" =~ \ (extension/|core/[^\ ]*/rejoin/) ]] || beside "arm64 --syntax" wire
-    stage build
+    stage translate
     quiet_maven test-compile
     beside "lint ${files[*]}"
     [ ${#modules[@]} = 0 ] || beside "unit ${modules[*]}"
+    # After a change of Java this takes longer than its tests, which do not need it.
+    [[ " ${files[*]}" != *" extension/"* ]] || stage build
     # Cluster tests that changed come first.
     mapfile -t tests < <(
         printf '%s\n' "${files[@]}" | sed -n 's,^cluster-tests/.*/\(.*Test\)\.java$,\1,p'
