@@ -12,9 +12,4 @@
 
   <artifactId>core</artifactId>
   <description>The decisions: pure Java, no bytes, no clock, no disk.</description>
-
-  <properties>
-    <!-- SimulationTest runs long enough for the better compiler. -->
-    <tests.jvm>-XX:+UseSerialGC</tests.jvm>
-  </properties>
 </project>

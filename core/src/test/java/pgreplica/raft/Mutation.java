@@ -23,7 +23,7 @@ enum Mutation {
     },
 
     /** A5: a promise to the leader of today replaces the one to yesterday's. */
-    NEWEST_PROMISE_ONLY("P2") {
+    NEWEST_PROMISE_ONLY("P2", 179) {
         @Override
         RaftState afterStep(RaftState before, RaftState after) {
             var newest = new TreeMap<NodeId, Promise>();
@@ -58,7 +58,7 @@ enum Mutation {
     },
 
     /** A6. */
-    RELEASE_TAKEN_BACK("P2") {
+    RELEASE_TAKEN_BACK("P2", 139) {
         @Override
         RaftState afterStep(RaftState before, RaftState after) {
             if (!(after.role() instanceof Role.Leader leader) || !leader.released()) return after;
