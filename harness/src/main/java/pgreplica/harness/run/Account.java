@@ -2,6 +2,7 @@ package pgreplica.harness.run;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -39,7 +40,14 @@ public record Account(String name, int uid, int gid, boolean switchTo) {
 
     public void own(Path path) {
         if (!switchTo) return;
-        Exec.run(List.of("chown", "-R", uid + ":" + gid, path.toString()));
+        try (var tree = Files.walk(path)) {
+            for (var file : tree.toList()) {
+                Files.setAttribute(file, "unix:uid", uid, LinkOption.NOFOLLOW_LINKS);
+                Files.setAttribute(file, "unix:gid", gid, LinkOption.NOFOLLOW_LINKS);
+            }
+        } catch (IOException failure) {
+            throw new HarnessException("cannot give " + path + " to " + name + ": " + failure, failure);
+        }
     }
 
     private Account switched() {

@@ -1,5 +1,6 @@
 package pgreplica.harness.run;
 
+import java.io.FileInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -31,8 +32,10 @@ public final class ProcessTable {
         }
     }
 
+    /** A psql, a shell or an editor of a person may sit in a server's directory as well, and is not the server's. */
     private static final Set<String> SERVER_PROGRAMS = Set.of("postgres", "pg_rewind", "pg_basebackup");
     private static final long PF_KTHREAD = 0x200000;
+    private static final int STAT_BYTES = 256;
 
     private final NavigableMap<Long, Entry> entries;
 
@@ -47,16 +50,29 @@ public final class ProcessTable {
         return of(Stream.of(names).map(Long::valueOf).toList());
     }
 
-    /** One look at these processes. */
+    /**
+     * One look at these processes. Command line and directory cost twice as much as the rest, so they are read only
+     * where they tell whose a process is: of a server's programs, unless the parent has told it.
+     */
     static ProcessTable of(List<Long> pids) {
         var entries = new TreeMap<Long, Entry>();
-        for (var pid : pids) read(pid).ifPresent(entry -> entries.put(pid, entry));
+        for (var pid : pids) {
+            read(pid).flatMap(entry -> {
+                var parent = entries.get(entry.parent());
+                boolean told = isPostgres(parent) && !parent.directory().isEmpty();
+                return told || !SERVER_PROGRAMS.contains(entry.program()) ? Optional.of(entry) : completed(entry);
+            }).ifPresent(entry -> entries.put(pid, entry));
+        }
         return new ProcessTable(entries);
+    }
+
+    private static boolean isPostgres(Entry entry) {
+        return entry != null && entry.program().equals("postgres");
     }
 
     /** One process, now. */
     public static Optional<Entry> find(long pid) {
-        return read(pid);
+        return read(pid).flatMap(ProcessTable::completed);
     }
 
     /**
@@ -69,8 +85,7 @@ public final class ProcessTable {
         postmaster.filter(entries::containsKey).ifPresent(pids::add);
         var prefix = home + "/";
         for (var entry : entries.values()) {
-            boolean here = entry.directory().startsWith(prefix) || entry.commandLine().contains(prefix);
-            if (here && isServerProgram(entry)) pids.add(entry.pid());
+            if (entry.directory().startsWith(prefix) || entry.commandLine().contains(prefix)) pids.add(entry.pid());
         }
         boolean grown = true;
         while (grown) {
@@ -79,28 +94,15 @@ public final class ProcessTable {
         }
         pids.remove(ProcessHandle.current().pid());
         return pids.stream().sorted(Comparator.comparing(pid -> !postmaster.equals(Optional.of(pid)))).map(entries::get)
-                .toList();
+                .flatMap(entry -> completed(entry).stream()).toList();
     }
 
     /** The server that works in this data directory; what it forked before its start is not it. */
     public Optional<Entry> postmasterIn(Path data) {
-        return entries.values().stream().filter(entry -> isPostmasterIn(entry, data))
-                .filter(entry -> entries.get(entry.parent()) == null
-                        || !isPostmasterIn(entries.get(entry.parent()), data))
+        return entries.values().stream()
+                .filter(entry -> isPostgres(entry) && entry.directory().equals(data.toString())
+                        && !entry.commandLine().contains(" --single ") && !isPostgres(entries.get(entry.parent())))
                 .findFirst();
-    }
-
-    private static boolean isPostmasterIn(Entry entry, Path data) {
-        return entry.directory().equals(data.toString()) && entry.program().equals("postgres")
-                && !entry.commandLine().contains(" --single ");
-    }
-
-    /** A psql, a shell or an editor of a person may sit in that directory as well, and is not the server's. */
-    private static boolean isServerProgram(Entry entry) {
-        var line = entry.commandLine();
-        if (line.startsWith("postgres:")) return true;
-        var program = line.split(" ", 2)[0];
-        return SERVER_PROGRAMS.contains(program.substring(program.lastIndexOf('/') + 1));
     }
 
     /** Resident, private and peak memory and CPU of one process; empty if it has gone. */
@@ -150,15 +152,26 @@ public final class ProcessTable {
         }
     }
 
+    /** Without command line and directory. */
     private static Optional<Entry> read(long pid) {
-        try {
-            var stat = Files.readString(Path.of("/proc/" + pid + "/stat"));
+        try (var file = new FileInputStream("/proc/" + pid + "/stat")) {
+            // One call of the system: the kernel makes up the whole line at once.
+            var line = new byte[STAT_BYTES];
+            var stat = new String(line, 0, Math.max(0, file.read(line)), StandardCharsets.UTF_8);
             var name = stat.substring(stat.indexOf('(') + 1, stat.lastIndexOf(')'));
-            var fields = stat.substring(stat.lastIndexOf(')') + 2).split(" ");
+            var fields = stat.substring(stat.lastIndexOf(')') + 2).split(" ", 8);
             char state = fields[0].charAt(0);
             if (state == 'Z' || state == 'X' || (Long.parseLong(fields[6]) & PF_KTHREAD) != 0) return Optional.empty();
-            return Optional
-                    .of(new Entry(pid, Long.parseLong(fields[1]), name, state, commandLine(pid), directory(pid)));
+            return Optional.of(new Entry(pid, Long.parseLong(fields[1]), name, state, "", ""));
+        } catch (IOException gone) {
+            return Optional.empty();
+        }
+    }
+
+    private static Optional<Entry> completed(Entry entry) {
+        try {
+            return Optional.of(new Entry(entry.pid(), entry.parent(), entry.program(), entry.state(),
+                    commandLine(entry.pid()), directory(entry.pid())));
         } catch (IOException gone) {
             return Optional.empty();
         }

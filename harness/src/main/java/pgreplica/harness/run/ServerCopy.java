@@ -156,7 +156,8 @@ public record ServerCopy(Path root) {
      * memory, and a process that has slept pays several times as much to reach it there.
      */
     private static void copy(Path file, Path copy) throws IOException {
-        Files.copy(file, copy, StandardCopyOption.REPLACE_EXISTING);
+        Files.deleteIfExists(copy);
         Files.write(copy, Files.readAllBytes(file));
+        Files.setPosixFilePermissions(copy, Files.getPosixFilePermissions(file));
     }
 }
