@@ -36,7 +36,7 @@ class SpeedTest {
     @Test
     @Guards({P10, P11})
     void failoversAndAnIdleClusterKeepTheirLimits() {
-        try (var cluster = Cluster.of(3).defaultSegments().untraced().start()) {
+        try (var cluster = Cluster.of(3).defaultSegments().untraced().cloned().start()) {
             keeps("ms from a crash to the first commit", 650, new FailoverBench(Case.crash, cluster, "")::runOnce);
             keeps("ms from a request to the first commit", 500, new FailoverBench(Case.request, cluster, "")::runOnce);
             // A node's cost as a share of its limits: 4.5 MiB of private memory, 0.8 % of a core, 12 wake-ups a second.

@@ -39,6 +39,8 @@ public final class ClusterBuilder {
     private String superuser = "postgres";
     /** Every start, clone and promotion writes whole WAL segments, so small ones make a test cheaper. */
     private int segmentMegabytes = Boolean.getBoolean("pgreplica.cheap") ? 1 : Blueprint.DEFAULT_SEGMENT_MEGABYTES;
+    /** To clone its standbys costs a cluster more than most tests do with it afterwards. */
+    private boolean cloned = !Boolean.getBoolean("pgreplica.cheap");
     private boolean breakable;
     private Cluster lender;
     private Path otherBuild;
@@ -88,12 +90,18 @@ public final class ClusterBuilder {
     /** Configuration files in the data directory, where rewind and clone overwrite them with the source's. */
     public ClusterBuilder configInside() {
         configInside = true;
-        return this;
+        return cloned();
     }
 
     /** WAL segments of 16 MB, also where the run asks for small ones. */
     public ClusterBuilder defaultSegments() {
         segmentMegabytes = Blueprint.DEFAULT_SEGMENT_MEGABYTES;
+        return this;
+    }
+
+    /** The standbys clone themselves at the start, also where the run asks for copies of the founder's data. */
+    public ClusterBuilder cloned() {
+        cloned = true;
         return this;
     }
 
@@ -152,8 +160,13 @@ public final class ClusterBuilder {
         return setting.matches(".*wal_.*size") ? defaultSegments() : this;
     }
 
-    /** Makes directories, configuration and data of all nodes. Nothing runs yet. */
+    /** Makes directories, configuration and data of all nodes: only the first has the founder's. Nothing runs yet. */
     public Cluster create() {
+        return create(1);
+    }
+
+    /** @param copies how many nodes have the founder's data */
+    private Cluster create(int copies) {
         var place = home != null ? home : Homes.ofName(name);
         makeHome(place);
         Network network = namespaces ? Namespaces.choose(place) : new Loopback();
@@ -167,9 +180,14 @@ public final class ClusterBuilder {
             if (blueprint.needsExtension()) provideExtension(blueprint);
             network.create(count);
             var secret = random();
+            long identifier = FreshData.newIdentifier();
             // All end, also when one fails: what still writes cannot be removed.
             CompletableFuture.allOf(blueprint.nodes().stream()
-                    .map(node -> CompletableFuture.runAsync(() -> new NodeSetup(blueprint, node).create(secret)))
+                    .map(node -> CompletableFuture.runAsync(() -> {
+                        var setup = new NodeSetup(blueprint, node).create(secret);
+                        if (node.number() <= copies) setup.withFoundersData(identifier);
+                        else setup.withFreshData();
+                    }))
                     .toArray(CompletableFuture[]::new)).join();
             // Otherwise the first crash recovery would spend seconds on writing out what initdb left in memory.
             if (fsync) Exec.run(List.of("sync", "-f", place.toString()));
@@ -182,7 +200,7 @@ public final class ClusterBuilder {
 
     /** A running cluster: every node is up, one is the primary, the others stream from it. */
     public Cluster start() {
-        var cluster = create();
+        var cluster = create(cloned || plain ? 1 : count);
         try {
             cluster.startAll();
             cluster.awaitWhole();

@@ -20,8 +20,8 @@ import pgreplica.harness.run.PgInstall;
 
 /**
  * Data directories as initdb leaves them, or with some statements executed. That takes seconds of processor time, so it
- * is done once in a JVM for servers of one kind, and each node gets a copy. A copy has a system identifier of its own,
- * as if initdb had made it.
+ * is done once in a JVM for servers of one kind, and each node gets a copy. A copy gets a new system identifier, as if
+ * initdb had made it.
  */
 final class FreshData {
     /** The system identifier is the first field of pg_control, and in a WAL segment it is in XLogLongPageHeaderData. */
@@ -35,8 +35,11 @@ final class FreshData {
 
     private FreshData() {}
 
-    /** @param statements what was executed there since, by a server without our extension */
-    static void create(Path data, Blueprint blueprint, List<String> statements) {
+    /**
+     * @param statements what was executed there since, by a server without our extension
+     * @param identifier the system identifier
+     */
+    static void create(Path data, Blueprint blueprint, List<String> statements, long identifier) {
         // Use the installed programs, not the cluster's own, which are a copy of them and end with the cluster.
         var kind = new Kind(PgInstall.find(blueprint.version()), blueprint.options().superuser(),
                 blueprint.options().checksums(), blueprint.options().segmentMegabytes(), List.copyOf(statements));
@@ -45,7 +48,7 @@ final class FreshData {
                 FreshData::initdb);
         copy(MADE.computeIfAbsent(kind, _ -> prepare(kind, plain)), data);
         try {
-            identify(data);
+            identify(data, identifier);
         } catch (IOException failure) {
             throw new HarnessException("cannot give " + data + " a system identifier: " + failure.getMessage(),
                     failure);
@@ -90,9 +93,12 @@ final class FreshData {
         }
     }
 
-    /** Gives the data a new system identifier, composed as initdb does: of the time and a random number. */
-    private static void identify(Path data) throws IOException {
-        long identifier = System.currentTimeMillis() / 1000 << 32 | new SecureRandom().nextInt() & 0xffffffffL;
+    /** A system identifier, composed as initdb does: of the time and a random number. */
+    static long newIdentifier() {
+        return System.currentTimeMillis() / 1000 << 32 | new SecureRandom().nextInt() & 0xffffffffL;
+    }
+
+    private static void identify(Path data, long identifier) throws IOException {
         var control = data.resolve("global/pg_control");
         var content = ByteBuffer.wrap(Files.readAllBytes(control)).order(ByteOrder.nativeOrder());
         int end = endOfControl(content);

@@ -277,7 +277,7 @@ public final class Node {
     public void wipeData() {
         requireDown();
         Trees.delete(files.data());
-        new NodeSetup(blueprint, spec).initialise(false);
+        new NodeSetup(blueprint, spec).withFreshData();
     }
 
     private void requireDown() {
@@ -355,7 +355,8 @@ public final class Node {
     }
 
     public boolean isWritable() {
-        return status().isWritable();
+        // The status of a node without a postmaster costs a look at all processes.
+        return postmaster().isPresent() && status().isWritable();
     }
 
     public Node awaitRole(NodeStatus.Role role, Duration limit) {

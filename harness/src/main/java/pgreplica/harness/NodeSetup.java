@@ -15,8 +15,8 @@ import pgreplica.harness.wire.Scram;
 /**
  * Makes a node's directories, its data directory and its configuration.
  *
- * <p>Only the first node is given roles and a database, by single-user mode and so before the extension ever ran; it is
- * the one with user data and founds the cluster. The others stay as initdb left them and clone themselves.
+ * <p>The founder's data has roles and a database, made in single-user mode and so before the extension ever ran. A node
+ * whose data is as initdb left it clones itself.
  */
 final class NodeSetup {
     private final Blueprint blueprint;
@@ -30,7 +30,8 @@ final class NodeSetup {
         this.files = blueprint.files(node);
     }
 
-    void create(String secret) {
+    /** Everything but the data. */
+    NodeSetup create(String secret) {
         for (var directory : List.of(files.home(), files.socket(), files.state(), files.home().resolve("etc"))) {
             makeDirectory(directory);
         }
@@ -39,12 +40,18 @@ final class NodeSetup {
                 "rw-------");
         write(files.log(), "", "rw-r--r--");
         account.own(files.home());
-        initialise(node.number() == 1);
+        return this;
     }
 
-    /** A data directory as initdb makes it, with our configuration, and with roles if this node is to found. */
-    void initialise(boolean founder) {
-        FreshData.create(files.data(), blueprint, founder ? foundingSql() : List.of());
+    /** A data directory as initdb makes it, with our configuration. */
+    void withFreshData() {
+        FreshData.create(files.data(), blueprint, List.of(), FreshData.newIdentifier());
+        configure();
+    }
+
+    /** The founder's data, with our configuration. Nodes with the same system identifier have equal copies. */
+    void withFoundersData(long identifier) {
+        FreshData.create(files.data(), blueprint, foundingSql(), identifier);
         configure();
     }
 
