@@ -63,7 +63,7 @@ remove_orphans() {
     done
 }
 
-# The extension for the server whose pg_config is $2, into the directory $1.
+# The extension for the server whose pg_config is $2, into the directory $1. The rest is for make.
 build_extension() {
     local out=$1 pg_config=$2 server
     server=$("$pg_config" --version)${TARGET_ARCH:+ with $TARGET_ARCH}
@@ -71,9 +71,9 @@ build_extension() {
     mkdir -p "$out/extension"
     echo "$server" >"$out/SERVER"
     remove_orphans "$out/extension"
-    if ! make_extension "$out" "$pg_config" -q all; then
+    if ! make_extension "$out" "$pg_config" "${@:3}" -q all; then
         say "compiling C for $server"
-        make_extension "$out" "$pg_config" all
+        make_extension "$out" "$pg_config" "${@:3}" all
     fi
     cp extension/pg_replica.control extension/sql/*.sql "$out"
     # A server that has the old one mapped keeps it.
@@ -115,7 +115,8 @@ build_for() {
             flock 9
             cp -u --preserve=timestamps "$BUILD/extension/generated.o" "$BUILD/$version/extension"
             # Only this variable of make comes after all of the server's own flags.
-            TARGET_ARCH=${OTHERS_CFLAGS:-} build_extension "$BUILD/$version" "$pg_config"
+            TARGET_ARCH=${OTHERS_CFLAGS:-} build_extension "$BUILD/$version" "$pg_config" \
+                ${OTHERS_CFLAGS:+-f "$ROOT/tools/dev/precompiled.mk"}
         ) 9>"$BUILD/$version/lock"
     done
 }

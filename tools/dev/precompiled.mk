@@ -1,0 +1,13 @@
+# Read after extension/Makefile in a directory such as build/17/extension. Without optimisation, two thirds of the
+# compiler's time go into the server's headers that base/compat.h includes, so they are compiled once. Only sources that
+# include that header get them: in another one they would hide that an #include is missing.
+
+# The build for this machine's own server has noted what each source includes.
+INCLUDERS := $(patsubst %.d,%.o,$(shell cd ../../extension && grep -rl --include='*.d' base/compat.h src))
+
+$(INCLUDERS): src/common.h.gch
+$(INCLUDERS): private TARGET_ARCH += -include src/common.h
+
+src/common.h.gch: $(HERE)src/base/compat.h
+	printf '#include "%s"\n' postgres.h base/compat.h >src/common.h
+	$(COMPILE.c) src/common.h -o $@
