@@ -16,6 +16,8 @@
   <properties>
     <!-- These start real servers and take minutes: only ./dev test asks for them. -->
     <cluster.skip>true</cluster.skip>
+    <!-- A test waits most of the time: for elections, disks, clients. -->
+    <cluster.forks>4</cluster.forks>
   </properties>
 
   <dependencies>
@@ -40,8 +42,7 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
           <skipTests>${cluster.skip}</skipTests>
-          <!-- A test waits most of the time: for elections, disks, clients. -->
-          <forkCount>4</forkCount>
+          <forkCount>${cluster.forks}</forkCount>
           <!-- Most code runs too seldom for the better compiler to pay off. -->
           <argLine>-XX:+UseSerialGC -XX:TieredStopAtLevel=1</argLine>
           <!-- The classes of the end are short, so that all have something to do until then. -->

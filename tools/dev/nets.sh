@@ -74,7 +74,7 @@ verify() {
 run_twin() {
     local program=$1
     shift
-    [[ ! ${1:-} =~ ^[0-9]{1,5}$ ]] || local JAVA_JIT=$QUICK_JIT
+    [[ ! $* =~ ^(--promises )?[0-9]{1,6}( |$) ]] || local JAVA_JIT=$QUICK_JIT
     (java_main simulator pgreplica.simulator.twin.TwinMain "$BUILD/$program" "$@")
 }
 
@@ -336,31 +336,57 @@ check_unit() {
     [ -z "$said" ] || die "systemd does not take packaging/systemd/pg_replica-node.service: $said"
 }
 
+# The cluster tests that have the tag $1, as CLASS#METHOD or CLASS.
+tagged() {
+    awk -v tag="@Tag(\"$1\")" '
+        index($0, tag) { found = 1 }
+        /^class / { class = $2; if (found) print class; found = 0 }
+        found && sub(/^    void /, "") { sub(/\(.*/, ""); print class "#" $0; found = 0 }
+    ' cluster-tests/src/test/java/pgreplica/clustertests/*Test.java | LC_ALL=C sort
+}
+
+# What -Dtest is for the turn $1, which is 0 to 17. Of the tests with the tag "turn", every sixth runs. With $2, the
+# version of a run of essential tests, every third of those runs, and all that planted bugs name for this version.
+tests_of_turn() {
+    if [ -z "$2" ]; then
+        echo '*Test'
+        tagged turn | awk -v turn="$1" 'NR % 6 != turn % 6 { print "!" $0 }'
+    else
+        tagged essential | awk -v turn="$1" 'NR % 3 == int(turn / 6)'
+        sed -n "s/^caught $2 //p" extension/test/mutants/*.txt
+    fi | paste -sd,
+}
+
+# The programs without which some cluster tests are left out. Two commands at a time take turns.
+need_companions() (
+    flock 9
+    command -v haproxy >/dev/null || (install_packages haproxy) || true
+    (need_pgbouncer) || true
+    (need_browser) || say "NOT TESTED: the health port's page, without Chromium"
+    command -v arping >/dev/null || (install_packages iputils-arping) || true
+    [ -f /usr/share/i18n/locales/de_DE ] || (install_packages locales) || true
+) 9>"$BUILD/companions.lock"
+
 # The cluster tests take the extension from build/; nothing is installed. With --short those with the tag "long" are
-# left out, and with --turn=1 also those with the tags "turn-0" and "turn-2".
+# left out, and with --turn=N also those whose turn it is not.
 cluster_tests() {
-    local version groups='' excluded=none failed=0 properties=() traces begun
+    local version groups='' turn='' excluded=none failed=0 properties=() traces begun
     for argument in "$@"; do
         case $argument in
             -D*) properties+=("$argument") ;;
             --essential) groups=essential ;;
             --short) excluded=long ;;
-            --turn=[012]) excluded=long,turn-$(((${argument#*=} + 1) % 3)),turn-$(((${argument#*=} + 2) % 3)) ;;
+            --turn=[0-9] | --turn=1[0-7]) excluded=long turn=${argument#*=} ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "cluster-tests does not know \"$argument\"." \
-                "It takes: [--pg VERSION] [--essential] [--short | --turn=0|1|2] [-Dtest=NAME]" ;;
+                "It takes: [--pg VERSION] [--essential] [--short | --turn=0..17] [-Dtest=NAME]" ;;
         esac
     done
     version=$(versions_in "$@")
     [ "${version%%[!0-9]*}" = "$version" ] || die "cluster-tests takes one version at a time, not ${version//$'\n'/ }"
     build_for ${version:+"$version"}
     build_variants "${version:-$PGREPLICA_PG}" "$groups"
-    # Tests are left out without them.
-    command -v haproxy >/dev/null || (install_packages haproxy) || true
-    (need_pgbouncer) || true
-    (need_browser) || say "NOT TESTED: the health port's page, without Chromium"
-    command -v arping >/dev/null || (install_packages iputils-arping) || true
-    [ -f /usr/share/i18n/locales/de_DE ] || (install_packages locales) || true
+    need_companions
     # Only long tests need the backup tools.
     [ "$excluded$groups" != none ] || { command -v pgbackrest && command -v barman; } >/dev/null ||
         (install_packages --no-install-recommends pgbackrest barman) || true
@@ -371,16 +397,20 @@ cluster_tests() {
     if [ "$version" = 17 ] && [ -z "$groups" ] && ! (tools/servers "$SERVERS" 17-libc); then
         say "NOT TESTED: servers with two versions of libc, of which the other cannot be fetched here"
     fi
+    if [ -n "$turn" ]; then
+        properties+=("-Dtest=$(tests_of_turn "$turn" "${groups:+${version:-$PGREPLICA_PG}}")")
+        groups=''
+    fi
     # Each version has its own directory: the traces of another one may be written at this moment.
     traces=$BUILD/traces/${version:-$PGREPLICA_PG}
     rm -rf "$traces"
     begun=$(mktemp)
     PGREPLICA_PG=${version:-$PGREPLICA_PG} quiet_maven -pl harness,cluster-tests -Dcluster.skip=false \
         -DexcludedGroups="$excluded" \
-        -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version"} \
+        -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version" -DtempDir="surefire-$version"} \
         -Dpgreplica.traces="$traces" -Dsurefire.failIfNoSpecifiedTests=false "${properties[@]}" test || failed=1
     # A name that fits no test runs none, and Maven is content with that.
-    [ -n "$(find harness cluster-tests -path '*/surefire-reports/TEST-*' -newer "$begun")" ] || {
+    [ -n "$(find harness cluster-tests -path "*/surefire-reports/TEST-*${version:-Test}.xml" -newer "$begun")" ] || {
         say "no test ran: is there one by the name that ${properties[*]} gives?"
         failed=1
     }

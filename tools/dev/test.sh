@@ -24,8 +24,8 @@ stage() {
     STAGES_PASSED=$((STAGES_PASSED + 1))
 }
 
-# Stages that only compute, each one argument. They run one after the other in the background, with the processor time
-# that the stages in the foreground leave, until "joined". Each call begins another such line of stages.
+# Stages, each one argument, that run one after the other in the background, until "joined". Each call begins another
+# such line of stages. They get the processor time that the foreground leaves; with NICE=0, which servers need, a share.
 beside() {
     local command
     mkdir -p "$BUILD"
@@ -34,7 +34,7 @@ beside() {
     # A process group of its own, so that all of it ends if another stage fails.
     set -m
     (
-        renice -n 19 -p "$BASHPID" >/dev/null
+        renice -n "${NICE:-19}" -p "$BASHPID" >/dev/null
         for command in "$@"; do
             [ ! -e "$BESIDE_FAILED" ] || exit 0
             # shellcheck disable=SC2086 # A command and its arguments.
@@ -83,13 +83,15 @@ seed_of_commit() { printf '%d' "0x$(git rev-parse --short=7 HEAD 2>/dev/null || 
 
 # Without --pg: everything on the server that pg_config names, and what is essential on others.
 test_all() {
-    local start=$SECONDS version versions seed turn of_turn
+    local start=$SECONDS version versions seed turn search of_turn
     versions=$(versions_in "$@")
     seed=$(seed_of_commit)
     # PostgreSQL 17, 18 and 19 take turns, and so do the slower cluster tests that no planted bug names.
-    turn=$((seed % 3))
-    # Each of these compiles the generated C once more, which costs more than its run.
-    of_turn=("verify 30000 $seed" "sanitized 15000 $seed" "fuzz 2")
+    turn=$((seed % 18))
+    # So do these. The first three compile the generated C once more, which costs more than their run.
+    search="--short --deviations 1 --walks 50 --seed $seed"
+    of_turn=("verify 30000 $seed" "sanitized 15000 $seed" "fuzz 2" "explore split-brain $search" containers
+        "explore durability $search")
     need_java
     need_c
     rm -rf ./*/target/surefire-reports
@@ -99,27 +101,33 @@ test_all() {
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
     quiet_maven test-compile
-    if [ -z "$versions" ]; then
-        # Their few tests take less time than the compiler's optimiser would.
-        export OTHERS_CFLAGS="-O0 -g0"
-        beside "build --pg=$(fetched 16 $((17 + turn)) | paste -sd,)"
-    fi
-    # Three lines of about the same length, so that both processors have work until the end.
-    beside "lint java" "unit core codec entry simulator"
-    beside "twin --promises 500000 $seed" "${of_turn[turn]}" containers
-    beside "explore directed split-brain durability --short --deviations 1 --walks 50 --seed $seed"
+    # Lines of about the same length, so that both processors have work until the end.
+    beside "lint java"
+    beside "unit core codec entry simulator"
+    beside "twin --promises 200000 $seed" "${of_turn[turn % 6]}"
+    beside "explore directed --short"
     stage build
     for version in $versions; do stage cluster-tests --pg "$version"; done
-    if [ -z "$versions" ]; then
-        # Cheap: small WAL segments, and a password that is quick to check. The other versions keep the defaults.
-        stage cluster-tests --turn="$turn" -Dpgreplica.cheap=true
-        on_others $((17 + turn)) --essential
-        on_others 16 --essential -Dtest=KilledPrimaryTest
-    fi
+    [ -n "$versions" ] || cluster_tests_of_turn "$turn"
     ! concerns_arm64 || on_arm64
     joined
     say "all of it took $((SECONDS - start)) s"
     report
+}
+
+# The cluster tests of the turn $1 on this machine's server, and beside them a few on 17, 18 or 19, and on 16.
+cluster_tests_of_turn() {
+    # Small WAL segments, a password that is quick to check, and standbys that begin without a clone.
+    local version others=() cheap=-Dpgreplica.cheap=true
+    for version in $(fetched $((17 + $1 % 3))); do
+        others+=("cluster-tests --pg $version --essential --turn=$1 $cheap -Dcluster.forks=2")
+    done
+    for version in $(fetched 16); do
+        others+=("cluster-tests --pg $version --essential -Dtest=KilledPrimaryTest#allProcessesKilled")
+    done
+    # These few tests take less time than the compiler's optimiser would.
+    NICE=0 OTHERS_CFLAGS="-O0 -g0" beside "${others[@]}"
+    stage cluster-tests --turn="$1" "$cheap"
 }
 
 # Fetches the servers of the major versions $@, except this machine's own, and prints the versions that are there.

@@ -73,7 +73,7 @@ class ArchiveTest {
     /** The former primary has one more commit than the others, so a rewind takes its segments away. */
     @Test
     @Guards({P4, P11})
-    @Tag("turn-1")
+    @Tag("turn")
     void aFormerPrimaryThatIsRewoundArchivesWhatItHadNot() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
             var former = cluster.awaitPrimary();
@@ -95,7 +95,7 @@ class ArchiveTest {
      */
     @Test
     @Guards({P4, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aNewPrimaryArchivesNothingTwice() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false")
                 .set("wal_keep_size", "0")

@@ -39,7 +39,7 @@ class BrokenCoreTest {
     @Test
     @Guards({P14, P11})
     @Timeout(180)
-    @Tag("turn-2")
+    @Tag("turn")
     void theServerAndItsClientsGoOnWhenTheCoreDiesOfASignal() throws Exception {
         die(Map.of("endless recursion", "SIGSEGV"));
     }
@@ -146,6 +146,7 @@ class BrokenCoreTest {
     @Test
     @Guards({P7, P11})
     @Timeout(180)
+    @Tag("turn")
     void theNextWorkerCarriesOutAJobThatWasWrittenDown() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var primary = cluster.awaitPrimary();

@@ -26,7 +26,7 @@ class ByHandTest {
      */
     @Test
     @Guards({P2, P5, P7})
-    @Tag("turn-0")
+    @Tag("turn")
     void aStandbyPromotedByHandTakesNoWritesAndIsCloned() throws Exception {
         SharedCluster.use(cluster -> {
             cluster.prepareLedger();

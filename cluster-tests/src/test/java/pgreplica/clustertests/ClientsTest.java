@@ -69,6 +69,7 @@ class ClientsTest {
 
     @Test
     @Guards(P11)
+    @Tag("turn")
     void pgjdbcFollows() throws SQLException {
         var connection = jdbc();
         insert(connection, 0);

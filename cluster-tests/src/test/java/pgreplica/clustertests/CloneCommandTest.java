@@ -33,7 +33,7 @@ class CloneCommandTest {
 
     @Test
     @Guards({P7, P8, P11})
-    @Tag("turn-1")
+    @Tag("turn")
     void bringsABackupOnceAndIsNotTrustedBlindly() throws IOException {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false")
                 .set("wal_keep_size", "0").set("min_wal_size", "32MB").start()) {

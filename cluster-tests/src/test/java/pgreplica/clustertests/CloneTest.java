@@ -36,6 +36,7 @@ class CloneTest {
     /** The server that its data was to come from was taken out of the cluster while this one was down. */
     @Test
     @Guards({P8, P11})
+    @Tag("turn")
     void aCloneWhoseSourceIsNoNodeAnyMoreFindsAnother() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var source = cluster.awaitPrimary();
@@ -57,7 +58,7 @@ class CloneTest {
     @Test
     @Guards({P7, P11})
     @Tag("essential")
-    @Tag("turn-2")
+    @Tag("turn")
     void aWipedNodeClones() throws Exception {
         SharedCluster.use(cluster -> {
             var standby = cluster.others(cluster.awaitPrimary()).getFirst();
@@ -129,7 +130,7 @@ class CloneTest {
      */
     @Test
     @Guards({P8, P10, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aCloneThatFindsTheDiskFullWaitsForSpace() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).create()) {

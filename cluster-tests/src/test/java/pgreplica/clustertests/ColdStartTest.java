@@ -24,7 +24,7 @@ class ColdStartTest {
     @Test
     @Guards({P2, P5, P11})
     @Timeout(200)
-    @Tag("turn-1")
+    @Tag("turn")
     void nodesThatAreEqualAgreeOnOnePrimary() {
         startTogether(2);
     }

@@ -85,7 +85,7 @@ class ConfigurationTest {
     @Test
     @Guards(P12)
     @Timeout(400)
-    @Tag("turn-2")
+    @Tag("turn")
     void everyMistakeIsNamedInTheLogAndInCheck() throws IOException {
         try (var cluster = Cluster.of(1).start()) {
             var node = cluster.nodes().getFirst();
@@ -155,7 +155,7 @@ class ConfigurationTest {
     @Test
     @Guards(P12)
     @Timeout(180)
-    @Tag("turn-1")
+    @Tag("turn")
     void aPasswordThatThePrimaryRefusesIsNamed() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var standby = cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst();

@@ -25,7 +25,7 @@ class CopyOfStandbyTest {
 
     @Test
     @Guards({P7, P11})
-    @Tag("turn-1")
+    @Tag("turn")
     void sparesThePrimary() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
@@ -57,6 +57,7 @@ class CopyOfStandbyTest {
     /** The standby has old copies of the files that are not replicated. */
     @Test
     @Guards(P7)
+    @Tag("turn")
     void isNoneWhereThePrimaryDoesNotShowItsFiles() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();

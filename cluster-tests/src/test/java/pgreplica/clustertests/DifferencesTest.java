@@ -26,6 +26,7 @@ class DifferencesTest {
 
     @Test
     @Guards(P11)
+    @Tag("turn")
     void settingsAndAccessThatDifferAreNamedOnce() throws Exception {
         SharedCluster.use(cluster -> {
             // Names, ports and paths differ, as they have to.

@@ -62,7 +62,7 @@ class FormerPrimaryTest {
     /** Nobody knows of a later timeline, and the others wait for this one. */
     @Test
     @Guards(P11)
-    @Tag("turn-1")
+    @Tag("turn")
     void afterAnOutageOfAllNobodyWaitsForAnAnswer() {
         try (var cluster = cluster()) {
             var former = cluster.awaitPrimary();

@@ -28,7 +28,7 @@ class FoundingWithDataTest {
     @Test
     @Guards({P8, P11})
     @Tag("essential")
-    @Tag("turn-1")
+    @Tag("turn")
     void standbysFromBeforeAreKeptAndTakeOver() {
         try (var cluster = Cluster.of(3).create()) {
             var primary = cluster.nodes().getFirst();

@@ -65,7 +65,7 @@ class HealthCheckTest {
     /** A check that passes on no node must not send the cluster round in circles. */
     @Test
     @Guards({P11, P13})
-    @Tag("turn-2")
+    @Tag("turn")
     void aCheckThatPassesNowhereCostsOneFailover() {
         try (var cluster = cluster()) {
             var former = awaitPassing(cluster.awaitPrimary());

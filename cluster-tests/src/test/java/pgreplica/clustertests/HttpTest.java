@@ -147,6 +147,7 @@ class HttpTest {
 
     @Test
     @Guards(P11)
+    @Tag("turn")
     void theMetricsShowTheProblemsThatCheckFinds() throws IOException, SqlFailure {
         var node = cluster.awaitPrimary();
         awaitMetric(node, "pg_replica_problems 0");

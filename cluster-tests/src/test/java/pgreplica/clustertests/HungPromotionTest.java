@@ -17,7 +17,7 @@ import pgreplica.harness.Cluster;
 class HungPromotionTest {
     @Test
     @Guards(P11)
-    @Tag("turn-2")
+    @Tag("turn")
     void anotherNodeTakesOverAndItComesBack() {
         try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "600ms").start()) {
             var primary = cluster.awaitPrimary();

@@ -53,7 +53,7 @@ class InstallTest extends OnMachines {
     @Test
     @Guards(P11)
     @Timeout(400)
-    @Tag("turn-0")
+    @Tag("turn")
     void inThreeCommands() throws IOException {
         assumeThisIsADebianWithItsServer();
         startMachines();

@@ -42,7 +42,7 @@ class JoinTest {
      */
     @Test
     @Guards(P11)
-    @Tag("turn-1")
+    @Tag("turn")
     void aServerJoinsAClusterThatRuns() throws IOException {
         try (var cluster = ordinaryServers(4)) {
             for (var node : cluster.nodes()) demandCertificates(cluster, node);
@@ -138,7 +138,7 @@ class JoinTest {
     /** If another program writes the configuration, found() and join() say which lines go into which file. */
     @Test
     @Guards(P11)
-    @Tag("turn-0")
+    @Tag("turn")
     void othersWriteTheConfiguration() throws IOException {
         try (var cluster = ordinaryServers(3)) {
             cluster.startAll();
@@ -188,7 +188,7 @@ class JoinTest {
     @Test
     @Guards(P11)
     @Tag("essential")
-    @Tag("turn-2")
+    @Tag("turn")
     void settingsAreWrittenByHand() throws IOException {
         assumeTrue(Cluster.of(3).majorVersion() >= 17, "allow_alter_system is new in 17");
         try (var cluster = ordinaryServers(3)) {

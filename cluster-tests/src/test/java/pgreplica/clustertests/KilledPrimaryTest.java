@@ -32,6 +32,7 @@ class KilledPrimaryTest {
     @Test
     @Guards({P2, P4, P7, P11})
     @Tag("essential")
+    @Tag("turn")
     void allProcessesKilled() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -93,6 +94,7 @@ class KilledPrimaryTest {
 
     @Test
     @Guards({P2, P4, P11})
+    @Tag("turn")
     void onlyThePostmasterKilledWhileABackendGoesOn() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -120,6 +122,7 @@ class KilledPrimaryTest {
     @Test
     @Guards({P2, P11, P14})
     @Tag("essential")
+    @Tag("turn")
     void onlyTheWorkerKilled() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -142,6 +145,7 @@ class KilledPrimaryTest {
     @ParameterizedTest
     @ValueSource(ints = {0, 1})
     @Guards({P4, P11})
+    @Tag("turn")
     void theSurvivorWithTheMostWalIsPromoted(int which) {
         try (var cluster = Cluster.of(3).create()) {
             // The standby that is behind has the higher priority, which must count less than WAL.

@@ -226,6 +226,7 @@ class LayoutsTest {
     /** The workers talk to each other over it, and WAL is streamed over it. */
     @Test
     @Guards({P7, P11})
+    @Tag("turn")
     void overIpv6() throws IOException {
         assumeTrue(Files.exists(Path.of("/proc/net/if_inet6")), "this machine has no IPv6");
         try (var cluster = Cluster.of(3).create()) {

@@ -26,6 +26,7 @@ class LeftoversTest {
 
     @Test
     @Guards(P3)
+    @Tag("turn")
     void neitherASwitchoverNorAResetOfAllSettingsLeavesAnythingBehind() throws Exception {
         try (var cluster = Quorums.of(3).set("hot_standby_feedback", "on").set("wal_receiver_status_interval", "1s")
                 .start()) {
@@ -142,6 +143,7 @@ class LeftoversTest {
 
     @Test
     @Guards(P11)
+    @Tag("turn")
     void checkNamesWhatCommitsWaitForAndTablesThatARestartEmpties() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

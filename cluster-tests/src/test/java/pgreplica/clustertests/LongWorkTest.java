@@ -67,7 +67,7 @@ class LongWorkTest {
 
     @Test
     @Guards({P7, P8, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aRewindingNodeObeysVotesAndTellsItsProgress() {
         try (var cluster = Cluster.of(3).start()) {
             var rewinding = cluster.awaitPrimary();
@@ -109,7 +109,7 @@ class LongWorkTest {
     /** The streams of standbys need one line of pg_hba.conf, a rewind another. Its data is not given up for that. */
     @Test
     @Guards({P7, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aRewindThatIsDeniedWaitsForTheOperator() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();

@@ -79,7 +79,7 @@ class LostTimelineTest {
     @Test
     @Guards({P5, P7})
     @Tag("essential")
-    @Tag("turn-0")
+    @Tag("turn")
     void aStandbyWaitingForALostTimelineIsPromotedWhereItsWalEnds() {
         cluster = Cluster.of(3).syncMode("off").create();
         links = new Links(cluster);

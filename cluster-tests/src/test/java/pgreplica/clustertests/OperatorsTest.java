@@ -75,6 +75,7 @@ class OperatorsTest {
     /** B16: an operator works on the primary's machine, and nobody takes its place meanwhile. */
     @Test
     @Guards({P2, P4})
+    @Tag("turn")
     void whilePausedTheLostPrimaryIsWaitedFor() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -132,7 +133,7 @@ class OperatorsTest {
      */
     @Test
     @Guards({P2, P11})
-    @Tag("turn-0")
+    @Tag("turn")
     void aServerIsTakenOutAndAnotherTakenIn() {
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole();
@@ -225,7 +226,7 @@ class OperatorsTest {
      */
     @Test
     @Guards({P2, P3, P8})
-    @Tag("turn-1")
+    @Tag("turn")
     void aSurvivorGoesOnAlone() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").start()) {
             cluster.awaitWhole();

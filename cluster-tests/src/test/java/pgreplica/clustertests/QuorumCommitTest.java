@@ -116,6 +116,7 @@ class QuorumCommitTest {
     /** A standby that has started alone may hold what no quorum has. */
     @Test
     @Guards(P3)
+    @Tag("turn")
     void nobodyReadsWhatTheClusterHasNotConfirmed() throws Exception {
         try (var cluster = quorum()) {
             var primary = cluster.awaitPrimary();

@@ -28,7 +28,7 @@ class QuorumMembersTest {
 
     @Test
     @Guards({P3, P7})
-    @Tag("turn-0")
+    @Tag("turn")
     void bothQuorumsNameTheSameNodesAfterEveryStep() {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
@@ -201,7 +201,7 @@ class QuorumMembersTest {
      */
     @Test
     @Guards({P3, P11})
-    @Tag("turn-1")
+    @Tag("turn")
     void aPrimaryThatNobodyCanStreamFromHandsOver() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {
@@ -228,7 +228,7 @@ class QuorumMembersTest {
      */
     @Test
     @Guards({P3, P11})
-    @Tag("turn-1")
+    @Tag("turn")
     void onlyTheAvailableModeGoesOnWithoutStandbys() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).syncMode("quorum_available").namespaces().start()) {
@@ -257,6 +257,7 @@ class QuorumMembersTest {
      */
     @Test
     @Guards({P3, P11})
+    @Tag("turn")
     void aWitnessVotesAndHoldsNoData() {
         try (var cluster = Quorums.of(3).create()) {
             var witness = cluster.node("n3");

@@ -136,6 +136,7 @@ class QuorumVisibilityTest {
     /** A deposed primary stops at once, so that nothing that waits is let go. */
     @Test
     @Guards({P3, P7})
+    @Tag("turn")
     void aDeposedPrimaryReleasesNothing() throws Exception {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Quorums.of(3).namespaces().start()) {

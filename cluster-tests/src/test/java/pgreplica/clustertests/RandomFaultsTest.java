@@ -58,7 +58,7 @@ class RandomFaultsTest {
     @Tag("quorum")
     @Guards({P2, P3, P8})
     @Timeout(200)
-    @Tag("turn-2")
+    @Tag("turn")
     void aFewMistakesOfAnOperatorCostNothing(@TempDir Path directory) throws IOException {
         var mistakes = List.of("start_without_library", "call", "set_back");
         run(new Chaos.Options(3, "quorum", mistakes.size(), Duration.ofMinutes(3), 1, false, VERSION, directory,

@@ -45,6 +45,7 @@ class RejoinTest {
     @Test
     @Guards({P4, P7, P10, P11})
     @Tag("essential")
+    @Tag("turn")
     void aDivergedPrimaryIsRewound() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -132,7 +133,7 @@ class RejoinTest {
      */
     @Test
     @Guards({P4, P7, P11})
-    @Tag("turn-1")
+    @Tag("turn")
     void withoutTheWalForARewindItIsCloned() throws IOException {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").start()) {
             var former = cluster.awaitPrimary();
@@ -151,7 +152,7 @@ class RejoinTest {
     /** A rewind begins with the recovery from the crash, and here a file stands in its way. */
     @Test
     @Guards({P4, P7, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void dataThatDoesNotRecoverForARewindIsClonedAndItsCommitsAreKept() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitPrimary();
@@ -190,7 +191,7 @@ class RejoinTest {
      */
     @Test
     @Guards({P7, P8, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void withPartsOfItsDataElsewhereItIsRewoundAndCloned() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").create()) {
@@ -223,7 +224,7 @@ class RejoinTest {
     /** The rewound WAL is more than the state directory has room for, and the node's vote is there as well. */
     @Test
     @Guards({P4, P10, P11})
-    @Tag("turn-1")
+    @Tag("turn")
     void rewoundWalLeavesRoomForTheVote() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).defaultSegments().create()) {
@@ -293,7 +294,7 @@ class RejoinTest {
      */
     @Test
     @Guards({P4, P7, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aNodeWithALogicalSlotIsRewound() {
         var settings = Cluster.of(3).set("wal_level", "logical").set("max_replication_slots", "20");
         if (settings.majorVersion() >= 18) settings.set("max_active_replication_origins", "20");

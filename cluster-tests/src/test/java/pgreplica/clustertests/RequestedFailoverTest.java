@@ -42,6 +42,7 @@ class RequestedFailoverTest {
     /** Asynchronous: what the standbys have not received would be lost, and the primary has no fault. */
     @Test
     @Guards(P4)
+    @Tag("turn")
     void aPrimaryIsNotGivenUpForStandbysThatLackItsLastCommits() {
         try (var cluster = Cluster.of(3).start()) {
             var n1 = cluster.awaitPrimary();

@@ -32,6 +32,7 @@ class RollingRestartTest {
     @Test
     @Guards({P4, P11})
     @Timeout(300)
+    @Tag("turn")
     void everyNodeRestartedUnderLoadLosesNothing() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();

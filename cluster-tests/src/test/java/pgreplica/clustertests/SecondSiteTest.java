@@ -33,7 +33,7 @@ class SecondSiteTest {
     /** One server each: the whole story is in the other test. */
     @Test
     @Guards({P2, P4})
-    @Tag("turn-1")
+    @Tag("turn")
     void theSecondSiteTakesOver() throws IOException {
         try (var first = Cluster.of(1).start(); var second = found(1)) {
             name(second, "host=a1,a2,a3", first);

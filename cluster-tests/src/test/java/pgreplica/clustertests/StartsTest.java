@@ -429,7 +429,7 @@ class StartsTest {
     @Test
     @Guards({P10, P11})
     @Timeout(300)
-    @Tag("turn-1")
+    @Tag("turn")
     void aStandbyThatIsAwayFillsNoDisk() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("max_wal_size", "64MB").set("min_wal_size", "32MB").create()) {

@@ -125,7 +125,7 @@ class TablespacesTest {
     /** The clone takes away the commits that a rewind would have, and no rewind has begun that would have kept them. */
     @Test
     @Guards({P4, P8, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aCloneKeepsTheCommitsOfAFormerPrimaryWithoutAPlaceForARewind() throws IOException {
         link(unlinked, place(unlinked));
         cluster.startAll();
@@ -162,7 +162,7 @@ class TablespacesTest {
      */
     @Test
     @Guards({P8, P11})
-    @Tag("turn-0")
+    @Tag("turn")
     void aPlaceThatIsAnotherServersIsNotTouched() throws IOException, InterruptedException {
         link(unlinked, place(founder));
         cluster.startAll();

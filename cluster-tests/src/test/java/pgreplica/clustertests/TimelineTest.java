@@ -92,7 +92,7 @@ class TimelineTest {
     @Guards({P5, P7})
     @Timeout(300)
     @Tag("essential")
-    @Tag("turn-1")
+    @Tag("turn")
     void aPromotionNobodyHeardOfKeepsItsTimelineForItself() throws IOException {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).namespaces().start()) {

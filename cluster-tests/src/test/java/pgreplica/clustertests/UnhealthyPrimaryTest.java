@@ -62,7 +62,7 @@ class UnhealthyPrimaryTest {
     /** The postmaster answers, and each session ends before it begins. On the standbys they do not. */
     @Test
     @Guards({P11, P13})
-    @Tag("turn-1")
+    @Tag("turn")
     void aPrimaryWhoseSessionsAllFailHandsOver() {
         try (var cluster = Cluster.of(3).set("log_connections", "on").start()) {
             var former = cluster.awaitPrimary();
@@ -90,7 +90,7 @@ class UnhealthyPrimaryTest {
      */
     @Test
     @Guards({P10, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aPrimaryThatCannotReadItsFilesIsReplaced() throws IOException {
         try (var cluster = Quorums.of(3).start()) {
             var former = cluster.awaitWhole().awaitPrimary();

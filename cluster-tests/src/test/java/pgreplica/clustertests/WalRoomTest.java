@@ -29,7 +29,7 @@ class WalRoomTest {
     /** The primary has a directory that a standby lacks, and writes more than that standby's disk holds. */
     @Test
     @Guards({P11, P13})
-    @Tag("turn-1")
+    @Tag("turn")
     void aStandbyThatCannotReplayFillsNoDisk() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("max_slot_wal_keep_size", "10GB").create()) {
@@ -68,7 +68,7 @@ class WalRoomTest {
     /** The standby is connected all the while, and its slot may keep more than there is room for. */
     @Test
     @Guards({P10, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aStandbyThatFallsBehindFillsNoDisk() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
         try (var cluster = Cluster.of(3).set("max_wal_size", "64MB").set("min_wal_size", "32MB")

@@ -58,8 +58,9 @@ class WholeClusterTest {
 
     @Test
     @Guards({P7, P11})
+    @Tag("turn")
     void everythingIsOnEveryNodeAfterFailoverAndRejoin() throws Exception {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).cloned().start()) {
             var former = cluster.awaitPrimary();
             former.sql(ROLES);
             former.sql("app", OBJECTS);
@@ -98,7 +99,7 @@ class WholeClusterTest {
      */
     @Test
     @Guards({P7, P11})
-    @Tag("turn-0")
+    @Tag("turn")
     void aNodeKeepsItsOwnSettings() {
         try (var cluster = Cluster.of(3).configInside().start()) {
             var former = cluster.awaitPrimary();
@@ -130,7 +131,7 @@ class WholeClusterTest {
      */
     @Test
     @Guards({P5, P8, P11})
-    @Tag("turn-2")
+    @Tag("turn")
     void aClusterWhoseNodesAllForgotItIsFoundedAnewOnlyByAnOperator() throws Exception {
         try (var cluster = Cluster.of(3).start()) {
             var owner = cluster.awaitPrimary();

@@ -11,7 +11,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** Every planted bug can still be planted: what it changes is where it says, and the test that it names is there. */
 class PlantedBugsTest {
-    private static final String LEFT_OUT = "@Tag\\(\"(long|turn-)";
+    private static final String LEFT_OUT = "@Tag\\(\"(long|turn)\"";
     private static final Path ROOT = Path.of("..");
 
     static List<Path> ofJava() throws IOException {
@@ -46,7 +46,7 @@ class PlantedBugsTest {
         var code = Files.readString(
                 ROOT.resolve("cluster-tests/src/test/java/pgreplica/clustertests").resolve(test[0] + ".java"));
         assertThat(code).contains("void " + test[1] + "(");
-        // Neither the method nor its class has the tag "long", or that of a turn: each ./dev test has to run it.
+        // Neither the method nor its class has the tag "long", or "turn": each ./dev test has to run it.
         var before = code.substring(0, code.indexOf("void " + test[1] + "("));
         assertThat(before.substring(before.lastIndexOf("\n    }\n") + 1)).doesNotContainPattern(LEFT_OUT);
         assertThat(before.substring(0, before.indexOf("\nclass "))).doesNotContainPattern(LEFT_OUT);
