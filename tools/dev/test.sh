@@ -34,7 +34,7 @@ beside() {
     # A process group of its own, so that all of it ends if another stage fails.
     set -m
     (
-        renice -n "${NICE:-19}" -p "$BASHPID" >/dev/null
+        [ "${NICE:-}" = 0 ] || renice -n 19 -p "$BASHPID" >/dev/null
         for command in "$@"; do
             [ ! -e "$BESIDE_FAILED" ] || exit 0
             # shellcheck disable=SC2086 # A command and its arguments.
