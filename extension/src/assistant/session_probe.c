@@ -59,11 +59,13 @@ static bool
 socket_address(struct sockaddr_un *address, socklen_t *length)
 {
 	char directory[MAXPGPATH];
+	const char *first = directory;
 	char path[MAXPGPATH];
 
 	if (!pgr_text_first_of(Unix_socket_directories, directory, sizeof(directory)))
 		return false;
-	UNIXSOCK_PATH(path, PostPortNumber, directory);
+	/* The macro asserts that its argument is not NULL, which a compiler warns of for an array. */
+	UNIXSOCK_PATH(path, PostPortNumber, first);
 	if (strlen(path) >= sizeof(address->sun_path))
 		return false;
 	memset(address, 0, sizeof(*address));
