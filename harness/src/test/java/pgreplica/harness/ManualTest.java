@@ -21,6 +21,7 @@ import org.junit.jupiter.api.Test;
 class ManualTest {
     private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
     private static final Pattern LINK = Pattern.compile("]\\(([^)\\s#]*)(?:#([^)\\s]+))?\\)");
+    private static final Pattern ANCHOR = Pattern.compile("<a id=\"([^\"]+)\"></a>");
     private static final Pattern SETTING = Pattern
             .compile("(?:define_\\w+|DefineCustom\\w+)\\(\\s*\"(pg_replica\\.\\w+)\"");
     private static final Pattern FUNCTION = Pattern.compile("CREATE (?:FUNCTION|PROCEDURE) pg_replica\\.(\\w+)");
@@ -51,6 +52,18 @@ class ManualTest {
             }
         }
         assertThat(dead).isEmpty();
+    }
+
+    @Test
+    void linksIntoTheManualOfAReleaseStillLeadSomewhere() throws IOException {
+        var lines = Files.readAllLines(ROOT.resolve("harness/src/test/resources/released-links.txt"));
+        lines.removeIf(line -> line.startsWith("#"));
+        assertThat(lines).hasSizeGreaterThan(20);
+        for (var line : lines) {
+            var words = List.of(line.split(" "));
+            assertThat(anchors(ROOT.resolve(words.getFirst()))).as(words.getFirst())
+                    .containsAll(words.subList(1, words.size()));
+        }
     }
 
     /** An operator whom an alert wakes at night must find its place in the manual. */
@@ -141,12 +154,13 @@ class ManualTest {
         return quotes;
     }
 
-    /** The anchors of a page's headings, as GitHub names them. */
+    /** The anchors of a page's headings, as GitHub names them, and those that the page defines itself. */
     private static Set<String> anchors(Path page) throws IOException {
-        return Files.readString(page).lines().filter(line -> line.matches("#+ .*"))
+        var text = Files.readString(page);
+        var headings = text.lines().filter(line -> line.matches("#+ .*"))
                 .map(line -> line.replaceAll("^#+ ", "").toLowerCase(Locale.ROOT).replaceAll("[^\\w\\- ]", "")
-                        .replace(' ', '-'))
-                .collect(Collectors.toSet());
+                        .replace(' ', '-'));
+        return Stream.concat(headings, found(ANCHOR, text).stream()).collect(Collectors.toSet());
     }
 
     private static List<String> found(Pattern pattern, String text) {
