@@ -10,7 +10,7 @@ java_is_stale() {
 
 build_java() {
     java_is_stale || return 0
-    say "compiling Java"
+    say "compiling Java (the first time Maven fetches its libraries: up to a minute)"
     mkdir -p "$BUILD"
     touch "$BUILD/java.started"
     quiet_maven process-classes dependency:build-classpath \
@@ -32,7 +32,7 @@ build_generated() {
     local out=$BUILD/generated key
     key=$(generated_key)
     [ "$(cat "$out/KEY" 2>/dev/null)" = "$key" ] && return
-    say "translating Java to C"
+    say "translating Java to C (up to a minute)"
     rm -rf "$out"
     quiet_maven -P native -pl core,codec,entry -Dteavm.output="$out" process-classes
     "$JAVA_HOME/bin/java" tools/GeneratedCode.java "$out"
@@ -72,7 +72,7 @@ build_extension() {
     echo "$server" >"$out/SERVER"
     remove_orphans "$out/extension"
     if ! make_extension "$out" "$pg_config" "${@:3}" -q all; then
-        say "compiling C for $server"
+        say "compiling C for $server (up to two minutes after a translation)"
         make_extension "$out" "$pg_config" "${@:3}" all
     fi
     cp extension/pg_replica.control extension/sql/*.sql "$out"
@@ -225,15 +225,23 @@ install() {
     say "installed into $("$PG_CONFIG" --pkglibdir)"
 }
 
+# The source archive has no ./dev. Its README has a beginning of its own, and goes on with that of the repository from
+# where the package is installed.
+readme_of_archive() {
+    cat packaging/README.in
+    awk -v RS= 'installed && !/\.\/dev/ { print "\n" $0 } /apt install .*pg-replica/ { installed = 1 }' README.md
+}
+
 # The release, as a tarball.
 pack() {
     local name=pg_replica-$VERSION work file
     work=$(mktemp -d)
     mkdir "$work/$name"
     cp -r extension/Makefile extension/pg_replica.control extension/src extension/sql "$BUILD/generated" "$work/$name"
-    for file in LICENSE META.json README.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md docs packaging; do
+    for file in LICENSE META.json ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md docs packaging; do
         [ ! -e "$file" ] || cp -r "$file" "$work/$name"
     done
+    readme_of_archive >"$work/$name/README.md"
     # rpmbuild -ta looks for the spec file here.
     sed "s/@VERSION@/$VERSION/" packaging/pg_replica.spec.in >"$work/$name/pg_replica.spec"
     # .env has the password of somebody's trial with Docker Compose.

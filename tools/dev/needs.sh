@@ -1,25 +1,8 @@
 # shellcheck shell=bash
 # Part of ./dev: what this machine must have, found or installed.
 
-# A fresh machine may be installing updates of its own.
-update_package_lists() {
-    local said until=$((SECONDS + 600))
-    while ! said=$(LC_ALL=C apt-get update -qq 2>&1); do
-        if [[ $said != *"Could not get lock"* ]] || [ "$SECONDS" -gt "$until" ]; then
-            echo "$said" >&2
-            return 1
-        fi
-        sleep 1
-    done
-}
-
-install_packages() {
-    command -v apt-get >/dev/null || die "missing: $*. Install them and try again."
-    [ "$(id -u)" = 0 ] || die "missing: $*. Install them: sudo apt-get install $*"
-    say "installing $*"
-    update_package_lists &&
-        DEBIAN_FRONTEND=noninteractive apt-get install -qq -y -o DPkg::Lock::Timeout=600 "$@" >&2
-}
+# shellcheck source=packages.sh
+. "${BASH_SOURCE[0]%/*}/packages.sh"
 
 jdk_25() {
     local release
@@ -42,31 +25,98 @@ get_jdk_25() {
     fi
 }
 
+has() { command -v "$1" >/dev/null; }
+
+has_server_headers() {
+    has "${PG_CONFIG:-pg_config}" &&
+        [ -f "$("${PG_CONFIG:-pg_config}" --includedir-server 2>/dev/null)/postgres.h" ]
+}
+
+# The functions missing_for_* print Debian's packages that this machine lacks, one a line.
+missing_for_java() {
+    [ -n "$(jdk_25)" ] || echo openjdk-25-jdk-headless
+    has mvn || echo maven
+}
+
+missing_for_c() {
+    local item
+    for item in gcc make; do has "$item" || echo "$item"; done
+    for item in stdio.h:libc6-dev openssl/ssl.h:libssl-dev gssapi/gssapi.h:libkrb5-dev; do
+        [ -f "/usr/include/${item%:*}" ] || echo "${item#*:}"
+    done
+    has_server_headers || printf '%s\n' postgresql postgresql-server-dev-all
+}
+
+missing_for_tests() {
+    local program
+    for program in codespell cppcheck shellcheck shfmt; do has "$program" || echo "$program"; done
+    compgen -G '/usr/lib/llvm-*/lib/clang/*/lib/*/libclang_rt.fuzzer*' >/dev/null || [ -n "${CLANG:-}" ] ||
+        ! has apt-get || printf '%s\n' clang libclang-rt-dev
+}
+
+# Without these some tests are reported as not tested.
+missing_for_more_tests() {
+    local item
+    for item in haproxy:haproxy chromium:chromium chromedriver:chromium-driver arping:iputils-arping; do
+        PATH=$PATH:/usr/sbin has "${item%:*}" || echo "${item#*:}"
+    done
+    [ -x /usr/sbin/pgbouncer ] || echo pgbouncer
+    [ -f /usr/share/i18n/locales/de_DE ] || echo locales
+    has aarch64-linux-gnu-gcc || printf '%s\n' gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+    # Debian 13 does not have this version.
+    has clang-format-14 || ! grep -qs '^12' /etc/debian_version || echo clang-format-14
+}
+
+# Installs the packages $2..., or names them with the one command that does: ./dev needs $1.
+provide() {
+    local purpose=$1 package packages=()
+    shift
+    [ $# -gt 0 ] || return 0
+    has apt-get || die "missing, by their names in Debian: $*. Install what has them on this system, or use" \
+        "a container: ${IN_A_CONTAINER:-}"
+    [ "$(id -u)" = 0 ] || die "missing: $*. To install them: sudo ./dev needs $purpose"
+    say "missing: $*"
+    for package in "$@"; do [ "$package" = openjdk-25-jdk-headless ] || packages+=("$package"); done
+    [ ${#packages[@]} = 0 ] || install_packages --no-install-recommends "${packages[@]}" || exit 1
+    [ ${#packages[@]} = $# ] || get_jdk_25 || die "could not get a JDK 25: install one, and name it in JAVA_HOME"
+}
+
+# All that the command $1 needs, at once and before it begins.
+# shellcheck disable=SC2046,SC2086 # One word for each package.
+needs() {
+    local more
+    case ${1:-} in
+        build | demo) provide "$1" $(missing_for_java && missing_for_c) ;;
+        test)
+            provide test $(missing_for_java && missing_for_c && missing_for_tests)
+            more=$(missing_for_more_tests | xargs)
+            if [ "$(id -u)" != 0 ]; then
+                say "NOT TESTED without root: network partitions, disk faults, packages, containers, and" \
+                    "PostgreSQL of other Debians"
+                [ -z "$more" ] || say "NOT TESTED: what needs $more. To install them: sudo ./dev needs test"
+            elif [ -n "$more" ]; then
+                (install_packages --no-install-recommends $more) || true
+            fi
+            ;;
+        *) die "needs takes: build, demo or test" ;;
+    esac
+}
+
 need_java() {
-    local home
-    home=$(jdk_25)
-    if [ -z "$home" ]; then
-        get_jdk_25 || true
-        home=$(jdk_25)
-        [ -n "$home" ] || die "there is no JDK 25 below /usr/lib/jvm or in JAVA_HOME: install one, or try as root"
-    fi
-    export JAVA_HOME=$home
-    command -v mvn >/dev/null || install_packages maven
+    # shellcheck disable=SC2046 # One word for each package.
+    provide build $(missing_for_java)
+    JAVA_HOME=$(jdk_25)
+    export JAVA_HOME
     # Maven's own libraries use what JDK 25 warns about; nothing of ours does.
     export MAVEN_OPTS="${MAVEN_OPTS:-} --sun-misc-unsafe-memory-access=allow -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
 }
 
 need_c() {
-    command -v gcc >/dev/null || install_packages gcc
-    command -v make >/dev/null || install_packages make
+    [[ ${PG_CONFIG:-pg_config} = pg_config ]] || has_server_headers ||
+        die "PG_CONFIG is \"$PG_CONFIG\", which is no pg_config of a server whose headers are installed"
+    # shellcheck disable=SC2046 # One word for each package.
+    provide build $(missing_for_c)
     PG_CONFIG=${PG_CONFIG:-pg_config}
-    if ! command -v "$PG_CONFIG" >/dev/null || [ ! -f "$("$PG_CONFIG" --includedir-server)/postgres.h" ]; then
-        install_packages postgresql postgresql-server-dev-all
-    fi
-    local header
-    for header in openssl/ssl.h:libssl-dev gssapi/gssapi.h:libkrb5-dev; do
-        [ -f "/usr/include/${header%:*}" ] || install_packages "${header#*:}"
-    done
     # Which server the harness runs, unless it is told another.
     OWN=$(major "$("$PG_CONFIG" --version)")
     export PGREPLICA_PG=${PGREPLICA_PG:-$OWN}
@@ -87,6 +137,9 @@ pg_config_of() {
         echo "$installed"
     else
         tools/servers "$SERVERS" "$1" || return 1
+        # Root may have fetched it. The server of another Debian runs in a mount namespace.
+        [ "$(id -u)" = 0 ] || "$SERVERS/$1/pg_config" --version >/dev/null 2>&1 ||
+            die "PostgreSQL $1 in $SERVERS can only be run by root"
         echo "$SERVERS/$1/pg_config"
     fi
 }
@@ -154,9 +207,9 @@ need_promtool() {
     rm -rf "$BUILD/prometheus" && mv "$BUILD/prometheus.new" "$BUILD/prometheus"
 }
 
-# Installs perf, for the measurements that say where a server's time goes.
 need_pgbouncer() { [ -x /usr/sbin/pgbouncer ] || install_packages pgbouncer; }
 
+# Installs perf, for the measurements that say where a server's time goes.
 need_perf() { command -v perf >/dev/null || install_packages linux-perf; }
 
 # Finds or installs a clang with libFuzzer and the sanitizers.

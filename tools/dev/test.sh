@@ -96,7 +96,7 @@ test_all() {
     need_c
     rm -rf ./*/target/surefire-reports
     homes_in_memory test "$@"
-    beside alerts "arm64 --syntax" "lint c shell" wire
+    beside alerts first-command "arm64 --syntax" "lint c shell" wire
     stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
@@ -208,6 +208,7 @@ prove() {
     stage clients
     on_arm64
     stage alerts
+    stage first-command
     stage dist
     deb_of_all
     stage rpm
