@@ -225,7 +225,8 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 /*
  * pgr_slotsync_connected
  *		A former primary has slots of its own under the names of those that are copied, and Postgres refuses
- *		to copy over them.  They are dropped, since WAL and rows are kept only for the new primary's slots.
+ *		to copy over them.  They become the copies: a new copy would not last before its reader has moved on.
+ *		Their positions are part of the cluster's history, since a rewind or a cut of WAL removes all slots.
  */
 void
 pgr_slotsync_connected(void)
@@ -236,11 +237,15 @@ pgr_slotsync_connected(void)
 	{
 		if (!slot.data.failover || slot.data.synced)
 			continue;
-		ReplicationSlotDrop(NameStr(slot.data.name), true);
-		ereport(
-			LOG,
-			(errmsg("pg_replica dropped slot \"%s\", which this node had as primary: it is copied from the primary now",
-					NameStr(slot.data.name))));
+		PgrAcquireSlot(NameStr(slot.data.name));
+		SpinLockAcquire(&MyReplicationSlot->mutex);
+		MyReplicationSlot->data.synced = true;
+		SpinLockRelease(&MyReplicationSlot->mutex);
+		ReplicationSlotMarkDirty();
+		ReplicationSlotSave();
+		ReplicationSlotRelease();
+		ereport(LOG, (errmsg("pg_replica keeps slot \"%s\", which this node had as primary, as a copy of the primary's",
+							 NameStr(slot.data.name))));
 	}
 }
 

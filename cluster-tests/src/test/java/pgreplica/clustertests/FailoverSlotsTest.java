@@ -92,6 +92,31 @@ class FailoverSlotsTest {
         }
     }
 
+    /** As in an update of the packages of one server after the other, while the slot's reader is stopped. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aSlotWhoseReaderRestsComesBackToAFormerPrimary() {
+        try (var cluster = publisher("quorum").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            cluster.prepareLedger();
+            first.sql(DATABASE,
+                    "select pg_create_logical_replication_slot('" + SLOT + "', 'test_decoding', failover => true)");
+            var changes = "select count(*) from pg_logical_slot_get_changes('" + SLOT + "', null, null)";
+            awaitCopied(cluster, () -> first.sql(DATABASE, changes));
+            insert(first, 1);
+            long mark = first.logMark();
+            first.stop();
+            var second = cluster.awaitPrimaryOtherThan(first);
+            insert(second, 2);
+            first.start().awaitLog("which this node had as primary", mark, Quorums.LIMIT);
+            cluster.awaitWhole();
+            second.sql("select pg_replica.switchover('" + first + "')");
+            assertThat(cluster.awaitPrimaryOtherThan(second).sql(DATABASE, changes + " where data like '%INSERT%'")
+                    .single()).isEqualTo("2");
+        }
+    }
+
     /** A process that waits for the frozen primary's answer neither holds up the promotion nor stays. */
     @Test
     @Guards(P11)
@@ -157,10 +182,15 @@ class FailoverSlotsTest {
 
     /** Postgres keeps a copy once it can be decoded from, for which it needs a record of the running transactions. */
     private static void awaitCopied(Cluster cluster) {
+        awaitCopied(cluster, () -> {});
+    }
+
+    private static void awaitCopied(Cluster cluster, Runnable reader) {
         var primary = cluster.awaitPrimary();
         for (var standby : cluster.others(primary)) {
             Await.condition(SLOT + " is copied to " + standby, Quorums.LIMIT, () -> {
                 primary.sql("select pg_log_standby_snapshot()");
+                reader.run();
                 return standby.sql("select count(*) from pg_replication_slots where slot_name = '" + SLOT
                         + "' and synced and not temporary").single().equals("1");
             }, () -> primary.describe() + standby.describe());
