@@ -23,6 +23,8 @@
 #include "access/xlog_internal.h"
 #include "access/xlogarchive.h"
 #include "pgstat.h"
+#include "storage/ipc.h"
+#include "storage/pmsignal.h"
 #include "utils/guc.h"
 #include "utils/timestamp.h"
 
@@ -36,6 +38,7 @@
 #define STATUS_DIRECTORY XLOGDIR "/archive_status"
 #define READY ".ready"
 #define LOOK_EVERY_MS 10000
+#define END_LOOK_MS 10
 #define PAUSE_LIMIT_MS 640000 /* after failures */
 #define WAITS_TOO_LONG_S 300  /* a command may hang, or be empty, without an error */
 
@@ -219,6 +222,33 @@ settle(int status, int64 now)
 	handing.next_ms = now + pgr_clock_backoff(handing.failures - 1, LOOK_EVERY_MS, PAUSE_LIMIT_MS);
 }
 
+/* A shutdown waits for the command, as for the archiver's: most commands refuse for ever to replace half a file. */
+static void
+await_command(int code, Datum argument)
+{
+	int status;
+
+	while (handing.shell.pid != 0 && PostmasterIsAlive())
+	{
+		if (pgr_shell_has_ended(&handing.shell, &status))
+			settle(status, pgr_now_ms());
+		else
+			pg_usleep(END_LOOK_MS * 1000L);
+	}
+}
+
+static bool
+begin_command(const char *command)
+{
+	bool is_first = !handing.shell.kills_at_exit;
+	bool begun = pgr_shell_begin(&handing.shell, command, false);
+
+	/* These callbacks run in reverse order, so this one comes before the one that kills the command. */
+	if (is_first)
+		before_shmem_exit(await_command, 0);
+	return begun;
+}
+
 void
 pgr_archive_backlog_tend(void)
 {
@@ -239,6 +269,6 @@ pgr_archive_backlog_tend(void)
 	}
 	if (pgr_config.valid && has_command() && find_file() &&
 		pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, handing.name, handing.path) &&
-		pgr_shell_begin(&handing.shell, command, false))
+		begin_command(command))
 		handing.next_ms = now;
 }

@@ -65,6 +65,35 @@ class ArchiveTest {
         }
     }
 
+    /** Half a file in the archive would keep the whole one out for ever. */
+    @Test
+    @Guards({P4, P11})
+    @Tag("turn")
+    void aStopWaitsForWhatAFormerPrimaryIsArchiving() throws IOException {
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
+            var former = cluster.awaitPrimary();
+            var segments = fillSegments(former);
+            cluster.awaitWhole();
+            former.sql("select pg_replica.failover()");
+            cluster.awaitPrimaryOtherThan(former);
+            cluster.awaitWhole();
+            var archive = Files.createDirectory(former.files().home().resolve("archive"));
+            Account.forServers().own(archive);
+            former.reconfigure(Map.of("archive_command", ("cd ARCHIVE && test ! -e %f && touch %f begun && "
+                    + "until test -e go; do sleep 0.1; done && cd - && cp %p ARCHIVE/%f")
+                    .replace("ARCHIVE", archive.toString())));
+            former.restart();
+            Await.condition("a file is begun", Quorums.LIMIT, () -> Files.exists(archive.resolve("begun")),
+                    former::describe);
+            former.signalPostmaster("INT");
+            Await.condition("the workers leave", Quorums.LIMIT, () -> former.worker().isEmpty(), former::describe);
+            Files.createFile(archive.resolve("go"));
+            Await.condition("it has stopped", Quorums.LIMIT, () -> former.postmaster().isEmpty(), former::describe);
+            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            awaitArchived(cluster, former, segments, archive);
+        }
+    }
+
     private static String ownSlots(Node node) {
         return node.sql("select count(*) from pg_replication_slots where slot_name = 'pg_replica_" + node + "'")
                 .single();
