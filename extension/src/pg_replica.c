@@ -108,6 +108,8 @@ _PG_init(void)
 	pgr_settings_define();
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
 		pgr_standby_signal_lift();
+	if (!IsPostmasterEnvironment)
+		pgr_single_user_begin();
 	if (IsUnderPostmaster || !IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
 

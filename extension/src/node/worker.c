@@ -12,6 +12,7 @@
 
 #include "base/compat.h"
 
+#include "access/xlog.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/postmaster.h"
@@ -235,7 +236,10 @@ pgr_node_worker_main(Datum argument)
 	if (!wait_patiently(back_off()))
 		proc_exit(1);
 	started = pgr_now_ms();
-	if (!pgr_loop_run(false, worker_goes_on, problem, sizeof(problem)))
+	pgr_single_user_note_pause(false);
+	if (pgr_loop_run(false, worker_goes_on, problem, sizeof(problem)))
+		pgr_single_user_note_pause(!RecoveryInProgress());
+	else
 	{
 		count_failure(started);
 		ereport(LOG, (errmsg("pg_replica node worker leaves: %s", problem),

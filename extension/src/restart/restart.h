@@ -161,6 +161,14 @@ extern bool pgr_former_release_arguments;
 /* In the assistant: removes the copies that such arguments named, private keys among them. */
 extern void pgr_former_release_remove_copies(void);
 
+/* ---- single_user.c ---- */
+
+/* In the node worker, when it starts and when it leaves: notes on disk whether the cluster waits for this server. */
+extern void pgr_single_user_note_pause(bool stops_as_primary);
+
+/* In _PG_init of "postgres --single": keeps the data fit for pg_rewind, and warns unless the cluster waits for it. */
+extern void pgr_single_user_begin(void);
+
 /* ---- systemd.c ---- */
 
 /* In the postmaster, again and again while it waits before a start: systemd would end a start that takes too long. */
