@@ -1,16 +1,25 @@
 package pgreplica.codec;
 
+import java.util.List;
 import pgreplica.base.InvariantViolation;
 import pgreplica.instance.DataCondition;
-import pgreplica.node.Envelope;
-import pgreplica.node.PeerMessage;
-import pgreplica.node.PeerMessage.Directive;
-import pgreplica.node.PeerMessage.NodeStatus;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.Directive;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.State;
 
 /** Encodes the messages between two nodes, which travel inside the frames that the host authenticates. */
 public final class EnvelopeCodec {
     private static final int VERSION = 1;
-    private static final int MOST_ARGUMENTS = 100;
+    /** The states of a node, and the word that stands for each. */
+    private static final List<State> STATES = List.of(State.REWINDING, State.CLONING, State.RESTARTING, State.PROMOTING,
+            State.DOWN, State.STARTING, State.STOPPING, State.CRASH_RECOVERY, State.PRIMARY, State.FENCED_PRIMARY,
+            State.REMOVED, State.WITNESS, State.FOLLOWING, State.STREAMING, State.CONNECTING, State.WAITING,
+            State.UNKNOWN);
+    private static final List<String> STATE_WORDS = List.of("rewinding", "cloning", "restarting", "promoting", "down",
+            "starting", "stopping", "crash recovery", "primary", "fenced primary", "removed", "witness", "following",
+            "streaming", "connecting", "waiting", "unknown");
 
     private EnvelopeCodec() {}
 
@@ -56,18 +65,7 @@ public final class EnvelopeCodec {
                 Words.writeTerm(out, term);
                 writeDirective(out, directive);
             }
-            case PeerMessage.ForwardedRequest(var requestId, var verb, var arguments) -> {
-                out.u8(4);
-                out.i64(requestId);
-                out.str(verb);
-                out.list(arguments, ByteWriter::str);
-            }
-            case PeerMessage.RequestReply(var requestId, var ok, var text) -> {
-                out.u8(5);
-                out.i64(requestId);
-                out.bool(ok);
-                out.str(text);
-            }
+            default -> VerbMessages.write(out, message);
         }
     }
 
@@ -77,13 +75,13 @@ public final class EnvelopeCodec {
             case 1 -> new PeerMessage.Raft(RaftCodec.readMessage(in));
             case 2 -> new PeerMessage.Status(readStatus(in));
             case 3 -> new PeerMessage.StandbyInstruction(Words.readTerm(in), readDirective(in));
-            case 4 -> new PeerMessage.ForwardedRequest(in.i64(), in.str(), in.list(MOST_ARGUMENTS, ByteReader::str));
-            case 5 -> new PeerMessage.RequestReply(in.i64(), in.bool(), in.str());
+            case VerbMessages.REQUEST -> VerbMessages.readRequest(in);
+            case VerbMessages.REPLY -> VerbMessages.readReply(in);
             default -> throw new Malformed("unknown peer message " + tag);
         };
     }
 
-    private static void writeDirective(ByteWriter out, Directive directive) {
+    static void writeDirective(ByteWriter out, Directive directive) {
         switch (directive) {
             case Directive.Follow(var upstream, var timeline, var ancestry) -> {
                 out.u8(1);
@@ -125,7 +123,7 @@ public final class EnvelopeCodec {
 
     static void writeStatus(ByteWriter out, NodeStatus status) {
         Words.writeTerm(out, status.term());
-        out.str(status.listText());
+        out.str(NodeListText.of(status.listed()));
         out.u8(InstanceCodec.phaseNumber(status.phase()));
         out.i64(status.systemIdentifier());
         out.u8(conditionNumber(status.data()));
@@ -143,16 +141,21 @@ public final class EnvelopeCodec {
         HostEventCodec.writeCollation(out, status.collation());
         out.str(status.version());
         out.str(status.address());
-        out.str(status.state());
+        out.str(STATE_WORDS.get(STATES.indexOf(status.state())));
         out.str(status.reason());
     }
 
     private static NodeStatus readStatus(ByteReader in) {
-        return new NodeStatus(Words.readTerm(in), in.str(), InstanceCodec.phaseOf(in.u8()), in.i64(),
+        return new NodeStatus(Words.readTerm(in), NodeListText.read(in.str()), InstanceCodec.phaseOf(in.u8()), in.i64(),
                 conditionOf(in.u8()), Words.readTimeline(in), Words.readLsn(in), Words.readLsn(in), in.bool(),
                 in.bool(), in.bool(), Words.readTimeline(in), in.i64(), in.optional(Words::readTerm),
                 in.optional(InstanceCodec::readReport), in.u32(), HostEventCodec.readCollation(in), in.str(), in.str(),
-                in.str(), in.str());
+                stateOf(in.str()), in.str());
+    }
+
+    private static State stateOf(String word) {
+        int at = STATE_WORDS.indexOf(word);
+        return at < 0 ? State.UNKNOWN : STATES.get(at);
     }
 
     static int conditionNumber(DataCondition condition) {

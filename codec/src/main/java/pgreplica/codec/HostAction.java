@@ -1,7 +1,7 @@
 package pgreplica.codec;
 
 import pgreplica.base.NodeId;
-import pgreplica.node.Action;
+import pgreplica.node.message.Action;
 
 /** An action as the host receives it: files and messages are encoded as bytes already. */
 public sealed interface HostAction {

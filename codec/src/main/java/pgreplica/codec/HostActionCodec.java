@@ -4,10 +4,10 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.InvariantViolation;
 import pgreplica.base.NodeId;
-import pgreplica.node.Action;
-import pgreplica.node.Action.Level;
-import pgreplica.node.Action.Table;
-import pgreplica.node.Slot;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Action.Level;
+import pgreplica.node.message.Action.Table;
+import pgreplica.node.message.Slot;
 
 /** The actions of docs/internals/border.md. */
 public final class HostActionCodec {
@@ -119,7 +119,7 @@ public final class HostActionCodec {
             case Action.CompareWal(var questionId, var summary) -> {
                 out.u8(21);
                 out.i64(questionId);
-                out.str(summary);
+                out.str(WalTexts.of(summary));
             }
             case Action.StartAfter start -> writeStartAfter(out, start);
             case Action.GiveUpSlot(var lookId, var slot) -> {
@@ -204,7 +204,7 @@ public final class HostActionCodec {
         out.list(table.rows(), HostActionCodec::writeRow);
     }
 
-    private static void writeRow(ByteWriter out, List<String> row) {
+    static void writeRow(ByteWriter out, List<String> row) {
         out.list(row, ByteWriter::str);
     }
 
@@ -259,7 +259,7 @@ public final class HostActionCodec {
             case 18 -> new Action.SetSync(in.str(), in.bool());
             case 19 -> new Action.AllowReads(in.bool());
             case 20 -> new Action.FlushWal();
-            case 21 -> new Action.CompareWal(in.i64(), in.str());
+            case 21 -> new Action.CompareWal(in.i64(), WalTexts.question(in.str()));
             case 22 -> new Action.StartAfter(HostEventCodec.workOf(in.u8()), in.str(), Words.readTimeline(in),
                     Words.readLsn(in),
                     InstanceCodec.identityOf(in.bytes()), in.str());

@@ -2,8 +2,8 @@ package pgreplica.codec;
 
 import java.util.List;
 import pgreplica.base.NodeId;
-import pgreplica.node.Event;
-import pgreplica.node.Settings;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Settings;
 
 /** An event as the host gives it: files and payloads are still bytes. */
 public sealed interface HostEvent {

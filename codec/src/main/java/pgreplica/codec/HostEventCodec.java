@@ -2,13 +2,14 @@ package pgreplica.codec;
 
 import java.util.List;
 import pgreplica.base.InvariantViolation;
-import pgreplica.node.Collation;
-import pgreplica.node.Event;
-import pgreplica.node.OtherCluster;
-import pgreplica.node.Restarts;
-import pgreplica.node.Settings;
-import pgreplica.node.Settings.ListedNode;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.Collation;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.ServerStart;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.Settings.ListedNode;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.message.WalFinding;
 
 /** The events of docs/internals/border.md. */
 public final class HostEventCodec {
@@ -52,10 +53,10 @@ public final class HostEventCodec {
             case 6 -> new Event.Observed(InstanceCodec.readObservation(in), in.optional(InstanceCodec::readSync));
             case 7 -> new Event.Sealed(Words.readTerm(in), in.bool(), InstanceCodec.readObservation(in));
             case 8 -> new Event.TaskDone(taskOf(in.u8()), in.bool(), in.str());
-            case 9 -> new Event.Requested(in.i64(), in.str(), in.list(MOST_ARGUMENTS, ByteReader::str));
+            case 9 -> new Event.Requested(in.i64(), RequestCodec.read(in));
             case 10 -> new Event.WorkProgress(workOf(in.u8()), in.str(), in.i64(), in.i64());
             case 11 -> new Event.Configured(readSync(in), in.bool());
-            case 12 -> new Event.WalCompared(in.i64(), in.bool(), in.str());
+            case 12 -> new Event.WalCompared(in.i64(), WalTexts.finding(in.bool(), in.str()));
             case 13 -> new Event.FailoverConfigured(in.u32(), in.number(), in.i64());
             case 14 -> new Event.WaitsToStart(Words.readTimeline(in), in.notNegative(), in.bool());
             case 15 -> new Event.HealthChecked(in.notNegative(), in.notNegative(), in.number());
@@ -95,6 +96,11 @@ public final class HostEventCodec {
                 maxLagBytes, sync, witness, version, collation, process == 2, wallClockOffsetMillis), seed, files);
     }
 
+    static void writeFinding(ByteWriter out, WalFinding finding) {
+        out.bool(WalTexts.isYes(finding));
+        out.str(WalTexts.words(finding));
+    }
+
     static Collation readCollation(ByteReader in) {
         return new Collation(in.str(), in.bool());
     }
@@ -127,11 +133,11 @@ public final class HostEventCodec {
         return new ListedNode(Words.readNode(in), in.str(), in.number(), in.number());
     }
 
-    private static Restarts.Server readServer(ByteReader in) {
-        return new Restarts.Server(in.notNegative(), in.list(MOST_ARGUMENTS, ByteReader::str), in.str());
+    private static ServerStart readServer(ByteReader in) {
+        return new ServerStart(in.notNegative(), in.list(MOST_ARGUMENTS, ByteReader::str), in.str());
     }
 
-    static void writeServer(ByteWriter out, Restarts.Server server) {
+    static void writeServer(ByteWriter out, ServerStart server) {
         out.i64(server.startedMillis());
         out.list(server.waiting(), ByteWriter::str);
         out.str(server.obstacle());
@@ -312,11 +318,10 @@ public final class HostEventCodec {
                 out.bool(ok);
                 out.str(detail);
             }
-            case Event.Requested(var id, var verb, var arguments) -> {
+            case Event.Requested(var id, var request) -> {
                 begin(out, 9, now);
                 out.i64(id);
-                out.str(verb);
-                out.list(arguments, ByteWriter::str);
+                RequestCodec.write(out, request);
             }
             case Event.WorkProgress(var work, var phase, var doneBytes, var totalBytes) -> {
                 begin(out, 10, now);
@@ -325,11 +330,10 @@ public final class HostEventCodec {
                 out.i64(doneBytes);
                 out.i64(totalBytes);
             }
-            case Event.WalCompared(var questionId, var yes, var words) -> {
+            case Event.WalCompared(var questionId, var finding) -> {
                 begin(out, 12, now);
                 out.i64(questionId);
-                out.bool(yes);
-                out.str(words);
+                writeFinding(out, finding);
             }
             case Event.Configured(var sync, var mismatchAllowed) -> {
                 begin(out, 11, now);

@@ -3,12 +3,12 @@ package pgreplica.codec;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import pgreplica.node.Action;
-import pgreplica.node.Envelope;
-import pgreplica.node.Event;
 import pgreplica.node.Node;
-import pgreplica.node.NodeState;
-import pgreplica.node.NodeStep;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.state.NodeState;
+import pgreplica.node.state.NodeStep;
 
 /**
  * The core of one process, from its Start on: events as bytes in, actions as bytes out. Holds the only references that

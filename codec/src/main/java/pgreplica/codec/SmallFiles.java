@@ -4,7 +4,7 @@ import java.util.Optional;
 import pgreplica.base.InvariantViolation;
 import pgreplica.base.VoterId;
 import pgreplica.instance.InstanceRecord;
-import pgreplica.node.Action;
+import pgreplica.node.message.Action;
 import pgreplica.raft.Ballot;
 
 /** The files of the state directory that are always replaced as a whole: who this node is, and its data's record. */

@@ -1,20 +1,23 @@
 package pgreplica.codec;
 
+import java.util.List;
 import pgreplica.instance.Gate;
-import pgreplica.node.PendingOperation;
-import pgreplica.node.NodeState;
-import pgreplica.node.NodeState.Leadership;
-import pgreplica.node.NodeState.Leaving;
-import pgreplica.node.NodeState.Request;
-import pgreplica.node.NodeState.Syncing;
-import pgreplica.node.NodeState.LastSent;
-import pgreplica.node.Peer;
-import pgreplica.node.Planned;
-import pgreplica.node.Restarts;
-import pgreplica.node.Settings;
-import pgreplica.node.Settings.ListedNode;
-import pgreplica.node.SyncUse;
-import pgreplica.node.WalQuestion;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.Settings.ListedNode;
+import pgreplica.node.state.Leadership;
+import pgreplica.node.state.Leaving;
+import pgreplica.node.state.NodeState;
+import pgreplica.node.state.Peer;
+import pgreplica.node.state.PendingOperation;
+import pgreplica.node.state.Planned;
+import pgreplica.node.state.Reported;
+import pgreplica.node.state.Restarts;
+import pgreplica.node.state.SyncUse;
+import pgreplica.node.state.Syncing;
+import pgreplica.node.state.Vacancy;
+import pgreplica.node.state.Waiting;
+import pgreplica.node.state.WalQuestion;
+import pgreplica.node.state.Watch;
 
 /**
  * The canonical encoding of a node's state: compared before and after a garbage collection, and between the JVM and the
@@ -31,16 +34,16 @@ final class StateCodec {
         Words.writePosition(out, state.applied());
         InstanceCodec.writeRecord(out, state.instance());
         InstanceCodec.writeObservation(out, state.observed());
-        out.bool(state.seen());
-        out.bool(state.endSeen());
+        writeWatch(out, state.server());
         writeSyncUse(out, state.sync());
         writeGate(out, state.gate());
         writeOperation(out, state.operation());
-        out.str(state.hold());
-        out.str(state.streamFailure());
+        writeTold(out, state);
         out.map(state.peers(), Words::writeNode, StateCodec::writePeer);
         writeLeadership(out, state.leadership());
-        writeLastSent(out, state.lastSent());
+        writeVacancy(out, state.vacancy());
+        writeSyncing(out, state.syncing());
+        writeReported(out, state.reported());
         out.map(state.requests(), ByteWriter::i64, StateCodec::writeRequest);
         out.i64(state.nextRequestId());
         out.map(state.questions(), ByteWriter::i64, StateCodec::writeQuestion);
@@ -158,18 +161,19 @@ final class StateCodec {
         Words.writeTerm(out, leadership.term());
         out.i64(leadership.sinceMillis());
         out.bool(leadership.toldToLead());
-        out.i64(leadership.vacancy());
-        out.list(leadership.tried(), Words::writeNode);
-        out.i64(leadership.triedAtMillis());
-        out.i64(leadership.graceSinceMillis());
         out.u32(leadership.rule());
         out.str(leadership.ruleText());
         out.bool(leadership.appointing());
         out.bool(leadership.recordingFork());
         out.optional(leadership.leaving(), StateCodec::writeLeaving);
         out.bool(leadership.lossAllowed());
-        writeSyncing(out, leadership.syncing());
-        out.i64(leadership.ailingSinceMillis());
+    }
+
+    private static void writeVacancy(ByteWriter out, Vacancy vacancy) {
+        out.i64(vacancy.index());
+        out.list(vacancy.tried(), Words::writeNode);
+        out.i64(vacancy.triedAtMillis());
+        out.i64(vacancy.graceSinceMillis());
     }
 
     private static void writeLeaving(ByteWriter out, Leaving leaving) {
@@ -189,46 +193,76 @@ final class StateCodec {
         out.i64(syncing.reliefSinceMillis());
     }
 
-    private static void writeLastSent(ByteWriter out, LastSent told) {
-        out.i64(told.leaseUntilMillis());
-        out.str(told.leaseWhy());
-        out.bool(told.leaseQuorum());
-        out.bool(told.closedSeen());
-        out.i64(told.statusAtMillis());
-        out.str(told.statusKey());
-        out.i64(told.publishAtMillis());
-        out.str(told.publishedKey());
-        out.str(told.settledKey());
-        out.i64(told.instructedAtMillis());
-        out.str(told.instructionsKey());
-        out.str(told.slots());
-        out.i64(told.slotsAtMillis());
-        out.list(told.admitted(), ByteWriter::str);
-        Words.writeTimeline(out, told.checkpointed());
-        out.i64(told.identityToldAtMillis());
-        out.i64(told.floorAtMillis());
-        Words.writeLsn(out, told.floor());
-        out.str(told.sync());
-        out.i64(told.syncAtMillis());
-        out.bool(told.reads());
-        out.str(told.collation());
-        out.i64(told.looksOftenUntilMillis());
+    private static void writeWatch(ByteWriter out, Watch server) {
+        out.bool(server.seen());
+        out.bool(server.endSeen());
+        out.i64(server.ailingSinceMillis());
+        out.str(server.hold());
+        out.str(server.streamFailure());
+        Words.writeLsn(out, server.told().floor());
+        out.i64(server.told().floorAtMillis());
+        out.bool(server.told().identity());
+        out.str(server.told().collation());
+    }
+
+    /** What the host and the standbys were last told. */
+    private static void writeTold(ByteWriter out, NodeState state) {
+        out.i64(state.fence().untilMillis());
+        out.str(state.fence().why());
+        out.bool(state.fence().quorum());
+        out.bool(state.fence().closedSeen());
+        out.str(state.syncAsked().text());
+        out.i64(state.syncAsked().atMillis());
+        out.bool(state.syncAsked().reads());
+        out.u8(InstanceCodec.phaseNumber(state.slots().phase()));
+        out.list(state.slots().names(), ByteWriter::str);
+        out.i64(state.slots().atMillis());
+        out.map(state.instructed().directives(), Words::writeNode, EnvelopeCodec::writeDirective);
+        out.i64(state.instructed().atMillis());
+        out.list(state.instructed().admitted(), ByteWriter::str);
+        Words.writeTimeline(out, state.instructed().checkpointed());
+        out.i64(state.looksOftenUntilMillis());
+    }
+
+    private static void writeReported(ByteWriter out, Reported reported) {
+        out.optional(reported.status(), EnvelopeCodec::writeStatus);
+        out.i64(reported.statusAtMillis());
+        out.optional(reported.moving(), StateCodec::writeMoving);
+        out.i64(reported.publishAtMillis());
+        out.optional(reported.settled(), StateCodec::writeSettled);
+    }
+
+    private static void writeMoving(ByteWriter out, Reported.Moving moving) {
+        out.optional(moving.status(), EnvelopeCodec::writeStatus);
+        out.bool(moving.leads());
+        out.bool(moving.knowsLeader());
+        out.list(List.of(moving.primary(), moving.fenceReason(), moving.syncMode(), moving.syncState()),
+                ByteWriter::str);
+    }
+
+    private static void writeSettled(ByteWriter out, Reported.Settled settled) {
+        out.bool(settled.leads());
+        out.u32(settled.rule());
+        out.str(settled.ruleText());
+        Words.writeTimeline(out, settled.timeline());
+        out.bool(settled.forkRecorded());
+        out.list(settled.checks(), HostActionCodec::writeRow);
     }
 
     private static void writeQuestion(ByteWriter out, WalQuestion question) {
         Words.writeNode(out, question.node());
-        out.str(question.text());
+        out.str(WalTexts.of(question.summary()));
         out.i64(question.questionId());
         out.i64(question.firstAskedMillis());
         out.i64(question.askedMillis());
-        out.str(question.answer());
+        out.optional(question.answer(), HostEventCodec::writeFinding);
     }
 
-    private static void writeRequest(ByteWriter out, Request request) {
+    private static void writeRequest(ByteWriter out, Waiting request) {
         out.i64(request.id());
         out.optional(request.origin(), Words::writeNode);
-        out.str(request.verb().word());
-        out.list(request.arguments(), ByteWriter::str);
+        RequestCodec.write(out, request.asked());
+        out.bool(request.granted());
         out.i64(request.incarnation());
         out.str(request.refusal());
         out.i64(request.sinceMillis());

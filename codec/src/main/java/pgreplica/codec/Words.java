@@ -1,5 +1,7 @@
 package pgreplica.codec;
 
+import java.util.ArrayList;
+import java.util.List;
 import pgreplica.base.LogPosition;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
@@ -75,5 +77,35 @@ final class Words {
         long index = in.notNegative();
         if (index > HIGHEST_INDEX) throw new Malformed("a term or index beyond reason: " + index);
         return index;
+    }
+
+    /** The parts of a text between separators, {@code most} at most: the last one has the rest. */
+    static List<String> split(String text, char separator, int most) {
+        var parts = new ArrayList<String>();
+        int begin = 0;
+        for (int end; parts.size() < most - 1 && (end = text.indexOf(separator, begin)) >= 0; begin = end + 1) {
+            parts.add(text.substring(begin, end));
+        }
+        parts.add(text.substring(begin));
+        return parts;
+    }
+
+    /** A number of 18 digits at most, which may have a minus before it. */
+    static long number(String text, int radix) {
+        int first = text.startsWith("-") ? 1 : 0;
+        if (text.length() == first || text.length() > first + 18) throw new Malformed("no number of 1 to 18 digits");
+        long number = 0;
+        for (int i = first; i < text.length(); i++) {
+            int digit = "0123456789ABCDEF".indexOf(text.charAt(i));
+            if (digit < 0 || digit >= radix) throw new Malformed("a number with a character that is no digit");
+            number = number * radix + digit;
+        }
+        return first == 1 ? -number : number;
+    }
+
+    static Timeline timeline(String text) {
+        long number = number(text, 10);
+        if (number != (int) number) throw new Malformed("a timeline beyond 2147483647");
+        return new Timeline((int) number);
     }
 }

@@ -15,18 +15,26 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import pgreplica.base.InvariantViolation;
 import pgreplica.base.LogPosition;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
 import pgreplica.base.Term;
+import pgreplica.base.Timeline;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
 import pgreplica.cluster.SyncSet;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.WalReport;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
+import pgreplica.node.message.Settings.ListedNode;
+import pgreplica.node.message.Slot;
+import pgreplica.node.message.WalFinding.Summary;
 import pgreplica.raft.Attachment;
 import pgreplica.raft.Command;
 import pgreplica.raft.Entry;
 import pgreplica.raft.Log;
-import pgreplica.raft.SnapshotImage;
 import pgreplica.raft.Snapshot;
+import pgreplica.raft.SnapshotImage;
 
 /**
  * Random values of any type of the core, made from the record declarations themselves, so that a new component or a new
@@ -60,14 +68,20 @@ final class Anything {
         var wanted = FILLED_WITH.getOrDefault((Class<?>) type, (Class<?>) type);
         if (wanted == long.class || wanted == Long.class) return number();
         if (wanted == int.class) return random.nextInt(Integer.MAX_VALUE);
-        if (wanted == boolean.class) return random.nextBoolean();
+        if (wanted == boolean.class || wanted == Boolean.class) return random.nextBoolean();
         if (wanted == String.class) return text();
         if (wanted == byte[].class) return bytes();
         if (wanted.isEnum()) return oneOf(wanted.getEnumConstants());
         if (wanted.isSealed()) return of((Type) oneOf(wanted.getPermittedSubclasses()));
+        if (wanted == NodeId.class) return new NodeId(word());
         if (wanted == Log.class) return log();
+        if (wanted == ListedNode.class) return new ListedNode(of(NodeId.class), word(), port(), port());
         if (wanted == SyncSet.class) return syncSet();
         if (wanted == DataIdentity.class) return new DataIdentity(text(), random.nextLong());
+        if (wanted == Request.Unknown.class) return new Request.Unknown("?" + text(), false);
+        if (wanted == Summary.class) {
+            return new Summary(of(Timeline.class), of(Lsn.class), word(), of(Boolean.class), of(Boolean.class), text());
+        }
         if (wanted.isRecord()) return record(wanted);
         throw new IllegalArgumentException("no values of " + wanted);
     }
@@ -154,6 +168,24 @@ final class Anything {
         int length = 1 + random.nextInt(12);
         for (int i = 0; i < length; i++) text.append((char) (0x20 + random.nextInt(0x5f)));
         return text.toString();
+    }
+
+    private int port() {
+        return random.nextInt(1, 65_536);
+    }
+
+    private String word() {
+        return Long.toString(random.nextLong(1L << 40), Character.MAX_RADIX);
+    }
+
+    /** A message as a node can send it, which is less than its record can hold. */
+    PeerMessage message(Class<?> kind) {
+        return switch ((PeerMessage) of((Type) kind)) {
+            case PeerMessage.WalCompared(var id, var finding) -> new PeerMessage.WalCompared(-1 - id, finding);
+            case PeerMessage.SlotsOfOthers(var slots) -> new PeerMessage.SlotsOfOthers(
+                    slots.stream().map(slot -> new Slot(slot.name(), slot.restart(), false)).toList());
+            case PeerMessage other -> other;
+        };
     }
 
     byte[] bytes() {

@@ -18,8 +18,8 @@ import java.util.function.Function;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 
 /**
  * docs/internals/border.md, the codecs here and the host in C have the same events and actions, with the same numbers

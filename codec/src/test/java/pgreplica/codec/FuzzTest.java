@@ -7,9 +7,9 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.VoterId;
-import pgreplica.node.Envelope;
-import pgreplica.node.Event;
-import pgreplica.node.PeerMessage;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
 
 /** No byte sequence does anything but be read or be refused (P12). */
 class FuzzTest {

@@ -16,7 +16,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import pgreplica.cluster.ClusterCommand;
-import pgreplica.node.PeerMessage;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
+import pgreplica.node.message.WalFinding;
 import pgreplica.raft.Message;
 import pgreplica.raft.Payload;
 
@@ -29,6 +31,7 @@ class GoldenTest {
             "file-log");
     static final List<Golden> OF_1_0_0 = Goldens100.all();
     static final List<Golden> OF_1_1_0 = Goldens110.all();
+    static final List<Golden> OF_1_2_0 = Goldens120.all();
 
     @ParameterizedTest
     @FieldSource("OF_1_0_0")
@@ -50,14 +53,22 @@ class GoldenTest {
         assertThat(golden.written()).isEqualTo(golden.kept("1.1.0"));
     }
 
+    @ParameterizedTest
+    @FieldSource("OF_1_2_0")
+    void verbsAndWordsAreReadAndWrittenUnchanged(Golden golden) throws IOException {
+        assertThat(golden.decoded(golden.kept("1.2.0"))).isEqualTo(golden.meaning());
+        assertThat(golden.written()).isEqualTo(golden.kept("1.2.0"));
+    }
+
     @Test
     void thereIsOneOfEveryKind() {
         var kinds = new TreeSet<String>();
         for (var golden : OF_1_0_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_1_0) collect(golden.meaning(), kinds);
+        for (var golden : OF_1_2_0) collect(golden.meaning(), kinds);
         for (var family : List.of(PeerMessage.class, PeerMessage.Directive.class, Message.class, Payload.class,
-                ClusterCommand.class)) {
-            for (var kind : family.getPermittedSubclasses()) assertThat(kinds).contains(kind.getName());
+                ClusterCommand.class, Request.class, WalFinding.class)) {
+            for (var kind : Anything.recordsOf(family)) assertThat(kinds).contains(kind.getName());
         }
         assertThat(OF_1_0_0).extracting(Golden::name).containsAll(FILES);
     }
@@ -78,7 +89,7 @@ class GoldenTest {
     }
 
     static Stream<Golden> messages() {
-        return OF_1_0_0.stream().filter(golden -> golden.meaning() instanceof pgreplica.node.Envelope);
+        return OF_1_0_0.stream().filter(golden -> golden.meaning() instanceof pgreplica.node.message.Envelope);
     }
 
     @ParameterizedTest

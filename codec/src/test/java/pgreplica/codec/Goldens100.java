@@ -24,12 +24,15 @@ import pgreplica.instance.DataRecord;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
-import pgreplica.node.Action;
-import pgreplica.node.Collation;
-import pgreplica.node.Envelope;
-import pgreplica.node.PeerMessage;
-import pgreplica.node.PeerMessage.Directive;
-import pgreplica.node.PeerMessage.NodeStatus;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Collation;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.Directive;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.message.Request;
+import pgreplica.node.message.Settings.ListedNode;
 import pgreplica.raft.Ballot;
 import pgreplica.raft.Configuration;
 import pgreplica.raft.Entry;
@@ -72,7 +75,7 @@ final class Goldens100 {
             all.add(message("order-" + nameOf(directive), new PeerMessage.StandbyInstruction(TERM, directive)));
         }
         all.add(message("status", new PeerMessage.Status(status())));
-        all.add(message("forward", new PeerMessage.ForwardedRequest(12, "failover", List.of("allow_loss"))));
+        all.add(message("forward", new PeerMessage.ForwardedRequest(12, new Request.Failover(true, false))));
         all.add(message("forward-reply", new PeerMessage.RequestReply(12, false, "no primary serves on the leader")));
         return all;
     }
@@ -152,13 +155,15 @@ final class Goldens100 {
     }
 
     private static NodeStatus status() {
-        return new NodeStatus(TERM, "n1=a:5432/5433,n2=b:5432/5433,n3=c:5432/5433", Phase.STANDBY,
+        var listed = List.of(new ListedNode(new NodeId("n1"), "a", 5432, 5433), new ListedNode(N2, "b", 5432, 5433),
+                new ListedNode(new NodeId("n3"), "c", 5432, 5433));
+        return new NodeStatus(TERM, listed, Phase.STANDBY,
                 7_300_000_000_000_000_001L, DataCondition.OURS, T3, FORK, END, true, true, false, T3, 99,
                 Optional.of(TERM), Optional.of(report()), 100,
-                new Collation("libc 2.36, icu 153.120", false), "1.0.0", "b:5432", "streaming", "");
+                new Collation("libc 2.36, icu 153.120", false), "1.0.0", "b:5432", State.STREAMING, "");
     }
 
-    private static Golden message(String name, PeerMessage message) {
+    static Golden message(String name, PeerMessage message) {
         var envelope = new Envelope("c0ffee-1", V1, V2, message);
         return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope), EnvelopeCodec::decode);
     }

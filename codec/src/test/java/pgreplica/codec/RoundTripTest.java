@@ -10,10 +10,10 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import pgreplica.base.VoterId;
 import pgreplica.instance.InstanceRecord;
-import pgreplica.node.Action;
-import pgreplica.node.Envelope;
-import pgreplica.node.Event;
-import pgreplica.node.PeerMessage;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.raft.Ballot;
 
 /** Every value is read back as it was written, and bytes that are cut short anywhere are refused. */
@@ -23,7 +23,7 @@ class RoundTripTest {
         var any = new Anything(seed);
         for (var kind : PeerMessage.class.getPermittedSubclasses()) {
             var envelope = new Envelope("cluster", any.of(VoterId.class), any.of(VoterId.class),
-                    (PeerMessage) any.of(kind));
+                    any.message(kind));
             var bytes = EnvelopeCodec.encode(envelope);
             assertThat(EnvelopeCodec.decode(bytes)).isEqualTo(envelope);
             refusedWhenCut(bytes, EnvelopeCodec::decode);

@@ -10,10 +10,10 @@ import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
-import pgreplica.node.Settings;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.SyncWish;
 
 class SessionTest {
     private static final NodeId N1 = new NodeId("n1");
@@ -116,7 +116,7 @@ class SessionTest {
         var listed = List.of(new Settings.ListedNode(new NodeId("n1"), "127.0.0.1", 5432, 6432),
                 new Settings.ListedNode(new NodeId("n2"), "127.0.0.1", 5433, 6433));
         var settings = new Settings(self, listed, 1000, 0, 5000, -1, SyncWish.OFF, false, "15.1",
-                new pgreplica.node.Collation("libc 2.36", false), false, 0);
+                new pgreplica.node.message.Collation("libc 2.36", false), false, 0);
         var given = new ArrayList<HostEvent.File>();
         files.forEach((name, content) -> given.add(new HostEvent.File(name, content)));
         return new HostEvent.Timed(1000, new HostEvent.Start(settings, seed, given));

@@ -20,9 +20,9 @@ import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterState;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.node.Node;
-import pgreplica.node.Settings;
-import pgreplica.node.StoredFiles;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.StoredFiles;
+import pgreplica.node.message.SyncWish;
 import pgreplica.raft.Ballot;
 import pgreplica.raft.Log;
 import pgreplica.raft.Promises;
@@ -40,19 +40,19 @@ class StateCodecTest {
     void everyComponentOfTheNodeCounts() {
         var settings = new Settings(new NodeId("n1"), List.of(any.of(Settings.ListedNode.class)), 1000, 0, 5000, -1,
                 any.of(SyncWish.class), false,
-                "15", any.of(pgreplica.node.Collation.class), false, 0);
+                "15", any.of(pgreplica.node.message.Collation.class), false, 0);
         var files = new StoredFiles(Optional.empty(), Ballot.START, Log.blank(ClusterState.EMPTY),
                 InstanceRecord.EMPTY);
         Object state = Node.start(settings, files, 1, 1000).state();
         // Each walk draws other values, so that lists which happen to be empty in one are not in another.
         for (int i = 0; i < 5; i++) walk(state, bytesWith(StateCodec::writeNode));
         assertThat(changed).contains("NodeState.settings", "NodeState.nextRequestId", "RaftState.random",
-                "Gate.upstream", "Peer.status", "NodeStatus.reason", "LastSent.floor",
-                "Leadership.leaving", "Request.refusal", "InstanceRecord.former", "DataRecord.floor",
+                "Gate.upstream", "Peer.status", "NodeStatus.reason", "Told.floor",
+                "Leadership.leaving", "Waiting.refusal", "InstanceRecord.former", "DataRecord.floor",
                 "Observation.oldest",
                 "PendingOperation.progress", "ListedNode.raftPort", "Appointment.why");
         assertThat(changed.stream().filter(name -> name.startsWith("NodeState.")))
-                .hasSize(pgreplica.node.NodeState.class.getRecordComponents().length);
+                .hasSize(pgreplica.node.state.NodeState.class.getRecordComponents().length);
     }
 
     @Test

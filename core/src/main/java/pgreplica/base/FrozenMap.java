@@ -20,6 +20,10 @@ public final class FrozenMap<K, V> extends AbstractMap<K, V> implements SortedMa
         this.entries = entries;
     }
 
+    public static <K, V> SortedMap<K, V> empty() {
+        return new FrozenMap<>(room(0));
+    }
+
     /** A copy, unless the map is frozen already. */
     public static <K, V> SortedMap<K, V> of(SortedMap<K, V> map) {
         if (map instanceof FrozenMap<K, V>) return map;

@@ -3,6 +3,11 @@ package pgreplica.node;
 import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Message;
 import pgreplica.raft.Role;
 
@@ -28,7 +33,7 @@ final class Attention {
      */
     private static long restsUntilMillis(Turn turn) {
         var settings = turn.settings;
-        long lease = turn.lastSent.leaseUntilMillis;
+        long lease = turn.fence.untilMillis();
         if (lease > 0) return lease - Division.quotient(settings.electionTimeoutMillis(), 2);
         boolean follows = turn.raft.role() instanceof Role.Follower && turn.raft.leader().isPresent();
         if (!follows) return 0;
@@ -53,16 +58,16 @@ final class Attention {
             case PeerMessage.Raft(var said) ->
                 said instanceof Message.AppendRequest || said instanceof Message.AppendReply;
             case PeerMessage.Status(var status) -> turn.statusBefore(from)
-                    .filter(before -> before.state().equals(status.state()) && before.reason().equals(status.reason()))
+                    .filter(before -> before.state() == status.state() && before.reason().equals(status.reason()))
                     .isPresent();
-            case PeerMessage.ForwardedRequest(_, var verb, _) -> SlotsOfOthers.isAbout(verb);
-            case PeerMessage.StandbyInstruction _, PeerMessage.RequestReply _ -> false;
+            case PeerMessage.SlotsOfOthers _ -> true;
+            default -> false;
         };
     }
 
     /** Whether all actions of this step are of the kinds that an idle node takes all the time. */
     private static boolean isRoutine(Turn turn) {
-        for (var action : turn.actions) {
+        for (var action : turn.actions()) {
             boolean daily = action instanceof Action.Send || action instanceof Action.SetLease
                     || action instanceof Action.Publish || action instanceof Action.EnsureSlots
                     || action instanceof Action.NoteFloor || action instanceof Action.CopySlots;

@@ -2,6 +2,8 @@ package pgreplica.node;
 
 import pgreplica.base.Timeline;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.Action;
+import pgreplica.node.state.Turn;
 
 /**
  * Has the host look at the server often while a change that was asked for has not been seen yet, because clients and
@@ -17,10 +19,10 @@ final class Expectation {
 
     static void tell(Turn turn) {
         long within = withinMillis(turn);
-        long before = turn.lastSent.looksOftenUntilMillis;
+        long before = turn.looksOftenUntilMillis;
         long until = within == 0 ? 0 : Math.min(asks(turn) ? Long.MAX_VALUE : before, turn.now + within);
         if (until == before) return;
-        turn.lastSent.looksOftenUntilMillis = until;
+        turn.looksOftenUntilMillis = until;
         turn.act(new Action.LookOften(until));
     }
 
@@ -32,7 +34,7 @@ final class Expectation {
         if (turn.planned.drains()) return turn.planned.patienceMillis();
         boolean connects = turn.gate.following().isAfter(Timeline.NONE) && !seen.streaming();
         if (connects || !turn.sync.isKnown()) return READY_WITHIN_MILLIS;
-        boolean flushes = turn.leadership.leaving.isPresent() || !turn.leadership.syncing.reached();
+        boolean flushes = turn.leadership.leaving().isPresent() || !turn.syncing.reached();
         return seen.isPrimary() && flushes ? CONFIRMED_WITHIN_MILLIS : 0;
     }
 
@@ -40,7 +42,7 @@ final class Expectation {
      * Whether this step asks for a change. A repeated action does not count: its change is late, and may never come.
      */
     private static boolean asks(Turn turn) {
-        for (var action : turn.actions) {
+        for (var action : turn.actions()) {
             boolean asks = switch (action) {
                 case Action.Restart _, Action.Follow _, Action.FlushWal _ -> true;
                 case Action.Promote _ -> !turn.wasPromoting();

@@ -1,10 +1,25 @@
 package pgreplica.node;
 
-import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 import pgreplica.cluster.Lineage;
-import pgreplica.node.PeerMessage.NodeStatus;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.Peers;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.handover.PendingRestarts;
+import pgreplica.node.handover.RollingRestart;
+import pgreplica.node.leader.Leading;
+import pgreplica.node.membership.ForceNewCluster;
+import pgreplica.node.membership.NodeList;
+import pgreplica.node.membership.SetBack;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.server.OwnServer;
+import pgreplica.node.server.SlotsOfOthers;
+import pgreplica.node.server.WalComparison;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Input;
 import pgreplica.raft.Message;
 
@@ -18,29 +33,37 @@ final class Inbox {
         if (envelope.message() instanceof PeerMessage.Status(var status)) NodeList.learn(turn, envelope, status);
         if (turn.settings.listedNode(from).isEmpty()) return;
         if (Lineage.isGivenUpFor(turn.clusterId(), envelope.clusterId())) ForceNewCluster.giveWay(turn, from);
+        if (isOfAnybody(envelope.message()) || Membership.isOfMyCluster(turn, envelope)) passOn(turn, from, envelope);
+    }
+
+    /** These messages are also sent before there is a cluster; they decide nothing here. */
+    private static boolean isOfAnybody(PeerMessage message) {
+        return switch (message) {
+            case PeerMessage.Status _, PeerMessage.CompareWal _, PeerMessage.WalCompared _, PeerMessage.ServerWaits _,
+                    PeerMessage.ServerWaitsQuestion _, PeerMessage.RequestReply _, PeerMessage.HandoverGranted _ ->
+                true;
+            default -> false;
+        };
+    }
+
+    private static void passOn(Turn turn, NodeId from, Envelope envelope) {
         switch (envelope.message()) {
             case PeerMessage.Status(var status) -> status(turn, envelope, status);
             case PeerMessage.Raft(var message) -> {
-                boolean counts = isForMe(turn, envelope) && Membership.isOfMyCluster(turn, envelope);
-                if (counts && !SetBack.turnsAway(turn, envelope, message)) raft(turn, envelope.from(), message);
+                boolean counts = isForMe(turn, envelope) && !SetBack.turnsAway(turn, envelope, message);
+                if (counts) raft(turn, envelope.from(), message);
             }
-            case PeerMessage.StandbyInstruction(var term, var directive) -> {
-                if (Membership.isOfMyCluster(turn, envelope)) OwnServer.obey(turn, from, term, directive);
-            }
-            case PeerMessage.ForwardedRequest(var requestId, var verb, var arguments) -> {
-                // WAL questions and pending restarts are also sent before there is a cluster; they decide nothing here.
-                if (WalComparison.isAsked(verb)) WalComparison.asked(turn, from, requestId, arguments);
-                else if (PendingRestarts.isAbout(verb)) PendingRestarts.heard(turn, from, arguments);
-                else if (!Membership.isOfMyCluster(turn, envelope)) return;
-                else if (RollingRestart.isInstruction(verb)) RollingRestart.obey(turn, from, arguments);
-                else if (SetBack.isAbout(verb)) SetBack.heard(turn, envelope, verb, arguments);
-                else if (SlotsOfOthers.isAbout(verb)) SlotsOfOthers.heard(turn, from, arguments);
-                else OperatorCommands.forwarded(turn, from, requestId, verb, arguments);
-            }
-            case PeerMessage.RequestReply(var requestId, var ok, var text) -> {
-                if (requestId >= 0) Requests.answered(turn, requestId, ok, text);
-                else if (ok) WalComparison.answered(turn, from, requestId, text);
-            }
+            case PeerMessage.StandbyInstruction(var term, var directive) -> OwnServer.obey(turn, from, term, directive);
+            case PeerMessage.ForwardedRequest(var id, var asked) -> OperatorCommands.forwarded(turn, from, id, asked);
+            case PeerMessage.RequestReply(var id, var ok, var text) -> Requests.answered(turn, id, ok, text);
+            case PeerMessage.HandoverGranted(var id, var heir) -> Requests.granted(turn, id, heir);
+            case PeerMessage.CompareWal(var id, var summary) -> WalComparison.asked(turn, from, id, summary);
+            case PeerMessage.WalCompared(var id, var finding) -> WalComparison.answered(turn, from, id, finding);
+            case PeerMessage.ServerWaits(var server) -> PendingRestarts.learn(turn, from, server);
+            case PeerMessage.ServerWaitsQuestion() -> PendingRestarts.tell(turn, from);
+            case PeerMessage.RestartServer(var startedMillis) -> RollingRestart.obey(turn, from, startedMillis);
+            case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
+            case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
         }
     }
 
@@ -58,23 +81,9 @@ final class Inbox {
 
     private static void status(Turn turn, Envelope envelope, NodeStatus status) {
         var node = envelope.from().node();
-        var before = turn.peer(node);
-        var after = before.heard(envelope.from(), envelope.clusterId(), status, turn.now);
-        var noted = after.withIdleSince(idleSince(before, status, turn.now));
-        var end = Primary.end(turn);
-        var reached = Primary.isLatest(turn, node) ? turn.observed.flushed() : status.flushed();
-        boolean level = end.isAfter(Lsn.ZERO) && !end.isAfter(reached);
-        turn.putPeer(node, level ? noted.withLevelAt(turn.now) : noted);
-        if (before.status().isPresent()) Consensus.noteCrashOfLeader(turn, node, before.status().get(), status);
+        var before = turn.peer(node).status();
+        Peers.heard(turn, envelope, status);
+        if (before.isPresent()) Consensus.noteCrashOfLeader(turn, node, before.get(), status);
         PendingRestarts.askIfUnknown(turn, node, status);
-    }
-
-    /** Since when a node that was told to follow has neither streamed nor moved; 0 if it does (B9, lesson 33). */
-    private static long idleSince(Peer before, NodeStatus status, long now) {
-        boolean idle = status.following().number() > 0 && !status.streaming();
-        boolean moved = before.status().isEmpty()
-                || !before.status().get().flushed().equals(status.flushed());
-        if (!idle || moved) return idle ? now : 0;
-        return before.idleSinceMillis() == 0 ? now : before.idleSinceMillis();
     }
 }

@@ -1,14 +1,41 @@
 package pgreplica.node;
 
 import java.util.List;
-import java.util.TreeMap;
 import pgreplica.base.VoterId;
 import pgreplica.base.Xorshift;
-import pgreplica.cluster.ClusterState;
-import pgreplica.instance.Gate;
-import pgreplica.instance.Observation;
-import pgreplica.node.NodeState.Health;
-import pgreplica.node.NodeState.Other;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.Lease;
+import pgreplica.node.consensus.Peers;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.handover.Drain;
+import pgreplica.node.handover.HealthCheck;
+import pgreplica.node.handover.PendingRestarts;
+import pgreplica.node.handover.Stop;
+import pgreplica.node.handover.Switchover;
+import pgreplica.node.leader.Leading;
+import pgreplica.node.leader.Standbys;
+import pgreplica.node.leader.SyncSetChange;
+import pgreplica.node.membership.NodeList;
+import pgreplica.node.membership.SetBack;
+import pgreplica.node.membership.VoterAdmission;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.StoredFiles;
+import pgreplica.node.report.Gossip;
+import pgreplica.node.report.Publisher;
+import pgreplica.node.server.FormerPrimary;
+import pgreplica.node.server.OwnServer;
+import pgreplica.node.server.Rejoining;
+import pgreplica.node.server.SlotsOfNodes;
+import pgreplica.node.server.SlotsOfOthers;
+import pgreplica.node.server.StoppedReplay;
+import pgreplica.node.server.WalComparison;
+import pgreplica.node.server.WalRoom;
+import pgreplica.node.site.Follower;
+import pgreplica.node.state.NodeState;
+import pgreplica.node.state.NodeStep;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Input;
 import pgreplica.raft.Raft;
 
@@ -23,12 +50,7 @@ public final class Node {
         var random = Xorshift.of(seed);
         var self = files.self().orElse(new VoterId(settings.self(), random.state() >>> 1));
         var raft = Raft.start(self, files.ballot(), files.log(), settings.timing(), nowMillis, random.next().state());
-        var cluster = (ClusterState) files.log().base().snapshot();
-        var state = new NodeState(settings, random.next().next(), raft, cluster, files.log().base().last(),
-                files.instance(), Observation.NOTHING, false, false, SyncUse.NONE, Gate.CLOSED, PendingOperation.NONE,
-                "", "", new TreeMap<>(), new Draft.Leading(nowMillis).done(), new Draft.Sending().done(),
-                new TreeMap<>(), 1, new TreeMap<>(), Health.UNKNOWN, Restarts.NONE, Other.UNKNOWN, Planned.NONE);
-        var turn = new Turn(state, nowMillis);
+        var turn = new Turn(NodeState.of(settings, random.next().next(), raft, files.instance()), nowMillis);
         if (files.self().isEmpty()) turn.act(new Action.PersistBallot(files.ballot()));
         turn.act(new Action.SetLease(0, raft.term(), "this node has just started", false));
         turn.act(new Action.AllowReplication(List.of()));
@@ -44,7 +66,7 @@ public final class Node {
             case Event.TimePassed() -> {}
             case Event.MessageReceived(var from, var envelope) -> Inbox.receive(turn, from, envelope);
             case Event.PeerConnected(var node) -> {
-                turn.putPeer(node, turn.peer(node).withConnection(turn.now));
+                Peers.connected(turn, node);
                 WalComparison.forget(turn, node);
                 SetBack.tell(turn, node);
                 Gossip.tellStatus(turn, node);
@@ -56,10 +78,13 @@ public final class Node {
             case Event.Observed(var observation, var sync) -> OwnServer.observe(turn, observation, sync);
             case Event.Sealed(var term, var closed, var observation) ->
                 OwnServer.sealed(turn, term, closed, observation);
-            case Event.TaskDone(var task, var ok, var detail) -> OwnServer.taskDone(turn, task, ok, detail);
-            case Event.WalCompared(var questionId, var yes, var words) ->
-                WalComparison.answered(turn, turn.self(), questionId, WalComparison.answer(yes, words));
-            case Event.Requested(var id, var verb, var arguments) -> OperatorCommands.ask(turn, id, verb, arguments);
+            case Event.TaskDone(var task, var ok, var detail) -> {
+                OwnServer.taskDone(turn, task, ok, detail);
+                if (!ok && task == Event.Task.CHECKPOINT) Standbys.checkpointFailed(turn);
+            }
+            case Event.WalCompared(var questionId, var finding) ->
+                WalComparison.answered(turn, turn.self(), questionId, finding);
+            case Event.Requested(var id, var request) -> OperatorCommands.ask(turn, id, request);
             case Event.WorkProgress(var work, var phase, var done, var total) ->
                 OwnServer.workProgress(turn, work, phase, done, total);
             case Event.AttemptFailed failed -> Rejoining.failed(turn, failed);
@@ -68,7 +93,7 @@ public final class Node {
             case Event.SlotsSeen(var slots) -> SlotsOfOthers.tell(turn, slots);
             case Event.ServerWaits(var server) -> PendingRestarts.learn(turn, turn.self(), server);
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);
-            case Event.StreamFailed(var why) -> turn.streamFailure = why;
+            case Event.StreamFailed(var why) -> OwnServer.streamFailed(turn, why);
             case Event.WaitsToStart(var timeline, var waited, var cannotCut) ->
                 FormerPrimary.waitsToStart(turn, timeline, waited, cannotCut);
             case Event.Configured(var sync, var mismatchAllowed) ->
@@ -96,8 +121,8 @@ public final class Node {
         NodeList.pruneAndTellHost(turn);
         Leading.lead(turn);
         SetBack.compareAgain(turn);
-        Standbys.keepSlots(turn);
-        HealthCheck.requestFailoverIfDue(turn);
+        SlotsOfNodes.keepSlots(turn);
+        HealthCheck.requestIfDue(turn).ifPresent(due -> OperatorCommands.ask(turn, Requests.OF_HEALTH_CHECK, due));
         Stop.advance(turn);
         OperatorCommands.advanceRequests(turn);
         SyncSetChange.reconcile(turn);

@@ -1,11 +1,23 @@
 package pgreplica.node;
 
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
-import pgreplica.node.NodeState.Request;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.handover.RollingRestart;
+import pgreplica.node.handover.Switchover;
+import pgreplica.node.leader.Reinit;
+import pgreplica.node.membership.ForceNewCluster;
+import pgreplica.node.membership.NodeRemoval;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
+import pgreplica.node.site.SiteChange;
+import pgreplica.node.state.Turn;
+import pgreplica.node.state.Waiting;
 
 /** Operators' requests. Every node accepts them: the leader answers, the others forward them to it. */
 final class OperatorCommands {
@@ -14,36 +26,31 @@ final class OperatorCommands {
 
     private OperatorCommands() {}
 
-    static void ask(Turn turn, long requestId, String verb, List<String> arguments) {
-        String refusal = obstacle(turn, verb, arguments);
+    static void ask(Turn turn, long requestId, Request asked) {
+        String refusal = obstacle(turn, asked);
+        var request = Waiting.of(requestId, Optional.empty(), asked, turn.now);
         if (!refusal.isEmpty()) {
             Requests.reply(turn, requestId, false, refusal);
-        } else if (Verb.of(verb).get() == Verb.FORCE_NEW_CLUSTER) {
-            ForceNewCluster.ask(turn, requestId, arguments);
+        } else if (asked instanceof Request.ForceNewCluster(var carriesOut)) {
+            ForceNewCluster.ask(turn, requestId, carriesOut);
         } else if (turn.raft.isLeader()) {
-            accept(turn, requestId, request(turn, requestId, Optional.empty(), verb, arguments));
+            accept(turn, requestId, request);
         } else if (turn.leaderNode().isEmpty()) {
             Requests.reply(turn, requestId, false,
-                    Membership.whyNoLeader(turn) + ", so nobody can " + verb + "; see pg_replica.check()");
+                    Membership.whyNoLeader(turn) + ", so nobody can " + asked.name() + "; see pg_replica.check()");
         } else {
-            turn.requests.put(requestId, request(turn, requestId, Optional.empty(), verb, arguments).passedOn());
-            turn.send(turn.leaderNode().get(), new PeerMessage.ForwardedRequest(requestId, verb, arguments));
+            Requests.keep(turn, requestId, request.passedOn());
+            turn.send(turn.leaderNode().get(), new PeerMessage.ForwardedRequest(requestId, asked));
         }
     }
 
-    static void forwarded(Turn turn, NodeId from, long requestId, String verb, List<String> arguments) {
-        String refusal = turn.raft.isLeader() ? obstacle(turn, verb, arguments) : doesNotLead(turn);
-        if (!refusal.isEmpty()) {
+    static void forwarded(Turn turn, NodeId from, long requestId, Request asked) {
+        String refusal = turn.raft.isLeader() ? obstacle(turn, asked) : doesNotLead(turn);
+        if (refusal.isEmpty()) {
+            accept(turn, Requests.freshKey(turn), Waiting.of(requestId, Optional.of(from), asked, turn.now));
+        } else {
             turn.send(from, new PeerMessage.RequestReply(requestId, false, refusal));
-            return;
         }
-        // Forwarded requests get negative keys, so they never collide with those of clients here.
-        turn.nextRequestId = turn.nextRequestId + 1;
-        accept(turn, -turn.nextRequestId, request(turn, requestId, Optional.of(from), verb, arguments));
-    }
-
-    private static Request request(Turn turn, long id, Optional<NodeId> origin, String verb, List<String> arguments) {
-        return new Request(id, origin, Verb.of(verb).get(), List.copyOf(arguments), 0, "", turn.now);
     }
 
     static void advanceRequests(Turn turn) {
@@ -56,11 +63,10 @@ final class OperatorCommands {
         expire(turn);
     }
 
-    private static String obstacle(Turn turn, String verb, List<String> arguments) {
-        var known = Verb.of(verb);
-        if (known.isEmpty()) return "unknown request \"" + verb + "\"";
-        boolean named = !arguments.isEmpty() && !arguments.getFirst().isEmpty();
-        if (known.get().namesNode() && !named) return verb + " needs the name of a node";
+    private static String obstacle(Turn turn, Request asked) {
+        if (asked instanceof Request.Unknown(var name, var lacksNode)) {
+            return lacksNode ? name + " needs the name of a node" : "unknown request \"" + name + "\"";
+        }
         return turn.requests.size() >= MOST ? "too many requests wait for an answer; try again" : "";
     }
 
@@ -68,51 +74,60 @@ final class OperatorCommands {
         return "node " + turn.self() + " does not lead any more; try again";
     }
 
-    private static void accept(Turn turn, long key, Request request) {
-        turn.requests.put(key, begun(turn, request));
+    private static void accept(Turn turn, long key, Waiting request) {
+        Requests.keep(turn, key, begun(turn, request));
     }
 
     /**
      * Tries refused requests again. An obstacle may be gone in a moment: a standby connects, or a new leader commits.
      */
     private static void retry(Turn turn) {
-        for (var key : new ArrayList<>(turn.requests.keySet())) {
+        for (var key : turn.requests.keySet()) {
             var request = turn.requests.get(key);
             if (request.refusal().isEmpty()) continue;
             // The host looks at the other cluster only once a second, and that cluster's servers may just be
             // restarting.
-            long patience = turn.settings.electionTimeoutMillis() * (request.verb().concernsOther() ? 4L : 1L);
+            boolean concernsOther = request.asked() instanceof Request.FollowCluster
+                    || request.asked() instanceof Request.PromoteCluster;
+            long patience = turn.settings.electionTimeoutMillis() * (concernsOther ? 4L : 1L);
             boolean waited = turn.now - request.sinceMillis() >= patience;
             var next = turn.raft.isLeader() ? begun(turn, request) : request.refused(doesNotLead(turn));
             if (!next.refusal().isEmpty() && (waited || !turn.raft.isLeader()))
                 Requests.answer(turn, key, false, next.refusal());
-            else turn.requests.put(key, next);
+            else Requests.keep(turn, key, next);
         }
     }
 
     /** The request as it stands after a try to begin it. */
-    private static Request begun(Turn turn, Request request) {
-        if (FollowedCluster.isFollowed(turn) && request.verb().needsPrimary()) {
+    private static Waiting begun(Turn turn, Waiting request) {
+        if (FollowedCluster.isFollowed(turn) && needsPrimary(request.asked())) {
             return request
                     .refused("this cluster follows another one and has no primary; promote_cluster() gives it one");
         }
-        return switch (request.verb()) {
-            case FAILOVER, SWITCHOVER ->
+        return switch (request.asked()) {
+            case Request.Failover _, Request.Switchover _ ->
                 request.refused(isPrimaryHere(turn, request) ? "" : Switchover.begin(turn, request));
-            case CAN_TAKE_OVER ->
+            case Request.CanTakeOver _ ->
                 request.refused(isPrimaryHere(turn, request) ? "" : Switchover.obstacle(turn, request));
-            case RESTART -> request.refused(RollingRestart.begin(turn, request));
-            case PAUSE, RESUME -> request.refused(pause(turn, request.verb() == Verb.PAUSE));
-            case REINIT -> Reinit.begun(turn, request);
-            case REMOVE_NODE, ADD_NODE -> request.refused(NodeRemoval.begin(turn, request));
-            case AWAIT_PRIMARY -> request;
-            case FORCE_NEW_CLUSTER -> request.refused("only the server that is asked can go on alone");
-            case FOLLOW_CLUSTER -> request.refused(SiteChange.beginToFollow(turn, request));
-            case PROMOTE_CLUSTER -> request.refused(SiteChange.beginToStandAlone(turn, request));
+            case Request.Restart restart -> request.refused(RollingRestart.begin(turn, restart));
+            case Request.Pause(var paused) -> request.refused(pause(turn, paused));
+            case Request.Reinit _ -> Reinit.begun(turn, request);
+            case Request.Remove removal -> request.refused(NodeRemoval.begin(turn, removal));
+            case Request.ForceNewCluster _, Request.Unknown _ ->
+                request.refused("only the server that is asked can go on alone");
+            case Request.FollowCluster follow ->
+                request.refused(SiteChange.beginToFollow(turn, follow, request.origin()));
+            case Request.PromoteCluster promote -> request.refused(SiteChange.beginToStandAlone(turn, promote));
         };
     }
 
-    private static boolean isPrimaryHere(Turn turn, Request request) {
+    /** Whether the request is about the primary of this cluster, or its standbys. */
+    private static boolean needsPrimary(Request asked) {
+        return asked.handsOver() || asked instanceof Request.CanTakeOver || asked instanceof Request.Reinit
+                || asked instanceof Request.Restart || asked instanceof Request.Pause(var paused) && paused;
+    }
+
+    private static boolean isPrimaryHere(Turn turn, Waiting request) {
         return request.target().equals(Optional.of(turn.self())) && Primary.servesHere(turn);
     }
 
@@ -126,66 +141,69 @@ final class OperatorCommands {
 
     /** Answers the requests whose goal is reached. */
     private static void settle(Turn turn) {
-        for (var key : new ArrayList<>(turn.requests.keySet())) {
+        for (var key : turn.requests.keySet()) {
             var request = turn.requests.get(key);
             // A failover that allows a loss only wants a primary, so it is answered even if another node leads by now.
-            boolean answers = request.verb() == Verb.PROMOTE_CLUSTER || request.verb() == Verb.AWAIT_PRIMARY
-                    || turn.raft.isLeader() || request.verb() == Verb.FAILOVER && request.lossAllowed();
+            boolean answers = request.asked() instanceof Request.PromoteCluster || request.granted()
+                    || turn.raft.isLeader() || request.asked() instanceof Request.Failover && request.lossAllowed();
             String outcome = answers && request.refusal().isEmpty() ? outcome(turn, request) : "";
             if (!outcome.isEmpty()) Requests.answer(turn, key, true, outcome);
         }
     }
 
-    private static String outcome(Turn turn, Request request) {
-        return switch (request.verb()) {
-            case FORCE_NEW_CLUSTER -> "";
-            case AWAIT_PRIMARY -> Primary.takingWrites(turn).equals(request.target().get().name())
-                    ? "node " + request.target().get() + " is primary"
-                    : "";
-            case FAILOVER -> {
-                boolean waits = request.lossAllowed() && turn.leadership.leaving.isEmpty();
+    private static String outcome(Turn turn, Waiting request) {
+        return switch (request.asked()) {
+            case Request.ForceNewCluster _, Request.Unknown _ -> "";
+            case Request.Failover _ -> {
+                boolean waits = request.lossAllowed() && turn.leadership.leaving().isEmpty();
                 // A server here that has lost the leadership is no answer, though it is a primary until it restarts.
                 boolean here = turn.raft.isLeader() || Primary.name(turn).equals(turn.self().name());
                 String primary = !waits || here && !Primary.servesHere(turn) ? "" : Primary.name(turn);
                 yield primary.isEmpty() ? "" : "node " + primary + " is primary; acknowledged commits may be lost";
             }
-            case SWITCHOVER -> isPrimaryHere(turn, request) && turn.leadership.leaving.isEmpty()
-                    ? turn.self() + " is the primary"
-                    : "";
-            case CAN_TAKE_OVER -> isPrimaryHere(turn, request) ? turn.self() + " is the primary"
-                    : request.target().get() + " can take over";
-            case RESTART -> RollingRestart.outcome(turn, request);
-            case PAUSE -> turn.cluster.paused() ? "automatic failover is paused" : "";
-            case RESUME -> turn.cluster.paused() ? "" : "automatic failover is on";
-            case REMOVE_NODE ->
-                NodeRemoval.isDone(turn, request) ? request.target().get() + " is not of the cluster any more" : "";
-            case ADD_NODE -> NodeRemoval.isDone(turn, request) ? request.target().get() + " may join the cluster" : "";
-            case FOLLOW_CLUSTER -> FollowedCluster.isFollowed(turn) ? "this cluster follows the other one" : "";
-            case PROMOTE_CLUSTER -> SiteChange.outcomeOfPromotion(turn);
-            case REINIT ->
-                Reinit.hasBegun(turn, request) ? request.target().get() + " takes a new copy of the data" : "";
+            case Request.Switchover(var node, _) -> {
+                if (!request.granted()) {
+                    boolean stays = isPrimaryHere(turn, request) && turn.leadership.leaving().isEmpty();
+                    yield stays ? node + " is the primary" : "";
+                }
+                yield Primary.takingWrites(turn).equals(node.name()) ? "node " + node + " is primary" : "";
+            }
+            case Request.CanTakeOver(var node) ->
+                node + (isPrimaryHere(turn, request) ? " is the primary" : " can take over");
+            case Request.Restart restart -> RollingRestart.outcome(turn, restart);
+            case Request.Pause(var paused) ->
+                turn.cluster.paused() != paused ? "" : "automatic failover is " + (paused ? "paused" : "on");
+            case Request.Remove removal -> !NodeRemoval.isDone(turn, removal) ? ""
+                    : removal.node()
+                            + (removal.removed() ? " is not of the cluster any more" : " may join the cluster");
+            case Request.FollowCluster _ ->
+                FollowedCluster.isFollowed(turn) ? "this cluster follows the other one" : "";
+            case Request.PromoteCluster _ -> SiteChange.outcomeOfPromotion(turn);
+            case Request.Reinit(var node) ->
+                Reinit.hasBegun(turn, request) ? node + " takes a new copy of the data" : "";
         };
     }
 
     private static void expire(Turn turn) {
-        for (var key : new ArrayList<>(turn.requests.keySet())) {
-            long drain = turn.requests.get(key).verb().drains() ? turn.planned.patienceMillis() : 0;
+        for (var key : turn.requests.keySet()) {
+            long drain = turn.requests.get(key).asked().handsOver() ? turn.planned.patienceMillis() : 0;
             boolean old = turn.now - turn.requests.get(key).sinceMillis()
                     - drain > turn.settings.electionTimeoutMillis() * 8L;
             // The leader answers a restart when it ends. Other nodes take one that was not refused by now as running.
-            boolean restarts = turn.requests.get(key).verb() == Verb.RESTART && turn.raft.leader().isPresent();
+            boolean restarts = turn.requests.get(key).asked() instanceof Request.Restart
+                    && turn.raft.leader().isPresent();
             if (old && restarts && !turn.raft.isLeader())
                 Requests.answer(turn, key, true, "servers are being restarted; see pg_replica.members()");
             else if (old && !restarts) Requests.answer(turn, key, false, lateness(turn, turn.requests.get(key)));
         }
     }
 
-    private static String lateness(Turn turn, Request request) {
-        if (request.verb() == Verb.AWAIT_PRIMARY) {
+    private static String lateness(Turn turn, Waiting request) {
+        if (request.granted()) {
             return "leadership was handed to " + request.target().get()
                     + ", but it takes no writes; see pg_replica.members()";
         }
-        return turn.raft.isLeader() ? request.verb().word() + " has begun and takes longer; see pg_replica.members()"
+        return turn.raft.isLeader() ? request.asked().name() + " has begun and takes longer; see pg_replica.members()"
                 : "no answer from the leader in time; see pg_replica.status()";
     }
 }

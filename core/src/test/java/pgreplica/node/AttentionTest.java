@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
@@ -8,6 +9,10 @@ import java.util.function.Predicate;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
 
 /** How long a host may leave unread what other nodes say (decision 14). */
 class AttentionTest {
@@ -75,7 +80,7 @@ class AttentionTest {
     void aLostConnectionAndARequestAreNotRoutine() {
         cluster.give("n2", new Event.PeerLost(new NodeId("n3"), 0));
         assertThat(last("n2").routine()).as("a lost connection").isFalse();
-        cluster.give("n1", new Event.Requested(7, "pause", List.of()));
+        cluster.give("n1", request(7, "pause"));
         assertThat(last("n1").routine()).as("a request").isFalse();
     }
 

@@ -1,12 +1,19 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
 
 /**
  * P15: a server that sorts text otherwise than the last primary is not promoted, and it is said what to do about it.
@@ -29,7 +36,7 @@ class CollationTest {
     }
 
     private static String reason(SmallCluster cluster, String node) {
-        return OwnStatus.reason(new Turn(cluster.member(node).state, cluster.now));
+        return OwnStatus.reason(new Turn(cluster.member(node).state, cluster.now), false);
     }
 
     private static String check(SmallCluster cluster, String node) {
@@ -145,7 +152,7 @@ class CollationTest {
         var cluster = founded(SyncWish.OFF);
         for (var node : List.of("n2", "n3")) cluster.upgrade(node, "libc 2.41");
         cluster.run(2000);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(1400);
         var reply = cluster.last("n1", Action.Reply.class).orElseThrow();
         assertThat(reply.ok()).isFalse();

@@ -7,6 +7,8 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.state.Turn;
 
 /** The Raft log and the state stay within their bounds, however many decisions there are (P10). */
 class CompactionTest {

@@ -1,12 +1,15 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
-import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.node.facts.CopySource;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 
 /** A copy of the data is taken from a standby that can give one, and from the primary otherwise. */
 class CopySourceTest {
@@ -16,7 +19,7 @@ class CopySourceTest {
     private String sourceOfNewCopy() {
         cluster.run(1000);
         cluster.done.clear();
-        cluster.give("n1", new Event.Requested(7, "reinit", List.of("n4")));
+        cluster.give("n1", request(7, "reinit", "n4"));
         cluster.run(1000);
         var ordered = cluster.last("n4", Action.Restart.class).orElseThrow();
         assertThat(ordered.work()).isEqualTo(Event.Work.CLONE);
@@ -35,7 +38,7 @@ class CopySourceTest {
     @Test
     void aStandbySparesThePrimary() {
         cluster.run(1000);
-        cluster.inside("n2", turn -> assertThat(turn.lastSent.admitted).containsExactly("pg_replica_clone"));
+        cluster.inside("n2", turn -> assertThat(turn.instructed.admitted()).containsExactly("pg_replica_clone"));
         assertThat(sourceOfNewCopy()).isEqualTo("n2");
     }
 
@@ -50,7 +53,7 @@ class CopySourceTest {
         cluster.run(1000);
         loseStream("n2");
         assertThat(sourceOfNewCopy()).isEqualTo("n3");
-        cluster.inside("n2", turn -> assertThat(turn.lastSent.admitted).isEmpty());
+        cluster.inside("n2", turn -> assertThat(turn.instructed.admitted()).isEmpty());
     }
 
     /** The standby's replay has stopped: it streams, and does not advance. */

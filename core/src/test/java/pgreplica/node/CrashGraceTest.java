@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
@@ -8,6 +9,8 @@ import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 
 /** How long a primary that is coming back by itself, with what only it has, is waited for (P4, P11; B10). */
 class CrashGraceTest {
@@ -231,7 +234,7 @@ class CrashGraceTest {
     @Test
     void aPrimaryThatTookOverOnRequestIsWaitedForAsWell() {
         var cluster = founded();
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(60_000);
         var primary = cluster.open().orElseThrow();
         assertThat(primary).isNotEqualTo(N1);

@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
@@ -16,6 +17,15 @@ import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
 import pgreplica.instance.WalReport;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.leader.Standbys;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.state.PendingOperation;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Message;
 
 /** A node's report of its data, and whom it lets write that data: the rules A1, A2, A7, A9, A11, B1, B6, B17, B18. */
@@ -255,13 +265,13 @@ class DataRulesTest {
     void aServerThatWentOnAloneKeepsItsData() {
         var n3 = served("n3");
         cluster.kill("n3");
-        cluster.give("n1", new Event.Requested(7, "remove_node", List.of("n3")));
+        cluster.give("n1", request(7, "remove_node", "n3"));
         cluster.run(2000);
         assertThat(cluster.member("n1").state.cluster().removed()).isNotEmpty();
         promote(n3);
         n3.writer = "its own clients";
         cluster.start("n3");
-        cluster.give("n1", new Event.Requested(8, "add_node", List.of("n3")));
+        cluster.give("n1", request(8, "add_node", "n3"));
         cluster.run(8000);
         assertThat(copiesOf("n3")).isEmpty();
         assertThat(statusOf("n3").reason()).contains("n1 is not known to have all of it").endsWith(OwnData.START_ANEW);
@@ -322,7 +332,7 @@ class DataRulesTest {
         assertThat(statusOf("n2").reason()).isEqualTo("clone: copying");
         cluster.give("n2", new Event.WorkProgress(Event.Work.REWIND, "rewinding", 500, 2000));
         assertThat(statusOf("n2").reason()).isEqualTo("rewind: rewinding, 500 of 2000 bytes (25 %)");
-        assertThat(statusOf("n2").state()).isEqualTo("rewinding");
+        assertThat(statusOf("n2").state()).hasToString("rewinding");
     }
 
     private PeerMessage.NodeStatus statusOf(String name) {

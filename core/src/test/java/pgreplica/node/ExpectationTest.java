@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.Test;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.Action;
 
 /** The host looks at a server often while a change that was asked for should show soon, but never for ever. */
 class ExpectationTest {

@@ -9,6 +9,14 @@ import pgreplica.cluster.ClusterState;
 import pgreplica.instance.Gate;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
+import pgreplica.node.consensus.Lease;
+import pgreplica.node.leader.Leading;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.report.Publisher;
+import pgreplica.node.server.OwnServer;
+import pgreplica.node.state.PendingOperation;
+import pgreplica.node.state.Turn;
 
 /** The changes that make a node send its status and publish its tables anew. */
 class FactsTest {
@@ -23,7 +31,7 @@ class FactsTest {
     @Test
     void timeAloneChangesNothing() {
         assertThat(change(turn -> {})).isFalse();
-        assertThat(change(turn -> turn.lastSent.publishAtMillis++)).isFalse();
+        assertThat(change(turn -> Publisher.publishNow(turn))).isFalse();
     }
 
     @Test
@@ -36,11 +44,12 @@ class FactsTest {
                 Map.entry("operation", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now)),
                 Map.entry("decisions", turn -> turn.cluster = ClusterState.EMPTY),
                 Map.entry("data", turn -> turn.instance = InstanceRecord.EMPTY),
-                Map.entry("hold", turn -> turn.hold = "for a test"),
+                Map.entry("hold", turn -> OwnServer.hold(turn, "for a test")),
                 Map.entry("term and leader", turn -> turn.raft = cluster2.member("n1").state.raft()),
-                Map.entry("rule", turn -> turn.leadership.rule++),
-                Map.entry("what the rule waits for", turn -> turn.leadership.ruleText = "for a test"),
-                Map.entry("fence", turn -> turn.lastSent.leaseWhy = "for a test"));
+                Map.entry("rule", turn -> turn.leadership = turn.leadership.withRule(99, turn.leadership.ruleText())),
+                Map.entry("what the rule waits for",
+                        turn -> turn.leadership = turn.leadership.withRule(turn.leadership.rule(), "for a test")),
+                Map.entry("fence", turn -> Lease.close(turn, "for a test")));
         changes.forEach((name, what) -> assertThat(change(what)).as(name).isTrue());
     }
 
@@ -68,16 +77,15 @@ class FactsTest {
         later.run(4000);
         var follower = later.member(later.open().orElseThrow().name().equals("n2") ? "n3" : "n2").state;
         change(turn -> {
-            turn.leadership.lossAllowed = true;
-            turn.leadership.appointing = true;
-            turn.leadership.toldToLead = true;
+            Leading.allowLoss(turn, true);
+            turn.leadership = turn.leadership.proposing(true, false).leading(turn.leadership.sinceMillis(), true);
             turn.raft = follower.raft();
             Leading.lead(turn);
-            assertThat(turn.leadership.term).isEqualTo(follower.raft().term());
-            assertThat(turn.leadership.lossAllowed).isFalse();
-            assertThat(turn.leadership.appointing).isFalse();
-            assertThat(turn.leadership.toldToLead).isFalse();
-            assertThat(turn.leadership.rule).isZero();
+            assertThat(turn.leadership.term()).isEqualTo(follower.raft().term());
+            assertThat(turn.leadership.lossAllowed()).isFalse();
+            assertThat(turn.leadership.appointing()).isFalse();
+            assertThat(turn.leadership.toldToLead()).isFalse();
+            assertThat(turn.leadership.rule()).isZero();
         });
     }
 }

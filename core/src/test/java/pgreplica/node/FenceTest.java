@@ -6,6 +6,12 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.node.consensus.Lease;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
 
 /** When writes are possible, until when, and what refused clients are told. Guards P2. */
 class FenceTest {
@@ -85,7 +91,7 @@ class FenceTest {
         var state = cluster.member(next).state;
         var turn = new Turn(state, state.raft().othersLeaseOverAtMillis());
         Lease.openOrClose(turn);
-        assertThat(turn.lastSent.leaseWhy).as("to the millisecond").isEmpty();
+        assertThat(turn.fence.why()).as("to the millisecond").isEmpty();
     }
 
     private static void commit(SmallCluster cluster, long millis) {

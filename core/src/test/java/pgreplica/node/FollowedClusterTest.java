@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
@@ -14,6 +15,12 @@ import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
 import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.report.Checks;
 
 /**
  * {@code follow_cluster()} and {@code promote_cluster()}: one of two clusters has the primary, the other one follows.
@@ -43,7 +50,7 @@ class FollowedClusterTest {
 
     private Action.Reply ask(String node, String verb, String... arguments) {
         cluster.done.clear();
-        cluster.give(node, new Event.Requested(7, verb, List.of(arguments)));
+        cluster.give(node, request(7, verb, arguments));
         cluster.run(5000);
         return cluster.last(node, Action.Reply.class)
                 .orElseThrow(() -> new AssertionError(String.join("\n", cluster.log)));
@@ -246,7 +253,7 @@ class FollowedClusterTest {
         cluster.member("n3").gateSticks = true;
         cluster.loses = (from, sent) -> from.equals(new NodeId("n3"))
                 && sent.envelope().message() instanceof PeerMessage.Status;
-        cluster.give("n1", new Event.Requested(7, "promote_cluster", List.of("allow_loss")));
+        cluster.give("n1", request(7, "promote_cluster", "allow_loss"));
         cluster.run(400);
         assertThat(cluster.open()).isEmpty();
         assertThat(cluster.log).anyMatch(line -> line.contains("rule 24"));
@@ -286,7 +293,7 @@ class FollowedClusterTest {
         cluster.run(AGES);
         cluster.member("n1").upstream = Optional.empty();
         cluster.run(500);
-        assertThat(ask("n1", "force_new_cluster", ForceNewCluster.CARRY_OUT).ok()).isTrue();
+        assertThat(ask("n1", "force_new_cluster", "carry_out").ok()).isTrue();
         cluster.run(AGES);
         assertThat(cluster.open()).contains(new NodeId("n1"));
         assertThat(cluster.member("n1").timeline.number()).isGreaterThan(50);
@@ -306,7 +313,7 @@ class FollowedClusterTest {
         cluster.run(2000);
         other.up = false;
         cluster.run(AGES);
-        assertThat(ask("n1", "force_new_cluster", ForceNewCluster.CARRY_OUT).ok()).isTrue();
+        assertThat(ask("n1", "force_new_cluster", "carry_out").ok()).isTrue();
         cluster.run(AGES);
         assertThat(cluster.open()).contains(new NodeId("n1"));
     }
@@ -354,7 +361,7 @@ class FollowedClusterTest {
         cluster.kill("n1");
         cluster.kill("n2");
         cluster.run(AGES);
-        assertThat(ask("n3", "force_new_cluster", ForceNewCluster.CARRY_OUT).ok()).isTrue();
+        assertThat(ask("n3", "force_new_cluster", "carry_out").ok()).isTrue();
         cluster.run(AGES);
         assertThat(cluster.open()).isEmpty();
     }

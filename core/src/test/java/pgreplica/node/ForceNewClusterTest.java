@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
@@ -11,6 +12,13 @@ import pgreplica.base.Timeline;
 import pgreplica.cluster.Lineage;
 import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.state.Turn;
 
 /** {@code force_new_cluster()}: a survivor founds the cluster anew when a majority is lost for good (B15). */
 class ForceNewClusterTest {
@@ -26,7 +34,7 @@ class ForceNewClusterTest {
 
     private Action.Reply ask(String node, String... arguments) {
         cluster.done.clear();
-        cluster.give(node, new Event.Requested(7, "force_new_cluster", List.of(arguments)));
+        cluster.give(node, request(7, "force_new_cluster", arguments));
         cluster.run(10);
         return cluster.last(node, Action.Reply.class)
                 .orElseThrow(() -> new AssertionError(String.join("\n", cluster.log)));
@@ -196,7 +204,7 @@ class ForceNewClusterTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N3);
         for (var name : List.of("n1", "n2")) {
             assertThat(cluster.member(name).phase).isEqualTo(Phase.STANDBY);
-            assertThat(OwnStatus.reason(new Turn(cluster.member(name).state, cluster.now)))
+            assertThat(OwnStatus.reason(new Turn(cluster.member(name).state, cluster.now), false))
                     .isEqualTo("n3 went on without this node; to have it join again, " + OwnData.START_ANEW);
         }
     }

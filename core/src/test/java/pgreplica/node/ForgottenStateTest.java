@@ -5,6 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Configuration;
 import pgreplica.raft.Input;
 
@@ -83,7 +86,7 @@ class ForgottenStateTest {
         }
         young.run(4000);
         assertThat(young.open()).isEmpty();
-        assertThat(young.member("n1").state.hold())
+        assertThat(young.member("n1").state.server().hold())
                 .isEqualTo("every listed node is a witness: at least one must hold data");
     }
 }

@@ -9,6 +9,9 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.raft.Message;
 
 /** P7, P11: n1 was the primary when its server ended, and asks before it starts again. */

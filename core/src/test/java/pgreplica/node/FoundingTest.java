@@ -10,6 +10,8 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 
 /** Which node's data a cluster begins with, and the messages while it cannot begin (B13). Guards P8. */
 class FoundingTest {
@@ -48,9 +50,9 @@ class FoundingTest {
         look();
         cluster.run(3000);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isEmpty();
-        assertThat(cluster.member("n1").state.hold()).contains(reason);
+        assertThat(cluster.member("n1").state.server().hold()).contains(reason);
         assertThat(cluster.log)
-                .filteredOn(line -> line.contains("is not founded yet: " + cluster.member("n1").state.hold()))
+                .filteredOn(line -> line.contains("is not founded yet: " + cluster.member("n1").state.server().hold()))
                 .as("said once").hasSize(1);
     }
 
@@ -123,14 +125,14 @@ class FoundingTest {
             used(name, 9000, 1, 0x3000000);
             cluster.member(name).pristine = true;
         }
-        cluster.member("n2").writer += ",kept "; // The mark of join() without discard in its summary.
+        cluster.member("n2").keepsData = true;
         foundedWith("n1");
         assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
-        assertThat(cluster.member("n2").state.hold()).contains("n1 is not known to have all of it")
+        assertThat(cluster.member("n2").state.server().hold()).contains("n1 is not known to have all of it")
                 .endsWith("call join() on it with discard => true, and restart it");
         assertThat(cluster.last("n3", Action.Restart.class)).isPresent();
 
-        cluster.member("n2").writer = "n2";
+        cluster.member("n2").keepsData = false;
         cluster.kill("n2");
         cluster.start("n2");
         cluster.run(3000);
@@ -226,7 +228,7 @@ class FoundingTest {
     void aCopyThatJoinsLaterIsLeftAlone() {
         var late = joinsLater("a trial");
         assertThat(late.upstream).isEmpty();
-        assertThat(late.state.hold())
+        assertThat(late.state.server().hold())
                 .isEqualTo("it holds data that was in use, and n1 is not known to have all of it (n1 has other"
                         + " WAL there); to have it cloned, stop its server, put its data directory aside, run initdb, "
                         + "copy the *.conf files"
@@ -243,7 +245,7 @@ class FoundingTest {
         look();
         cluster.run(15_000);
         assertThat(cluster.open()).isEmpty();
-        assertThat(cluster.member("n1").state.hold()).contains("more than one node holds data that was in use")
+        assertThat(cluster.member("n1").state.server().hold()).contains("more than one node holds data that was in use")
                 .contains("n2 does not answer what WAL it has; see that it runs the same release of pg_replica");
     }
 

@@ -1,11 +1,12 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
-import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
+import pgreplica.node.message.Event;
 
 /** How the core reacts to the operator's own check of the primary (decision 24). */
 class HealthCheckedTest {
@@ -56,7 +57,7 @@ class HealthCheckedTest {
     @Test
     void aFailoverThatIsRefusedIsAskedForLessAndLessOften() {
         // While failover is paused, the health check's requests are refused.
-        cluster.give("n1", new Event.Requested(1, "pause", List.of()));
+        cluster.give("n1", request(1, "pause"));
         cluster.run(1000);
         tell(cluster.now - 1, cluster.now);
         cluster.run(GRACE_MILLIS + 2000);

@@ -2,12 +2,17 @@ package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.VoterId;
 import pgreplica.instance.DataIdentity;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Message;
 
 /** Only listed nodes of this cluster are heard, and only under their own names. Guards P12. */
@@ -33,7 +38,7 @@ class InboxTest {
     @Test
     void aListedNodeOfThisClusterIsAnswered() {
         assertThat(answered(N1, id, n1, n2, preVote())).isTrue();
-        assertThat(answered(N1, id, n1, n2, new PeerMessage.ForwardedRequest(1, "failover", List.of()))).isTrue();
+        assertThat(answered(N1, id, n1, n2, new PeerMessage.ForwardedRequest(1, Calls.of("failover")))).isTrue();
     }
 
     @Test
@@ -48,14 +53,14 @@ class InboxTest {
     @Test
     void anotherClusterIsNotListenedTo() {
         assertThat(answered(N1, "another", n1, n2, preVote())).isFalse();
-        assertThat(answered(N1, "another", n1, n2, new PeerMessage.ForwardedRequest(1, "failover", List.of())))
+        assertThat(answered(N1, "another", n1, n2, new PeerMessage.ForwardedRequest(1, Calls.of("failover"))))
                 .isFalse();
         var order = new PeerMessage.StandbyInstruction(cluster.member("n2").state.raft().term(),
                 new PeerMessage.Directive.Hold("no"));
         answered(N1, "another", n1, n2, order);
-        assertThat(cluster.member("n2").state.hold()).isEmpty();
+        assertThat(cluster.member("n2").state.server().hold()).isEmpty();
         answered(N1, id, n1, n2, order);
-        assertThat(cluster.member("n2").state.hold()).isEqualTo("no");
+        assertThat(cluster.member("n2").state.server().hold()).isEqualTo("no");
     }
 
     /** A learner knows no name yet; a number that nobody admitted says nothing. */
@@ -82,7 +87,7 @@ class InboxTest {
         young.run(100);
         var blank = young.member("n2");
         var sender = new VoterId(N1, 5);
-        var asked = new PeerMessage.ForwardedRequest(1, "failover", List.of());
+        var asked = new PeerMessage.ForwardedRequest(1, Calls.of("failover"));
         assertThat(heardByBlank(young, "", sender, asked)).as("of no cluster either").isFalse();
         assertThat(heardByBlank(young, "another", sender, asked)).isTrue();
         blank.identity = new DataIdentity("mine", 3);

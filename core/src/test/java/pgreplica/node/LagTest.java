@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.node.report.Publisher;
+import pgreplica.node.state.Turn;
 
 /** members() shows how far a standby is behind, and for how long (P4). */
 class LagTest {

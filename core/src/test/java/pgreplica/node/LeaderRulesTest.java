@@ -1,8 +1,8 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
-import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
@@ -13,6 +13,12 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
 import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.report.Publisher;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Message;
 
 /** Which node leads and which is appointed: the rules A5, A10, B3, B5, B8, B10, B13, B20. */
@@ -112,7 +118,7 @@ class LeaderRulesTest {
             cluster.inside("n1", turn -> Consensus.propose(turn, new ClusterCommand.SetPaused(paused)));
             cluster.run(10);
         }
-        cluster.give("n1", new Event.Requested(1, "switchover", List.of("n2")));
+        cluster.give("n1", request(1, "switchover", "n2"));
         cluster.run(3000);
         assertThat(cluster.open()).contains(new NodeId("n2"));
         var base = (ClusterState) cluster.member("n2").state.raft().log().base().snapshot();
@@ -198,7 +204,7 @@ class LeaderRulesTest {
     @Test
     void aPrimaryThatWasAskedToLeaveIsNotHandedLeadershipBack() {
         var cluster = founded(3);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.loses = (from, sent) -> {
             if (isTimeoutNow(sent)) cluster.member("n1").end = new Lsn(0x2100000);
             return false;
@@ -263,7 +269,7 @@ class LeaderRulesTest {
         var cluster = new SmallCluster(3, node -> node.equals(new NodeId("n2")) ? 5 : 3, SyncWish.OFF);
         cluster.run(5000);
         assertThat(cluster.open()).isEmpty();
-        assertThat(cluster.member("n1").state.hold()).startsWith("pg_replica.nodes differs");
+        assertThat(cluster.member("n1").state.server().hold()).startsWith("pg_replica.nodes differs");
     }
 
     /** B13, P5. */

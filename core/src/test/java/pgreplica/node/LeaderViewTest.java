@@ -1,14 +1,21 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
-import pgreplica.instance.Observation;
-import pgreplica.instance.Observation.Phase;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.instance.Observation;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.node.leader.LeaderView;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Settings;
+import pgreplica.node.state.PendingOperation;
+import pgreplica.node.state.Turn;
 
 /** A leader's view of the other nodes, tested by the decisions that follow from it (P4). */
 class LeaderViewTest {
@@ -121,7 +128,7 @@ class LeaderViewTest {
     void theTargetOfAHandoverIsNotHeldBackByMaxFailoverLag() {
         for (var node : List.of("n1", "n2", "n3")) configure(node, 100, 0);
         cluster.run(1000);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.loses = (from, sent) -> {
             if (SmallCluster.isCandidacy(sent)) {
                 for (var standby : List.of("n2", "n3")) cluster.member(standby).stalled = true;

@@ -7,6 +7,8 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.message.Event;
 
 /** When is a node whose connection has ended gone, and when may it be back in a moment? */
 class LostServerTest {

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 
 /** A standby whose next WAL is gone on the primary can only be cloned, and nobody else is (lesson 33). */
 class LostWalTest {

@@ -7,7 +7,10 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.base.VoterId;
-import pgreplica.node.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.state.NodeState;
+import pgreplica.node.state.Peer;
+import pgreplica.node.state.Turn;
 
 /** Another node's status counts as news only if some decision could change because of it. */
 class NewsTest {
@@ -93,7 +96,7 @@ class NewsTest {
 
     private Peer.Reach saying(Timeline timeline, Lsn flushed) {
         var said = known.status().orElseThrow();
-        var status = new NodeStatus(said.term(), said.listText(), said.phase(), said.systemIdentifier(), said.data(),
+        var status = new NodeStatus(said.term(), said.listed(), said.phase(), said.systemIdentifier(), said.data(),
                 timeline,
                 flushed, flushed, said.endProven(), said.streaming(), said.checkpointOnTimeline(), said.following(),
                 said.incarnation(), said.sealedTerm(), said.report(), said.priority(), said.collation(), said.version(),

@@ -1,14 +1,24 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
-import pgreplica.node.PeerMessage.NodeStatus;
-import pgreplica.node.Settings.ListedNode;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.membership.NodeList;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.Settings.ListedNode;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
 
 /** A server is added by its own list alone, and is found where it says that it is. Guards P11. */
 class NodeListTest {
@@ -26,9 +36,16 @@ class NodeListTest {
         return cluster.member(node).state.settings().listed().stream().map(listed -> listed.node().name()).toList();
     }
 
+    private static List<ListedNode> listed(String text) {
+        return Pattern.compile("(\\w+)=([^,]+):(\\d+)/(\\d+)").matcher(text).results()
+                .map(entry -> new ListedNode(new NodeId(entry.group(1)), entry.group(2),
+                        Integer.parseInt(entry.group(3)), Integer.parseInt(entry.group(4))))
+                .toList();
+    }
+
     private void says(String from, String clusterId, String listText) {
         var said = OwnStatus.status(new Turn(cluster.member(from).state, cluster.now));
-        var status = new NodeStatus(said.term(), listText, said.phase(), said.systemIdentifier(), said.data(),
+        var status = new NodeStatus(said.term(), listed(listText), said.phase(), said.systemIdentifier(), said.data(),
                 said.timeline(),
                 said.replayed(), said.flushed(), said.endProven(), said.streaming(), said.checkpointOnTimeline(),
                 said.following(),
@@ -92,8 +109,8 @@ class NodeListTest {
         assertThat(listOf("n1")).containsExactly("n1", "n2", "n3", "n4", "n9");
         assertThat(known("n9").orElseThrow().host()).isEqualTo("fd00::9");
         assertThat(cluster.member("n1").state.settings().listedNode(new NodeId("n8"))).isEmpty();
-        assertThat(OwnStatus.status(new Turn(cluster.member("n1").state, cluster.now)).listText())
-                .as("nobody hears here of who is no member").doesNotContain("n9");
+        assertThat(OwnStatus.status(new Turn(cluster.member("n1").state, cluster.now)).listed())
+                .as("nobody hears here of who is no member").isNotEmpty().doesNotContain(known("n9").orElseThrow());
     }
 
     /** An address that works stays: a server need not know by which address others reach it. */
@@ -120,7 +137,7 @@ class NodeListTest {
         found();
         cluster.member("n4").up = true;
         cluster.run(8000);
-        cluster.give("n1", new Event.Requested(1, "remove_node", List.of("n4")));
+        cluster.give("n1", request(1, "remove_node", "n4"));
         cluster.run(3000);
         assertThat(listOf("n1")).as("it is there").contains("n4");
         cluster.kill("n4");
@@ -132,16 +149,9 @@ class NodeListTest {
         cluster.run(3000);
         assertThat(cluster.member("n1").state.raft().configuration().members()).extracting(VoterId::node)
                 .as("it stays out (B14)").doesNotContain(N4);
-        cluster.give("n1", new Event.Requested(2, "add_node", List.of("n4")));
+        cluster.give("n1", request(2, "add_node", "n4"));
         cluster.run(3000);
         assertThat(cluster.member("n1").state.raft().configuration().voters()).extracting(VoterId::node).contains(N4);
-    }
-
-    @Test
-    void malformedEntriesAreLeftOut() {
-        assertThat(NodeList.read("n1=a:1/2,=a:1/2,n2=a:/2,n2=:1/2,n2=a:1/x,n2=a:70000/2,n2,,n3=b:65535/1"))
-                .extracting(listed -> listed.node().name()).containsExactly("n1", "n3");
-        assertThat(NodeList.read("")).isEmpty();
     }
 
     @Test

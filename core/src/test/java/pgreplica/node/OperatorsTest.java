@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
@@ -9,6 +10,13 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.Observation;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Slot;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Message;
 
 /** Operators' requests beside failover(): a primary of their choice, a pause, a new copy of the data. */
@@ -27,7 +35,7 @@ class OperatorsTest {
 
     private Action.Reply ask(String node, String verb, String... arguments) {
         cluster.done.clear();
-        cluster.give(node, new Event.Requested(7, verb, List.of(arguments)));
+        cluster.give(node, request(7, verb, arguments));
         cluster.run(2000);
         return cluster.last(node, Action.Reply.class)
                 .orElseThrow(() -> new AssertionError(String.join("\n", cluster.log)));
@@ -69,8 +77,8 @@ class OperatorsTest {
     @Test
     void aSwitchoverToAnotherNodeDuringAHandoverIsRefused() {
         cluster.member("n1").unflushedBytes = 100;
-        cluster.give("n1", new Event.Requested(1, "switchover", List.of("n2")));
-        cluster.give("n1", new Event.Requested(2, "switchover", List.of("n3")));
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.give("n1", request(2, "switchover", "n3"));
         cluster.run(2000);
         assertThat(cluster.done).extracting(SmallCluster.Done::action).contains(
                 new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS),
@@ -82,7 +90,7 @@ class OperatorsTest {
     void theNamedNodeGetsEverythingFirst() {
         cluster.member("n1").end = new Lsn(0x3000000);
         cluster.member("n2").confirms = flushed -> new Lsn(0x2fffff0);
-        cluster.give("n1", new Event.Requested(7, "switchover", List.of("n2")));
+        cluster.give("n1", request(7, "switchover", "n2"));
         cluster.run(4000);
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().ok()).isFalse();
         assertThat(cluster.open()).contains(N1);
@@ -236,7 +244,7 @@ class OperatorsTest {
                 .isEqualTo(new Action.Reply(7, true, "n3 is not of the cluster any more"));
         assertThat(voters("n1")).containsExactly("n1", "n2");
         assertThat(cluster.log).anyMatch(line -> line.endsWith("n3 is taken out of the cluster"));
-        assertThat(OwnStatus.state(new Turn(cluster.member("n3").state, cluster.now))).isEqualTo("removed");
+        assertThat(OwnStatus.state(new Turn(cluster.member("n3").state, cluster.now))).hasToString("removed");
         assertThat(cluster.member("n3").upstream).as("its gate is closed").isEmpty();
         assertThat(cluster.last("n1", Action.EnsureSlots.class).orElseThrow().slots()).extracting(Slot::name)
                 .containsExactly("pg_replica_n2");
@@ -255,12 +263,12 @@ class OperatorsTest {
 
     @Test
     void theAnswerComesWhenItIsSo() {
-        cluster.give("n1", new Event.Requested(7, "remove_node", List.of("n3")));
+        cluster.give("n1", request(7, "remove_node", "n3"));
         while (cluster.last("n1", Action.Reply.class).isEmpty()) cluster.run(5);
         assertThat(voters("n1")).containsExactly("n1", "n2");
         cluster.done.clear();
         cluster.loses = (from, sent) -> true;
-        cluster.give("n1", new Event.Requested(8, "add_node", List.of("n3")));
+        cluster.give("n1", request(8, "add_node", "n3"));
         cluster.run(100);
         assertThat(cluster.last("n1", Action.Reply.class)).as("nobody else knows").isEmpty();
     }
@@ -269,7 +277,7 @@ class OperatorsTest {
     @Test
     void aSlowRequestIsAnsweredAsBegun() {
         cluster.loses = (from, sent) -> sent.to().equals(new NodeId("n3"));
-        cluster.give("n1", new Event.Requested(7, "remove_node", List.of("n3")));
+        cluster.give("n1", request(7, "remove_node", "n3"));
         cluster.run(8100);
         assertThat(cluster.last("n1", Action.Reply.class)).contains(
                 new Action.Reply(7, false, "remove_node has begun and takes longer; see pg_replica.members()"));
@@ -359,7 +367,7 @@ class OperatorsTest {
         cluster = new SmallCluster(5, node -> 5, new SyncWish(SyncWish.Mode.QUORUM, 0));
         cluster.run(15_000);
         assertThat(cluster.member("n1").state.cluster().sync().members()).hasSize(5);
-        cluster.give("n1", new Event.Requested(7, "remove_node", List.of("n5")));
+        cluster.give("n1", request(7, "remove_node", "n5"));
         for (int i = 0; i < 400 && voters("n1").size() == 5; i++) {
             cluster.run(5);
             boolean counts = cluster.member("n1").state.cluster().sync().hasNode(new NodeId("n5"));

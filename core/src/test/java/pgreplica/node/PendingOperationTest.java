@@ -13,6 +13,11 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Slot;
+import pgreplica.node.state.PendingOperation;
 import pgreplica.raft.Message;
 
 /** Operations that Postgres was asked for, which succeed, fail, or are never heard of again. Guards P11. */

@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
@@ -9,6 +10,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.node.consensus.Lease;
+import pgreplica.node.handover.Stop;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 
 /** Open transactions may end before a planned handover, and a primary that is told to stop hands over first. */
 class PlannedHandoverTest {
@@ -30,13 +35,13 @@ class PlannedHandoverTest {
     private void begin(String how) {
         switch (how) {
             case "stop" -> cluster.give("n1", new Event.HandoverSeen(PATIENCE_MILLIS, false, true));
-            case "switchover" -> cluster.give("n1", new Event.Requested(1, how, List.of("n3")));
+            case "switchover" -> cluster.give("n1", request(1, how, "n3"));
             case "restart" -> {
                 cluster.change("n1", "max_connections");
                 cluster.run(5);
-                cluster.give("n1", new Event.Requested(1, how, List.of()));
+                cluster.give("n1", request(1, how));
             }
-            default -> cluster.give("n1", new Event.Requested(1, how, List.of()));
+            default -> cluster.give("n1", request(1, how));
         }
     }
 
@@ -64,7 +69,7 @@ class PlannedHandoverTest {
         cluster.run(PATIENCE_MILLIS - 500);
         assertThat(holds()).isTrue();
         assertThat(cluster.open()).isEqualTo(N1);
-        assertThat(cluster.member("n1").state.lastSent().looksOftenUntilMillis()).isGreaterThan(cluster.now);
+        assertThat(cluster.member("n1").state.looksOftenUntilMillis()).isGreaterThan(cluster.now);
         drained();
         assertThat(cluster.open()).isEmpty();
         assertThat(holds()).as("the handover can still be given up").isTrue();
@@ -89,14 +94,14 @@ class PlannedHandoverTest {
     @Test
     void aRequestOutlastsALongPatience() {
         var slow = patient(3, 20_000);
-        slow.give("n2", new Event.Requested(1, "switchover", List.of("n3")));
+        slow.give("n2", request(1, "switchover", "n3"));
         slow.run(21_000);
         assertThat(slow.last("n2", Action.Reply.class)).contains(new Action.Reply(1, true, "node n3 is primary"));
     }
 
     @Test
     void aPrimaryThatFailsItsHealthCheckWaitsForNoTransaction() {
-        cluster.give("n1", new Event.Requested(1, "failover", List.of(Verb.AUTOMATIC)));
+        cluster.give("n1", request(1, "failover", "automatic"));
         assertThat(cluster.open()).isEmpty();
         assertThat(holds()).isFalse();
     }

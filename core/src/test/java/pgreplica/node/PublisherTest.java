@@ -3,8 +3,13 @@ package pgreplica.node;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.report.Publisher;
 
 /** Tables that are published only when they change are up to date all the same, on every node. */
 class PublisherTest {
@@ -119,7 +124,7 @@ class PublisherTest {
         cluster.give("n2", new Event.Configured(SyncWish.OFF, false));
         cluster.inside("n2", turn -> {
             turn.settings = SmallCluster.asWitness(turn.settings);
-            turn.lastSent.settledKey = "";
+            turn.reported = turn.reported.withSettled(Optional.empty());
             Publisher.publish(turn);
         });
         assertThat(table(cluster, "n2", "checks").getFirst().get(2)).isEqualTo("true");

@@ -7,6 +7,13 @@ import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.SyncSet;
+import pgreplica.node.consensus.Lease;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
 
 /** When commits begin to wait, and when a primary may open before, while and after they do: A8, A13. Guards P3. */
 class QuorumBeginsTest {
@@ -40,7 +47,8 @@ class QuorumBeginsTest {
     }
 
     private static String obstacle(SmallCluster cluster) {
-        return Primary.obstacleToWrites(new Turn(cluster.member("n1").state, cluster.now));
+        var turn = new Turn(cluster.member("n1").state, cluster.now);
+        return Primary.words(turn, Primary.obstacleToWrites(turn), false);
     }
 
     /** A crash of the first primary would otherwise lose what it acknowledged alone. */

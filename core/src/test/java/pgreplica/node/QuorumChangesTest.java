@@ -12,6 +12,14 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.SyncSet;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Quorum;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Input;
 
 /**

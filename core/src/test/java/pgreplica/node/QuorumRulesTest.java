@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
@@ -15,6 +16,13 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.SyncSet;
 import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.leader.LeaderView;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Payload;
 
 /**
@@ -205,7 +213,7 @@ class QuorumRulesTest {
         cluster.kill("n1");
         cluster.run(3000);
         var leader = cluster.log.stream().anyMatch(line -> line.contains("node n2] rule 60")) ? "n2" : "n3";
-        cluster.give(leader, new Event.Requested(1, "failover", List.of("allow_loss")));
+        cluster.give(leader, request(1, "failover", "allow_loss"));
         cluster.run(2000);
         assertThat(cluster.log)
                 .anyMatch(line -> line.contains("an operator allows that acknowledged commits are lost; rule 60"));
@@ -247,8 +255,8 @@ class QuorumRulesTest {
      */
     @Test
     void aHandoverGoesOnToTheStandbyThatIsAhead() {
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
-        assertThat(cluster.member("n1").state.leadership().leaving().map(NodeState.Leaving::target))
+        cluster.give("n1", request(1, "failover"));
+        assertThat(cluster.member("n1").state.leadership().leaving().map(Leaving::target))
                 .contains(new NodeId("n2"));
         var more = new Lsn(cluster.member("n1").end.value() + 56);
         cluster.member("n2").stalled = true;
@@ -283,11 +291,11 @@ class QuorumRulesTest {
         cluster.run(6000);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isEmpty();
         assertThat(cluster.log).anyMatch(line -> line.contains("rule 90"));
-        cluster.give("n2", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n2", request(1, "failover"));
         cluster.run(1500);
         assertThat(cluster.last("n2", Action.Reply.class).orElseThrow().text())
                 .startsWith("no primary serves on the leader, so there is nothing to hand over");
-        cluster.give("n2", new Event.Requested(2, "failover", List.of("allow_loss")));
+        cluster.give("n2", request(2, "failover", "allow_loss"));
         cluster.run(6000);
         assertThat(cluster.last("n2", Action.Reply.class)).as(() -> String.join("\n", cluster.log))
                 .contains(new Action.Reply(2, true, "node n2 is primary; acknowledged commits may be lost"));
@@ -306,7 +314,7 @@ class QuorumRulesTest {
         assertThat(cluster.member("n2").state.raft().isLeader()).isTrue();
         cluster.inside("n2", turn -> turn.settings = SmallCluster.like(turn.settings, 0, -1, false, 0));
         cluster.member("n3").flags = Observation.Flags.NONE;
-        cluster.give("n2", new Event.Requested(2, "failover", List.of("allow_loss")));
+        cluster.give("n2", request(2, "failover", "allow_loss"));
         cluster.run(6000);
         assertThat(cluster.last("n2", Action.Reply.class)).as(() -> String.join("\n", cluster.log))
                 .contains(new Action.Reply(2, true, "node n3 is primary; acknowledged commits may be lost"));

@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
@@ -13,7 +14,14 @@ import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterState;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.WalReport;
-import pgreplica.node.PeerMessage.NodeStatus;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Input;
 import pgreplica.raft.Message;
 
@@ -27,7 +35,7 @@ class RefusalsTest {
     private String refusal(String node, Consumer<Turn> but, String verb, String... arguments) {
         var turn = new Turn(cluster.member(node).state, cluster.now);
         but.accept(turn);
-        OperatorCommands.ask(turn, 7, verb, List.of(arguments));
+        OperatorCommands.ask(turn, 7, Calls.of(verb, arguments));
         return turn.requests.get(7L).refusal();
     }
 
@@ -59,7 +67,7 @@ class RefusalsTest {
 
     @Test
     void withoutAPrimaryThereIsNothingToCopyOrToHandOver() {
-        cluster.give("n1", new Event.Requested(1, "pause", List.of()));
+        cluster.give("n1", request(1, "pause"));
         cluster.run(1000);
         cluster.kill("n1");
         cluster.run(3000);
@@ -90,10 +98,10 @@ class RefusalsTest {
 
     private static NodeStatus like(NodeStatus status, DataCondition data, boolean streaming,
             Optional<WalReport> report) {
-        return new NodeStatus(status.term(), status.listText(), status.phase(), status.systemIdentifier(), data,
+        return new NodeStatus(status.term(), status.listed(), status.phase(), status.systemIdentifier(), data,
                 status.timeline(), status.replayed(), status.flushed(), status.endProven(), streaming,
                 status.checkpointOnTimeline(), status.following(), status.incarnation(), status.sealedTerm(), report,
-                status.priority(), status.collation(), status.version(), status.address(), "connecting",
+                status.priority(), status.collation(), status.version(), status.address(), State.CONNECTING,
                 status.reason());
     }
 
@@ -121,7 +129,7 @@ class RefusalsTest {
         var member = now.sync().members().stream().filter(one -> one.node().equals(N2)).findFirst().orElseThrow();
         turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync().without(member), false,
                 new TreeSet<>(), now.following());
-        OperatorCommands.ask(turn, 7, "switchover", List.of("n2"));
+        OperatorCommands.ask(turn, 7, Calls.of("switchover", "n2"));
         assertThat(turn.requests.get(7L).refusal())
                 .isEqualTo("n2 cannot take over: its data is not in the sync set yet");
     }
@@ -136,8 +144,8 @@ class RefusalsTest {
 
     @Test
     void aHandoverDoesNotAnswerOtherRequests() {
-        cluster.give("n1", new Event.Requested(8, "reinit", List.of("n9")));
-        cluster.give("n1", new Event.Requested(7, "failover", List.of()));
+        cluster.give("n1", request(8, "reinit", "n9"));
+        cluster.give("n1", request(7, "failover"));
         cluster.run(2000);
         assertThat(reply("n1", 7).text()).startsWith("leadership is handed to ");
         assertThat(reply("n1", 8).text()).doesNotContain("leadership is handed to ");
@@ -155,8 +163,8 @@ class RefusalsTest {
         cluster.run(4000);
         assertThat(cluster.open()).as("more would be lost than max_failover_lag allows").isEmpty();
         var leader = leader().get();
-        cluster.give(leader, new Event.Requested(8, "reinit", List.of("n9")));
-        cluster.give(leader, new Event.Requested(7, "failover", List.of("allow_loss")));
+        cluster.give(leader, request(8, "reinit", "n9"));
+        cluster.give(leader, request(7, "failover", "allow_loss"));
         cluster.run(2000);
         assertThat(reply(leader, 7).text())
                 .isEqualTo("node " + leader + " is primary; acknowledged commits may be lost");

@@ -1,22 +1,24 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.node.Event.Reached.ASIDE;
-import static pgreplica.node.Event.Reached.COPIED;
-import static pgreplica.node.Event.Reached.HALF_REWOUND;
-import static pgreplica.node.Event.Reached.NOTHING;
-import static pgreplica.node.Event.Refusal.DENIED;
-import static pgreplica.node.Event.Refusal.LOST;
-import static pgreplica.node.Event.Refusal.NONE;
-import static pgreplica.node.Event.Work.CLONE;
-import static pgreplica.node.Event.Work.REWIND;
+import static pgreplica.node.message.Event.Reached.ASIDE;
+import static pgreplica.node.message.Event.Reached.COPIED;
+import static pgreplica.node.message.Event.Reached.HALF_REWOUND;
+import static pgreplica.node.message.Event.Reached.NOTHING;
+import static pgreplica.node.message.Event.Refusal.DENIED;
+import static pgreplica.node.message.Event.Refusal.LOST;
+import static pgreplica.node.message.Event.Refusal.NONE;
+import static pgreplica.node.message.Event.Work.CLONE;
+import static pgreplica.node.message.Event.Work.REWIND;
 
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import pgreplica.node.Action.TryAgain;
-import pgreplica.node.Event.Reached;
-import pgreplica.node.Event.Refusal;
-import pgreplica.node.Event.Work;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.message.Action.TryAgain;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Event.Reached;
+import pgreplica.node.message.Event.Refusal;
+import pgreplica.node.message.Event.Work;
 
 /** The next attempt of n3 after its rewind or clone has failed, while n1 is the primary (P8, P10, P11). */
 class RejoiningTest {

@@ -7,6 +7,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation;
+import pgreplica.node.message.SyncWish;
 
 /** A primary whose synchronous standbys cannot stream from it gives its place to another, more and more slowly (B9). */
 class ReliefTest {

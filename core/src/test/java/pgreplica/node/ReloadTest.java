@@ -3,11 +3,10 @@ package pgreplica.node;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
-
 import org.junit.jupiter.api.Test;
-
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.node.message.Event;
 
 /** Settings of failover that an operator changes while all servers run. */
 class ReloadTest {

@@ -1,14 +1,23 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
-import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.leader.Leading;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.state.Leaving;
 import pgreplica.raft.Input;
 
 /** An obstacle to an operator's request may be gone in a moment, so the leader waits that long. */
@@ -31,7 +40,7 @@ class RequestsTest {
 
     @Test
     void aFailoverBeginsAsSoonAsAStandbyCanTakeOver() {
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(400);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         allow("n2");
@@ -44,7 +53,7 @@ class RequestsTest {
 
     @Test
     void aFailoverIsRefusedWithTheReasonAfterAnElectionTimeout() {
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(300);
@@ -58,7 +67,7 @@ class RequestsTest {
 
     @Test
     void aForwardedRequestWaitsOnTheLeader() {
-        cluster.give("n2", new Event.Requested(5, "failover", List.of()));
+        cluster.give("n2", request(5, "failover"));
         cluster.run(400);
         allow("n3");
         cluster.run(1500);
@@ -68,7 +77,7 @@ class RequestsTest {
 
     @Test
     void aLeaderThatIsDeposedMeanwhileRefusesIt() {
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.loses = (from, send) -> true;
         cluster.run(2500);
         var reply = cluster.last("n1", Action.Reply.class).orElseThrow();
@@ -76,7 +85,7 @@ class RequestsTest {
     }
 
     private Action.Reply ask(String node, String verb) {
-        cluster.give(node, new Event.Requested(7, verb, List.of()));
+        cluster.give(node, request(7, verb));
         return cluster.last(node, Action.Reply.class).orElseThrow();
     }
 
@@ -90,7 +99,7 @@ class RequestsTest {
 
     @Test
     void askedHereOrElsewhereEachIsARequestOfItsOwn() {
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         for (var node : List.of("n2", "n3")) {
             cluster.give("n1", new Event.MessageReceived(new NodeId(node), forwarded(node, "failover")));
         }
@@ -110,13 +119,13 @@ class RequestsTest {
     private Envelope forwarded(String node, String verb) {
         var sender = cluster.member(node).state;
         return new Envelope(sender.cluster().founding().orElseThrow().clusterId(), sender.raft().self(),
-                cluster.member("n1").state.raft().self(), new PeerMessage.ForwardedRequest(3, verb, List.of()));
+                cluster.member("n1").state.raft().self(), new PeerMessage.ForwardedRequest(3, Calls.of(verb)));
     }
 
     /** P10. */
     @Test
     void noMoreThanSixteenWait() {
-        for (int i = 1; i <= 16; i++) cluster.give("n1", new Event.Requested(i, "failover", List.of()));
+        for (int i = 1; i <= 16; i++) cluster.give("n1", request(i, "failover"));
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         assertThat(ask("n1", "failover"))
                 .isEqualTo(new Action.Reply(7, false, "too many requests wait for an answer; try again"));
@@ -134,7 +143,7 @@ class RequestsTest {
     @Test
     void aForwardedRequestWithoutAnAnswerIsGivenUp() {
         cluster.loses = (from, send) -> send.envelope().message() instanceof PeerMessage.ForwardedRequest;
-        cluster.give("n2", new Event.Requested(7, "failover", List.of()));
+        cluster.give("n2", request(7, "failover"));
         cluster.run(7900);
         assertThat(cluster.last("n2", Action.Reply.class)).isEmpty();
         cluster.run(300);
@@ -157,7 +166,7 @@ class RequestsTest {
         cluster.run(600);
         cluster.member("n1").end = new Lsn(0x3000000);
         cluster.member("n2").confirms = flushed -> new Lsn(0x2fffff0);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         assertThat(cluster.last("n1", Action.SetLease.class).orElseThrow())
                 .satisfies(lease -> assertThat(lease.untilMillis()).isZero())
                 .satisfies(lease -> assertThat(lease.why()).isEqualTo("the primary is handing over to n2"));
@@ -177,7 +186,7 @@ class RequestsTest {
         allow("n2");
         cluster.run(600);
         cluster.member("n1").looksAnew = false;
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(2000);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.give("n1", cluster.member("n1").look());
@@ -189,12 +198,12 @@ class RequestsTest {
     @Test
     void aLookForAnEarlierRequestDoesNotDo() {
         n2NeverConfirmsTheLast16Bytes();
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         while (cluster.last("n1", Action.Reply.class).isEmpty()) cluster.run(5);
         assertThat(cluster.open()).contains(new NodeId("n1"));
         allow("n3");
         cluster.run(600);
-        cluster.give("n1", new Event.Requested(2, "failover", List.of()));
+        cluster.give("n1", request(2, "failover"));
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().requestId()).isEqualTo(1);
         cluster.run(10);
         assertThat(cluster.last("n1", Action.Reply.class))
@@ -209,7 +218,7 @@ class RequestsTest {
         var n1 = cluster.member("n1");
         n1.unflushedBytes = 700;
         n1.ignores = action -> action instanceof Action.FlushWal;
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         n1.ignores = action -> false;
@@ -231,7 +240,7 @@ class RequestsTest {
         var n1 = cluster.member("n1");
         n1.ignores = action -> action instanceof Action.FlushWal;
         cluster.member("n2").confirms = flushed -> new Lsn(flushed.value() - 1);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(10);
         n1.unflushedBytes = 700;
         cluster.member("n2").confirms = flushed -> flushed;
@@ -246,7 +255,7 @@ class RequestsTest {
     void aTargetWithAllWalTakesOverAtOnce() {
         allow("n2");
         cluster.run(600);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(10);
         assertThat(cluster.last("n1", Action.Reply.class))
@@ -260,7 +269,7 @@ class RequestsTest {
         n1.unflushedBytes = unflushedBytes;
         n1.flags = new Observation.Flags(false, false, false, false, true, false);
         cluster.run(10);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(10);
         assertThat(cluster.last("n1", Action.FlushWal.class)).isEmpty();
     }
@@ -293,7 +302,7 @@ class RequestsTest {
     @Test
     void aTargetThatDoesNotGetAllWalInTimeDoesNotTakeOver() {
         n2NeverConfirmsTheLast16Bytes();
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(2900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(200);
@@ -307,7 +316,7 @@ class RequestsTest {
     @Test
     void unlessTheOperatorDoesNotMind() {
         n2NeverConfirmsTheLast16Bytes();
-        cluster.give("n1", new Event.Requested(1, "failover", List.of("allow_loss")));
+        cluster.give("n1", request(1, "failover", "allow_loss"));
         cluster.run(900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(200);
@@ -319,9 +328,9 @@ class RequestsTest {
     @Test
     void aRequestWithoutAllowLossIsToldWhatTheTargetMayLack() {
         n2NeverConfirmsTheLast16Bytes();
-        cluster.give("n1", new Event.Requested(1, "failover", List.of("allow_loss")));
+        cluster.give("n1", request(1, "failover", "allow_loss"));
         cluster.run(600);
-        cluster.give("n1", new Event.Requested(2, "failover", List.of()));
+        cluster.give("n1", request(2, "failover"));
         cluster.run(500);
         assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(2, false,
                 "leadership is handed to n2, which may lack acknowledged commits: what ails this primary, or another "
@@ -331,7 +340,7 @@ class RequestsTest {
     @Test
     void aPrimaryThatHasLostTheLeadershipDoesNotAnswerThatItIsThePrimary() {
         n2NeverConfirmsTheLast16Bytes();
-        cluster.give("n1", new Event.Requested(1, "failover", List.of("allow_loss")));
+        cluster.give("n1", request(1, "failover", "allow_loss"));
         cluster.kill("n2");
         cluster.kill("n3");
         cluster.run(2500);
@@ -346,7 +355,7 @@ class RequestsTest {
         allow("n2");
         cluster.run(600);
         cluster.member("n2").showsAs = name -> "somebody else";
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(2900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(200);
@@ -364,8 +373,8 @@ class RequestsTest {
         cluster.run(600);
         cluster.loses = (from, sent) -> from.equals(new NodeId("n2"))
                 && sent.envelope().message() instanceof PeerMessage.Raft;
-        cluster.give("n1", new Event.Requested(1, "pause", List.of()));
-        cluster.give("n1", new Event.Requested(2, "failover", List.of()));
+        cluster.give("n1", request(1, "pause"));
+        cluster.give("n1", request(2, "failover"));
         cluster.run(2000);
         assertThat(cluster.open()).as("writes are refused for it").isEmpty();
         cluster.run(3000);
@@ -382,7 +391,7 @@ class RequestsTest {
                 && sent.envelope().message() instanceof PeerMessage.Raft;
         cluster.inside("n1", turn -> Consensus.feed(turn,
                 new Input.Transfer(Membership.voterOf(turn, new NodeId("n2")).get(), false)));
-        cluster.give("n1", new Event.Requested(1, "pause", List.of()));
+        cluster.give("n1", request(1, "pause"));
         cluster.run(1100);
         assertThat(cluster.last("n1", Action.Reply.class))
                 .contains(new Action.Reply(1, false, "leadership is being handed over"));
@@ -393,9 +402,8 @@ class RequestsTest {
     void whenTheTargetIsGoneThePrimaryGoesOn() {
         allow("n2");
         cluster.run(600);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
-        cluster.inside("n1", turn -> turn.leadership.leaving = Optional
-                .of(new NodeState.Leaving(new NodeId("n9"), cluster.now, Lsn.ZERO)));
+        cluster.give("n1", request(1, "failover"));
+        cluster.inside("n1", turn -> Leading.goOnLeaving(turn, new Leaving(new NodeId("n9"), cluster.now, Lsn.ZERO)));
         cluster.run(2900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         assertThat(cluster.open()).isEmpty();
@@ -413,16 +421,16 @@ class RequestsTest {
         allow("n2");
         cluster.run(600);
         cluster.member("n2").confirms = flushed -> new Lsn(1);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
-        cluster.give("n1", new Event.Requested(2, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
+        cluster.give("n1", request(2, "failover"));
         assertThat(cluster.member("n1").state.requests().get(2L).refusal()).isEqualTo("a handover to n2 runs");
     }
 
     /** Each request gets its own answer: forwarded ones are numbered apart from those of clients here. */
     @Test
     void requestsFromHereAndFromElsewhereDoNotMeet() {
-        for (long id = 1; id <= 4; id++) cluster.give("n1", new Event.Requested(id, "failover", List.of()));
-        for (long id = 1; id <= 4; id++) cluster.give("n2", new Event.Requested(id, "failover", List.of()));
+        for (long id = 1; id <= 4; id++) cluster.give("n1", request(id, "failover"));
+        for (long id = 1; id <= 4; id++) cluster.give("n2", request(id, "failover"));
         cluster.run(3000);
         for (var node : List.of("n1", "n2")) {
             for (long id = 1; id <= 4; id++) {
@@ -440,7 +448,7 @@ class RequestsTest {
         cluster.member(preferred).stalled = true;
         cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + bytes);
         cluster.run(600);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         return cluster.member("n1").state.leadership().leaving().orElseThrow().target().name();
     }
 
@@ -470,7 +478,7 @@ class RequestsTest {
             cluster.inside(node, turn -> turn.settings = SmallCluster.like(turn.settings, 0, -1, false, 0));
         }
         cluster.run(1500);
-        cluster.give("n1", new Event.Requested(1, "failover", List.of()));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(2000);
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).contains("no standby can take over");
         assertThat(cluster.open()).contains(new NodeId("n1"));

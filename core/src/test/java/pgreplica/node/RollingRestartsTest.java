@@ -1,11 +1,17 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.ServerStart;
+import pgreplica.node.report.Publisher;
+import pgreplica.node.state.Turn;
 
 /** restart(): which servers restart, in which order, and what the operator is told. */
 class RollingRestartsTest {
@@ -68,7 +74,7 @@ class RollingRestartsTest {
     @Test
     void settingsThatNoServerCanStartWithAreFoundBefore() {
         cluster.change("n3", "shared_buffers");
-        cluster.give("n2", new Event.ServerWaits(new Restarts.Server(1, List.of("wal_level"), "a syntax error")));
+        cluster.give("n2", new Event.ServerWaits(new ServerStart(1, List.of("wal_level"), "a syntax error")));
         cluster.run(1000);
         assertThat(ask("n1", "dry_run")).isEqualTo("n2 would not come back as wanted: a syntax error");
         assertThat(ask("n1")).isEqualTo("n2 would not come back as wanted: a syntax error");
@@ -81,7 +87,7 @@ class RollingRestartsTest {
         for (var name : List.of("n1", "n2", "n3")) cluster.change(name, "shared_buffers");
         cluster.run(1000);
         cluster.member("n2").ignores = action -> action instanceof Action.Restart;
-        cluster.give("n1", new Event.Requested(7, "restart", List.of()));
+        cluster.give("n1", request(7, "restart"));
         cluster.run(200);
         cluster.kill("n2");
         cluster.run(50_000);
@@ -99,7 +105,7 @@ class RollingRestartsTest {
     void aRoundEndsWithItsPrimary() {
         for (var name : List.of("n1", "n2", "n3")) cluster.change(name, "shared_buffers");
         cluster.run(1000);
-        cluster.give("n1", new Event.Requested(7, "restart", List.of()));
+        cluster.give("n1", request(7, "restart"));
         cluster.kill("n1");
         cluster.run(5000);
         assertThat(cluster.open()).isPresent();
@@ -123,7 +129,7 @@ class RollingRestartsTest {
 
     private String ask(String asked, String... arguments) {
         cluster.done.clear();
-        cluster.give(asked, new Event.Requested(7, "restart", List.of(arguments)));
+        cluster.give(asked, request(7, "restart", arguments));
         for (int i = 0; i < 100 && cluster.last(asked, Action.Reply.class).isEmpty(); i++) cluster.run(100);
         return cluster.last(asked, Action.Reply.class).orElseThrow().text();
     }

@@ -8,6 +8,10 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.state.NodeState;
 
 /** P5, P7: the machines come back from snapshots, and that of n3 knows promotions that the others have forgotten. */
 class SetBackTest {
@@ -100,7 +104,7 @@ class SetBackTest {
     void bothSidesLearnOfTheDifference() {
         setBackTwo(1);
         goOnWithoutTheThird();
-        cluster.loses = (from, sent) -> sent.to().equals(new NodeId("n3")) && isNotice(sent, "appointments");
+        cluster.loses = (from, sent) -> sent.to().equals(new NodeId("n3")) && tellsUnasked(sent);
         cluster.start("n3");
         cluster.run(15_000);
         assertThirdFollowsAfter(Event.Work.CLONE);
@@ -112,15 +116,15 @@ class SetBackTest {
         setBackTwo(1);
         cluster.member("n3").fork = new Lsn(cluster.member("n3").fork.value() + 50);
         goOnWithoutTheThird();
-        cluster.loses = (from, sent) -> isNotice(sent, "appointments");
+        cluster.loses = (from, sent) -> tellsUnasked(sent);
         cluster.start("n3");
         cluster.run(15_000);
         assertThat(workOf("n3")).containsExactly(Event.Work.CLONE);
         assertThat(cluster.member("n3").upstream).isEqualTo(cluster.open());
     }
 
-    private static boolean isNotice(Action.Send sent, String verb) {
-        return sent.envelope().message() instanceof PeerMessage.ForwardedRequest notice && notice.verb().equals(verb);
+    private static boolean tellsUnasked(Action.Send sent) {
+        return sent.envelope().message() instanceof PeerMessage.Appointments told && !told.wantsAnswer();
     }
 
     /** By Raft's rules its log is the newer one, and would replace what was committed since the return. */

@@ -6,7 +6,10 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
-import pgreplica.node.Event.KeptWal;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Event.KeptWal;
+import pgreplica.node.message.SyncWish;
 
 /** Which slot is given up when the disk of pg_wal fills (P10, P11). It should have 100 MB; a segment has 16. */
 class ShortOfRoomTest {

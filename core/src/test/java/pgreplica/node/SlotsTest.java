@@ -7,6 +7,13 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.Slot;
 import pgreplica.raft.Input;
 
 /** Every data node keeps WAL for every other, so that the next primary has what they need (lesson 36). */
@@ -86,7 +93,7 @@ class SlotsTest {
         cluster.done.clear();
         cluster.give("n2", new Event.SlotsSeen(List.of(new Slot("reports", new Lsn(0x1500000), false))));
         cluster.inside("n2", turn -> turn.send(new NodeId("n3"),
-                new PeerMessage.ForwardedRequest(0, "slots_of_others", List.of("reports", "1"))));
+                new PeerMessage.SlotsOfOthers(List.of(new Slot("reports", new Lsn(1), false)))));
         cluster.run(100);
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.CopySlots);
     }

@@ -14,6 +14,7 @@ import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.ToIntFunction;
 import java.util.function.UnaryOperator;
+import pgreplica.base.LogPosition;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
@@ -23,9 +24,25 @@ import pgreplica.cluster.ClusterState;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
-import pgreplica.instance.SyncReading;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.base.LogPosition;
+import pgreplica.instance.SyncReading;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Collation;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.ServerStart;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.StoredFiles;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.message.WalFinding;
+import pgreplica.node.message.WalFinding.Summary;
+import pgreplica.node.state.NodeState;
+import pgreplica.node.state.NodeStep;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Ballot;
 import pgreplica.raft.Configuration;
 import pgreplica.raft.Log;
@@ -71,6 +88,7 @@ final class SmallCluster {
         /** Names the writer of this WAL: two copies that went on apart have different ones. */
         String writer = "";
         boolean wasPrimary;
+        boolean keepsData;
         /** Behaves like a release that does not answer questions about its WAL. */
         boolean comparesNothing;
         String collation = "libc 2.36";
@@ -350,7 +368,8 @@ final class SmallCluster {
             case Action.SetSync(var setting, _) ->
                 member.syncSetting = member.keepsSyncSetting ? member.syncSetting : setting;
             case Action.CompareWal(var questionId, var summary) -> {
-                if (!member.comparesNothing) member.inbox.add(compare(member, questionId, summary));
+                if (!member.comparesNothing)
+                    member.inbox.add(new Event.WalCompared(questionId, compare(member, summary)));
             }
             case Action.FlushWal() -> {
                 member.end = new Lsn(member.end.value() + member.unflushedBytes);
@@ -369,18 +388,15 @@ final class SmallCluster {
         }
     }
 
-    /**
-     * Compares as the host does. A summary has the position, the time of the last checkpoint, and a mark of the
-     * content.
-     */
-    private static Event compare(Member member, long questionId, String summary) {
-        String system = " " + member.systemIdentifier + member.writer;
+    /** Compares as the host does. In place of digests a summary has a mark of the content. */
+    private static WalFinding compare(Member member, Optional<Summary> summary) {
+        String content = member.systemIdentifier + member.writer;
         if (summary.isEmpty()) {
-            return new Event.WalCompared(questionId, true, member.timeline + " " + member.end + " 2026-01-31T12:00:00Z "
-                    + (member.wasPrimary ? "primary" : "standby") + system);
+            return new Summary(member.timeline, member.end, "2026-01-31T12:00:00Z", member.wasPrimary, member.keepsData,
+                    content);
         }
-        boolean same = summary.endsWith(system);
-        return new Event.WalCompared(questionId, same, same ? "" : "has other WAL there");
+        return summary.get().digests().equals(content) ? new WalFinding.Contained()
+                : new WalFinding.Refused("has other WAL there");
     }
 
     private void restart(Member member, Action.Restart restart) {
@@ -433,7 +449,7 @@ final class SmallCluster {
 
     private static void tellWaiting(Member member, long started) {
         member.startedMillis = started;
-        member.inbox.add(new Event.ServerWaits(new Restarts.Server(started, member.waiting, "")));
+        member.inbox.add(new Event.ServerWaits(new ServerStart(started, member.waiting, "")));
     }
 
     /** The node's server starts anew, as after a crash, and has not come to the end of its WAL yet. */

@@ -7,6 +7,9 @@ import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Input;
 
 /** The life of a cluster on a perfect network: founded, failed over, whole again (P2, P5, P7, P11). */

@@ -11,6 +11,16 @@ import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Flags;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.report.Publisher;
+import pgreplica.node.state.PendingOperation;
+import pgreplica.node.state.Turn;
+import pgreplica.node.state.Watch;
 
 /** The state and reason that status() and members() show for a node in each of its conditions. */
 class StatusTest {
@@ -84,10 +94,10 @@ class StatusTest {
         words.forEach((phase, word) -> {
             cluster.member("n2").phase = phase;
             look("n2");
-            assertThat(OwnStatus.state(turn("n2"))).isEqualTo(word);
+            assertThat(OwnStatus.state(turn("n2"))).hasToString(word);
             assertThat(member("n2", "n2")).containsEntry("role", roles.get(phase)).containsEntry("state", word);
             assertThat(OwnData.report(turn("n2")).voidReason()).isEqualTo(reasons.get(phase));
-            assertThat(OwnStatus.reason(turn("n2"))).isEqualTo(reasons.get(phase));
+            assertThat(OwnStatus.reason(turn("n2"), false)).isEqualTo(reasons.get(phase));
         });
     }
 
@@ -96,14 +106,14 @@ class StatusTest {
         var n2 = cluster.member("n2");
         n2.upstream = Optional.empty();
         look("n2");
-        assertThat(OwnStatus.state(turn("n2"))).isEqualTo("connecting");
+        assertThat(OwnStatus.state(turn("n2"))).hasToString("connecting");
         cluster.loses = (from, sent) -> true;
         cluster.run(3000);
         cluster.start("n2");
         cluster.run(100);
-        assertThat(OwnStatus.state(turn("n2"))).isEqualTo("waiting");
+        assertThat(OwnStatus.state(turn("n2"))).hasToString("waiting");
         assertThat(shown("n2", "reason")).isEqualTo("no majority of the cluster answers: n1, n3 are missing");
-        assertThat(OwnStatus.state(turn("n1"))).isEqualTo("fenced primary");
+        assertThat(OwnStatus.state(turn("n1"))).hasToString("fenced primary");
         assertThat(shown("n1", "reason")).isEqualTo("no majority of the cluster answers: n2, n3 are missing");
     }
 
@@ -137,12 +147,12 @@ class StatusTest {
         cluster.member("n2").identity = new DataIdentity("another", 5);
         cluster.member("n2").upstream = Optional.empty();
         cluster.run(2000);
-        assertThat(OwnStatus.reason(turn("n2")))
+        assertThat(OwnStatus.reason(turn("n2"), false))
                 .startsWith("it holds data of another cluster with the same system identifier; "
                         + "point it at its own cluster");
         cluster.member("n2").systemIdentifier = 5;
         cluster.run(2000);
-        assertThat(OwnStatus.reason(turn("n2")))
+        assertThat(OwnStatus.reason(turn("n2"), false))
                 .startsWith("it holds data of system identifier 5, this cluster's is 7000; ");
         assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
     }
@@ -187,9 +197,9 @@ class StatusTest {
         young.member("n2").up = false;
         young.run(1500);
         var n1 = new Turn(young.member("n1").state, young.now);
-        assertThat(OwnStatus.reason(n1)).startsWith("founding waits for node n2");
+        assertThat(OwnStatus.reason(n1, false)).startsWith("founding waits for node n2");
         var n3 = new Turn(young.member("n3").state, young.now);
-        assertThat(OwnStatus.reason(n3)).isEqualTo("this node belongs to no cluster yet");
+        assertThat(OwnStatus.reason(n3, false)).isEqualTo("this node belongs to no cluster yet");
         assertThat(Primary.name(n3)).isEmpty();
         assertThat(Primary.end(n3)).isEqualTo(Lsn.ZERO);
         assertThat(n3.cluster.latest()).isEmpty();
@@ -203,13 +213,13 @@ class StatusTest {
     void eachPendingOperationHasItsState() {
         var turn = turn("n2");
         turn.operation = PendingOperation.restart(Event.Work.REWIND, cluster.now);
-        assertThat(OwnStatus.state(turn)).isEqualTo("rewinding");
+        assertThat(OwnStatus.state(turn)).hasToString("rewinding");
         turn.operation = PendingOperation.restart(Event.Work.CLONE, cluster.now);
-        assertThat(OwnStatus.state(turn)).isEqualTo("cloning");
+        assertThat(OwnStatus.state(turn)).hasToString("cloning");
         turn.operation = PendingOperation.restart(Event.Work.NONE, cluster.now);
-        assertThat(OwnStatus.state(turn)).isEqualTo("restarting");
+        assertThat(OwnStatus.state(turn)).hasToString("restarting");
         turn.operation = PendingOperation.promotion(new Timeline(9), cluster.now);
-        assertThat(OwnStatus.state(turn)).isEqualTo("promoting");
+        assertThat(OwnStatus.state(turn)).hasToString("promoting");
     }
 
     @Test
@@ -218,8 +228,8 @@ class StatusTest {
         turn.settings = SmallCluster.asWitness(turn.settings);
         cluster.member("n2").upstream = Optional.empty();
         turn.observed = cluster.member("n2").observation();
-        assertThat(OwnStatus.state(turn)).isEqualTo("witness");
-        assertThat(OwnStatus.reason(turn)).isEmpty();
+        assertThat(OwnStatus.state(turn)).hasToString("witness");
+        assertThat(OwnStatus.reason(turn, false)).isEmpty();
     }
 
     /** Other nodes judge and route by a node's status, so they hear of a change before the next regular one. */
@@ -248,7 +258,7 @@ class StatusTest {
     @Test
     void theReportIsVoidBeforeTheFirstObservation() {
         var turn = turn("n2");
-        turn.seen = false;
+        turn.server = new Watch(false, true, 0, "", "", turn.server.told());
         assertThat(OwnData.report(turn).voidReason()).isEqualTo("Postgres was not looked at yet");
     }
 }

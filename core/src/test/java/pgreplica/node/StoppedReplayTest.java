@@ -4,6 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Settings;
+import pgreplica.node.server.StoppedReplay;
 
 /** Standbys whose replay has stopped at a setting of the primary, n1, restart one after the other (P11). */
 class StoppedReplayTest {

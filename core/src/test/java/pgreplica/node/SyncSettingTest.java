@@ -8,6 +8,9 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import pgreplica.instance.SyncReading;
 import pgreplica.instance.SyncReading.Sender;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.state.SyncUse;
 
 /** When a synchronous_standby_names is in force, and what is done until it is (A13, decision 13). */
 class SyncSettingTest {

@@ -1,10 +1,14 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
+import pgreplica.node.message.Action;
+import pgreplica.node.report.Publisher;
+import pgreplica.node.state.Turn;
 
 /** members() and a dry run of switchover() show which nodes could be primary now. */
 class TakeoverTest {
@@ -46,7 +50,7 @@ class TakeoverTest {
 
     private String dryRun(String asked, String of) {
         cluster.done.clear();
-        cluster.give(asked, new Event.Requested(7, "can_take_over", List.of(of)));
+        cluster.give(asked, request(7, "can_take_over", of));
         cluster.run(2000);
         return cluster.last(asked, Action.Reply.class).orElseThrow().text();
     }

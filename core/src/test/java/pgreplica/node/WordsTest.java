@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
 
 import java.util.HashMap;
 import java.util.List;
@@ -8,6 +9,8 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 
 /** When something is wrong, members(), check() and the answers to requests say what, and what to do. Guards P11. */
 class WordsTest {
@@ -34,7 +37,7 @@ class WordsTest {
     }
 
     private void ask(String node, String verb, String... arguments) {
-        cluster.give(node, new Event.Requested(7, verb, List.of(arguments)));
+        cluster.give(node, request(7, verb, arguments));
     }
 
     private Optional<Action.Reply> reply(String node) {

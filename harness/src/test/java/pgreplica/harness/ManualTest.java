@@ -92,7 +92,7 @@ class ManualTest {
         var page = page("sql-functions.md");
         assertThat(functions).allSatisfy(name -> assertThat(page).contains(name + "("));
         var looks = found(CHECKED, text(files("extension/src/sql", ".c")));
-        var core = Files.readString(ROOT.resolve("core/src/main/java/pgreplica/node/Checks.java"));
+        var core = Files.readString(ROOT.resolve("core/src/main/java/pgreplica/node/report/Checks.java"));
         looks.addAll(found(CHECKED_BY_CORE, core));
         assertThat(looks).contains("collations", "cluster");
         assertThat(looks).hasSizeGreaterThan(8);

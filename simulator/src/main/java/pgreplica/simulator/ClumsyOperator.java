@@ -3,7 +3,7 @@ package pgreplica.simulator;
 import java.util.ArrayList;
 import java.util.List;
 import pgreplica.cluster.ClusterState;
-import pgreplica.node.NodeState;
+import pgreplica.node.state.NodeState;
 
 /**
  * An operator who makes one mistake on a cluster that is well, and takes back only what he did. He never allows a loss,

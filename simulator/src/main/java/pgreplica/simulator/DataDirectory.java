@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.TreeSet;
 import pgreplica.instance.DataIdentity;
-import pgreplica.node.Action;
+import pgreplica.node.message.Action;
 
 /** A server's data on disk, which survives a loss of power. */
 final class DataDirectory {

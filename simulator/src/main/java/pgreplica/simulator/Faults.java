@@ -6,8 +6,8 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import pgreplica.cluster.ClusterState;
-import pgreplica.node.NodeState;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.NodeState;
 
 /** Injects one fault after the other, until the world is healed. */
 final class Faults {

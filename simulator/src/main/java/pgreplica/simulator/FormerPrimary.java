@@ -1,9 +1,9 @@
 package pgreplica.simulator;
 
 import pgreplica.base.Timeline;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
-import pgreplica.node.Event.Work;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Event.Work;
 
 /** A server that ended as a primary: before it replays, its node asks whether another one has taken over. */
 final class FormerPrimary {

@@ -9,13 +9,14 @@ import pgreplica.codec.HostAction;
 import pgreplica.codec.HostActionCodec;
 import pgreplica.codec.HostEvent;
 import pgreplica.codec.HostEventCodec;
+import pgreplica.codec.RequestCodec;
 import pgreplica.codec.Session;
-import pgreplica.node.Action;
-import pgreplica.node.Collation;
-import pgreplica.node.Event;
-import pgreplica.node.NodeState;
-import pgreplica.node.Settings;
-import pgreplica.node.Settings.ListedNode;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Collation;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.Settings.ListedNode;
+import pgreplica.node.state.NodeState;
 import pgreplica.raft.RaftState;
 
 /** One machine: its clock, its disk, and the process in which the core runs. */
@@ -285,7 +286,7 @@ final class Host {
     void ask(long request, String verb, List<String> arguments) {
         if (!isRunning()) return;
         world.answers.asked(this, request, arguments.contains("allow_loss"));
-        give(new Event.Requested(request, verb, arguments));
+        give(new Event.Requested(request, RequestCodec.of(verb, arguments)));
     }
 
     /** An operator reloads the configuration. */

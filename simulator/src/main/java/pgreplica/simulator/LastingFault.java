@@ -3,7 +3,7 @@ package pgreplica.simulator;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.SyncWish;
 
 /**
  * One node's promotion never ends however often it is asked for, and that node has the most WAL of those that are left

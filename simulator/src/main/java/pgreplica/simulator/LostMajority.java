@@ -3,7 +3,7 @@ package pgreplica.simulator;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.cluster.Founding;
-import pgreplica.node.NodeState;
+import pgreplica.node.state.NodeState;
 
 /**
  * All nodes but one are lost for good, and an operator lets that one go on alone (B15). Some of the others come back

@@ -5,7 +5,7 @@ import java.util.Arrays;
 import java.util.List;
 import pgreplica.base.NodeId;
 import pgreplica.codec.HostEvent;
-import pgreplica.node.Event;
+import pgreplica.node.message.Event;
 
 /** Simulates the network: connections that come and go, messages that are late, overtaken or lost. */
 final class Network {

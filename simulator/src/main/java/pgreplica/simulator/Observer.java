@@ -4,7 +4,7 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import pgreplica.instance.Observation;
 import pgreplica.instance.SyncReading;
-import pgreplica.node.Event;
+import pgreplica.node.message.Event;
 
 /** Tells a node's core what has changed in its server, a few milliseconds late. */
 final class Observer {

@@ -8,8 +8,8 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
 import pgreplica.instance.DataIdentity;
-import pgreplica.node.Event;
-import pgreplica.node.OtherCluster;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.OtherCluster;
 
 /**
  * The primary of another cluster, which the simulated one can follow: no more than its data, and whether it answers.

@@ -1,7 +1,7 @@
 package pgreplica.simulator;
 
-import pgreplica.node.Action;
-import pgreplica.node.Event;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 
 /**
  * A server's side of planned handovers: its open transactions, and an operator's stop that the postmaster holds back

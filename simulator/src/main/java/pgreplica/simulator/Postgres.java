@@ -12,11 +12,12 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Flags;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.Observation.Receiver;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
-import pgreplica.node.Event.Task;
-import pgreplica.node.Event.Work;
-import pgreplica.node.Slot;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Event.Task;
+import pgreplica.node.message.Event.Work;
+import pgreplica.node.message.Slot;
+import pgreplica.node.message.WalFinding.Summary;
 
 /**
  * The Postgres server of one host: abstract in what it stores, faithful in how it starts, streams, is promoted and
@@ -405,10 +406,9 @@ final class Postgres {
     }
 
     /** Compares as the assistant does, which reads the end of the WAL: that tells which promotion wrote it. */
-    void compareWal(long questionId, String summary) {
-        later(dice.between(5, 300),
-                () -> host.give(new Event.WalCompared(questionId, summary.isEmpty() || data.wal.hasAll(summary),
-                        summary.isEmpty() ? data.wal.summary(data.standby) : "has other WAL there")));
+    void compareWal(long questionId, Optional<Summary> summary) {
+        later(dice.between(5, 300), () -> host.give(new Event.WalCompared(questionId,
+                summary.isEmpty() ? data.wal.summary(data.standby) : data.wal.compare(summary.get()))));
     }
 
     /** Makes the data a standby of that server, from before either was a node. */

@@ -15,11 +15,11 @@ import pgreplica.cluster.Following;
 import pgreplica.cluster.SyncSet;
 import pgreplica.codec.EnvelopeCodec;
 import pgreplica.codec.HostAction;
-import pgreplica.node.Action;
-import pgreplica.node.Collation;
-import pgreplica.node.NodeState;
-import pgreplica.node.PeerMessage;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Collation;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.NodeState;
 import pgreplica.raft.Entry;
 import pgreplica.raft.Message;
 import pgreplica.raft.Payload;
@@ -318,7 +318,7 @@ final class Promises {
                     && state.raft().configuration().voters().contains(voter.get())
                     && (state.cluster().sync().members().isEmpty()
                             || state.cluster().sync().has(peer.getKey(), report.get().incarnation()))
-                    && !state.leadership().tried().contains(peer.getKey())
+                    && !state.vacancy().tried().contains(peer.getKey())
                     && mayOpen(peer.getValue().status().get().collation())
                     && peer.getValue().status().get().priority() > 0
                     && !(state.leadership().toldToLead() && report.get().primary());

@@ -4,11 +4,11 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
-import pgreplica.node.Event.Reached;
-import pgreplica.node.Event.Refusal;
-import pgreplica.node.Event.Work;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Event.Reached;
+import pgreplica.node.message.Event.Refusal;
+import pgreplica.node.message.Event.Work;
 
 /** A rewind or clone, which goes before the start of a server and needs a source that answers. */
 final class RejoinWork {

@@ -4,7 +4,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.SyncWish;
 
 /** One seed from the founding of a cluster through its troubles to its recovery. */
 final class Run {

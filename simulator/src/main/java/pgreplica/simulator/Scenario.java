@@ -9,7 +9,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 import pgreplica.base.NodeId;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.SyncWish;
 import pgreplica.raft.Role;
 
 /**

@@ -5,7 +5,7 @@ import java.util.Optional;
 import java.util.Set;
 import pgreplica.cluster.Following;
 import pgreplica.cluster.Founding;
-import pgreplica.node.NodeState;
+import pgreplica.node.state.NodeState;
 
 /** The cluster follows another one through troubles of its own, and takes over when that one is lost. */
 final class SecondSite {

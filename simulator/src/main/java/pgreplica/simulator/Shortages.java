@@ -3,7 +3,7 @@ package pgreplica.simulator;
 import java.util.ArrayList;
 import java.util.List;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.Event;
+import pgreplica.node.message.Event;
 
 /** Two shortages that the core has to judge in a cluster that was well: room for WAL, and a setting that is too low. */
 final class Shortages {

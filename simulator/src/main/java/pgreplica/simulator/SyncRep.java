@@ -1,8 +1,8 @@
 package pgreplica.simulator;
 
 import java.util.ArrayDeque;
-import pgreplica.node.Event;
-import pgreplica.node.Event.Task;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Event.Task;
 
 /** Postgres's synchronous replication on one host: commits that wait, and who lets them go. */
 final class SyncRep {

@@ -4,6 +4,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeSet;
 import pgreplica.base.Lsn;
+import pgreplica.base.Timeline;
+import pgreplica.node.message.WalFinding;
+import pgreplica.node.message.WalFinding.Summary;
 
 /**
  * The WAL on one node's disk, by its true identity: not the timeline number, which two promotions could share by
@@ -114,19 +117,18 @@ final class Wal {
     }
 
     /** A summary like the host's, with the true identity of the branch in place of a digest. */
-    String summary(boolean standby) {
-        return branch().timeline() + " " + new Lsn(completeEnd()) + " 2026-01-31T12:00:00Z "
-                + (standby ? "standby " : "primary ") + branch().id() + " " + completeEnd();
+    Summary summary(boolean standby) {
+        return new Summary(new Timeline(branch().timeline()), new Lsn(completeEnd()), "2026-01-31T12:00:00Z", !standby,
+                false, Long.toString(branch().id()));
     }
 
     /** Whether all that another server has summed up is here. */
-    boolean hasAll(String summary) {
-        var words = summary.split(" ");
-        long id = Long.parseLong(words[4]);
+    WalFinding compare(Summary summary) {
         for (var piece : pieces) {
-            if (piece.branch().id() == id) return piece.end() >= Long.parseLong(words[5]);
+            boolean holds = piece.branch().id() == Long.parseLong(summary.digests());
+            if (holds && piece.end() >= summary.end().value()) return new WalFinding.Contained();
         }
-        return false;
+        return new WalFinding.Refused("has other WAL there");
     }
 
     boolean contains(Branch branch, long lsn) {

@@ -3,7 +3,7 @@ package pgreplica.simulator;
 import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.instance.Observation.Receiver;
-import pgreplica.node.Action;
+import pgreplica.node.message.Action;
 
 /** The WAL receiver of one host's server, and the gate in it. */
 final class WalReceiver {

@@ -6,11 +6,11 @@ import pgreplica.codec.HostAction;
 import pgreplica.codec.HostEvent;
 import pgreplica.codec.Malformed;
 import pgreplica.instance.Observation;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
-import pgreplica.node.PeerMessage;
-import pgreplica.node.PeerMessage.Directive;
-import pgreplica.node.PeerMessage.NodeStatus;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.Directive;
+import pgreplica.node.message.PeerMessage.NodeStatus;
 
 /** Events and actions as a person reads them in a trace. */
 public final class Words {
@@ -58,7 +58,7 @@ public final class Words {
             case PeerMessage.Status(var status) -> of(status);
             case PeerMessage.StandbyInstruction(var term, var directive) ->
                 "StandbyInstruction[term=" + term + ", " + of(directive) + "]";
-            case PeerMessage.ForwardedRequest _, PeerMessage.RequestReply _ -> message.toString();
+            default -> message.toString();
         };
     }
 

@@ -10,8 +10,8 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 import java.util.function.Consumer;
 import pgreplica.base.NodeId;
-import pgreplica.node.Settings.ListedNode;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.Settings.ListedNode;
+import pgreplica.node.message.SyncWish;
 
 /** A whole cluster in one thread: true time, what is about to happen, and everybody it happens to. */
 final class World {

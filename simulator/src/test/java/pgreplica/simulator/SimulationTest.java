@@ -7,7 +7,7 @@ import java.util.Arrays;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Term;
 import pgreplica.codec.Session;
-import pgreplica.node.Action;
+import pgreplica.node.message.Action;
 
 class SimulationTest {
     private static final int SEEDS = Integer.getInteger("seeds", 30);

@@ -23,9 +23,9 @@ class AnswersTest {
     private static final JavaClasses NODE = new ClassFileImporter()
             .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)
             .importPackages("pgreplica.node");
-    private static final String MARK = "pgreplica.node.OnlyReads";
+    private static final String MARK = "pgreplica.node.facts.OnlyReads";
     /** The next state, open to change while a step is made. */
-    private static final String TURN = "pgreplica.node.Turn";
+    private static final String TURN = "pgreplica.node.state.Turn";
     private static final Set<String> CHANGERS = changers();
 
     @Test
@@ -38,7 +38,7 @@ class AnswersTest {
     void actingIsNoticed() {
         assertThatThrownBy(() -> classes().that().haveSimpleName("Leading").should(ONLY_READ).check(NODE))
                 .isInstanceOf(AssertionError.class)
-                .hasMessageContaining("Leading.noteTried sets tried")
+                .hasMessageContaining("Leading.noteTried sets vacancy")
                 .hasMessageContaining("Leading.handOver calls Turn.log")
                 .hasMessageContaining("Leading.handOver asks Consensus, which acts");
     }

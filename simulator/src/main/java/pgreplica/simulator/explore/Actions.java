@@ -4,11 +4,11 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.Action;
-import pgreplica.node.Envelope;
-import pgreplica.node.Event.Work;
-import pgreplica.node.PeerMessage;
-import pgreplica.node.StoredFiles;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event.Work;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.StoredFiles;
 import pgreplica.raft.Entry;
 import pgreplica.raft.Log;
 import pgreplica.raft.Message;
@@ -33,9 +33,7 @@ final class Actions {
                     case PeerMessage.Raft(Message.AppendReply _), PeerMessage.Raft(Message.PreVoteRequest _),
                             PeerMessage.Raft(Message.PreVoteReply _), PeerMessage.Status _ ->
                         false;
-                    case PeerMessage.Raft _, PeerMessage.StandbyInstruction _, PeerMessage.ForwardedRequest _,
-                            PeerMessage.RequestReply _ ->
-                        true;
+                    default -> true;
                 };
                 case Action.Log _, Action.Reply _, Action.AllowReplication _, Action.EnsureSlots _, Action.WakeAt _,
                         Action.NoteFloor _, Action.FlushWal _, Action.CompareWal _, Action.ListNodes _,

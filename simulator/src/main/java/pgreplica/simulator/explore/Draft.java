@@ -5,7 +5,8 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.Event;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Request;
 import pgreplica.simulator.explore.Interner.Unique;
 
 /** A cluster in the making: one choice is carried out, and what must hold is checked on the way. */
@@ -84,7 +85,7 @@ final class Draft {
             case WRITE -> write(a);
             case SHORTEN -> step(a, new Event.CommitsSeen(), 0);
             case FLOW -> enqueue(new Item.Flow(a));
-            case REQUEST -> step(a, new Event.Requested(1, "failover", List.of()), 0);
+            case REQUEST -> step(a, new Event.Requested(1, new Request.Failover(false, false)), 0);
             case CONFIGURE -> step(a, new Event.Configured(Machine.WISHES.get(choice.b()), false), 0);
             case LOSE_DATA -> loseData(a);
             case LOSE_STATE -> loseState(a);

@@ -7,9 +7,8 @@ import pgreplica.base.NodeId;
 import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.Observation.Receiver;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
-import pgreplica.node.Event.Task;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Event.Task;
 
 /** Carries out an item when its time has come. */
 final class Happening {
@@ -72,7 +71,8 @@ final class Happening {
                 var seen = observed(draft, index);
                 var state = draft.member(index).state();
                 var read = draft.server(index).sync().reading();
-                boolean same = state.seen() && seen.equals(state.observed()) && read.equals(state.sync().reading());
+                boolean same = state.server().seen() && seen.equals(state.observed())
+                        && read.equals(state.sync().reading());
                 yield !anyway && same ? Optional.empty() : Optional.of(new Event.Observed(seen, Optional.of(read)));
             }
             case Item.Sealing(_, var term) -> Optional.of(new Event.Sealed(term, true, observed(draft, index)));

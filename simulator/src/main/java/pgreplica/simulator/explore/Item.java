@@ -1,7 +1,7 @@
 package pgreplica.simulator.explore;
 
 import pgreplica.base.Term;
-import pgreplica.node.Envelope;
+import pgreplica.node.message.Envelope;
 
 /** Something that is under way and has not happened yet. {@code to} is the number of the node that it happens to. */
 sealed interface Item {

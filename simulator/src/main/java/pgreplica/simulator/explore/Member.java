@@ -1,8 +1,8 @@
 package pgreplica.simulator.explore;
 
 import java.util.Optional;
-import pgreplica.node.NodeState;
-import pgreplica.node.StoredFiles;
+import pgreplica.node.message.StoredFiles;
+import pgreplica.node.state.NodeState;
 
 /**
  * One node: what its voting core knows, while a process runs it, what its state directory holds, and its server.

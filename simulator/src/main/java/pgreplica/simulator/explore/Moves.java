@@ -3,8 +3,8 @@ package pgreplica.simulator.explore;
 import java.util.ArrayList;
 import java.util.List;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.Action;
-import pgreplica.node.PeerMessage;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.raft.Message;
 import pgreplica.simulator.explore.Choice.Kind;
 

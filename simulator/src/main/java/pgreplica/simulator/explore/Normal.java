@@ -22,10 +22,11 @@ import pgreplica.cluster.ClusterState;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
-import pgreplica.node.Envelope;
-import pgreplica.node.NodeState;
-import pgreplica.node.PeerMessage.NodeStatus;
-import pgreplica.node.Settings;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.message.Settings;
+import pgreplica.node.state.NodeState;
 import pgreplica.raft.Ballot;
 import pgreplica.raft.Configuration;
 import pgreplica.raft.Log;
@@ -74,13 +75,12 @@ final class Normal {
      * is known.
      */
     private static final Map<String, Rule> ALWAYS = Map.ofEntries(
-            Map.entry("LastSent.statusAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
-            Map.entry("LastSent.instructedAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
-            Map.entry("LastSent.publishAtMillis", new Rule.Fixed(TIMEOUT)),
-            Map.entry("LastSent.slotsAtMillis", new Rule.Fixed(0)),
-            Map.entry("LastSent.floorAtMillis", new Rule.Fixed(0)),
-            Map.entry("LastSent.identityToldAtMillis", new Rule.Fixed(0)),
-            Map.entry("LastSent.looksOftenUntilMillis", new Rule.Zero()),
+            Map.entry("Reported.statusAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
+            Map.entry("Instructed.atMillis", new Rule.Fixed(-TIMEOUT / 2)),
+            Map.entry("Reported.publishAtMillis", new Rule.Fixed(TIMEOUT)),
+            Map.entry("KeptSlots.atMillis", new Rule.Fixed(0)),
+            Map.entry("Told.floorAtMillis", new Rule.Fixed(0)),
+            Map.entry("NodeState.looksOftenUntilMillis", new Rule.Zero()),
             Map.entry("Peer.heardAtMillis", new Rule.Fixed(0)),
             Map.entry("Peer.idleSinceMillis", new Rule.Zero()),
             Map.entry("Peer.oneWaySinceMillis", new Rule.Zero()),
@@ -88,9 +88,10 @@ final class Normal {
             Map.entry("Peer.confirmedAtMillis", new Rule.Fixed(0)),
             Map.entry("PendingOperation.sinceMillis", new Rule.Fixed(0)),
             Map.entry("PendingOperation.movedMillis", new Rule.Zero()),
-            Map.entry("Request.sinceMillis", new Rule.Fixed(0)),
+            Map.entry("Waiting.sinceMillis", new Rule.Fixed(0)),
             Map.entry("Appointment.atMillis", new Rule.Fixed(0)),
             Map.entry("Appoint.atMillis", new Rule.Fixed(0)),
+            Map.entry("Mark.atMillis", new Rule.Fixed(0)),
             Map.entry("PreCandidate.yieldsUntilMillis", new Rule.Zero()),
             Map.entry("AppendRequest.promiseMillis", new Rule.Length()),
             Map.entry("InstallSnapshot.promiseMillis", new Rule.Length()),
@@ -101,7 +102,7 @@ final class Normal {
             Map.entry("SyncUse.askedAtMillis", new Rule.Zero()),
             Map.entry("SyncUse.warnedAtMillis", new Rule.Zero()),
             Map.entry("SyncUse.patienceMillis", new Rule.Length()),
-            Map.entry("LastSent.syncAtMillis", new Rule.Fixed(-TIMEOUT * 9 / 2)));
+            Map.entry("SyncAsked.atMillis", new Rule.Fixed(-TIMEOUT * 9 / 2)));
 
     private static final Map<String, Rule> SHARED = Map.ofEntries(
             Map.entry("RaftState.nextDeadlineMillis", new Rule.Due()),
@@ -117,9 +118,9 @@ final class Normal {
             Map.entry("Grant.othersPromiseOverAtMillis", new Rule.Until()),
             Map.entry("Promises.toEveryoneUntilMillis", new Rule.Until()),
             Map.entry("Promise.untilMillis", new Rule.Until()),
-            Map.entry("LastSent.leaseUntilMillis", new Rule.Until()),
-            Map.entry("Leadership.triedAtMillis", since(TIMEOUT * 5 + 1)),
-            Map.entry("Leadership.graceSinceMillis", since(Machine.GRACE_MILLIS + 1)),
+            Map.entry("Fence.untilMillis", new Rule.Until()),
+            Map.entry("Vacancy.triedAtMillis", since(TIMEOUT * 5 + 1)),
+            Map.entry("Vacancy.graceSinceMillis", since(Machine.GRACE_MILLIS + 1)),
             Map.entry("Leaving.sinceMillis", since(TIMEOUT * 3 + 1)),
             Map.entry("AppendRequest.sentAtMillis", since(TIMEOUT + 1)),
             Map.entry("AppendReply.sentAtMillis", since(TIMEOUT + 1)),
@@ -141,9 +142,9 @@ final class Normal {
             Map.entry("Grant.othersPromiseOverAtMillis", new Rule.Zero()),
             Map.entry("Promises.toEveryoneUntilMillis", new Rule.Zero()),
             Map.entry("Promise.untilMillis", new Rule.Zero()),
-            Map.entry("LastSent.leaseUntilMillis", new Rule.Fixed(TIMEOUT * 4 / 5)),
-            Map.entry("Leadership.triedAtMillis", new Rule.Fixed(-TIMEOUT * 9 / 2)),
-            Map.entry("Leadership.graceSinceMillis", new Rule.Fixed(TIMEOUT / 2 - Machine.GRACE_MILLIS)),
+            Map.entry("Fence.untilMillis", new Rule.Fixed(TIMEOUT * 4 / 5)),
+            Map.entry("Vacancy.triedAtMillis", new Rule.Fixed(-TIMEOUT * 9 / 2)),
+            Map.entry("Vacancy.graceSinceMillis", new Rule.Fixed(TIMEOUT / 2 - Machine.GRACE_MILLIS)),
             Map.entry("Leaving.sinceMillis", new Rule.Fixed(-TIMEOUT / 2)),
             Map.entry("AppendRequest.sentAtMillis", new Rule.Fixed(0)),
             Map.entry("AppendReply.sentAtMillis", new Rule.Fixed(0)),
@@ -188,8 +189,9 @@ final class Normal {
     int hash(NodeState state) {
         var raft = state.raft();
         int hash = Objects.hash(raft.ballot(), raft.role(), raft.promises(), raft.gone(), raft.preparing(),
-                raft.nextDeadlineMillis(), raft.commitIndex(), state.gate(), state.operation(), state.hold(),
-                state.leadership(), state.lastSent());
+                raft.nextDeadlineMillis(), raft.commitIndex(), state.gate(), state.operation(), state.server(),
+                state.vacancy(),
+                state.leadership(), state.syncing(), state.fence(), state.syncAsked(), state.instructed());
         hash = hash * 31 + lasting.get(raft.log());
         hash = hash * 31 + lasting.get(state.cluster());
         hash = hash * 31 + lasting.get(state.instance());
@@ -224,12 +226,12 @@ final class Normal {
             case "NodeState.settings", "RaftState.settings", "NodeState.random" -> (value, _) -> value;
             case "RaftState.random" -> (_, _) -> chance;
             case "Promises.byNode" -> (value, elapsed) -> running((SortedMap<?, ?>) shape.of(value, elapsed));
-            case "LastSent.publishedKey", "LastSent.settledKey", "LastSent.slots", "Leadership.ruleText",
-                    "Appoint.why", "Appointment.why",
-                    "NodeStatus.reason", "NodeStatus.state" ->
-                (_, _) -> "";
+            case "Leadership.ruleText", "Appoint.why", "Appointment.why", "NodeStatus.reason" -> (_, _) -> "";
+            case "Reported.status", "Reported.moving", "Reported.settled" -> (_, _) -> Optional.empty();
+            case "KeptSlots.phase" -> (_, _) -> Observation.Phase.DOWN;
+            case "KeptSlots.names" -> (_, _) -> List.of();
+            case "NodeStatus.state" -> (_, _) -> State.UNKNOWN;
             case "WalReport.voidReason" -> (value, _) -> value.equals("") ? "" : "void";
-            case "LastSent.logged" -> (_, _) -> List.of();
             case "Peer.status" -> (value, _) -> ((Optional<?>) value).isEmpty() ? value : lasting((Optional<?>) value);
             default -> plain ? (value, _) -> value : shape::of;
         };

@@ -1,7 +1,7 @@
 package pgreplica.simulator.explore;
 
 import java.util.Locale;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.SyncWish;
 
 /** The property that a search checks, and the clock and settings that it needs. */
 enum Property {

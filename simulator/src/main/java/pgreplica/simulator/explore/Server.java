@@ -11,7 +11,7 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Flags;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.SyncReading;
-import pgreplica.node.Action;
+import pgreplica.node.message.Action;
 
 /**
  * The Postgres server of one node, as little of it as decides what is stored, streamed, acknowledged and promoted.

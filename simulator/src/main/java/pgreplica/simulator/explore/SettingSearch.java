@@ -10,7 +10,7 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import pgreplica.instance.SyncReading;
-import pgreplica.node.SyncUse;
+import pgreplica.node.state.SyncUse;
 
 /**
  * Every order in which the processes of one primary can read a changed {@code synchronous_standby_names} (A13). From

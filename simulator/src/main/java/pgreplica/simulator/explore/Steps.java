@@ -4,13 +4,13 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
 import pgreplica.node.Node;
-import pgreplica.node.NodeState;
-import pgreplica.node.NodeStep;
-import pgreplica.node.Settings;
-import pgreplica.node.StoredFiles;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.StoredFiles;
+import pgreplica.node.state.NodeState;
+import pgreplica.node.state.NodeStep;
 import pgreplica.simulator.explore.Interner.Unique;
 
 /** The core's real step function, each step computed once: whole clusters differ in far more ways than their nodes. */

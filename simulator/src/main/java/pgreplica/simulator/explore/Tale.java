@@ -1,9 +1,9 @@
 package pgreplica.simulator.explore;
 
 import java.util.Set;
-import pgreplica.node.Action;
-import pgreplica.node.Event;
-import pgreplica.node.PeerMessage;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.simulator.Words;
 
 /** Tells what happens, as lines that a person can read. */

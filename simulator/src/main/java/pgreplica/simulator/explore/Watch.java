@@ -2,7 +2,7 @@ package pgreplica.simulator.explore;
 
 import java.util.Optional;
 import pgreplica.base.Term;
-import pgreplica.node.Action;
+import pgreplica.node.message.Action;
 
 /** Checks the promises after every choice. Each message names the promise. */
 final class Watch {

@@ -13,7 +13,7 @@ import java.util.function.Predicate;
 import pgreplica.codec.HostEvent;
 import pgreplica.codec.HostEventCodec;
 import pgreplica.codec.Session;
-import pgreplica.node.NodeState;
+import pgreplica.node.state.NodeState;
 import pgreplica.raft.Role;
 import pgreplica.simulator.RecordedEvents;
 import picocli.CommandLine.Command;

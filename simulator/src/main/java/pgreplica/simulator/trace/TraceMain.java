@@ -15,7 +15,8 @@ import picocli.CommandLine.Parameters;
 
 /** {@code ./dev trace}. */
 @Command(name = "trace", mixinStandardHelpOptions = true, description = "What a core was told and what it answered.",
-        subcommands = {TraceMain.ReplayCommand.class, TraceMain.SimulateCommand.class, FuzzInputs.class})
+        subcommands = {TraceMain.ReplayCommand.class, TraceMain.SimulateCommand.class, CompareCommand.class,
+                FuzzInputs.class})
 public final class TraceMain {
     private TraceMain() {}
 

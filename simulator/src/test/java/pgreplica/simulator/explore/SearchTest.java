@@ -8,7 +8,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
-import pgreplica.node.SyncWish;
+import pgreplica.node.message.SyncWish;
 import pgreplica.simulator.explore.Search.Counterexample;
 
 class SearchTest {

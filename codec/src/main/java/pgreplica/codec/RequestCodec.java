@@ -1,0 +1,88 @@
+package pgreplica.codec;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import pgreplica.base.NodeId;
+import pgreplica.node.message.Request;
+
+/** An operator's request as a verb and a list of words: so the host gives it, and so it travels to the leader. */
+public final class RequestCodec {
+    static final int MOST_WORDS = 100;
+    private static final String ALLOW_LOSS = "allow_loss";
+    private static final String DISCARD = "discard=";
+
+    private RequestCodec() {}
+
+    /** Words that a request does not know are ignored. */
+    public static Request of(String verb, List<String> words) {
+        return switch (verb) {
+            case "failover" -> new Request.Failover(words.contains(ALLOW_LOSS), words.contains("automatic"));
+            case "restart" -> new Request.Restart(words.contains("dry_run"), words.contains("all"));
+            case "pause", "resume" -> new Request.Pause(verb.equals("pause"));
+            case "force_new_cluster" -> new Request.ForceNewCluster(words.contains("carry_out"));
+            case "follow_cluster" ->
+                new Request.FollowCluster(words.contains(ALLOW_LOSS), words.contains("no_tables"), discarded(words));
+            case "promote_cluster" -> new Request.PromoteCluster(words.contains(ALLOW_LOSS));
+            case "switchover", "can_take_over", "reinit", "remove_node", "add_node" -> aboutNode(verb, words);
+            default -> new Request.Unknown(verb, false);
+        };
+    }
+
+    /** The first word is the node, which may have the name of an option. */
+    private static Request aboutNode(String verb, List<String> words) {
+        if (words.isEmpty() || words.getFirst().isEmpty()) return new Request.Unknown(verb, true);
+        var node = new NodeId(words.getFirst());
+        return switch (verb) {
+            case "switchover" -> new Request.Switchover(node, words.lastIndexOf(ALLOW_LOSS) > 0);
+            case "can_take_over" -> new Request.CanTakeOver(node);
+            case "reinit" -> new Request.Reinit(node);
+            default -> new Request.Remove(node, verb.equals("remove_node"));
+        };
+    }
+
+    private static Optional<String> discarded(List<String> words) {
+        for (var word : words) {
+            if (word.startsWith(DISCARD)) return Optional.of(word.substring(DISCARD.length()));
+        }
+        return Optional.empty();
+    }
+
+    static Request read(ByteReader in) {
+        return of(in.str(), in.list(MOST_WORDS, ByteReader::str));
+    }
+
+    static void write(ByteWriter out, Request request) {
+        var words = new ArrayList<String>();
+        if (request.target().isPresent()) words.add(request.target().get().name());
+        if (request.allowsLoss()) words.add(ALLOW_LOSS);
+        out.str(switch (request) {
+            case Request.Failover(_, var automatic) -> {
+                if (automatic) words.add("automatic");
+                yield "failover";
+            }
+            case Request.Switchover _ -> "switchover";
+            case Request.CanTakeOver _ -> "can_take_over";
+            case Request.Restart(var dryRun, var all) -> {
+                if (dryRun) words.add("dry_run");
+                if (all) words.add("all");
+                yield "restart";
+            }
+            case Request.Pause(var paused) -> paused ? "pause" : "resume";
+            case Request.Reinit _ -> "reinit";
+            case Request.Remove(_, var removed) -> removed ? "remove_node" : "add_node";
+            case Request.ForceNewCluster(var carriesOut) -> {
+                if (carriesOut) words.add("carry_out");
+                yield "force_new_cluster";
+            }
+            case Request.FollowCluster(_, var noTables, var discards) -> {
+                if (noTables) words.add("no_tables");
+                if (discards.isPresent()) words.add(DISCARD + discards.get());
+                yield "follow_cluster";
+            }
+            case Request.PromoteCluster _ -> "promote_cluster";
+            case Request.Unknown(var name, _) -> name;
+        });
+        out.list(words, ByteWriter::str);
+    }
+}

@@ -1,0 +1,141 @@
+package pgreplica.codec;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.Mark;
+import pgreplica.node.message.ServerStart;
+import pgreplica.node.message.Slot;
+
+/**
+ * The messages that format 1 has no number for. They travel as an operator's request, a verb with words, or as the
+ * reply to one. A release that does not know a verb refuses it, and nobody waits for that refusal.
+ */
+final class VerbMessages {
+    static final int REQUEST = 4;
+    static final int REPLY = 5;
+    /** In place of the id of a request, where no reply is wanted. The ids of questions about WAL are negative, too. */
+    private static final long NO_ID = Long.MIN_VALUE;
+    private static final String HANDED = "leadership is handed to ";
+
+    private VerbMessages() {}
+
+    static void write(ByteWriter out, PeerMessage message) {
+        var words = new ArrayList<String>();
+        switch (message) {
+            case PeerMessage.ForwardedRequest(var id, var request) -> {
+                out.u8(REQUEST);
+                out.i64(id);
+                RequestCodec.write(out, request);
+            }
+            case PeerMessage.RequestReply(var id, var ok, var text) -> reply(out, id, ok, text);
+            case PeerMessage.HandoverGranted(var id, var heir) -> reply(out, id, true, HANDED + heir);
+            case PeerMessage.CompareWal(var id, var summary) ->
+                request(out, id, "compare_wal", List.of(WalTexts.of(summary)));
+            case PeerMessage.WalCompared(var id, var finding) ->
+                reply(out, id, true, (WalTexts.isYes(finding) ? "+" : "-") + WalTexts.words(finding));
+            case PeerMessage.ServerWaits(var server) -> {
+                words.add(Long.toString(server.startedMillis()));
+                words.add(server.obstacle());
+                words.addAll(server.waiting());
+                request(out, NO_ID, "server_waits", words);
+            }
+            case PeerMessage.ServerWaitsQuestion() -> request(out, NO_ID, "server_waits", words);
+            case PeerMessage.RestartServer(var startedMillis) ->
+                request(out, NO_ID, "restart_server", List.of(Long.toString(startedMillis)));
+            case PeerMessage.Appointments(var marks, var wantsAnswer) -> {
+                for (var entry : marks.entrySet()) {
+                    var mark = entry.getValue();
+                    words.add(entry.getKey().toString());
+                    words.add(mark.node() + " " + mark.term() + " " + mark.atMillis());
+                }
+                request(out, NO_ID, wantsAnswer ? "appointments_question" : "appointments", words);
+            }
+            case PeerMessage.SlotsOfOthers(var slots) -> {
+                for (var slot : slots) {
+                    words.add(slot.name());
+                    words.add(Long.toString(slot.restart().value()));
+                }
+                request(out, NO_ID, "slots_of_others", words);
+            }
+            default -> throw new IllegalArgumentException("this message has a number of its own");
+        }
+    }
+
+    private static void request(ByteWriter out, long id, String verb, List<String> words) {
+        out.u8(REQUEST);
+        out.i64(id);
+        out.str(verb);
+        out.list(words, ByteWriter::str);
+    }
+
+    private static void reply(ByteWriter out, long id, boolean ok, String text) {
+        out.u8(REPLY);
+        out.i64(id);
+        out.bool(ok);
+        out.str(text);
+    }
+
+    static PeerMessage readRequest(ByteReader in) {
+        long id = in.i64();
+        String verb = in.str();
+        var words = in.list(RequestCodec.MOST_WORDS, ByteReader::str);
+        return switch (verb) {
+            case "compare_wal" -> new PeerMessage.CompareWal(id, WalTexts.question(word(words, 0)));
+            case "server_waits" -> words.isEmpty() ? new PeerMessage.ServerWaitsQuestion() : serverWaits(words);
+            case "restart_server" -> new PeerMessage.RestartServer(Words.number(word(words, 0), 10));
+            case "appointments", "appointments_question" ->
+                new PeerMessage.Appointments(marks(words), !verb.equals("appointments"));
+            case "slots_of_others" -> new PeerMessage.SlotsOfOthers(slots(words));
+            default -> new PeerMessage.ForwardedRequest(id, RequestCodec.of(verb, words));
+        };
+    }
+
+    static PeerMessage readReply(ByteReader in) {
+        long id = in.i64();
+        boolean ok = in.bool();
+        String text = in.str();
+        if (ok && id < 0 && !text.isEmpty()) {
+            return new PeerMessage.WalCompared(id, WalTexts.finding(text.startsWith("+"), text.substring(1)));
+        }
+        boolean granted = ok && text.startsWith(HANDED) && text.indexOf(',') < 0;
+        return granted ? new PeerMessage.HandoverGranted(id, new NodeId(text.substring(HANDED.length())))
+                : new PeerMessage.RequestReply(id, ok, text);
+    }
+
+    private static PeerMessage serverWaits(List<String> words) {
+        String obstacle = word(words, 1);
+        var waiting = List.copyOf(words.subList(2, words.size()));
+        return new PeerMessage.ServerWaits(new ServerStart(Words.number(words.getFirst(), 10), waiting, obstacle));
+    }
+
+    private static SortedMap<Timeline, Mark> marks(List<String> words) {
+        var marks = new TreeMap<Timeline, Mark>();
+        for (int i = 0; i < words.size(); i += 2) {
+            var parts = Words.split(word(words, i + 1), ' ', 3);
+            var term = new Term(Words.number(word(parts, 1), 10));
+            marks.put(Words.timeline(words.get(i)),
+                    new Mark(new NodeId(parts.getFirst()), term, Words.number(word(parts, 2), 10)));
+        }
+        return marks;
+    }
+
+    private static List<Slot> slots(List<String> words) {
+        var slots = new ArrayList<Slot>();
+        for (int i = 0; i < words.size(); i += 2) {
+            slots.add(new Slot(words.get(i), new Lsn(Words.number(word(words, i + 1), 10)), false));
+        }
+        return List.copyOf(slots);
+    }
+
+    private static String word(List<String> words, int index) {
+        if (index >= words.size()) throw new Malformed("a message that lacks a word");
+        return words.get(index);
+    }
+}

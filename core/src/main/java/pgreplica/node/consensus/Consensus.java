@@ -1,0 +1,174 @@
+package pgreplica.node.consensus;
+
+import java.util.Optional;
+import java.util.function.Predicate;
+import pgreplica.base.NodeId;
+import pgreplica.base.VoterId;
+import pgreplica.cluster.ClusterCommand;
+import pgreplica.cluster.ClusterState;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.state.Turn;
+import pgreplica.raft.Entry;
+import pgreplica.raft.Input;
+import pgreplica.raft.Log;
+import pgreplica.raft.Output;
+import pgreplica.raft.Payload;
+import pgreplica.raft.Raft;
+
+/** Where Raft meets the rest of the node: its outputs become actions, its committed entries become cluster state. */
+public final class Consensus {
+    /** Entries that may pile up before they are folded into a snapshot: bounds the log on disk (P10). */
+    public static final int COMPACT_AT_ENTRIES = 64;
+
+    /**
+     * Three refusals in a row. A primary that alone may hold the newest commits recovers from a crash inside its
+     * postmaster, whose port stays open meanwhile (decision 4).
+     */
+    static final long GONE_AFTER_MILLIS = 40;
+
+    /** Release 1.1.0 closes its ports after each crash. A small server listens again within this time. */
+    public static final long RESTARTED_WITHIN_MILLIS = 350;
+
+    private Consensus() {}
+
+    public static void feed(Turn turn, Input input) {
+        var step = Raft.step(turn.raft, turn.now, input);
+        turn.raft = step.state();
+        for (var output : step.outputs()) carryOut(turn, output);
+    }
+
+    /**
+     * A node is gone only when its ports have refused connections for a while. Silence proves nothing, nor does a port
+     * that accepts: the kernel accepts for a frozen process, too.
+     */
+    public static void lost(Turn turn, NodeId node, long refusedMillis) {
+        Peers.disconnected(turn, node);
+        boolean older = turn.peer(node).runsOtherThan(turn.settings.version());
+        boolean gone = refusedMillis >= (older ? RESTARTED_WITHIN_MILLIS : GONE_AFTER_MILLIS);
+        if (gone && !turn.raft.gone().contains(node)) feed(turn, new Input.ProcessGone(node));
+    }
+
+    /**
+     * A leader whose primary has become a standby within one term has crashed, and its new worker does not lead. Its
+     * followers need not wait for the election timeout. A worker that restarts above a running primary keeps it (B3).
+     */
+    public static void noteCrashOfLeader(Turn turn, NodeId node, NodeStatus before, NodeStatus now) {
+        boolean led = turn.leaderNode().equals(Optional.of(node)) && before.term().equals(turn.term());
+        boolean wasPrimary = before.phase() == Phase.PRIMARY || before.phase() == Phase.CRASH_RECOVERY;
+        boolean isStandby = now.phase() == Phase.STARTING || now.phase() == Phase.STANDBY;
+        if (led && wasPrimary && isStandby) feed(turn, new Input.ProcessGone(node));
+    }
+
+    /**
+     * The lease stays long during an upgrade. Release 1.1.0 stores the length of its last promise, so after a restart
+     * it would have forgotten a long one that still runs.
+     */
+    public static void commitsSeen(Turn turn) {
+        for (var voter : turn.raft.configuration().voters()) {
+            if (turn.peer(voter.node()).runsOtherThan(turn.settings.version())) return;
+        }
+        feed(turn, new Input.CommitsSeen());
+    }
+
+    public static void propose(Turn turn, ClusterCommand command) {
+        feed(turn, new Input.Propose(command));
+    }
+
+    /** This node goes on with another log, which has no entries, and knows no leader. */
+    public static void beginAnew(Turn turn, VoterId self, Log log) {
+        turn.cluster = (ClusterState) log.base().snapshot();
+        turn.applied = log.base().last();
+        turn.raft = Raft.start(self, turn.raft.ballot(), log, turn.settings.timing(), turn.now, turn.drawn());
+    }
+
+    /**
+     * Decides by {@link #everythingKnown}. Unless the decision begins anew, only committed entries count afterwards.
+     */
+    public static void decideByWholeLog(Turn turn, Predicate<Turn> beginsAnew) {
+        var decided = turn.cluster;
+        turn.cluster = everythingKnown(turn);
+        if (!beginsAnew.test(turn)) turn.cluster = decided;
+    }
+
+    /**
+     * The state after all entries of the log. A node that has just started does not know which of them are committed,
+     * and no leader will ever tell it, so all of them count.
+     */
+    public static ClusterState everythingKnown(Turn turn) {
+        var log = turn.raft.log();
+        var known = (ClusterState) log.base().snapshot();
+        for (var entry : log.entries()) {
+            if (entry.payload() instanceof Payload.Application(var command)
+                    && command instanceof ClusterCommand decision) {
+                known = known.apply(entry.position(), decision);
+            }
+        }
+        return known;
+    }
+
+    public static void compact(Turn turn) {
+        var log = turn.raft.log();
+        boolean longEnough = log.entries().size() > COMPACT_AT_ENTRIES;
+        if (longEnough && turn.applied.index() > log.base().last().index()) {
+            feed(turn, new Input.Compact(turn.applied.index(), turn.cluster));
+        }
+    }
+
+    private static void carryOut(Turn turn, Output output) {
+        switch (output) {
+            case Output.PersistBallot(var ballot) -> turn.act(new Action.PersistBallot(ballot));
+            case Output.PersistEntries(var entries) -> turn.act(new Action.PersistEntries(entries));
+            case Output.PersistLog(var log) -> turn.act(new Action.PersistLog(log));
+            case Output.Send(var to, var message) -> turn.sendTo(to, new PeerMessage.Raft(message));
+            case Output.PrepareGrant(var term) -> {
+                // Granting a vote seals (P6): if this term is sealed already the vote can go out at once,
+                // otherwise it follows the Sealed event.
+                if (turn.gate.isSealedIn(term) && turn.gate.following().number() == 0) grant(turn);
+                else OwnWal.seal(turn);
+            }
+            case Output.CloseFence() -> Lease.closeForOthers(turn);
+            case Output.Committed(var entry) -> apply(turn, entry);
+            case Output.SnapshotInstalled(var image) -> {
+                turn.cluster = (ClusterState) image.snapshot();
+                turn.applied = image.last();
+            }
+        }
+    }
+
+    /** The node is sealed in the current term: its report goes out with its vote. */
+    public static void grant(Turn turn) {
+        feed(turn, new Input.GrantReady(turn.term(), Optional.of(OwnData.report(turn))));
+    }
+
+    private static void apply(Turn turn, Entry entry) {
+        turn.applied = entry.position();
+        if (!(entry.payload() instanceof Payload.Application(var command))) return;
+        if (!(command instanceof ClusterCommand decision)) return;
+        turn.cluster = turn.cluster.apply(entry.position(), decision);
+        // A node that starts applies old entries again; they were logged when they were new.
+        if (!entry.position().term().equals(turn.term())) return;
+        switch (decision) {
+            case ClusterCommand.CompleteFounding() -> turn.log("all founding nodes have joined");
+            case ClusterCommand.Appoint appoint ->
+                turn.log(appoint.node() + " is appointed primary on timeline " + appoint.timeline() + ": "
+                        + appoint.why());
+            case ClusterCommand.RecordFork(var timeline, var parent, var fork) ->
+                turn.log("timeline " + timeline + " left timeline " + parent + " at " + fork);
+            case ClusterCommand.SetSync(var sync) -> turn.log(sync.waits() ? "commits wait for " + sync
+                    : "commits wait for no standby");
+            case ClusterCommand.SetPaused(var paused) -> turn.log("automatic failover is " + (paused
+                    ? "paused: nobody takes over from the primary by itself"
+                    : "on"));
+            case ClusterCommand.FollowAnother _ -> turn.log("the cluster follows another one from now on");
+            case ClusterCommand.StandAlone _ ->
+                turn.log("the cluster follows no other one any more: the best node becomes primary");
+            case ClusterCommand.SetRemoved(var node, var removed) ->
+                turn.log(node + (removed ? " is taken out of the cluster"
+                        : " may be of the cluster again"));
+        }
+    }
+}

@@ -1,0 +1,65 @@
+package pgreplica.node.consensus;
+
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.cluster.SyncSet.Member;
+import pgreplica.instance.Observation;
+import pgreplica.node.facts.Names;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.state.Peer;
+import pgreplica.node.state.Turn;
+
+/** Keeps what this node knows of the others. */
+public final class Peers {
+    private Peers() {}
+
+    public static void connected(Turn turn, NodeId node) {
+        turn.putPeer(node, turn.peer(node).withConnection(turn.now));
+    }
+
+    public static void disconnected(Turn turn, NodeId node) {
+        turn.putPeer(node, turn.peer(node).withoutConnection());
+    }
+
+    /** The node's appointments were compared with those here. */
+    public static void compared(Turn turn, NodeId node, Peer.History history) {
+        turn.putPeer(node, turn.peer(node).with(history));
+    }
+
+    public static void heard(Turn turn, Envelope envelope, NodeStatus status) {
+        var node = envelope.from().node();
+        var before = turn.peer(node);
+        var after = before.heard(envelope.from(), envelope.clusterId(), status, turn.now);
+        var noted = after.withIdleSince(idleSince(before, status, turn.now));
+        var end = Primary.end(turn);
+        var reached = Primary.isLatest(turn, node) ? turn.observed.flushed() : status.flushed();
+        boolean level = end.isAfter(Lsn.ZERO) && !end.isAfter(reached);
+        turn.putPeer(node, level ? noted.withLevelAt(turn.now) : noted);
+    }
+
+    /** Since when a node that was told to follow has neither streamed nor moved; 0 if it does (B9, lesson 33). */
+    private static long idleSince(Peer before, NodeStatus status, long now) {
+        boolean idle = status.following().number() > 0 && !status.streaming();
+        boolean moved = before.status().isEmpty()
+                || !before.status().get().flushed().equals(status.flushed());
+        if (!idle || moved) return idle ? now : 0;
+        return before.idleSinceMillis() == 0 ? now : before.idleSinceMillis();
+    }
+
+    /** Notes which standbys have confirmed more WAL since the last observation, or had nothing left to confirm then. */
+    public static void noteConfirmed(Turn turn, Observation before) {
+        if (!turn.observed.isPrimary()) return;
+        for (var node : turn.settings.listed()) {
+            var peer = turn.peer(node.node());
+            if (peer.status().isEmpty()) continue;
+            var member = new Member(node.node(), peer.status().get().incarnation());
+            var name = Names.replication(member.node(), member.incarnation(), before.timeline());
+            boolean stalled = before.flushed().isAfter(Quorum.confirmed(before, name))
+                    && !Quorum.confirmed(turn, member).isAfter(Quorum.confirmed(before, name));
+            if (!stalled) turn.putPeer(node.node(), peer.withConfirmedAt(turn.now));
+        }
+    }
+}

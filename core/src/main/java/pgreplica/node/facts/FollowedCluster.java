@@ -1,0 +1,193 @@
+package pgreplica.node.facts;
+
+import java.util.List;
+import java.util.Optional;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.Appointment;
+import pgreplica.cluster.Following;
+import pgreplica.instance.DataCondition;
+import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.state.NodeState;
+import pgreplica.node.state.Turn;
+
+/** Answers whether this cluster follows another one, and what state the other one is in. */
+@OnlyReads
+public final class FollowedCluster {
+    /** Stands for the other cluster's primary where a node is expected. No node can have this name. */
+    public static final NodeId PRIMARY = new NodeId("other cluster");
+
+    private FollowedCluster() {}
+
+    /** Whether the other cluster has a primary that answers the server here. */
+    public static boolean isReached(Turn turn) {
+        return turn.other.cluster().reached()
+                && turn.now - turn.other.seenAtMillis() <= turn.settings.syncPatienceMillis();
+    }
+
+    public static boolean isFollowed(Turn turn) {
+        return turn.cluster.following() == Following.YES;
+    }
+
+    /**
+     * Whether the gate is open to a node of this cluster while it follows, or to the other cluster while it does not.
+     */
+    public static boolean hasWrongUpstream(Turn turn) {
+        return turn.gate.upstream().isPresent() && isFollowed(turn) != turn.gate.upstream().get().equals(PRIMARY);
+    }
+
+    /** Why this node cannot follow the other cluster; empty if it can. */
+    public static String obstacle(Turn turn) {
+        var other = turn.other.cluster();
+        if (!isReached(turn)) {
+            return "the other cluster " + (other.reached() ? "has not been reached for a while" : other.words());
+        }
+        long followed = turn.cluster.founding().get().systemIdentifier();
+        if (other.systemIdentifier() != followed) {
+            return "the cluster that pg_replica.other_cluster names has system identifier " + other.systemIdentifier()
+                    + ", and this one follows " + followed;
+        }
+        var own = turn.observed;
+        boolean otherFork = other.ancestry().contradicts(own.timeline(), own.parentTimeline(), own.fork());
+        boolean otherWal = other.hasOtherWal() && OwnData.condition(turn) == DataCondition.OURS;
+        if (own.systemIdentifier() == followed && (otherFork || otherWal || hasForgotten(turn))) {
+            return "the other cluster " + (otherFork || otherWal ? "has another timeline " : "lacks much of timeline ")
+                    + own.timeline() + ", as after a return to snapshots;"
+                    + " promote_cluster() goes on with the data here; to have it cloned, " + OwnData.START_ANEW;
+        }
+        boolean ownData = turn.observed.identity().clusterId().equals(turn.clusterId());
+        return switch (OwnData.condition(turn)) {
+            case UNCLAIMED -> "it holds data that was in use before it joined the cluster; to have it cloned, "
+                    + OwnData.START_ANEW;
+            // follow_cluster() has given up this cluster's own data, and no other.
+            case STRANGER ->
+                ownData ? "" : "it holds data of another cluster; to have it cloned, " + OwnData.START_ANEW;
+            default -> "";
+        };
+    }
+
+    /**
+     * Whether the other cluster lacks WAL that it once sent here, and that this node has replayed and removed since. No
+     * failover loses so much, and a rewind could not keep it aside. What this cluster wrote itself was given up by
+     * follow_cluster().
+     */
+    private static boolean hasForgotten(Turn turn) {
+        var own = turn.observed;
+        if (OwnData.condition(turn) != DataCondition.OURS || turn.cluster.appointmentOf(own.timeline()).isPresent())
+            return false;
+        for (var step : turn.other.cluster().ancestry().steps().reversed()) {
+            if (step.timeline().isAfter(own.timeline())) continue;
+            boolean leftHere = own.timeline().isAfter(step.timeline()) && own.oldest().isAfter(own.fork());
+            return leftHere || step.end().filter(own.oldest()::isAfter).isPresent();
+        }
+        return false;
+    }
+
+    /**
+     * Why what {@code pg_replica.other_cluster} names cannot be another site of this cluster; empty if it can. WAL is
+     * known by the number of its timeline, so the two must not both have given one.
+     */
+    public static String confusion(Turn turn) {
+        var other = turn.other.cluster();
+        if (isFollowed(turn) || !isReached(turn) || other.systemIdentifier() != turn.observed.systemIdentifier())
+            return "";
+        var since = other.takeover();
+        for (var timeline : other.ancestry().timelines()) {
+            if (since.isAfter(timeline) || turn.cluster.appointmentOf(timeline).isEmpty()) continue;
+            return "pg_replica.other_cluster names this cluster itself, or one that was founded on a copy of its data:"
+                    + " the primary " + other.words() + " has timeline " + timeline + ", which was begun here";
+        }
+        return "";
+    }
+
+    /** Names a node that still receives WAL from the other cluster after promote_cluster(): its report can change. */
+    public static String receiver(Turn turn) {
+        if (turn.cluster.following() != Following.ENDS) return "";
+        if (!turn.gate.isSealedIn(turn.term()) || turn.gate.upstream().isPresent()) return turn.self().name();
+        for (var voter : turn.raft.configuration().voters()) {
+            var peer = turn.peer(voter.node());
+            boolean reports = !voter.node().equals(turn.self()) && peer.isFresh(turn.now, turn.settings.livelyMillis())
+                    && peer.status().get().data() != DataCondition.WITNESS;
+            if (reports && !isSealed(turn, peer.status().get())) return voter.node().name();
+        }
+        return "";
+    }
+
+    private static boolean isSealed(Turn turn, NodeStatus status) {
+        return status.sealedTerm().equals(Optional.of(turn.term())) && status.following().number() == 0;
+    }
+
+    /**
+     * Why no node here may accept writes although this cluster follows none; empty if one may. An operator has promoted
+     * the other cluster from the same data, to a timeline above all that this one can have used. That holds whether the
+     * other cluster answers or not, until an operator decides otherwise.
+     */
+    public static String replacedBy(Turn turn) {
+        if (turn.cluster.following() != Following.NO) return "";
+        if (isSought(turn)) return "the other cluster was not reached yet, and may have taken over";
+        var other = turn.other.cluster();
+        var own = turn.cluster.latest().map(Appointment::timeline).orElse(turn.observed.timeline());
+        boolean succeeds = other.systemIdentifier() == turn.observed.systemIdentifier()
+                && other.timeline().isAfter(own);
+        return succeeds ? "the other cluster has taken over on timeline " + other.timeline()
+                + "; pg_replica.follow_cluster() makes this one follow it" : "";
+    }
+
+    /**
+     * Whether a new leader still waits for the host's first look at the other cluster. A primary that writes goes on.
+     */
+    public static boolean isSought(Turn turn) {
+        boolean looks = turn.other.seenAtMillis() == 0 && !turn.other.equals(NodeState.Other.UNKNOWN);
+        // In this time the host gives up two silent servers, and a third one answers.
+        long patience = Math.max(12_000, turn.settings.electionTimeoutMillis() * 5L);
+        return looks && turn.fence.untilMillis() == 0 && turn.now - turn.leadership.sinceMillis() < patience;
+    }
+
+    /** The furthest position that a server of a cluster that follows this one has confirmed to the primary here. */
+    public static Lsn confirmed(Turn turn) {
+        var furthest = Lsn.ZERO;
+        for (var receiver : turn.observed.receivers()) {
+            if (Names.isOfFollower(receiver.applicationName())) furthest = furthest.max(receiver.flushed());
+        }
+        return furthest;
+    }
+
+    /**
+     * Says how much of the other cluster's WAL a primary that begins at {@code end} may lack, as far as is known here.
+     */
+    public static String gap(Turn turn, Lsn end) {
+        var other = turn.other.cluster();
+        if (other.end().equals(Lsn.ZERO)) return "how much WAL the other cluster had more is not known";
+        return "the other cluster was last seen with " + Math.max(0, other.end().bytesAfter(end))
+                + " bytes of WAL more";
+    }
+
+    /** An upper bound for the timelines of all promotions, seen or unseen, here and in the other cluster. */
+    public static Timeline highestTimeline(Turn turn) {
+        var highest = turn.observed.timeline();
+        for (var seen : List.of(turn.other.cluster().timeline(), turn.cluster.nextTimeline()))
+            highest = later(highest, seen);
+        for (var peer : turn.peers.values()) {
+            if (peer.status().isPresent()) highest = later(highest, peer.status().get().timeline());
+        }
+        return new Timeline(highest.number() + OtherCluster.UNSEEN_TIMELINES);
+    }
+
+    private static Timeline later(Timeline one, Timeline other) {
+        return one.isAfter(other) ? one : other;
+    }
+
+    /** Why the other cluster's primary may still accept writes; empty if nothing says so. */
+    public static String otherPrimary(Turn turn) {
+        if (isReached(turn)) return "the other cluster has a primary, " + turn.other.cluster().words();
+        if (turn.observed.streaming()) return turn.self() + " still receives WAL from the other cluster";
+        for (var peer : turn.peers.entrySet()) {
+            boolean receives = peer.getValue().isFresh(turn.now, turn.settings.electionTimeoutMillis())
+                    && peer.getValue().status().get().streaming();
+            if (receives) return peer.getKey() + " still receives WAL from the other cluster";
+        }
+        return "";
+    }
+}

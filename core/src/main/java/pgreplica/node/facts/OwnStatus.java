@@ -1,0 +1,136 @@
+package pgreplica.node.facts;
+
+import java.util.Optional;
+import pgreplica.base.NodeId;
+import pgreplica.base.Term;
+import pgreplica.cluster.Appointment;
+import pgreplica.cluster.Lineage;
+import pgreplica.instance.DataCondition;
+import pgreplica.instance.WalReport;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.message.Settings;
+import pgreplica.node.state.Turn;
+
+/** This node's status, as other nodes and operators see it. */
+@OnlyReads
+public final class OwnStatus {
+    private OwnStatus() {}
+
+    public static NodeStatus status(Turn turn) {
+        var observed = turn.observed;
+        boolean sealed = turn.gate.isSealedIn(turn.term());
+        Optional<Term> sealedTerm = sealed ? Optional.of(turn.term()) : Optional.empty();
+        Optional<WalReport> report = sealed ? Optional.of(OwnData.report(turn)) : Optional.empty();
+        return new NodeStatus(turn.term(), Membership.toldList(turn), observed.phase(),
+                observed.systemIdentifier(), OwnData.condition(turn), observed.timeline(), observed.replayed(),
+                observed.flushed(), observed.endOfWalProven() || observed.isPrimary(), observed.streaming(),
+                observed.checkpointOnTimeline(), turn.gate.following(), turn.instance.identity().incarnation(),
+                sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
+                address(turn), state(turn), reason(turn, false));
+    }
+
+    static String address(Turn turn) {
+        return turn.settings.listedNode(turn.self()).map(Settings.ListedNode::address).orElse("");
+    }
+
+    public static State state(Turn turn) {
+        if (turn.operation.work() == Event.Work.REWIND) return State.REWINDING;
+        if (turn.operation.work() == Event.Work.CLONE) return State.CLONING;
+        if (turn.operation.restarting()) return State.RESTARTING;
+        if (turn.operation.isPromotion()) return State.PROMOTING;
+        return switch (turn.observed.phase()) {
+            case DOWN -> State.DOWN;
+            case STARTING -> State.STARTING;
+            case STOPPING -> State.STOPPING;
+            case CRASH_RECOVERY -> State.CRASH_RECOVERY;
+            case PRIMARY -> Primary.takesWritesHere(turn) ? State.PRIMARY : State.FENCED_PRIMARY;
+            case STANDBY -> standbyState(turn);
+        };
+    }
+
+    private static State standbyState(Turn turn) {
+        if (turn.cluster.removed().contains(turn.self())) return State.REMOVED;
+        if (turn.settings.witness()) return State.WITNESS;
+        if (turn.observed.streaming()) return FollowedCluster.isFollowed(turn) ? State.FOLLOWING : State.STREAMING;
+        return turn.gate.following().number() > 0 ? State.CONNECTING : State.WAITING;
+    }
+
+    /** Why this node is not a healthy primary or standby; empty if it is. */
+    public static String reason(Turn turn, boolean forPeople) {
+        String reason = ownReason(turn, forPeople);
+        String collation = reason.isEmpty() ? Collations.obstacle(turn) : "";
+        return collation.isEmpty() ? reason : "it is not promoted: " + collation;
+    }
+
+    private static String ownReason(Turn turn, boolean forPeople) {
+        if (turn.cluster.removed().contains(turn.self())) return Membership.takenOut(turn.self());
+        if (!turn.operation.progress().isEmpty()) return turn.operation.progress();
+        if (!turn.server.hold().isEmpty()) return turn.server.hold();
+        // A failure comes before its consequences: it explains why this node is no primary any more, or never will be.
+        if (!turn.observed.failure().isEmpty()) return turn.observed.failure();
+        if (!turn.observed.flags().ailment().isEmpty()) return turn.observed.flags().ailment();
+        if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
+        if (FollowedCluster.isFollowed(turn) && !turn.settings.witness()) return FollowedCluster.obstacle(turn);
+        if (turn.observed.streaming() || turn.settings.witness() && turn.isMember()) return "";
+        if (Membership.isBlank(turn)) {
+            String left = leftBehind(turn);
+            return left.isEmpty() ? "this node belongs to no cluster yet" : left;
+        }
+        if (turn.raft.isLeader()) return "rule " + turn.leadership.rule() + ": " + turn.leadership.ruleText();
+        if (turn.raft.leader().isEmpty()) return Membership.whyNoLeader(turn, forPeople);
+        var condition = OwnData.condition(turn);
+        if (condition != DataCondition.OURS) return OwnData.report(turn).voidReason();
+        return turn.gate.following().number() > 0 ? turn.server.streamFailure() : "";
+    }
+
+    /**
+     * The reason to show if this node's data belongs to a cluster that force_new_cluster() gave up; otherwise empty.
+     */
+    public static String leftBehind(Turn turn) {
+        for (var peer : turn.peers.entrySet()) {
+            boolean successor = Lineage.isGivenUpFor(turn.observed.identity().clusterId(), peer.getValue().clusterId());
+            if (successor) return leftBehindBy(peer.getKey());
+        }
+        return "";
+    }
+
+    public static String leftBehindBy(NodeId survivor) {
+        return survivor + " went on without this node; to have it join again, " + OwnData.START_ANEW;
+    }
+
+    /** Why this node belongs to no cluster yet; empty if it does. The founding node knows why, and tells the others. */
+    public static String foundingProblem(Turn turn) {
+        if (!Membership.isBlank(turn)) return "";
+        String here = reason(turn, false);
+        if (turn.settings.isFounder()) return here;
+        var founder = turn.settings.listed().getFirst().node();
+        String oneWay = Membership.oneWay(turn, founder);
+        String there = oneWay.isEmpty()
+                ? turn.peer(founder).status().map(NodeStatus::reason).orElse("it was not heard yet")
+                : oneWay;
+        return there.isEmpty() ? here : here + "; " + founder + ", which founds the cluster: " + there;
+    }
+
+    /**
+     * Whether Postgres has failed to do in time what it was asked to. A standby has to replay all that it received
+     * before its promotion ends, so it is waited for while its replay advances and no other node was appointed.
+     */
+    public static boolean isOperationOverdue(Turn turn) {
+        long patience = turn.settings.electionTimeoutMillis() * (turn.operation.isPromotion() ? 5L : 60L);
+        long asked = turn.operation.sinceMillis();
+        long since = isPromotionWanted(turn) ? Math.max(asked, turn.operation.movedMillis()) : asked;
+        return turn.now - since > patience || turn.operation.isPromotion() && !turn.observed.failure().isEmpty();
+    }
+
+    /** Whether the promotion under way belongs to the latest appointment. */
+    public static boolean isPromotionWanted(Turn turn) {
+        return turn.cluster.latest().map(Appointment::timeline).equals(Optional.of(turn.operation.promotingTo()));
+    }
+
+    /** The status of this node, or the last one of another node that has been heard. */
+    public static NodeStatus of(Turn turn, NodeId node) {
+        return node.equals(turn.self()) ? status(turn) : turn.peer(node).status().get();
+    }
+}

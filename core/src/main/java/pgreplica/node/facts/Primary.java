@@ -1,0 +1,143 @@
+package pgreplica.node.facts;
+
+import java.util.Optional;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.cluster.Appointment;
+import pgreplica.cluster.Following;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.state.Turn;
+
+/** Which node is primary, or was last, and whether the one here may accept writes. */
+@OnlyReads
+public final class Primary {
+    /** What keeps this node from accepting writes. */
+    public enum Obstacle {
+        NONE, FOLLOWS_CLUSTER, NOT_LEADER, NOT_APPOINTED, NOT_REACHED, FORK_NOT_RECORDED, SYNC, REPLACED, HANDS_OVER,
+        EARLIER_LEASE, LEASE_RAN_OUT
+    }
+
+    private Primary() {}
+
+    /** A primary runs here, appointed for its timeline, and nobody was appointed after it (A10). */
+    public static boolean servesHere(Turn turn) {
+        if (!turn.raft.isLeader() || !turn.raft.committedOwnTerm() || !turn.cluster.foundingComplete()) return false;
+        if (turn.cluster.following() != Following.NO) return false;
+        var latest = turn.cluster.latest();
+        return latest.isPresent() && turn.observed.isPrimary() && !turn.operation.restarting()
+                && latest.get().node().equals(turn.self())
+                && latest.get().timeline().equals(turn.observed.timeline());
+    }
+
+    /** Whether the node was appointed after the last one that became primary, and its promotion has not ended. */
+    public static boolean isPromotedInVain(Turn turn, NodeId node) {
+        var appointments = turn.cluster.appointments();
+        for (int i = appointments.size() - 1; i >= 0 && appointments.get(i).fork().isEmpty(); i--) {
+            var appointment = appointments.get(i);
+            if (!appointment.node().equals(node)) continue;
+            return !turn.peer(node).status().map(NodeStatus::timeline).equals(Optional.of(appointment.timeline()));
+        }
+        return false;
+    }
+
+    /**
+     * The last appointment whose node can have accepted writes. Later appointments whose promotion was never seen are
+     * skipped.
+     */
+    public static Optional<Appointment> last(Turn turn) {
+        var appointments = turn.cluster.appointments();
+        for (int i = appointments.size() - 1; i >= 0; i--) {
+            var appointment = appointments.get(i);
+            boolean promoted = appointment.fork().isPresent() || lastKnownEndOf(turn, appointment).isAfter(Lsn.ZERO);
+            if (promoted) return Optional.of(appointment);
+        }
+        return turn.cluster.latest();
+    }
+
+    public static Lsn lastKnownEndOf(Turn turn, Appointment appointment) {
+        return turn.peer(appointment.node()).reached().on(appointment.timeline());
+    }
+
+    public static Obstacle obstacleToWrites(Turn turn) {
+        if (FollowedCluster.isFollowed(turn)) return Obstacle.FOLLOWS_CLUSTER;
+        if (!turn.raft.isLeader()) return Obstacle.NOT_LEADER;
+        if (!servesHere(turn)) return Obstacle.NOT_APPOINTED;
+        var appointment = turn.cluster.latest();
+        if (!Quorum.reached(turn)) return Obstacle.NOT_REACHED;
+        if (appointment.isEmpty() || appointment.get().fork().isEmpty()) return Obstacle.FORK_NOT_RECORDED;
+        if (!Quorum.obstacle(turn).isEmpty()) return Obstacle.SYNC;
+        if (!FollowedCluster.replacedBy(turn).isEmpty()) return Obstacle.REPLACED;
+        if (turn.leadership.leaving().isPresent() && !turn.planned.drains()) return Obstacle.HANDS_OVER;
+        if (turn.now < turn.raft.othersLeaseOverAtMillis()) return Obstacle.EARLIER_LEASE;
+        return turn.raft.leaseUntilMillis() <= turn.now ? Obstacle.LEASE_RAN_OUT : Obstacle.NONE;
+    }
+
+    public static boolean takesWritesHere(Turn turn) {
+        return obstacleToWrites(turn) == Obstacle.NONE;
+    }
+
+    /** @param forPeople see {@link Membership#whyNoLeader(Turn, boolean)} */
+    public static String words(Turn turn, Obstacle obstacle, boolean forPeople) {
+        return switch (obstacle) {
+            case NONE -> "";
+            case FOLLOWS_CLUSTER -> "the cluster follows another one";
+            case NOT_LEADER -> turn.leaderNode().isEmpty() ? Membership.whyNoLeader(turn, forPeople)
+                    : "this node is not the primary; the leader is " + turn.leaderNode().get();
+            case NOT_APPOINTED -> "this node leads, but is not a primary appointed for its timeline";
+            case NOT_REACHED -> "fewer than " + turn.cluster.sync().standbys()
+                    + " synchronous standbys have received where this primary took over";
+            case FORK_NOT_RECORDED -> "the timeline's beginning is not recorded by a majority yet";
+            case SYNC -> Quorum.obstacle(turn);
+            case REPLACED -> FollowedCluster.replacedBy(turn);
+            case HANDS_OVER -> "the primary is handing over to " + turn.leadership.leaving().get().target();
+            case EARLIER_LEASE -> "an earlier primary's lease may still run";
+            case LEASE_RAN_OUT -> Membership.NO_MAJORITY;
+        };
+    }
+
+    /** The node that is primary as far as this one knows; empty while nobody is. */
+    public static String name(Turn turn) {
+        var latest = turn.cluster.latest();
+        if (latest.isEmpty()) return "";
+        var node = latest.get().node();
+        if (node.equals(turn.self())) return turn.observed.isPrimary() ? node.name() : "";
+        var peer = turn.peer(node);
+        boolean there = peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())
+                && peer.status().get().phase() == Phase.PRIMARY
+                && peer.status().get().timeline().equals(latest.get().timeline());
+        return there ? node.name() : "";
+    }
+
+    /** The node that accepts writes as far as this one knows; empty while none does. */
+    public static String takingWrites(Turn turn) {
+        String name = name(turn);
+        if (name.isEmpty()) return "";
+        var node = turn.cluster.latest().get().node();
+        boolean open = node.equals(turn.self()) ? takesWritesHere(turn)
+                : turn.peer(node).status().get().state() == State.PRIMARY;
+        return open ? name : "";
+    }
+
+    /** The node that has taken over from one whose last word was that it is primary; empty if none has. */
+    public static String successorOf(Turn turn, NodeId node, NodeStatus status) {
+        if (status.phase() != Phase.PRIMARY && status.phase() != Phase.CRASH_RECOVERY) return "";
+        return last(turn).filter(last -> !last.node().equals(node) && last.timeline().isAfter(status.timeline()))
+                .map(last -> last.node().name()).orElse("");
+    }
+
+    /** Whether the node was the last to be appointed primary. */
+    public static boolean isLatest(Turn turn, NodeId node) {
+        if (FollowedCluster.isFollowed(turn)) return false;
+        return turn.cluster.latest().filter(appointment -> appointment.node().equals(node)).isPresent();
+    }
+
+    public static Lsn end(Turn turn) {
+        if (FollowedCluster.isFollowed(turn)) return turn.other.cluster().end();
+        var latest = turn.cluster.latest();
+        if (latest.isEmpty()) return Lsn.ZERO;
+        return latest.get().node().equals(turn.self()) ? turn.observed.flushed()
+                : lastKnownEndOf(turn, latest.get());
+    }
+}

@@ -1,0 +1,263 @@
+package pgreplica.node.facts;
+
+import java.util.Optional;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import pgreplica.base.Division;
+import pgreplica.base.FrozenSet;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.SyncSet;
+import pgreplica.cluster.SyncSet.Member;
+import pgreplica.instance.Observation;
+import pgreplica.instance.Observation.Receiver;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
+
+/** Answers which standbys commits here wait for, which confirm them, and what the next sync set should be (A8). */
+@OnlyReads
+public final class Quorum {
+    private Quorum() {}
+
+    /**
+     * Whether enough members of the sync set have this primary's WAL beyond the point where it took over. Before that
+     * it serves nobody, and its timeline is not yet history (A2b).
+     */
+    public static boolean reached(Turn turn) {
+        return !turn.cluster.sync().waits() || turn.syncing.reached();
+    }
+
+    /** Why this primary may not accept writes yet; empty if it may. */
+    public static String obstacle(Turn turn) {
+        var sync = turn.cluster.sync();
+        if (turn.fence.untilMillis() > 0) return ""; // An open fence stays open while settings change.
+        if (!sync.waits()) {
+            boolean strict = turn.settings.sync().mode() == SyncWish.Mode.QUORUM && wanted(turn) > 0;
+            return strict ? "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet" : "";
+        }
+        return isInForce(turn, sync) || isTargetInForce(turn) ? "" : "synchronous_standby_names is not in force yet";
+    }
+
+    /** A commit may be acknowledged only when a quorum has confirmed it. */
+    public static boolean decides(Turn turn) {
+        return turn.cluster.sync().waits() || turn.syncing.demanded();
+    }
+
+    private static boolean isTargetInForce(Turn turn) {
+        var target = turn.syncing.target();
+        return target.isPresent() && isInForce(turn, target.get());
+    }
+
+    /** The sync mode as {@code status()} shows it. */
+    public static String mode(Turn turn) {
+        return switch (turn.settings.sync().mode()) {
+            case OFF -> "off";
+            case QUORUM -> "quorum";
+            case QUORUM_AVAILABLE -> "quorum_available";
+        };
+    }
+
+    /** Says for {@code status()} which standbys commits wait for, and whether too few answer. */
+    public static String state(Turn turn) {
+        var sync = turn.cluster.sync();
+        if (!sync.waits()) return turn.settings.sync().mode() == SyncWish.Mode.OFF ? "" : "commits wait for no standby";
+        var setting = setting(turn, sync);
+        if (!turn.observed.isPrimary()) return setting;
+        int answering = answering(turn, sync);
+        boolean starved = answering < sync.standbys();
+        return setting + (starved ? ": only " + answering + " of them answer, commits wait" : "");
+    }
+
+    static boolean isStarvedFor(Turn turn, long millis) {
+        return hasLasted(turn, turn.syncing.starvedSinceMillis(), millis);
+    }
+
+    /**
+     * Counts from when another node could take over: one that has just come back first gets time to stream from here.
+     */
+    public static boolean awaitsReliefFor(Turn turn, long millis) {
+        return hasLasted(turn, turn.syncing.reliefSinceMillis(), millis);
+    }
+
+    private static boolean hasLasted(Turn turn, long sinceMillis, long millis) {
+        return sinceMillis > 0 && turn.now - sinceMillis >= millis;
+    }
+
+    /**
+     * The next sync set on the way from the committed one to the wanted one; empty if that is reached, or has to wait.
+     */
+    public static Optional<SyncSet> next(Turn turn, SyncSet sync) {
+        int wanted = wanted(turn);
+        if (wanted == 0) return sync.equals(SyncSet.NONE) ? Optional.empty() : Optional.of(SyncSet.NONE);
+
+        var own = new Member(turn.self(), turn.instance.identity().incarnation());
+        var ready = ready(turn);
+        boolean available = turn.settings.sync().mode() == SyncWish.Mode.QUORUM_AVAILABLE;
+        if (!sync.waits()) {
+            if (ready.size() < (available ? 1 : wanted)) return Optional.empty();
+            ready.add(own);
+            return Optional.of(new SyncSet(ready, Math.min(wanted, ready.size() - 1)));
+        }
+        int answering = answering(turn, sync);
+        boolean shrink = available && isStarvedFor(turn, turn.settings.syncPatienceMillis());
+        if (sync.standbys() > wanted || shrink) return Optional.of(lowered(sync, own));
+        // A member whose data is gone is dropped only while enough of the others answer.
+        for (var member : sync.members()) {
+            boolean spare = answering >= sync.standbys() && sync.members().size() - 1 > sync.standbys();
+            boolean gone = isReplaced(turn, member) || isLeftOut(turn, member.node());
+            if (spare && gone) return Optional.of(sync.without(member));
+        }
+        for (var member : ready) {
+            if (!sync.members().contains(member)) return Optional.of(sync.with(member));
+        }
+        boolean grow = sync.standbys() < wanted && answering > sync.standbys();
+        return grow ? Optional.of(sync.withStandbys(sync.standbys() + 1)) : Optional.empty();
+    }
+
+    /** With nobody to wait for, the primary alone has all commits, and an election needs its report and no other. */
+    private static SyncSet lowered(SyncSet sync, Member own) {
+        if (sync.standbys() > 1) return sync.withStandbys(sync.standbys() - 1);
+        var alone = new TreeSet<Member>();
+        alone.add(own);
+        return new SyncSet(alone, 0);
+    }
+
+    /**
+     * How many standbys a commit should wait for: as many nodes as may fail, so that any majority of voters holds a
+     * member that has it (B7). A node that lost its Raft state is listed but no voter until it is admitted anew. It
+     * counts all the same, so that commits become no less safe meanwhile (A11).
+     */
+    private static int wanted(Turn turn) {
+        return wanted(turn, turn.cluster.removed());
+    }
+
+    /** Whether commits wait for standbys, and would for none any more if this node were taken out. */
+    public static boolean isLostWithout(Turn turn, NodeId node) {
+        return turn.cluster.sync().waits() && wanted(turn, FrozenSet.with(turn.cluster.removed(), node)) == 0;
+    }
+
+    private static int wanted(Turn turn, SortedSet<NodeId> removed) {
+        if (turn.settings.sync().mode() == SyncWish.Mode.OFF) return 0;
+        var nodes = new TreeSet<NodeId>();
+        for (var voter : turn.raft.configuration().voters()) nodes.add(voter.node());
+        for (var listed : turn.settings.listed()) nodes.add(listed.node());
+        nodes.removeAll(removed);
+        int others = 0;
+        for (var node : nodes) {
+            if (!node.equals(turn.self()) && !turn.peer(node).isWitness()) others++;
+        }
+        int minority = (int) Division.quotient(nodes.size() - 1, 2);
+        return Math.min(Math.max(turn.settings.sync().standbys(), minority), others);
+    }
+
+    /** Standbys that may join: they answer and lag by little. */
+    private static SortedSet<Member> ready(Turn turn) {
+        var ready = new TreeSet<Member>();
+        for (var voter : turn.raft.configuration().voters()) {
+            var node = voter.node();
+            var status = turn.peer(node).status();
+            if (node.equals(turn.self()) || status.isEmpty() || isLeftOut(turn, node)) continue;
+            var member = new Member(node, status.get().incarnation());
+            var flushed = confirmed(turn, member);
+            boolean close = answers(turn, member)
+                    && turn.observed.flushed().bytesAfter(flushed) <= turn.settings.nearBytes();
+            if (close) ready.add(member);
+        }
+        return ready;
+    }
+
+    /** Such a node leaves the set, so it must not join it either, even while it streams. */
+    private static boolean isLeftOut(Turn turn, NodeId node) {
+        return turn.cluster.removed().contains(node) || turn.peer(node).isWitness();
+    }
+
+    /** Whether the member's node reports another incarnation, so that the member's data is gone. */
+    private static boolean isReplaced(Turn turn, Member member) {
+        if (member.node().equals(turn.self())) return member.incarnation() != turn.instance.identity().incarnation();
+        var peer = turn.peer(member.node());
+        return peer.isFresh(turn.now, turn.settings.syncPatienceMillis())
+                && peer.status().map(NodeStatus::incarnation).orElse(0L) != member.incarnation();
+    }
+
+    /** Whether commits go on, and stay on enough members, when this node's data is gone. */
+    public static boolean canSpare(Turn turn, NodeId node) {
+        var sync = turn.cluster.sync();
+        int others = 0;
+        for (var member : sync.members()) {
+            boolean another = !member.node().equals(turn.self()) && !member.node().equals(node);
+            if (another && answers(turn, member)) others++;
+        }
+        return others >= sync.standbys();
+    }
+
+    /** How many members of {@code sync} go on confirming. */
+    public static int answering(Turn turn, SyncSet sync) {
+        int count = 0;
+        for (var member : sync.members()) {
+            if (!member.node().equals(turn.self()) && answers(turn, member)) count++;
+        }
+        return count;
+    }
+
+    /**
+     * Whether the member goes on confirming. Postgres keeps a silent stream for a minute, so it is judged here (B9).
+     */
+    private static boolean answers(Turn turn, Member member) {
+        var flushed = confirmed(turn, member);
+        if (flushed.equals(Lsn.ZERO)) return false;
+        boolean all = !turn.observed.flushed().isAfter(flushed);
+        return all || turn.now - turn.peer(member.node()).confirmedAtMillis() <= turn.settings.livelyMillis();
+    }
+
+    /** How many members of {@code sync} stream from here and have flushed everything up to {@code position}. */
+    public static int confirming(Turn turn, SyncSet sync, Lsn position) {
+        int count = 0;
+        for (var member : sync.members()) {
+            if (member.node().equals(turn.self())) continue;
+            var flushed = confirmed(turn, member);
+            if (flushed.isAfter(Lsn.ZERO) && !position.isAfter(flushed)) count++;
+        }
+        return count;
+    }
+
+    /**
+     * The position that the member has flushed. It is looked up by its full name, so that a standby of another timeline
+     * or incarnation is not counted (A1).
+     */
+    public static Lsn confirmed(Turn turn, Member member) {
+        return confirmed(turn.observed,
+                Names.replication(member.node(), member.incarnation(), turn.observed.timeline()));
+    }
+
+    public static Lsn confirmed(Observation observed, String name) {
+        for (Receiver receiver : observed.receivers()) {
+            if (receiver.applicationName().equals(name)) return receiver.flushed();
+        }
+        return Lsn.ZERO;
+    }
+
+    public static boolean isInForce(Turn turn, SyncSet sync) {
+        return turn.sync.inForce().equals(setting(turn, sync));
+    }
+
+    /** {@code synchronous_standby_names} of the node that may be primary now; the same on every node. */
+    public static String setting(Turn turn, SyncSet sync) {
+        var latest = turn.cluster.latest();
+        if (!sync.waits() || latest.isEmpty()) return "";
+        return setting(sync, latest.get().node(), latest.get().timeline());
+    }
+
+    public static String setting(SyncSet sync, NodeId primary, Timeline timeline) {
+        var text = new StringBuilder("ANY ").append(sync.standbys()).append(" (");
+        boolean first = true;
+        for (var member : sync.members()) {
+            if (member.node().equals(primary)) continue;
+            if (!first) text.append(", ");
+            first = false;
+            text.append('"').append(Names.replication(member.node(), member.incarnation(), timeline)).append('"');
+        }
+        return text.append(')').toString();
+    }
+}

@@ -1,0 +1,67 @@
+package pgreplica.node.facts;
+
+import java.util.Optional;
+import pgreplica.base.NodeId;
+import pgreplica.cluster.Appointment;
+import pgreplica.instance.DataCondition;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.state.Turn;
+
+/** Answers which standbys can take over from the primary. */
+@OnlyReads
+public final class SwitchoverTarget {
+    private SwitchoverTarget() {}
+
+    /**
+     * The best standby to take over from the primary here, among those that could be promoted and were not tried yet.
+     */
+    public static Optional<NodeId> best(Turn turn) {
+        Optional<NodeId> heir = Optional.empty();
+        for (var node : turn.peers.keySet()) {
+            if (turn.vacancy.tried().contains(node) || !obstacle(turn, node).isEmpty()) continue;
+            var status = turn.peer(node).status().get();
+            boolean preferred = heir.isEmpty() || isPreferred(turn, status, turn.peer(heir.get()).status().get());
+            if (preferred) heir = Optional.of(node);
+        }
+        return heir;
+    }
+
+    /** Why the node cannot take over from the primary, as far as is known here; empty if it can. */
+    public static String obstacle(Turn turn, NodeId node) {
+        if (turn.settings.listedNode(node).isEmpty()) return "it is not in pg_replica.nodes";
+        if (FollowedCluster.isFollowed(turn)) return "the cluster follows another one";
+        if (node.equals(turn.self())) return obstacle(turn, node, OwnStatus.status(turn));
+        var peer = turn.peer(node);
+        boolean reachable = peer.isFresh(turn.now, turn.settings.electionTimeoutMillis());
+        return reachable ? obstacle(turn, node, peer.status().get()) : "it is not reachable";
+    }
+
+    private static String obstacle(Turn turn, NodeId node, NodeStatus status) {
+        if (status.data() == DataCondition.WITNESS) return "it is a witness and holds no data";
+        if (status.priority() == 0) {
+            return status.reason().isEmpty() ? "its pg_replica.priority is 0: it is never primary" : status.reason();
+        }
+        var primary = turn.cluster.latest().map(Appointment::timeline);
+        boolean streams = status.streaming() && primary.equals(Optional.of(status.following()));
+        if (!streams) return "it does not stream from the primary; it is " + status.state();
+        if (Membership.voterOf(turn, node).isEmpty()) return "it does not vote yet";
+        if (status.report().isEmpty()) return "it has not reported what it holds";
+        if (!status.report().get().isValid()) return status.report().get().voidReason();
+        if (Reports.isOutside(turn, node, status.report().get())) return "its data is not in the sync set yet";
+        boolean sortsAlike = Collations.obstacle(turn, status.collation()).isEmpty();
+        return sortsAlike ? "" : "it sorts text otherwise than the primary; " + Collations.REMEDY;
+    }
+
+    /** The target gets all WAL before it takes over, so among standbys that lag by little the priority decides. */
+    private static boolean isPreferred(Turn turn, NodeStatus status, NodeStatus other) {
+        boolean near = isNear(turn, status);
+        if (near && isNear(turn, other) && status.priority() != other.priority()) {
+            return status.priority() > other.priority();
+        }
+        return status.flushed().isAfter(other.flushed());
+    }
+
+    private static boolean isNear(Turn turn, NodeStatus status) {
+        return turn.observed.flushed().bytesAfter(status.flushed()) <= turn.settings.nearBytes();
+    }
+}

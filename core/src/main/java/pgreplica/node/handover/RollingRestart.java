@@ -1,0 +1,204 @@
+package pgreplica.node.handover;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import pgreplica.base.NodeId;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.SwitchoverTarget;
+import pgreplica.node.facts.Texts;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
+import pgreplica.node.message.ServerStart;
+import pgreplica.node.server.OwnServer;
+import pgreplica.node.state.Restarts.Round;
+import pgreplica.node.state.Turn;
+import pgreplica.node.state.Waiting;
+
+/**
+ * The rolling restart that {@code restart()} requests. The primary has one standby after the other restart, and then
+ * hands over; its own restart is the one that makes it a standby.
+ */
+public final class RollingRestart {
+    private RollingRestart() {}
+
+    /**
+     * Restarts on the leader's instruction. The instruction names the server's start time, so a late one is ignored.
+     */
+    public static void obey(Turn turn, NodeId from, long startedMillis) {
+        boolean free = turn.observed.isStandby() && !turn.operation.restarting() && !turn.operation.isPromotion();
+        boolean meant = turn.leaderNode().equals(Optional.of(from))
+                && startedMillis == turn.restarts.server(turn.self()).startedMillis();
+        if (!free || !meant || turn.settings.beforeStart()) return;
+        OwnServer.restart(turn, false, "an operator wants its settings in force");
+    }
+
+    /** Begins the restarts. Returns why they cannot begin now; empty if they have begun, or nothing is to be done. */
+    public static String begin(Turn turn, Request.Restart request) {
+        String obstacle = obstacle(turn, request);
+        var plan = plan(turn, request);
+        if (!obstacle.isEmpty() || plan.isEmpty() || request.dryRun()) return obstacle;
+        turn.log("restart on request: " + words(turn, plan));
+        turn.restarts = turn.restarts.with(Optional.of(new Round(plan, turn.now, 0, 0, List.of())));
+        return "";
+    }
+
+    private static String obstacle(Turn turn, Request.Restart request) {
+        var round = turn.restarts.round();
+        if (round.isPresent()) return "servers are being restarted already; it is the turn of " + round.get().current();
+        if (!Primary.servesHere(turn)) return "no primary serves on the leader; see pg_replica.status()";
+        for (var node : plan(turn, request)) {
+            String obstacle = obstacle(turn, node);
+            if (!obstacle.isEmpty()) return node + " " + obstacle;
+        }
+        return "";
+    }
+
+    /** The answer to a dry run, or if nothing is to be done; empty while servers restart. */
+    public static String outcome(Turn turn, Request.Restart request) {
+        if (turn.restarts.round().isPresent()) return "";
+        var plan = plan(turn, request);
+        return plan.isEmpty()
+                ? "no server has settings that wait for a restart; what is new in a file is found by pg_reload_conf()"
+                : words(turn, plan);
+    }
+
+    /**
+     * The servers to restart. The primary comes last, so its successor has the new limits already, and one handover
+     * does.
+     */
+    private static List<NodeId> plan(Turn turn, Request.Restart request) {
+        var plan = new ArrayList<NodeId>();
+        for (var listed : turn.settings.listed()) {
+            var node = listed.node();
+            if (!node.equals(turn.self()) && isMeant(turn, request, node)) plan.add(node);
+        }
+        if (isMeant(turn, request, turn.self())) plan.add(turn.self());
+        return List.copyOf(plan);
+    }
+
+    private static boolean isMeant(Turn turn, Request.Restart request, NodeId node) {
+        return Membership.isMember(turn, node)
+                && (request.all() || !turn.restarts.server(node).waiting().isEmpty());
+    }
+
+    private static String words(Turn turn, List<NodeId> plan) {
+        var standbys = new ArrayList<>(plan);
+        boolean primary = standbys.remove(turn.self());
+        String first = standbys.isEmpty() ? ""
+                : Texts.list(standbys) + (standbys.size() == 1 ? " restarts" : " restart one after the other");
+        return !primary ? first : (first.isEmpty() ? "" : first + ", then ") + turn.self() + " hands over and restarts";
+    }
+
+    /** Why the node cannot be restarted now; empty if it can. */
+    private static String obstacle(Turn turn, NodeId node) {
+        var server = turn.restarts.server(node);
+        if (!server.obstacle().isEmpty()) return "would not come back as wanted: " + server.obstacle();
+        if (node.equals(turn.self())) {
+            return SwitchoverTarget.best(turn).isPresent() ? ""
+                    : "is the primary, and no standby can take over from it";
+        }
+        if (!isWell(turn, node)) return "does not stream from the primary; see pg_replica.members()";
+        if (server.equals(ServerStart.UNKNOWN))
+            return "has not said when it started; see that it runs the same release of pg_replica";
+        return Membership.isMajorityWithout(turn, node) ? ""
+                : "is needed: without it no majority of the cluster answers";
+    }
+
+    private static boolean isWell(Turn turn, NodeId node) {
+        var peer = turn.peer(node);
+        if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())) return false;
+        var status = peer.status().get();
+        return peer.isWitness() || status.streaming() && status.following().equals(turn.observed.timeline());
+    }
+
+    public static void advance(Turn turn) {
+        if (turn.restarts.round().isEmpty()) return;
+        var round = turn.restarts.round().get();
+        boolean own = round.current().equals(turn.self());
+        if (!Primary.servesHere(turn)) {
+            // A primary that has handed over in its own turn keeps the round: it restarts to become a standby.
+            if (!own || round.toldMillis() == 0) end(turn, false, turn.self() + " is not the primary any more");
+        } else if (own) {
+            handOverInOwnTurn(turn, round);
+        } else if (round.toldMillis() > 0 && isBack(turn, round)) {
+            next(turn, round);
+        } else if (isOverdue(turn, round)) {
+            end(turn, false, round.current() + (round.toldMillis() == 0 ? " " + obstacle(turn, round.current())
+                    : " was told to restart and has not come back; see its log"));
+        } else if (turn.now - round.toldMillis() >= turn.settings.electionTimeoutMillis()) {
+            instruct(turn, round);
+        }
+    }
+
+    private static boolean isBack(Turn turn, Round round) {
+        boolean another = turn.restarts.server(round.current()).startedMillis() != round.startedMillis();
+        return another && isWell(turn, round.current());
+    }
+
+    /** A server that has started and is heard gets more time: it may have much to replay, or is being cloned. */
+    private static boolean isOverdue(Turn turn, Round round) {
+        long timeout = turn.settings.electionTimeoutMillis();
+        boolean started = turn.restarts.server(round.current()).startedMillis() != round.startedMillis();
+        boolean heard = turn.now - turn.peer(round.current()).heardAtMillis() <= timeout * 60;
+        long patience = round.toldMillis() == 0 ? 10 : started && heard ? 600 : 60;
+        return turn.now - round.sinceMillis() > timeout * patience;
+    }
+
+    private static void instruct(Turn turn, Round round) {
+        var node = round.current();
+        boolean free = round.toldMillis() > 0 ? turn.peer(node).connected() : obstacle(turn, node).isEmpty();
+        if (!free) return;
+        var told = round.told(turn.now, turn.restarts.server(node).startedMillis());
+        turn.restarts = turn.restarts.with(Optional.of(told));
+        turn.send(node, new PeerMessage.RestartServer(told.startedMillis()));
+    }
+
+    private static void next(Turn turn, Round round) {
+        turn.log("restart on request: " + round.current() + " has restarted");
+        var done = new ArrayList<>(round.done());
+        done.add(round.current());
+        var left = round.left().subList(1, round.left().size());
+        if (left.isEmpty()) end(turn, true, Texts.list(done) + (done.size() == 1 ? " has" : " have") + " restarted");
+        else turn.restarts = turn.restarts
+                .with(Optional.of(new Round(List.copyOf(left), turn.now, 0, 0, List.copyOf(done))));
+    }
+
+    /** The primary's own turn is a failover on request, which answers the operator and may be given up as any other. */
+    private static void handOverInOwnTurn(Turn turn, Round round) {
+        if (turn.leadership.leaving().isPresent()) return;
+        var target = SwitchoverTarget.best(turn);
+        if (round.toldMillis() > 0) {
+            end(turn, false, turn.self() + " could not hand over");
+        } else if (target.isPresent()) {
+            for (var key : turn.requests.keySet()) {
+                var request = turn.requests.get(key);
+                if (isBegun(request)) Requests.keep(turn, key, request.handingOver(turn.now));
+            }
+            turn.restarts = turn.restarts.with(Optional.of(round.told(turn.now, 0)));
+            turn.log("restart on request: handing over to " + target.get());
+            Drain.begin(turn, target.get());
+        } else if (isOverdue(turn, round)) {
+            end(turn, false, turn.self() + " " + obstacle(turn, turn.self()));
+        }
+    }
+
+    private static boolean isBegun(Waiting request) {
+        return request.asked() instanceof Request.Restart && request.refusal().isEmpty();
+    }
+
+    private static void end(Turn turn, boolean ok, String text) {
+        var done = turn.restarts.round().get().done();
+        String said = ok ? text
+                : text + (done.isEmpty() ? "" : "; restarted before: " + Texts.list(done))
+                        + "; call restart() again for the rest";
+        if (!ok) turn.log(Action.Level.WARNING, "restart on request given up: " + said);
+        turn.restarts = turn.restarts.with(Optional.<Round>empty());
+        for (var key : turn.requests.keySet()) {
+            if (isBegun(turn.requests.get(key))) Requests.answer(turn, key, ok, said);
+        }
+    }
+}

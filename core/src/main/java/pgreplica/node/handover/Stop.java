@@ -1,0 +1,71 @@
+package pgreplica.node.handover;
+
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.SwitchoverTarget;
+import pgreplica.node.message.Action;
+import pgreplica.node.state.Planned.Stopping;
+import pgreplica.node.state.Turn;
+
+/**
+ * A primary that an operator tells to stop hands over first. If that succeeds, the server ends where it would otherwise
+ * restart as a standby ({@link OwnServer#restart}). If not, it stops as the operator has asked.
+ */
+public final class Stop {
+    /** The longest that a stop waits, beyond {@code pg_replica.handover_patience}. */
+    public static final long WITHIN_MILLIS = 5000;
+
+    private Stop() {}
+
+    public static void told(Turn turn) {
+        if (turn.planned.stopping() == Stopping.NO) turn.planned = turn.planned.withStop(Stopping.WAITS, turn.now);
+    }
+
+    public static void advance(Turn turn) {
+        if (!turn.planned.stopWaits() || turn.operation.restarting()) return;
+        String obstacle = obstacle(turn);
+        if (!obstacle.isEmpty()) {
+            goOn(turn, obstacle);
+        } else if (turn.planned.stopping() == Stopping.WAITS) {
+            turn.planned = turn.planned.withStop(Stopping.HANDS_OVER, turn.planned.stopAtMillis());
+            if (turn.leadership.leaving().isPresent()) return;
+            var target = SwitchoverTarget.best(turn).get();
+            turn.log("the server is told to stop: handing over to " + target);
+            Drain.begin(turn, target);
+        }
+    }
+
+    public static long dueMillis(Turn turn) {
+        if (!turn.planned.stopWaits() || turn.operation.restarting()) return Long.MAX_VALUE;
+        return turn.planned.stopAtMillis() + turn.planned.patienceMillis() + WITHIN_MILLIS;
+    }
+
+    /** Why the stop does not wait any longer; empty if it does. The other nodes may be stopping at the same moment. */
+    private static String obstacle(Turn turn) {
+        if (turn.now >= dueMillis(turn)) return "it takes too long";
+        if (!Membership.isMajorityWithout(turn, turn.self())) return "the other nodes that answer are no majority";
+        boolean begun = turn.planned.stopping() == Stopping.HANDS_OVER;
+        if (begun && isOutOfHand(turn)) return "";
+        if (!Primary.servesHere(turn)) return "no primary serves here";
+        if (turn.leadership.leaving().isPresent()) {
+            var target = turn.leadership.leaving().get().target();
+            String obstacle = SwitchoverTarget.obstacle(turn, target);
+            return obstacle.isEmpty() ? "" : target + " cannot take over: " + obstacle;
+        }
+        if (begun) return "it was given up";
+        if (turn.cluster.paused()) return "automatic failover is paused";
+        return SwitchoverTarget.best(turn).isPresent() ? "" : "no standby can take over";
+    }
+
+    /** Whether leadership is on its way to the target, or has left this node. */
+    private static boolean isOutOfHand(Turn turn) {
+        return !turn.raft.isLeader() || turn.raft.released() || turn.raft.handover().isPresent();
+    }
+
+    private static void goOn(Turn turn, String why) {
+        turn.log("the server stops without waiting for a handover: " + why);
+        if (turn.leadership.leaving().isPresent() && !isOutOfHand(turn)) Switchover.stay(turn, "the server stops", "");
+        turn.planned = turn.planned.withStop(Stopping.GOES_ON, turn.planned.stopAtMillis());
+        turn.act(new Action.GoOnStopping());
+    }
+}

@@ -1,0 +1,253 @@
+package pgreplica.node.handover;
+
+import java.util.Optional;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.cluster.ClusterCommand;
+import pgreplica.cluster.SyncSet;
+import pgreplica.failover.Rule;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.OwnWal;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Names;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.SwitchoverTarget;
+import pgreplica.node.leader.Leading;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Request;
+import pgreplica.node.site.SiteChange;
+import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Turn;
+import pgreplica.node.state.Waiting;
+import pgreplica.raft.Input;
+
+/** A primary that runs hands over: because an operator requests it, or because it is not healthy (rule 27). */
+public final class Switchover {
+    /** A target that has all acknowledged commits gets this long for the WAL that was written after them. */
+    private static final long CLEAN_WITHIN_MILLIS = 200;
+
+    private Switchover() {}
+
+    public static void advance(Turn turn) {
+        giveUpReports(turn);
+        Drain.endIfDue(turn);
+        leave(turn);
+        if (turn.leadership.lossAllowed() && !isLossAskedFor(turn)) Leading.allowLoss(turn, false);
+    }
+
+    /** Begins a handover. Returns why it cannot begin now; empty if it has begun. */
+    public static String begin(Turn turn, Waiting request) {
+        boolean anybody = request.asked() instanceof Request.Failover;
+        if (!Primary.servesHere(turn) && anybody && request.lossAllowed()) return allowLoss(turn);
+        String obstacle = obstacle(turn, request);
+        if (!obstacle.isEmpty()) return obstacle;
+        var target = anybody ? SwitchoverTarget.best(turn) : request.target();
+        turn.log(request.asked().name() + " on request: handing over to " + target.get());
+        // A primary that fails its health check may not be able to end its transactions.
+        if (request.isAutomatic()) Leading.leave(turn, target.get());
+        else Drain.begin(turn, target.get());
+        return "";
+    }
+
+    /** Why a handover could not begin now; empty if it could. */
+    public static String obstacle(Turn turn, Waiting request) {
+        if (turn.leadership.leaving().isPresent())
+            return "a handover to " + turn.leadership.leaving().get().target() + " runs";
+        if (!Primary.servesHere(turn)) {
+            return "no primary serves on the leader, so there is nothing to hand over; see pg_replica.status()"
+                    + (turn.cluster.paused()
+                            ? "; failover is paused, and pg_replica.resume() lets another node take over"
+                            : "");
+        }
+        if (request.isAutomatic() && turn.cluster.paused()) return "automatic failover is paused";
+        if (request.asked() instanceof Request.Failover) {
+            return SwitchoverTarget.best(turn).isPresent() ? ""
+                    : "no standby can take over: none streams from the primary and may be primary"
+                            + Collations.heldBack(turn);
+        }
+        String obstacle = SwitchoverTarget.obstacle(turn, request.target().get());
+        return obstacle.isEmpty() ? "" : request.target().get() + " cannot take over: " + obstacle;
+    }
+
+    /** The way out when nodes that may hold acknowledged commits do not come back (B7). */
+    private static String allowLoss(Turn turn) {
+        if (turn.leadership.rule() == 0) return "this leader has not looked at the cluster yet";
+        turn.log(Action.Level.WARNING, "an operator allows that acknowledged commits are lost; rule "
+                + turn.leadership.rule() + " stood against a promotion: " + turn.leadership.ruleText());
+        Leading.allowLoss(turn, true);
+        return "";
+    }
+
+    /**
+     * Empties the sync set if missing reports block a promotion and an operator allows the loss. This goes into the
+     * Raft log, because another node may be the one that is promoted.
+     */
+    private static void giveUpReports(Turn turn) {
+        boolean settled = turn.raft.lastPosition().index() == turn.raft.commitIndex();
+        if (!turn.leadership.lossAllowed() || !turn.raft.isLeader() || turn.leadership.rule() != Rule.REPORTS_MISSING
+                || !settled)
+            return;
+        Consensus.propose(turn, new ClusterCommand.SetSync(SyncSet.NONE));
+    }
+
+    /** A loss is allowed only as long as the request that allows it waits for its answer. */
+    private static boolean isLossAskedFor(Turn turn) {
+        for (var request : turn.requests.values()) {
+            if (request.lossAllowed()) return true;
+        }
+        return false;
+    }
+
+    /**
+     * Writes are refused after the drain; the target gets what is missing, for a bounded moment. Then the lease is
+     * given up for good in this term (A6): a refusal of writes can be taken back, a release cannot.
+     */
+    private static void leave(Turn turn) {
+        if (turn.leadership.leaving().isEmpty() || !turn.raft.isLeader()) return;
+        if (turn.raft.released() || turn.raft.handover().isPresent()) return;
+        // The fence may be closed for a moment of the drain, but it opens again, and more commits come.
+        if (turn.planned.drains()) return;
+        var leaving = noteWritten(turn, turn.leadership.leaving().get());
+        var target = leaving.target();
+        if (target.equals(FollowedCluster.PRIMARY)) {
+            SiteChange.leave(turn, leaving);
+            return;
+        }
+        long since = turn.now - leaving.sinceMillis();
+        boolean waited = since >= turn.settings.electionTimeoutMillis();
+        var voter = Membership.voterOf(turn, target);
+        var confirmed = confirmed(turn, target);
+        var missing = confirmed.map(position -> missingBytes(leaving.written(), position));
+        boolean whole = missing.equals(Optional.of(0L));
+        // WAL written after the fence closed was never acknowledged, but if the target lacks it, this node is rewound.
+        boolean clean = whole && missingBytes(turn.observed.replayed(), confirmed.get()) == 0;
+        boolean allThereWillBe = isAllThereWillBe(turn, confirmed);
+        boolean enough = clean || allThereWillBe || whole && since >= CLEAN_WITHIN_MILLIS
+                || waited && mayLose(turn, missing);
+        if (since >= 3L * turn.settings.electionTimeoutMillis()) {
+            if (voter.isEmpty()) {
+                stay(turn, target + " is no voter any more", "");
+            } else if (enough) {
+                stay(turn, target + " does not take leadership", "");
+            } else {
+                stay(turn, target + (missing.isEmpty() ? " does not stream any more"
+                        : " still lacks " + missing.get() + " bytes of WAL"),
+                        "; failover(allow_loss => true) does without it");
+            }
+        } else if (voter.isPresent() && enough) {
+            tellOfHandover(turn, target, whole, !whole && allThereWillBe);
+            Consensus.feed(turn, new Input.Transfer(voter.get(), true));
+        } else if (turn.observedAnew() || since == 0) {
+            OwnWal.flushWal(turn);
+        }
+    }
+
+    /**
+     * Answers the requests for a handover. If the target may lack commits, a request that does not allow a loss fails
+     * (P4): one that came while another handover was under way, and, if the disk keeps WAL back, also the one that
+     * began it.
+     */
+    private static void tellOfHandover(Turn turn, NodeId target, boolean whole, boolean keptBack) {
+        for (var key : turn.requests.keySet()) {
+            var request = turn.requests.get(key);
+            if (!request.handsOver()) continue;
+            if (request.target().isPresent() && !request.target().get().equals(target)) {
+                Requests.answer(turn, key, false, Requests.handedTo(target) + " already; ask again when it is primary");
+                continue;
+            }
+            boolean heeded = request.refusal().isEmpty() && !keptBack;
+            boolean ok = whole || heeded || request.lossAllowed();
+            if (ok) {
+                grant(turn, key, target);
+            } else {
+                Requests.answer(turn, key, false, Requests.handedTo(target) + ", which may lack acknowledged commits: "
+                        + "what ails this primary, or another request, wants that at once");
+            }
+        }
+    }
+
+    /** A client of this server cannot wait for the new primary, because the restart here ends its session. */
+    private static void grant(Turn turn, long key, NodeId target) {
+        if (turn.restarts.isTurnOf(turn.self())) {
+            Requests.answer(turn, key, true, Requests.handedTo(target) + ", and " + turn.self() + " restarts");
+        } else if (turn.requests.get(key).origin().isPresent()) {
+            Requests.grant(turn, key, target);
+        } else {
+            Requests.answer(turn, key, true, Requests.handedTo(target) + ", which becomes primary in a moment; "
+                    + turn.self() + " restarts as a standby");
+        }
+    }
+
+    static void stay(Turn turn, String why, String otherwise) {
+        turn.log("handing over given up: " + why);
+        Leading.stay(turn);
+        Requests.answerAll(turn, Waiting::handsOver, false, why + "; the primary goes on. Try again" + otherwise);
+    }
+
+    /**
+     * Whether the handover may go on although the target lacks WAL. On request it may only if every request allows a
+     * loss (P4), and for a stop never. An unhealthy primary checks {@code max_failover_lag} itself, because its
+     * successor does not.
+     */
+    private static boolean mayLose(Turn turn, Optional<Long> missing) {
+        boolean atAnyPrice = false;
+        for (var request : turn.requests.values()) {
+            if (!request.handsOver() || !request.refusal().isEmpty()) continue;
+            if (!request.lossAllowed()) return false;
+            atAnyPrice = true;
+        }
+        if (turn.planned.stopWaits()) return atAnyPrice;
+        long most = turn.settings.maxFailoverLagBytes();
+        boolean little = most < 0 || turn.cluster.sync().waits() || missing.isPresent() && missing.get() <= most;
+        return atAnyPrice || little;
+    }
+
+    /** When the next time limit of {@link #leave} ends: writes are refused until then. */
+    public static long dueMillis(Turn turn) {
+        if (turn.leadership.leaving().isEmpty() || turn.planned.drains()) return Drain.dueMillis(turn);
+        long timeout = turn.settings.electionTimeoutMillis();
+        for (long patience : new long[] {CLEAN_WITHIN_MILLIS, timeout, 3L * timeout}) {
+            long due = turn.leadership.leaving().get().sinceMillis() + patience;
+            if (due > turn.now) return due;
+        }
+        return Long.MAX_VALUE;
+    }
+
+    /**
+     * Notes where the written WAL ends, from an observation taken after the fence closed: an earlier one may lack
+     * acknowledged commits. WAL that no session waits for ({@code synchronous_commit = off}) is included.
+     */
+    private static Leaving noteWritten(Turn turn, Leaving leaving) {
+        if (!turn.fence.closedSeen() || leaving.written().isAfter(Lsn.ZERO)) return leaving;
+        var noted = new Leaving(leaving.target(), leaving.sinceMillis(), turn.observed.replayed());
+        Leading.goOnLeaving(turn, noted);
+        return noted;
+    }
+
+    /**
+     * Whether the target has all WAL that it can get. A disk that takes no writes keeps back what is written and not
+     * flushed, even if that was acknowledged ({@code synchronous_commit = off}).
+     */
+    private static boolean isAllThereWillBe(Turn turn, Optional<Lsn> confirmed) {
+        return turn.observed.flags().probeFailed() && confirmed.isPresent()
+                && missingBytes(turn.observed.flushed(), confirmed.get()) == 0;
+    }
+
+    /** The position that the target has flushed; empty if it does not stream, or the fence was not seen closed yet. */
+    private static Optional<Lsn> confirmed(Turn turn, NodeId target) {
+        var status = turn.peer(target).status();
+        if (!turn.fence.closedSeen() || status.isEmpty()) return Optional.empty();
+        var name = Names.replication(target, status.get().incarnation(), turn.observed.timeline());
+        for (var receiver : turn.observed.receivers()) {
+            if (receiver.applicationName().equals(name)) return Optional.of(receiver.flushed());
+        }
+        return Optional.empty();
+    }
+
+    private static long missingBytes(Lsn written, Lsn confirmed) {
+        return Math.max(0, written.bytesAfter(confirmed));
+    }
+}

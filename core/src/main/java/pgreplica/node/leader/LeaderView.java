@@ -1,0 +1,428 @@
+package pgreplica.node.leader;
+
+import java.util.Optional;
+import java.util.SortedMap;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.cluster.Appointment;
+import pgreplica.cluster.Following;
+import pgreplica.failover.View;
+import pgreplica.instance.DataCondition;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.instance.WalReport;
+import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
+import pgreplica.node.facts.Reports;
+import pgreplica.node.facts.SwitchoverTarget;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Peer;
+import pgreplica.node.state.Turn;
+
+/** Answers the failover policy's questions, each only when it is asked. */
+@OnlyReads
+public final class LeaderView implements View {
+    /** A second crash of the same primary within this time uses its grace up (B10). */
+    private static final long CRASHES_APART_MILLIS = 60_000;
+
+    private final Turn turn;
+
+    public LeaderView(Turn turn) {
+        this.turn = turn;
+    }
+
+    @Override
+    public String missingFounders() {
+        return turn.cluster.foundingComplete() ? "" : founders(turn);
+    }
+
+    @Override
+    public boolean ownTermCommitted() {
+        return turn.raft.committedOwnTerm();
+    }
+
+    @Override
+    public boolean followsAnotherCluster() {
+        return FollowedCluster.isFollowed(turn);
+    }
+
+    @Override
+    public String replacedBy() {
+        return FollowedCluster.replacedBy(turn);
+    }
+
+    @Override
+    public String stillReceiving() {
+        return FollowedCluster.receiver(turn);
+    }
+
+    @Override
+    public Optional<NodeId> handingOverTo() {
+        var handover = turn.raft.handover();
+        return handover.isPresent() ? Optional.of(handover.get().target().node())
+                : turn.leadership.leaving().map(Leaving::target);
+    }
+
+    @Override
+    public boolean servesHere() {
+        return Primary.servesHere(turn);
+    }
+
+    @Override
+    public Optional<NodeId> relief() {
+        boolean waited = Primary.servesHere(turn) && Quorum.awaitsReliefFor(turn, reliefPatience(turn));
+        return waited ? bestOther(turn) : Optional.empty();
+    }
+
+    @Override
+    public String ailment() {
+        // If all disks fill up at once, the heir's does as well, and the heir needs a moment to find that out.
+        boolean lasts = turn.now - turn.server.ailingSinceMillis() >= turn.settings.electionTimeoutMillis() * 2L;
+        return lasts ? turn.observed.flags().ailment() : "";
+    }
+
+    @Override
+    public Optional<NodeId> heir() {
+        return SwitchoverTarget.best(turn);
+    }
+
+    @Override
+    public boolean outdatedPrimaryHere() {
+        return turn.observed.isPrimary() && !Primary.servesHere(turn);
+    }
+
+    @Override
+    public boolean promoting() {
+        return isAppointedHere(turn);
+    }
+
+    @Override
+    public boolean promotionOverdue() {
+        long since = Math.max(turn.leadership.sinceMillis(), turn.operation.movedMillis());
+        return isAppointedHere(turn)
+                && (!turn.observed.failure().isEmpty() || turn.now - since > promotionPatience(turn));
+    }
+
+    @Override
+    public String awaitedReports() {
+        return awaited(turn, Reports.of(turn));
+    }
+
+    @Override
+    public Optional<NodeId> recoveringPrimary() {
+        return recovering(turn);
+    }
+
+    @Override
+    public boolean paused() {
+        return turn.cluster.paused();
+    }
+
+    /** While failover is paused, only an operator can have had this node told to take over, or have allowed a loss. */
+    @Override
+    public boolean standsIn() {
+        if (!turn.cluster.paused() || turn.leadership.toldToLead() || turn.leadership.lossAllowed()) return false;
+        var last = turn.cluster.latest();
+        return last.isPresent() && !(last.get().node().equals(turn.self()) && selfObstacle().isEmpty() && !ahead());
+    }
+
+    @Override
+    public Optional<NodeId> returned() {
+        var last = turn.cluster.latest().map(Appointment::node);
+        if (last.isEmpty() || last.get().equals(turn.self())) return Optional.empty();
+        var reports = Reports.of(turn);
+        var report = reports.get(last.get());
+        if (report == null || !mayLead(turn, last.get(), report)) return Optional.empty();
+        reports.put(turn.self(), OwnData.report(turn));
+        // If another node has more WAL, that may have been acknowledged: then an operator decides.
+        for (var other : reports.values()) {
+            if (other.isValid() && other.compareProgress(report) > 0) return Optional.empty();
+        }
+        return last;
+    }
+
+    /**
+     * How many reports of sync set members are still needed; this node's own counts, and it does not matter which nodes
+     * vote (A8, B20). A member that is ahead of this node does not count: its extra WAL may have been acknowledged
+     * through it and a silent member.
+     */
+    @Override
+    public int reportsMissing() {
+        var sync = turn.cluster.sync();
+        var own = OwnData.report(turn);
+        var reports = Reports.of(turn);
+        reports.put(turn.self(), own);
+        var latest = turn.cluster.latest();
+        if (latest.isPresent() && Reports.wasSetBack(latest.get(), reports)) reports.remove(latest.get().node());
+        else if (holdsWhatTheLastPrimaryHeld(turn, reports, own)) return 0;
+        int valid = 0;
+        for (var report : reports.entrySet()) {
+            boolean counts = report.getValue().isValid() && report.getValue().compareProgress(own) <= 0
+                    && sync.has(report.getKey(), report.getValue().incarnation());
+            if (counts) valid++;
+        }
+        return Math.max(0, sync.reportsNeeded() - valid);
+    }
+
+    @Override
+    public String selfObstacle() {
+        return selfObstacle(turn, OwnData.report(turn));
+    }
+
+    /**
+     * Every acknowledged commit is on the last primary that served, and on each node that was promoted since: it
+     * acknowledged the commit itself, or had it when it took over. So the report of such a node replaces all others, if
+     * its data is still the same incarnation (A9). No primary serves before its fork is recorded.
+     */
+    private static boolean holdsWhatTheLastPrimaryHeld(Turn turn, SortedMap<NodeId, WalReport> reports, WalReport own) {
+        var appointments = turn.cluster.appointments();
+        for (int i = appointments.size() - 1; i >= 0 && own.isValid(); i--) {
+            var appointment = appointments.get(i);
+            var report = reports.get(appointment.node());
+            boolean counts = report != null && report.isValid() && report.timeline().equals(appointment.timeline())
+                    && turn.cluster.sync().has(appointment.node(), report.incarnation())
+                    && !Reports.wasSetBack(appointment, reports);
+            if (counts && report.compareProgress(own) <= 0) return true;
+            if (appointment.fork().isPresent()) break;
+        }
+        return false;
+    }
+
+    @Override
+    public Optional<NodeId> better() {
+        return best(turn, Reports.of(turn), OwnData.report(turn), true);
+    }
+
+    /**
+     * Prefers a better node, so that a node that was told to take over passes leadership to a standby rather than back.
+     */
+    @Override
+    public Optional<NodeId> successor() {
+        var better = better();
+        return better.isPresent() ? better : bestOther(turn);
+    }
+
+    @Override
+    public boolean ahead() {
+        var own = OwnData.report(turn);
+        for (var report : Reports.of(turn).entrySet()) {
+            boolean more = own.isValid() && report.getValue().compareProgress(own) > 0;
+            if (more && mayLead(turn, report.getKey(), report.getValue())) return true;
+        }
+        return false;
+    }
+
+    @Override
+    public String heldBack() {
+        return Collations.heldBack(turn);
+    }
+
+    /** Measured against the report of the node that would be promoted. */
+    @Override
+    public long lossBytes() {
+        var primary = Primary.last(turn);
+        if (primary.isEmpty()) return 0;
+        var other = selfObstacle().isEmpty() ? better() : successor();
+        var report = other.isPresent() ? Reports.of(turn).get(other.get()) : OwnData.report(turn);
+        return Math.max(0, Primary.lastKnownEndOf(turn, primary.get()).bytesAfter(report.end()));
+    }
+
+    /**
+     * A node that was told to take over does not check the loss again: the leader before it has, or was a primary that
+     * still ran. The exception is a leader that handed over because its own promotion did not end.
+     */
+    @Override
+    public boolean lossAllowed() {
+        long most = turn.settings.maxFailoverLagBytes();
+        boolean judged = turn.cluster.following() == Following.ENDS || turn.leadership.lossAllowed()
+                || turn.leadership.toldToLead() && turn.vacancy.tried().isEmpty();
+        return most < 0 || turn.cluster.sync().waits() || judged || isLossKnown() && lossBytes() <= most;
+    }
+
+    /**
+     * A node that has not heard the last primary since its own start does not know how far that primary's WAL reached.
+     */
+    private boolean isLossKnown() {
+        var primary = Primary.last(turn);
+        if (primary.isEmpty()) return true;
+        var node = primary.get().node();
+        return node.equals(turn.self()) || turn.cluster.removed().contains(node)
+                || Primary.lastKnownEndOf(turn, primary.get()).isAfter(Lsn.ZERO);
+    }
+
+    private static String founders(Turn turn) {
+        String missing = Membership.missingFounders(turn);
+        return missing.isEmpty() ? "the end of the founding is not committed" : missing;
+    }
+
+    /**
+     * Twice as long as the primary before lasted: if all primaries lack standbys, they take turns more and more slowly.
+     */
+    private static long reliefPatience(Turn turn) {
+        long least = turn.settings.electionTimeoutMillis() * 10L;
+        var appointments = turn.cluster.appointments();
+        if (appointments.size() < 2) return least;
+        long tenure = appointments.getLast().atMillis() - appointments.get(appointments.size() - 2).atMillis();
+        return tenure > least * 60 ? least : Math.max(least, 2 * tenure);
+    }
+
+    private static boolean isAppointedHere(Turn turn) {
+        var latest = turn.cluster.latest();
+        if (latest.isEmpty() || !latest.get().node().equals(turn.self())) return false;
+        if (turn.observed.isPrimaryOrRecoveringPrimary()) return false;
+        // A promotion from a former term may still end. If it is overdue, another appointment is needed.
+        return turn.leadership.appointing() && latest.get().term().equals(turn.term())
+                || turn.operation.promotingTo().equals(latest.get().timeline()) && !OwnStatus.isOperationOverdue(turn);
+    }
+
+    private static long promotionPatience(Turn turn) {
+        return turn.settings.electionTimeoutMillis() * 30L;
+    }
+
+    private static String awaited(Turn turn, SortedMap<NodeId, WalReport> reports) {
+        if (turn.now - turn.leadership.sinceMillis() >= turn.settings.reportPatienceMillis()) return "";
+        for (var voter : turn.raft.configuration().voters()) {
+            var node = voter.node();
+            if (node.equals(turn.self())) continue;
+            // A frozen node's connections stay up; one that has been silent is not worth waiting for.
+            boolean alive = turn.peer(node).isFresh(turn.now, turn.settings.livelyMillis());
+            boolean pending = alive && !reports.containsKey(node);
+            if (pending) return "no report from " + node + " yet";
+        }
+        if (!turn.gate.isSealedIn(turn.term())) return "this node is not sealed yet";
+        return "";
+    }
+
+    /** The last primary, while its Postgres is coming back and its node answers; counted once per vacancy (B10). */
+    private static Optional<NodeId> recovering(Turn turn) {
+        // With synchronous standbys no acknowledged commit is on the last primary alone. And if this node was told to
+        // take over, the leader before it has waited already.
+        if (turn.cluster.sync().waits() || cameBackBefore(turn) || turn.leadership.toldToLead())
+            return Optional.empty();
+        var appointments = turn.cluster.appointments();
+        for (int i = appointments.size() - 1; i >= 0; i--) {
+            var appointment = appointments.get(i);
+            if (isRecovering(turn, appointment.node())) return graceFor(turn, appointment.node());
+            // A node without a recorded fork may never have been promoted: look at the appointment before it, too.
+            if (appointment.fork().isPresent()) return Optional.empty();
+        }
+        return Optional.empty();
+    }
+
+    /** Whether the node's server is starting, or takes sessions but has not replayed all that it wrote as a primary. */
+    private static boolean isRecovering(Turn turn, NodeId node) {
+        if (node.equals(turn.self())) {
+            return !turn.instance.working() && isRecovering(turn.observed.phase(), turn.server.endSeen());
+        }
+        var peer = turn.peer(node);
+        if (peer.status().isEmpty()) return false;
+        var status = peer.status().get();
+        // The last status counts through a silence: a crashed server ends its processes and starts anew before it
+        // speaks.
+        if (turn.now - peer.heardAtMillis() > turn.settings.crashRestartGraceMillis()) return false;
+        boolean endKnown = status.report().isEmpty() || status.report().get().isValid()
+                || status.report().get().endProven();
+        return isRecovering(status.phase(), endKnown) || isReturning(turn, node, peer, status);
+    }
+
+    /**
+     * Whether the node has just come back, seems better than this one, and has not reported yet. It reaches the others
+     * a moment before they reach it, and only then learns the term in which it has to report.
+     */
+    private static boolean isReturning(Turn turn, NodeId node, Peer peer, NodeStatus said) {
+        boolean reported = peer.connected() && said.sealedTerm().equals(Optional.of(turn.term()));
+        boolean spokeNow = turn.now - peer.heardAtMillis() < turn.settings.reportPatienceMillis();
+        if (reported || !spokeNow || said.phase() != Phase.STANDBY || said.data() != DataCondition.OURS) return false;
+        var likely = new WalReport("", said.incarnation(), said.timeline(), said.flushed(), said.endProven(), false);
+        return isBetter(turn, node, likely, OwnData.report(turn));
+    }
+
+    private static boolean isRecovering(Phase phase, boolean endKnown) {
+        return switch (phase) {
+            case STARTING, CRASH_RECOVERY -> true;
+            case STANDBY -> !endKnown;
+            case PRIMARY, STOPPING, DOWN -> false;
+        };
+    }
+
+    private static Optional<NodeId> graceFor(Turn turn, NodeId node) {
+        long since = turn.vacancy.graceSinceMillis();
+        boolean used = (since == 0 ? 0 : turn.now - since) >= turn.settings.crashRestartGraceMillis();
+        return used ? Optional.empty() : Optional.of(node);
+    }
+
+    /** The last primary had just been appointed once more: a server that crashes again and again is not waited for. */
+    private static boolean cameBackBefore(Turn turn) {
+        var appointments = turn.cluster.appointments();
+        if (appointments.size() < 2) return false;
+        var last = appointments.get(appointments.size() - 1);
+        var former = appointments.get(appointments.size() - 2);
+        return last.node().equals(former.node()) && turn.wallClockMillis() - last.atMillis() < CRASHES_APART_MILLIS;
+    }
+
+    private static String selfObstacle(Turn turn, WalReport own) {
+        if (turn.settings.beforeStart()) return "Postgres is down here for a rewind or clone";
+        if (turn.settings.priority() == 0) return "its priority is 0: it is never primary";
+        if (turn.operation.restarting()) return "its Postgres is being restarted";
+        if (!turn.observed.isPrimary() && !turn.observed.failure().isEmpty()) return turn.observed.failure();
+        if (!own.isValid()) return own.voidReason();
+        String collation = Collations.obstacle(turn);
+        if (!collation.isEmpty()) return collation;
+        return Reports.isOutside(turn, turn.self(), own)
+                ? "its data is not in the sync set (" + turn.cluster.sync() + ")"
+                : "";
+    }
+
+    private static boolean mayLead(Turn turn, NodeId node, WalReport report) {
+        if (!report.isValid() || Reports.isOutside(turn, node, report)) return false;
+        if (turn.vacancy.tried().contains(node)) return false;
+        if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
+        if (Collations.isHeldBack(turn, node)) return false;
+        var status = turn.peer(node).status();
+        return status.isEmpty() || status.get().priority() > 0;
+    }
+
+    /** The node that would lead if this one did not, even if it has less WAL. */
+    static Optional<NodeId> bestOther(Turn turn) {
+        return best(turn, Reports.of(turn), OwnData.report(turn), false);
+    }
+
+    /** The node with the most WAL; with {@code betterOnly}, only if it is better than this one. */
+    private static Optional<NodeId> best(Turn turn, SortedMap<NodeId, WalReport> reports, WalReport own,
+            boolean betterOnly) {
+        Optional<NodeId> best = Optional.empty();
+        for (var entry : reports.entrySet()) {
+            var node = entry.getKey();
+            if (!mayLead(turn, node, entry.getValue())) continue;
+            if (betterOnly && !isBetter(turn, node, entry.getValue(), own)) continue;
+            boolean first = best.isEmpty();
+            if (first || entry.getValue().compareProgress(reports.get(best.get())) > 0) best = Optional.of(node);
+        }
+        return best;
+    }
+
+    /**
+     * Only a strictly better node is worth another election, or leadership would go round in circles. A node that was
+     * told to take over keeps leadership, unless a standby has more WAL (B8, P4).
+     */
+    private static boolean isBetter(Turn turn, NodeId node, WalReport report, WalReport own) {
+        if (!own.isValid()) return false;
+        int progress = report.compareProgress(own);
+        // A primary that handed over may have more, written behind its closed fence. A standby with more WAL was passed
+        // over only because it could not lead for a moment.
+        if (turn.leadership.toldToLead()) return progress > 0 && !report.primary();
+        if (progress != 0) return progress > 0;
+        if (turn.cluster.paused()) return false; // With equal WAL the primary keeps its place.
+        if (report.primary() != own.primary()) return report.primary();
+        // A server whose promotion hangs would be asked again for its priority at each election.
+        if (Primary.isPromotedInVain(turn, node)) return false;
+        var status = turn.peer(node).status();
+        return status.isPresent() && status.get().priority() > turn.settings.priority();
+    }
+}

@@ -1,0 +1,205 @@
+package pgreplica.node.leader;
+
+import java.util.Optional;
+import pgreplica.base.FrozenSet;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.Appointment;
+import pgreplica.cluster.ClusterCommand;
+import pgreplica.cluster.Following;
+import pgreplica.failover.Decision;
+import pgreplica.failover.Rule;
+import pgreplica.failover.View;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
+import pgreplica.node.server.OwnServer;
+import pgreplica.node.state.Leadership;
+import pgreplica.node.state.Leaving;
+import pgreplica.node.state.PendingOperation;
+import pgreplica.node.state.Syncing;
+import pgreplica.node.state.Turn;
+import pgreplica.node.state.Vacancy;
+import pgreplica.raft.Input;
+
+/** The leader's step: gathers the view, lets the policy decide, and carries the decision out. */
+public final class Leading {
+    private Leading() {}
+
+    public static void lead(Turn turn) {
+        if (!turn.leadership.term().equals(turn.term())) begin(turn, turn.term(), false);
+        boolean leads = turn.raft.isLeader() && turn.isMember();
+        if (leads == (turn.leadership.sinceMillis() == 0)) {
+            turn.leadership = turn.leadership.leading(leads ? turn.now : 0, turn.leadership.toldToLead());
+        }
+        if (!leads) {
+            Standbys.dismiss(turn);
+            return;
+        }
+        forgetFormerVacancy(turn);
+        if (Primary.servesHere(turn)) SyncSetChange.noteReached(turn);
+        var view = new LeaderView(turn);
+        var rule = Rule.decide(view);
+        note(turn, rule, view);
+        boolean graceBegins = rule.id() == Rule.PRIMARY_RECOVERS && turn.vacancy.graceSinceMillis() == 0;
+        if (graceBegins) turn.vacancy = turn.vacancy.withGraceSince(turn.now);
+        carryOut(turn, rule, view);
+        Standbys.instruct(turn);
+    }
+
+    /** A new term begins. What is known of the vacancy stays. */
+    private static void begin(Turn turn, Term term, boolean toldToLead) {
+        turn.leadership = Leadership.of(term, toldToLead);
+        turn.syncing = Syncing.NONE;
+    }
+
+    /** The leader of the term before asks this node to take over. */
+    public static void toldToLead(Turn turn, NodeId by, Term next) {
+        begin(turn, next, true);
+        // A leader whose promotion did not end is not handed leadership again at once, whatever WAL it has.
+        boolean inVain = Primary.isPromotedInVain(turn, by);
+        forgetFormerVacancy(turn);
+        if (inVain) noteTried(turn, by);
+    }
+
+    private static void noteTried(Turn turn, NodeId node) {
+        turn.vacancy = turn.vacancy.withTried(FrozenSet.with(turn.vacancy.tried(), node), turn.now);
+    }
+
+    private static void forgetFormerVacancy(Turn turn) {
+        long vacancy = turn.cluster.latest().map(Appointment::index).orElse(0L);
+        // A target that did not take over may have been cut off; without another choice it must be asked again.
+        boolean longAgo = turn.now - turn.vacancy.triedAtMillis() > turn.settings.electionTimeoutMillis() * 5L;
+        if (turn.vacancy.index() != vacancy) turn.vacancy = Vacancy.of(vacancy);
+        else if (longAgo) turn.vacancy = turn.vacancy.withTried(FrozenSet.empty(), 0);
+    }
+
+    /** Every decision is logged once, with its rule in plain words. */
+    private static void note(Turn turn, Rule rule, View view) {
+        boolean another = turn.leadership.rule() != rule.id();
+        // While the same rule goes on deciding, only what it waits for may change.
+        if (!another && rule.decision() == Decision.SERVE) return;
+        turn.leadership = turn.leadership.withRule(rule.id(), rule.text(view));
+        if (another) turn.log("rule " + rule.id() + ": " + turn.leadership.ruleText());
+    }
+
+    private static void carryOut(Turn turn, Rule rule, View view) {
+        switch (rule.decision()) {
+            case WAIT -> {
+                if (rule.id() == Rule.PROMOTION_RUNS) promoteIfAppointed(turn);
+            }
+            case SERVE -> {
+                turn.leadership = turn.leadership.leading(turn.leadership.sinceMillis(), false); // It has taken over.
+                if (Quorum.reached(turn)) recordFork(turn, turn.cluster.latest().get());
+            }
+            case LEAVE -> leave(turn, view.heir().get());
+            case RESTART -> {
+                if (!turn.operation.restarting()) OwnServer.restart(turn, true, rule.why());
+            }
+            case HAND_OVER_TO_RELIEF -> handOver(turn, view.relief().get());
+            case HAND_OVER_TO_BETTER -> handOver(turn, view.better().get());
+            case HAND_OVER_TO_RETURNED -> handOver(turn, view.returned().get());
+            case HAND_OVER_TO_SUCCESSOR -> handOver(turn, view.successor().get());
+            case APPOINT -> appoint(turn, view);
+        }
+    }
+
+    /** Records the fork, which only the node that made the timeline knows. Others judge by it what is a prefix (P7). */
+    private static void recordFork(Turn turn, Appointment appointment) {
+        boolean known = turn.observed.timeline().equals(appointment.timeline())
+                && turn.observed.parentTimeline().isAfter(Timeline.NONE);
+        if (appointment.fork().isPresent() || turn.leadership.recordingFork() || !known) return;
+        turn.leadership = turn.leadership.proposing(turn.leadership.appointing(), true);
+        Consensus.propose(turn, new ClusterCommand.RecordFork(appointment.timeline(),
+                turn.observed.parentTimeline(), turn.observed.fork()));
+    }
+
+    private static void handOver(Turn turn, NodeId target) {
+        var voter = Membership.voterOf(turn, target);
+        if (voter.isEmpty() || turn.raft.handover().isPresent()) return;
+        noteTried(turn, target);
+        turn.log("handing leadership to " + target);
+        // A leader whose fence is closed gives its lease up, too, so that the next leader need not wait for its end.
+        Consensus.feed(turn, new Input.Transfer(voter.get(), turn.fence.untilMillis() == 0));
+    }
+
+    /**
+     * Begins a handover as {@code failover()} does: writes are refused from now on, and the target gets the WAL it
+     * lacks.
+     */
+    public static void leave(Turn turn, NodeId target) {
+        noteTried(turn, target);
+        goOnLeaving(turn, new Leaving(target, turn.now, Lsn.ZERO));
+    }
+
+    public static void goOnLeaving(Turn turn, Leaving leaving) {
+        turn.leadership = turn.leadership.asked(Optional.of(leaving), turn.leadership.lossAllowed());
+    }
+
+    /** The handover is given up. */
+    public static void stay(Turn turn) {
+        turn.leadership = turn.leadership.asked(Optional.empty(), turn.leadership.lossAllowed());
+    }
+
+    public static void allowLoss(Turn turn, boolean allowed) {
+        turn.leadership = turn.leadership.asked(turn.leadership.leaving(), allowed);
+    }
+
+    private static void appoint(Turn turn, View view) {
+        if (turn.leadership.appointing()) return;
+        // The timeline this node stands on may never have been recorded; its history must be known before a new one
+        // grows out of it.
+        var standing = turn.cluster.appointmentOf(turn.observed.timeline());
+        if (standing.isPresent()) recordFork(turn, standing.get());
+
+        var timeline = turn.cluster.nextTimeline();
+        for (var peer : turn.peers.values()) {
+            var reserved = peer.history().ahead();
+            if (!timeline.isAfter(reserved)) timeline = reserved.next();
+            if (peer.status().isEmpty()) continue;
+            var seen = peer.status().get().timeline();
+            if (!timeline.isAfter(seen)) timeline = seen.next();
+        }
+        turn.leadership = turn.leadership.proposing(true, false);
+        Consensus.propose(turn, new ClusterCommand.Appoint(turn.self(), timeline, turn.observed.timeline(),
+                turn.settings.collation().versions(), turn.wallClockMillis(), reason(turn, view)));
+        promoteIfAppointed(turn); // With one voter the entry is committed at once.
+    }
+
+    private static String reason(Turn turn, View view) {
+        var before = turn.cluster.latest();
+        if (turn.cluster.following() == Following.ENDS) {
+            return "an operator called promote_cluster(), WAL ends here at " + OwnData.end(turn) + ", "
+                    + FollowedCluster.gap(turn, OwnData.end(turn));
+        }
+        if (before.isEmpty()) return "founding primary";
+        var primary = Primary.last(turn).get().node();
+        String loss = view.lossBytes() == 0 ? "no WAL known of " + primary + " is given up"
+                : view.lossBytes() + " bytes of WAL known of " + primary + " are given up"
+                        + (turn.cluster.sync().waits() ? ", no acknowledged commit among them" : "");
+        String difference = Collations.difference(turn, turn.settings.collation());
+        String said = turn.peer(before.get().node()).status().flatMap(status -> status.report())
+                .map(report -> report.voidReason()).orElse("");
+        return "replaces " + before.get().node() + (said.isEmpty() ? "" : " (" + said + ")")
+                + ", WAL ends here at " + OwnData.end(turn) + ", " + loss
+                + (difference.isEmpty() ? "" : "; " + difference + ": REINDEX what is sorted by text");
+    }
+
+    /** The reservation is committed in this leader's own term before the promotion is asked for (A3). */
+    private static void promoteIfAppointed(Turn turn) {
+        var latest = turn.cluster.latest();
+        boolean mine = latest.isPresent() && latest.get().node().equals(turn.self())
+                && latest.get().term().equals(turn.term());
+        boolean free = turn.operation.equals(PendingOperation.NONE)
+                || turn.operation.isPromotion() && OwnStatus.isOperationOverdue(turn);
+        boolean ready = turn.observed.isStandby() && free && turn.observed.failure().isEmpty();
+        if (mine && ready) OwnServer.promote(turn, latest.get().timeline());
+    }
+}

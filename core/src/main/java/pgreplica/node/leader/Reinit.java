@@ -1,0 +1,51 @@
+package pgreplica.node.leader;
+
+import pgreplica.base.NodeId;
+import pgreplica.instance.DataCondition;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
+import pgreplica.node.state.Turn;
+import pgreplica.node.state.Waiting;
+
+/** An operator wants a standby's data replaced by a new copy: {@code reinit()}. */
+public final class Reinit {
+    private Reinit() {}
+
+    /** The request as it stands after a try to begin it. */
+    public static Waiting begun(Turn turn, Waiting request) {
+        var node = request.target().get();
+        String obstacle = obstacle(turn, node);
+        if (!obstacle.isEmpty()) return request.refused("the data of " + node + " is not replaced: " + obstacle);
+        turn.log("reinit on request: " + node + " is to take a new copy of the data");
+        return request.replacing(turn.peer(node).status().get().incarnation());
+    }
+
+    /** Whether a request wants this incarnation of the node's data replaced. */
+    static boolean isAskedFor(Turn turn, NodeId node, long incarnation) {
+        for (var request : turn.requests.values()) {
+            boolean asked = request.incarnation() != 0 && request.incarnation() == incarnation
+                    && request.target().get().equals(node);
+            if (asked) return true;
+        }
+        return false;
+    }
+
+    /** Whether the node reports a new incarnation: its data was replaced, or is about to be. */
+    public static boolean hasBegun(Turn turn, Waiting request) {
+        var status = turn.peer(request.target().get()).status();
+        return request.incarnation() != 0 && status.isPresent()
+                && status.get().incarnation() != request.incarnation();
+    }
+
+    private static String obstacle(Turn turn, NodeId node) {
+        if (turn.settings.listedNode(node).isEmpty()) return "it is not in pg_replica.nodes";
+        if (!Primary.servesHere(turn))
+            return "no primary serves on the leader, so there is nothing to copy; see pg_replica.status()";
+        if (node.equals(turn.self())) return "it is the primary; switchover() to another node first";
+        var peer = turn.peer(node);
+        if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())) return "it is not reachable";
+        var data = peer.status().get().data();
+        if (data != DataCondition.OURS) return "it is " + peer.status().get().state();
+        return Quorum.canSpare(turn, node) ? "" : "commits wait for it, because too few other standbys confirm them";
+    }
+}

@@ -1,0 +1,124 @@
+package pgreplica.node.membership;
+
+import java.util.TreeSet;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.VoterId;
+import pgreplica.cluster.ClusterState;
+import pgreplica.cluster.Founding;
+import pgreplica.cluster.Lineage;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.Lease;
+import pgreplica.node.consensus.OwnWal;
+import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.message.Action;
+import pgreplica.node.state.Turn;
+import pgreplica.raft.Log;
+
+/**
+ * A majority is lost for good: an operator lets one survivor found the cluster anew, with its data and itself as the
+ * only voter ({@code force_new_cluster()}, B15). The others are admitted as any new node is.
+ */
+public final class ForceNewCluster {
+    private ForceNewCluster() {}
+
+    public static void ask(Turn turn, long requestId, boolean carriesOut) {
+        Consensus.decideByWholeLog(turn, knowing -> answer(knowing, requestId, carriesOut));
+    }
+
+    /** Answers the request; true if the new cluster was founded. */
+    private static boolean answer(Turn turn, long requestId, boolean carriesOut) {
+        String obstacle = obstacle(turn);
+        if (!obstacle.isEmpty()) {
+            turn.act(new Action.Reply(requestId, false, turn.self() + " does not go on alone: " + obstacle));
+            return false;
+        }
+        String price = turn.self() + (carriesOut ? " goes on alone" : " would go on alone") + ", " + price(turn);
+        if (carriesOut) {
+            turn.log(price);
+            begin(turn);
+        }
+        turn.act(new Action.Reply(requestId, true, price));
+        return carriesOut;
+    }
+
+    private static String obstacle(Turn turn) {
+        if (!turn.isMember()) return "it belongs to no cluster";
+        if (turn.leaderNode().isPresent())
+            return turn.leaderNode().get() + " leads the cluster, so a majority is there";
+        for (var member : turn.raft.configuration().members()) {
+            var node = member.node();
+            if (node.equals(turn.self())) continue;
+            var peer = turn.peer(node);
+            boolean heardLately = turn.now - peer.heardAtMillis() < turn.settings.electionTimeoutMillis() * 5L;
+            if (peer.connected() || heardLately) return node + " answers; stop every other server first, for good";
+        }
+        String other = FollowedCluster.isFollowed(turn) ? FollowedCluster.otherPrimary(turn) : "";
+        if (!other.isEmpty()) return other;
+        String data = OwnData.report(turn).voidReason();
+        return data.isEmpty() ? Collations.obstacle(turn) : data;
+    }
+
+    /** Says which nodes and how much WAL are given up, as far as this node can know. */
+    private static String price(Turn turn) {
+        var others = new StringBuilder();
+        for (var member : turn.raft.configuration().members()) {
+            if (member.node().equals(turn.self())) continue;
+            others.append(others.isEmpty() ? "" : ", ").append(member.node());
+        }
+        return "with its WAL up to " + OwnData.end(turn) + " on timeline " + turn.observed.timeline()
+                + "; given up: " + others + loss(turn);
+    }
+
+    private static String loss(Turn turn) {
+        var last = Primary.last(turn);
+        if (last.isEmpty() || last.get().node().equals(turn.self())) return "";
+        var primary = last.get().node();
+        var known = Primary.lastKnownEndOf(turn, last.get());
+        boolean more = known.isAfter(OwnData.end(turn));
+        return "; " + primary + ", the last primary, "
+                + (known.equals(Lsn.ZERO) ? "was not heard since this node started"
+                        : more ? "had " + known.bytesAfter(OwnData.end(turn))
+                                + " bytes of WAL more when it was last heard"
+                                : "had no more WAL when it was last heard")
+                + ", and what it wrote later is lost";
+    }
+
+    /**
+     * Founds the new cluster. As after every start, its first lease begins when this node's promises have run out (A4).
+     */
+    private static void begin(Turn turn) {
+        var alone = new TreeSet<NodeId>();
+        alone.add(turn.self());
+        ClusterFounding.foundAlone(turn,
+                new Founding(Lineage.successor(turn.clusterId(), Integer.toHexString(turn.drawn())),
+                        turn.observed.systemIdentifier(), turn.self(), turn.observed.timeline(),
+                        FollowedCluster.highestTimeline(turn), alone));
+    }
+
+    /**
+     * Another node has forced a new cluster without this one. This node takes no writes, streams nothing and votes no
+     * more until the new cluster admits it. Its data stays as it is, for an operator who misses something.
+     */
+    public static void giveWay(Turn turn, NodeId survivor) {
+        forgetLog(turn, OwnStatus.leftBehindBy(survivor));
+    }
+
+    /** This node belongs to no cluster any more, until a leader admits it. */
+    static void forgetLog(Turn turn, String why) {
+        turn.log(Action.Level.WARNING, why);
+        Lease.close(turn, why);
+        // The node gets a new voter number, as after the loss of its state directory: its old vote must not count
+        // (A11).
+        var renewed = new VoterId(turn.self(), turn.drawn());
+        var log = Log.blank(ClusterState.EMPTY);
+        Consensus.beginAnew(turn, renewed, log);
+        turn.act(new Action.PersistBallot(turn.raft.ballot()));
+        turn.act(new Action.PersistLog(log));
+        OwnWal.seal(turn);
+    }
+}

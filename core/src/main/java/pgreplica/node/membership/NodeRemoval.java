@@ -1,0 +1,66 @@
+package pgreplica.node.membership;
+
+import pgreplica.base.Division;
+import pgreplica.base.NodeId;
+import pgreplica.cluster.ClusterCommand;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Quorum;
+import pgreplica.node.message.Request;
+import pgreplica.node.state.Turn;
+
+/** An operator takes a node out of the cluster, or back: {@code remove_node()}, {@code add_node()} (B14). */
+public final class NodeRemoval {
+    private NodeRemoval() {}
+
+    /** Begins the request. Returns why it cannot begin now; empty if it has begun. */
+    public static String begin(Turn turn, Request.Remove request) {
+        var node = request.node();
+        boolean removes = request.removed();
+        if (removes && !isKnown(turn, node)) return "there is no node \"" + node + "\"";
+        String obstacle = removes ? obstacle(turn, node) : "";
+        if (!obstacle.isEmpty()) return node + " stays in the cluster: " + obstacle;
+        obstacle = Requests.obstacleToLog(turn);
+        if (obstacle.isEmpty() && turn.cluster.removed().contains(node) != removes) {
+            Consensus.propose(turn, new ClusterCommand.SetRemoved(node, removes));
+        }
+        return obstacle;
+    }
+
+    /**
+     * A removal is done when the node is no member any more. A node that is taken back is admitted later, when it runs.
+     */
+    public static boolean isDone(Turn turn, Request.Remove request) {
+        var node = request.node();
+        boolean removed = turn.cluster.removed().contains(node);
+        return request.removed() ? removed && !Membership.isMember(turn, node) : !removed;
+    }
+
+    /** A member that no list names any more is known, too: it counts for majorities until it is taken out. */
+    private static boolean isKnown(Turn turn, NodeId node) {
+        return turn.settings.listedNode(node).isPresent() || Membership.isMember(turn, node)
+                || turn.cluster.removed().contains(node);
+    }
+
+    private static String obstacle(Turn turn, NodeId node) {
+        if (!turn.cluster.foundingComplete()) return "the cluster is not founded completely yet";
+        if (node.equals(turn.self())) return "it leads; switchover() to another node first";
+        if (!Quorum.canSpare(turn, node)) return "commits wait for it, because too few other standbys confirm them";
+        if (Quorum.isLostWithout(turn, node)) {
+            return "commits would wait for no standby any more; set pg_replica.sync_standbys = 1 on all nodes, or "
+                    + "sync_mode = off";
+        }
+        int rest = 0;
+        int answering = 0;
+        for (var voter : turn.raft.configuration().voters()) {
+            if (voter.node().equals(node)) continue;
+            rest++;
+            boolean there = voter.node().equals(turn.self())
+                    || turn.peer(voter.node()).isFresh(turn.now, turn.settings.electionTimeoutMillis());
+            if (there) answering++;
+        }
+        return answering > Division.quotient(rest, 2) ? ""
+                : "only " + answering + " of the " + rest + " others answer, which is no majority of them";
+    }
+}

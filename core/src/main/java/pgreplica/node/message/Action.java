@@ -1,0 +1,177 @@
+package pgreplica.node.message;
+
+import java.util.List;
+import java.util.Optional;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.instance.DataIdentity;
+import pgreplica.instance.InstanceRecord;
+import pgreplica.raft.Ballot;
+import pgreplica.raft.Entry;
+
+/** Everything the core may ask for. The host carries out a list strictly in its order. */
+public sealed interface Action {
+    /** An action that crosses the border as it is; the others become files and messages first. */
+    sealed interface Plain extends Action {}
+
+    /**
+     * An action that only clients and operators notice: neither a later event nor another node depends on it. So the
+     * models of a server, in the simulator and in tests, need not know of it.
+     */
+    sealed interface ForUsers extends Plain {}
+
+    record PersistBallot(Ballot ballot) implements Action {}
+
+    /** Cuts the log before the first of these entries, then appends them. */
+    record PersistEntries(List<Entry> entries) implements Action {}
+
+    record PersistLog(pgreplica.raft.Log log) implements Action {}
+
+    record PersistInstance(InstanceRecord record) implements Action {}
+
+    /**
+     * The position this node's data has reached, written down in the assistant's own time. It may be lost in a crash
+     * and is never waited for: no heartbeat path touches a disk.
+     */
+    record NoteFloor(DataIdentity identity, Timeline timeline, Lsn position) implements Action {}
+
+    record Send(NodeId to, Envelope envelope) implements Action {}
+
+    /**
+     * @param untilMillis 0 closes the fence
+     * @param quorum      a commit may be acknowledged only when standbys have confirmed it (P3)
+     */
+    record SetLease(long untilMillis, Term term, String why, boolean quorum) implements Plain {}
+
+    /** Close the WAL receiver's gate, then answer with {@link Event.Sealed}. */
+    record Seal(Term term) implements Plain {}
+
+    record Follow(NodeId upstream, Timeline timeline, Term term, String applicationName, String slot)
+            implements Plain {}
+
+    record Promote(Timeline timeline) implements Plain {}
+
+    /**
+     * @param immediate stop without writing anything out; the host does so before every clone, whatever this says
+     * @param source    the primary, whose data the job brings
+     * @param standby   the node that a clone tries first to take its copy from; empty: none
+     */
+    record Restart(boolean immediate, Event.Work work, String source, String standby, DataIdentity identity, String why)
+            implements Plain {
+        /** The server starts again with the data that it has. */
+        public static Restart of(boolean immediate, String why) {
+            return new Restart(immediate, Event.Work.NONE, "", "", DataIdentity.NONE, why);
+        }
+    }
+
+    /**
+     * The answer to {@link Event.WaitsToStart}: the server may start, after this job. With a fork and no job, its WAL
+     * is cut off at the fork.
+     *
+     * @param timeline the timeline that the server ended on
+     * @param fork     where the cluster's history left that timeline; {@link Lsn#ZERO} if it did not, or that is not
+     *                 known
+     */
+    record StartAfter(Event.Work work, String source, Timeline timeline, Lsn fork, DataIdentity identity, String why)
+            implements Plain {}
+
+    /**
+     * The answer to {@link Event.AttemptFailed}. No standby is asked for a copy again. The host keeps the two counts,
+     * and tells them with the next failure.
+     *
+     * @param work {@link Event.Work#NONE}: the work is given up, and the server starts with the data that it has
+     */
+    record TryAgain(long attemptId, Event.Work work, String source, int failures, int refusals, long afterMillis)
+            implements Plain {}
+
+    record Checkpoint() implements Plain {}
+
+    /**
+     * The physical slots that must exist.
+     *
+     * @param majority how many voters are a majority: logical decoding hands out nothing that fewer have
+     */
+    record EnsureSlots(List<Slot> slots, int majority) implements Plain {}
+
+    /**
+     * The physical slots on the primary that do not belong to nodes. A standby keeps a copy of each and drops its other
+     * copies; it leaves alone the slots that somebody else made there.
+     */
+    record CopySlots(List<Slot> slots) implements ForUsers {}
+
+    /** The answer to {@link Event.RoomIsShort}: the slot is dropped, whoever reads from it, and its WAL removed. */
+    record GiveUpSlot(long lookId, String slot) implements ForUsers {}
+
+    /** Replaces all tables of one page. */
+    record Publish(Page page, List<Table> tables) implements ForUsers {}
+
+    record Reply(long requestId, boolean ok, String text) implements Plain {}
+
+    record Log(Level level, String text) implements Plain {}
+
+    /**
+     * When the host has to wake up next.
+     *
+     * @param atMillis         the next {@link Event.TimePassed} is no later
+     * @param restsUntilMillis until then messages of all nodes but {@code leader} may wait until the host wakes up
+     *                         anyway
+     * @param routine          this step was routine; after one that was not, the host reads all messages at once for a
+     *                         while
+     */
+    record WakeAt(long atMillis, long restsUntilMillis, Optional<NodeId> leader, boolean routine) implements Plain {}
+
+    /** The host looks at its server every 5 ms until then, because a change is expected; 0: none is. */
+    record LookOften(long untilMillis) implements Plain {}
+
+    record WriteIdentity(DataIdentity identity) implements Plain {}
+
+    record AllowReplication(List<String> applicationNames) implements Plain {}
+
+    /**
+     * Sets {@code synchronous_standby_names}. {@link Event.Observed} tells which processes have read it.
+     *
+     * @param again it was asked for before, and may have been lost: the file is written even if it should have it
+     */
+    record SetSync(String setting, boolean again) implements Plain {}
+
+    /** The server reads its configuration files once more. */
+    record ReadFiles() implements Plain {}
+
+    /** Tells the operator which process does not use the setting that {@link SetSync} wrote, and why that may be. */
+    record WarnOfSync(String laggard) implements ForUsers {}
+
+    /**
+     * New transactions wait at their first write, until then at the latest; 0: they go on. {@link Event.HandoverSeen}
+     * tells when the open ones have ended.
+     */
+    record HoldWrites(long untilMillis) implements Plain {}
+
+    /** The postmaster carries out the operator's stop that it has held back. */
+    record GoOnStopping() implements Plain {}
+
+    /** The host has all written WAL flushed, and looks often until every standby has confirmed it. */
+    record FlushWal() implements Plain {}
+
+    /**
+     * Sum up the end of the WAL here, or say whether all WAL that another server has summed up is here, too; answered
+     * by {@link Event.WalCompared}.
+     */
+    record CompareWal(long questionId, Optional<WalFinding.Summary> summary) implements Plain {}
+
+    /** Whether ordinary users may read here. They may not before the data here is known to be on a quorum (B19). */
+    record AllowReads(boolean allowed) implements ForUsers {}
+
+    /** The addresses of the nodes. After this action the host also accepts unlisted nodes that know the secret. */
+    record ListNodes(List<Settings.ListedNode> nodes) implements Plain {}
+
+    record Table(String name, List<String> columns, List<List<String>> rows) {}
+
+    /** The two groups of tables behind the SQL functions: one changes all the time, the other with decisions. */
+    enum Page {
+        MOVING, SETTLED
+    }
+
+    enum Level { LOG, WARNING, DEBUG }
+}

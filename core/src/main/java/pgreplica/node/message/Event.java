@@ -1,0 +1,152 @@
+package pgreplica.node.message;
+
+import java.util.List;
+import java.util.Optional;
+import pgreplica.base.NodeId;
+import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.instance.Observation;
+import pgreplica.instance.SyncReading;
+
+/** Everything the core may learn, in the words of docs/internals/border.md. It has no clock, no socket, no disk. */
+public sealed interface Event {
+    record TimePassed() implements Event {}
+
+    record MessageReceived(NodeId from, Envelope envelope) implements Event {}
+
+    /** Clients have committed here since this was last told. A few times a second at most. */
+    record CommitsSeen() implements Event {}
+
+    record PeerConnected(NodeId node) implements Event {}
+
+    /**
+     * The connection to a node has ended. Repeated while the node's machine refuses new ones.
+     *
+     * @param refusedMillis for how long its Raft port and its Postgres port have both refused connections; 0: not both
+     *                      do
+     */
+    record PeerLost(NodeId node, long refusedMillis) implements Event {}
+
+    /** @param sync was read before the observation; empty if it has not changed since the last event */
+    record Observed(Observation observation, Optional<SyncReading> sync) implements Event {}
+
+    record Sealed(Term term, boolean closed, Observation observation) implements Event {}
+
+    record TaskDone(Task task, boolean ok, String detail) implements Event {}
+
+    /** The answer to {@link Action.CompareWal}. */
+    record WalCompared(long questionId, WalFinding finding) implements Event {}
+
+    record Requested(long requestId, Request request) implements Event {}
+
+    record WorkProgress(Work work, String phase, long doneBytes, long totalBytes) implements Event {}
+
+    /** The operator changed settings that may change while the server runs. */
+    record Configured(SyncWish sync, boolean collationMismatchAllowed) implements Event {}
+
+    /** The operator changed the settings that say which node takes over, and when. */
+    record FailoverConfigured(int priority, int crashRestartGraceMillis, long maxFailoverLagBytes) implements Event {}
+
+    /**
+     * The physical slots here that do not belong to nodes. A primary's host tells them when they change, and regularly.
+     */
+    record SlotsSeen(List<Slot> slots) implements Event {}
+
+    /**
+     * When the server started, and which settings wait for its next start. Told when a worker begins, and at each
+     * change.
+     */
+    record ServerWaits(ServerStart server) implements Event {}
+
+    /**
+     * Only in the voter child: the server here ended as a primary on this timeline, and is to start. Repeated until it
+     * is answered by {@link Action.StartAfter}.
+     *
+     * @param cannotCut an earlier answer named a fork, and the WAL cannot be cut off there
+     */
+    record WaitsToStart(Timeline timeline, long waitedMillis, boolean cannotCut) implements Event {}
+
+    /**
+     * The result of {@code pg_replica.health_check_command} on the primary here.
+     *
+     * @param passedAtMillis     when it last passed since this server is primary; 0: never
+     * @param failingSinceMillis 0: it passes, or is not run
+     */
+    record HealthChecked(long passedAtMillis, long failingSinceMillis, int graceMillis) implements Event {}
+
+    /** The state of the cluster that {@code pg_replica.other_cluster} names. Repeated as long as it names one. */
+    record OtherClusterSeen(OtherCluster cluster) implements Event {}
+
+    /** Why the standby here receives nothing from the node that it was told to follow; empty: no reason is known. */
+    record StreamFailed(String why) implements Event {}
+
+    /**
+     * Only in the voter child: an attempt to rewind or clone this node has failed. Answered by {@link Action.TryAgain}.
+     *
+     * @param standby  the node that a clone took its copy from in place of the source; empty: none
+     * @param failures how many attempts of this kind of work had failed before, without those that were refused
+     * @param refusals how many attempts in a row the source had refused before
+     */
+    record AttemptFailed(long attemptId, Work work, Reached reached, Refusal refusal, String source, String standby,
+            int failures, int refusals) implements Event {}
+
+    /**
+     * Several times a second while the disk of {@code pg_wal} has less room than it should.
+     *
+     * @param leastBytes the room that it should have
+     * @param slots      those of other nodes, and the copies of the primary's other slots
+     */
+    record RoomIsShort(long lookId, long availableBytes, long leastBytes, long segmentBytes, List<KeptWal> slots)
+            implements Event {}
+
+    /**
+     * The WAL that a slot keeps.
+     *
+     * @param connected somebody reads from the slot
+     */
+    record KeptWal(String slot, long bytes, boolean connected) {}
+
+    /**
+     * Again and again while replay here has stopped at a setting that is higher on the primary.
+     *
+     * @param why the setting and its two values, in words
+     */
+    record ReplayStopped(long waitedMillis, String why) implements Event {}
+
+    /**
+     * Told when one of its values changes.
+     *
+     * @param patienceMillis {@code pg_replica.handover_patience}
+     * @param drained        the transactions that were open at the last {@link Action.HoldWrites} have just ended
+     * @param stopWaits      an operator has told the primary here to stop, and its postmaster holds that back until
+     *                       {@link Action.GoOnStopping}, or an {@link Action.Restart}, which then ends the server
+     */
+    record HandoverSeen(int patienceMillis, boolean drained, boolean stopWaits) implements Event {}
+
+    /** What a rewind or clone has done to the data so far. */
+    enum Reached {
+        /** The data is as it was, and the server can start with it. */
+        NOTHING,
+        /** The data is moved aside for a rewind, and is nobody's any more (A9). */
+        ASIDE,
+        /** {@code pg_rewind} has begun to change it. */
+        HALF_REWOUND,
+        /** The new data is complete, and only has to be moved into its place. */
+        COPIED
+    }
+
+    /** Why a source was of no use. */
+    enum Refusal {
+        /** It let this node in, or was not asked. */
+        NONE,
+        /** There is no server, or it is no primary. */
+        LOST,
+        /** An operator has to mend something there. */
+        DENIED
+    }
+
+    enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC }
+
+    /** The kind of a job: a change of the data directory that needs Postgres down. */
+    enum Work { NONE, REWIND, CLONE }
+}

@@ -1,0 +1,107 @@
+package pgreplica.node.message;
+
+import java.util.List;
+import java.util.Optional;
+import java.util.SortedMap;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.Ancestry;
+import pgreplica.instance.DataCondition;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.instance.WalReport;
+import pgreplica.raft.Message;
+
+/** The messages between nodes: Raft's, and those that a failover needs beside them. */
+public sealed interface PeerMessage {
+    record Raft(Message message) implements PeerMessage {}
+
+    /** The sender's status, which it sends to every node. */
+    record Status(NodeStatus status) implements PeerMessage {}
+
+    /**
+     * The leader of {@code term} instructs a node what to do with its data. Repeated until the status shows it done.
+     */
+    record StandbyInstruction(Term term, Directive directive) implements PeerMessage {}
+
+    /** An operator's request, on its way to the leader; {@code requestId} is the sender's. */
+    record ForwardedRequest(long requestId, Request request) implements PeerMessage {}
+
+    record RequestReply(long requestId, boolean ok, String text) implements PeerMessage {}
+
+    /** The answer to a request for a handover when it has gone to {@code heir}, and nothing else is to be said. */
+    record HandoverGranted(long requestId, NodeId heir) implements PeerMessage {}
+
+    /** Asks what {@link Action.CompareWal} asks. Repeated until it is answered. */
+    record CompareWal(long questionId, Optional<WalFinding.Summary> summary) implements PeerMessage {}
+
+    record WalCompared(long questionId, WalFinding finding) implements PeerMessage {}
+
+    /** Sent on each new connection, at each change, and in answer to {@link ServerWaitsQuestion}. */
+    record ServerWaits(ServerStart server) implements PeerMessage {}
+
+    record ServerWaitsQuestion() implements PeerMessage {}
+
+    /** The leader wants the server restarted that started at this time. So a late message is ignored. */
+    record RestartServer(long startedMillis) implements PeerMessage {}
+
+    /** The sender's latest committed appointments, by which two nodes see that they have different histories (B21). */
+    record Appointments(SortedMap<Timeline, Mark> marks, boolean wantsAnswer) implements PeerMessage {}
+
+    /** The time only tells appointments apart that are otherwise equal; it need not be right. */
+    record Mark(NodeId node, Term term, long atMillis) {}
+
+    /** The physical slots on the sender, which is the primary, that do not belong to nodes. */
+    record SlotsOfOthers(List<Slot> slots) implements PeerMessage {}
+
+    sealed interface Directive {
+        /** Stream from {@code upstream}: the node's WAL was found to be a prefix of this history (A1). */
+        record Follow(NodeId upstream, Timeline timeline, Ancestry ancestry) implements Directive {}
+
+        /** The node's WAL went past a fork: go back to it, then follow. */
+        record Rewind(NodeId source, Timeline timeline, Ancestry ancestry) implements Directive {}
+
+        /** The node's data cannot be brought back: take a copy. */
+        record Clone(NodeId source, Timeline timeline, Ancestry ancestry, String why) implements Directive {}
+
+        /** Stay as you are. */
+        record Hold(String why) implements Directive {}
+    }
+
+    /**
+     * A node as it sees itself.
+     *
+     * @param listed     before a founding its {@code pg_replica.nodes}, which is compared; after it where the members
+     *                   are. Release 1.0.0 leaves it empty then
+     * @param sealedTerm the term in which {@code report} was made after sealing; empty if it has not sealed in one
+     * @param following  the timeline the gate is open for; {@link Timeline#NONE} if closed
+     */
+    record NodeStatus(Term term, List<Settings.ListedNode> listed, Phase phase, long systemIdentifier,
+            DataCondition data,
+            Timeline timeline, Lsn replayed, Lsn flushed, boolean endProven, boolean streaming,
+            boolean checkpointOnTimeline, Timeline following, long incarnation,
+            Optional<Term> sealedTerm, Optional<WalReport> report,
+            int priority, Collation collation, String version, String address, State state, String reason) {}
+
+    /** A node's state, as {@code status()} and {@code members()} show it. */
+    enum State {
+        REWINDING("rewinding"), CLONING("cloning"), RESTARTING("restarting"), PROMOTING("promoting"), DOWN("down"),
+        STARTING("starting"), STOPPING("stopping"), CRASH_RECOVERY("crash recovery"), PRIMARY("primary"),
+        FENCED_PRIMARY("fenced primary"), REMOVED("removed"), WITNESS("witness"), FOLLOWING("following"),
+        STREAMING("streaming"), CONNECTING("connecting"), WAITING("waiting"),
+        /** A state that only a later release has. */
+        UNKNOWN("unknown");
+
+        private final String words;
+
+        State(String words) {
+            this.words = words;
+        }
+
+        @Override
+        public String toString() {
+            return words;
+        }
+    }
+}

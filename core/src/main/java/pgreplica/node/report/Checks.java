@@ -1,0 +1,86 @@
+package pgreplica.node.report;
+
+import java.util.ArrayList;
+import java.util.List;
+import pgreplica.base.NodeId;
+import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Texts;
+import pgreplica.node.state.Turn;
+
+/** The rows of {@code check()} that the core knows: setting, value, ok, problem, fix. The host adds the others. */
+@OnlyReads
+public final class Checks {
+    private Checks() {}
+
+    public static List<List<String>> rows(Turn turn) {
+        String removed = Texts.list(new ArrayList<>(turn.cluster.removed()));
+        return List.of(collations(turn), cluster(turn), primary(turn), otherCluster(turn),
+                List.of("removed nodes", removed.isEmpty() ? "none" : removed, "true", "", ""));
+    }
+
+    private static List<String> collations(Turn turn) {
+        var collation = turn.settings.collation();
+        String difference = turn.settings.witness() ? "" : Collations.difference(turn, collation);
+        boolean ok = difference.isEmpty() || collation.mismatchAllowed();
+        String fix = difference.isEmpty() ? ""
+                : ok ? "REINDEX what is sorted by text once it was promoted."
+                        : "Install the same libraries on all servers; " + Collations.REMEDY + ".";
+        return List.of("collations", collation.versions(), Boolean.toString(ok), difference, fix);
+    }
+
+    private static List<String> cluster(Turn turn) {
+        if (turn.cluster.removed().contains(turn.self())) {
+            return row("cluster", turn.clusterId(), Membership.takenOut(turn.self()),
+                    "Call that, or stop this server.");
+        }
+        String problem = OwnStatus.foundingProblem(turn);
+        return row("cluster", turn.clusterId(), problem, problem.isEmpty() ? "" : wayIntoCluster(turn));
+    }
+
+    /** A node that is not admitted has no log, so it cannot know whether its name was taken out. */
+    private static String wayIntoCluster(Turn turn) {
+        for (var peer : turn.peers.entrySet()) {
+            if (peer.getValue().clusterId().isEmpty() || !OwnStatus.leftBehind(turn).isEmpty()) continue;
+            return "The cluster runs already: pg_replica.members() on " + peer.getKey() + " says why it does not admit "
+                    + "this node. A name that was taken out needs pg_replica.add_node('" + turn.self() + "') there.";
+        }
+        return "Correct this; the node then goes on by itself.";
+    }
+
+    private static List<String> primary(Turn turn) {
+        String open = Primary.takingWrites(turn);
+        // The row "cluster" speaks for a node that is not in one.
+        boolean outside = Membership.isBlank(turn) || turn.cluster.removed().contains(turn.self());
+        if (!open.isEmpty() || outside) return row("primary", open, "", "");
+        var leader = turn.leaderNode().filter(node -> node.equals(turn.self()) || turn.peer(node).status().isPresent());
+        if (leader.isEmpty()) {
+            return row("primary", "", Membership.whyNoLeader(turn),
+                    "Start the servers that are missing, or mend the network or what other rows name. If they are "
+                            + "lost for good, pg_replica.force_new_cluster() says what it costs to go on alone.");
+        }
+        if (FollowedCluster.isFollowed(turn)) return row("primary", "in another cluster", "", "");
+        return row("primary", "", "no server takes writes" + wordsOf(turn, leader.get()),
+                "If this stays, see \"There is no primary\" in troubleshooting.md.");
+    }
+
+    private static List<String> otherCluster(Turn turn) {
+        String confusion = FollowedCluster.confusion(turn);
+        return row("other cluster", FollowedCluster.isReached(turn) ? turn.other.cluster().words() : "", confusion,
+                confusion.isEmpty() ? ""
+                        : "Name the servers of the other site only, and found that one on a fresh initdb.");
+    }
+
+    private static String wordsOf(Turn turn, NodeId leader) {
+        String reason = OwnStatus.of(turn, leader).reason();
+        return reason.isEmpty() ? "" : "; the leader " + leader + " says: " + reason;
+    }
+
+    private static List<String> row(String setting, String value, String problem, String fix) {
+        return List.of(setting, value, Boolean.toString(problem.isEmpty()), problem, fix);
+    }
+}

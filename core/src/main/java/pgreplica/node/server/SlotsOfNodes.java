@@ -1,0 +1,48 @@
+package pgreplica.node.server;
+
+import java.util.ArrayList;
+import java.util.List;
+import pgreplica.base.Division;
+import pgreplica.base.Lsn;
+import pgreplica.instance.Observation;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Names;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.Slot;
+import pgreplica.node.state.NodeState.KeptSlots;
+import pgreplica.node.state.Turn;
+
+/** Every data node keeps a slot for every other, so that whoever becomes primary has their WAL (lesson 36). */
+public final class SlotsOfNodes {
+    private SlotsOfNodes() {}
+
+    public static void keepSlots(Turn turn) {
+        boolean hasData = turn.isMember() && (turn.observed.isPrimary() || turn.observed.isStandby())
+                && turn.instance.explained().contains(turn.observed.timeline());
+        if (!hasData || turn.operation.restarting()) return;
+        long interval = turn.settings.electionTimeoutMillis() * 10L;
+        boolean due = turn.now - turn.slots.atMillis() >= interval;
+        if (!due && !turn.factsChanged()) return;
+        var slots = new ArrayList<Slot>();
+        int majority = (int) Division.quotient(turn.raft.configuration().voters().size(), 2) + 1;
+        var names = new ArrayList<String>();
+        for (var listed : turn.settings.listed()) {
+            var node = listed.node();
+            if (node.equals(turn.self()) || turn.peer(node).isWitness() || turn.cluster.removed().contains(node))
+                continue;
+            var flushed = turn.peer(node).status().map(NodeStatus::flushed).orElse(Lsn.ZERO);
+            boolean votes = Membership.voterOf(turn, node).isPresent();
+            slots.add(new Slot(Names.slot(node), turn.observed.isPrimary() ? Lsn.ZERO : flushed, votes));
+            names.add(Names.slot(node));
+        }
+        if (!due && turn.slots.phase() == turn.observed.phase() && turn.slots.names().equals(names)) return;
+        turn.slots = new KeptSlots(turn.observed.phase(), List.copyOf(names), turn.now);
+        turn.act(new Action.EnsureSlots(List.copyOf(slots), majority));
+    }
+
+    /** They are asked for again when a fact changes. */
+    static void failed(Turn turn) {
+        turn.slots = new KeptSlots(Observation.Phase.DOWN, List.of(), turn.slots.atMillis());
+    }
+}

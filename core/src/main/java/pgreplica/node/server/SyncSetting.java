@@ -1,0 +1,69 @@
+package pgreplica.node.server;
+
+import java.util.Optional;
+import pgreplica.base.Timeline;
+import pgreplica.instance.SyncReading;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.NodeState.SyncAsked;
+import pgreplica.node.state.Turn;
+
+/**
+ * Has {@code synchronous_standby_names} written here, and read until every process that acts on it uses it (A13).
+ * Decision 13 proves that looking at them is enough.
+ */
+public final class SyncSetting {
+    private static final long WARN_AFTER_MILLIS = 2000;
+    private static final long WARN_EVERY_MILLIS = 30_000;
+
+    private SyncSetting() {}
+
+    /**
+     * Runs after each observation; {@code news} is present if the server's processes have read something since the
+     * last.
+     */
+    static void learn(Turn turn, Optional<SyncReading> news, boolean wasPrimary) {
+        boolean primary = turn.observed.isPrimary();
+        if (news.isEmpty() && wasPrimary == primary) return;
+        turn.sync = turn.sync.told(news.orElse(turn.sync.reading()), primary, turn.now);
+    }
+
+    public static void want(Turn turn, String text) {
+        boolean another = !turn.syncAsked.text().equals(text);
+        long patience = Math.max(turn.settings.electionTimeoutMillis() * 5L, turn.sync.patienceMillis());
+        boolean lost = !turn.sync.inForce().equals(text) && turn.now - turn.syncAsked.atMillis() >= patience;
+        if (!another && !lost) return;
+        turn.syncAsked = new SyncAsked(text, turn.now, turn.syncAsked.reads());
+        turn.act(new Action.SetSync(text, lost && !another));
+        if (another) turn.sync = turn.sync.wanting(text);
+    }
+
+    /** Has the server read its files until every process uses the written setting, and warns if that takes long. */
+    public static void moveOn(Turn turn) {
+        if (turn.sync.isKnown() || !turn.sync.reading().written()) return;
+        if (turn.sync.needsSecondReading() || turn.sync.isOverdue(turn.now)) {
+            turn.act(new Action.ReadFiles());
+            turn.sync = turn.sync.asked(turn.now);
+        }
+        boolean warns = turn.now - turn.syncAsked.atMillis() >= WARN_AFTER_MILLIS
+                && turn.now - turn.sync.warnedAtMillis() >= WARN_EVERY_MILLIS;
+        if (!warns) return;
+        turn.act(new Action.WarnOfSync(turn.sync.laggard(turn.observed.isPrimary())));
+        turn.sync = turn.sync.warned(turn.now);
+    }
+
+    /**
+     * A server that has just started, or is just being promoted, may show commits that no quorum has. Ordinary users
+     * read from it when the cluster has confirmed what it holds (A2b, B19).
+     */
+    public static void allowReads(Turn turn) {
+        boolean known = turn.observed.isPrimary() ? turn.syncAsked.reads() || Primary.takesWritesHere(turn)
+                : turn.observed.isStandby() && (turn.syncAsked.reads() || turn.gate.following().isAfter(Timeline.NONE));
+        boolean leaving = turn.operation.isPromotion() || turn.operation.restarting();
+        boolean allowed = turn.settings.sync().mode() == SyncWish.Mode.OFF || known && !leaving;
+        if (turn.syncAsked.reads() == allowed) return;
+        turn.syncAsked = new SyncAsked(turn.syncAsked.text(), turn.syncAsked.atMillis(), allowed);
+        turn.act(new Action.AllowReads(allowed));
+    }
+}

@@ -1,0 +1,193 @@
+package pgreplica.node.site;
+
+import java.util.Optional;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.ClusterCommand;
+import pgreplica.cluster.Following;
+import pgreplica.instance.DataCondition;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.OwnWal;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.leader.Leading;
+import pgreplica.node.message.Request;
+import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Turn;
+
+/** An operator decides which of two clusters has the primary: {@code follow_cluster()}, {@code promote_cluster()}. */
+public final class SiteChange {
+    private static final String DOES_IT_ALL_THE_SAME = "(allow_loss => true) does it all the same";
+
+    private SiteChange() {}
+
+    /** Why this cluster cannot begin to follow the other one now; empty if it has begun. */
+    public static String beginToFollow(Turn turn, Request.FollowCluster request, Optional<NodeId> origin) {
+        if (request.discards().isPresent() && !request.discards().get().equals(turn.clusterId())) {
+            return "that is not the cluster_id of this cluster. Is this the right site?";
+        }
+        if (FollowedCluster.isFollowed(turn)) return "";
+        var leaving = turn.leadership.leaving();
+        if (leaving.isPresent()) {
+            var target = leaving.get().target();
+            return target.equals(FollowedCluster.PRIMARY) ? "" : "a handover to " + target + " runs";
+        }
+        String obstacle = obstacle(turn);
+        if (!obstacle.isEmpty()) return obstacle;
+        if (!FollowedCluster.isReached(turn)) return beginToLeave(turn);
+        String confusion = FollowedCluster.confusion(turn);
+        if (!confusion.isEmpty()) return confusion;
+        String loss = loss(turn);
+        String missing = loss.isEmpty() ? "" : missingConsent(turn, request, origin);
+        if (!missing.isEmpty()) return loss + "; " + missing;
+        turn.log("follow_cluster() on request" + (loss.isEmpty() ? "" : ": " + loss));
+        var other = turn.other.cluster();
+        Consensus.propose(turn, new ClusterCommand.FollowAnother(other.systemIdentifier(), other.timeline()));
+        return "";
+    }
+
+    /**
+     * The consent that the operator must give before data is lost; empty if none. The command with {@code allow_loss}
+     * reads the same on both sites. So it is enough only where it cannot be meant for the other one (P8).
+     */
+    private static String missingConsent(Turn turn, Request.FollowCluster request, Optional<NodeId> origin) {
+        if (request.discards().isPresent()) return "";
+        var other = turn.other.cluster();
+        boolean replaced = !FollowedCluster.replacedBy(turn).isEmpty()
+                && other.takeover().isAfter(turn.observed.timeline());
+        boolean noTables = request.noTables();
+        if (replaced || noTables && hasAllOfThePrimary(turn, origin))
+            return request.allowsLoss() ? "" : "follow_cluster" + DOES_IT_ALL_THE_SAME;
+        return (noTables ? "only the primary can tell whether there are tables here, so call the function there."
+                : "there are tables here. Is this the right site?")
+                + " To delete what only this site has, call pg_replica.discard_and_follow() with the cluster_id that"
+                + " pg_replica.status() shows here";
+    }
+
+    /** Whether the asked node (empty: this one) has all WAL. A witness, or a standby that lags, may lack tables. */
+    private static boolean hasAllOfThePrimary(Turn turn, Optional<NodeId> asked) {
+        if (!Primary.servesHere(turn)) return false;
+        if (asked.isEmpty()) return true;
+        var status = turn.peer(asked.get()).status();
+        return status.isPresent() && status.get().data() == DataCondition.OURS && status.get().streaming()
+                && !turn.observed.flushed().isAfter(status.get().replayed());
+    }
+
+    private static String obstacle(Turn turn) {
+        if (!turn.cluster.foundingComplete()) return "the cluster is not founded completely yet";
+        for (var voter : turn.raft.configuration().voters()) {
+            var status = turn.peer(voter.node()).status();
+            boolean older = status.isPresent() && !status.get().version().equals(turn.settings.version());
+            if (older)
+                return voter.node() + " runs release " + status.get().version() + " of pg_replica; upgrade it first";
+        }
+        return Requests.obstacleToLog(turn);
+    }
+
+    /** Describes the data that only this cluster has; empty if the other one has all of it. */
+    private static String loss(Turn turn) {
+        var other = turn.other.cluster();
+        if (other.systemIdentifier() != turn.observed.systemIdentifier()) {
+            return "all data of this cluster would be replaced: its system identifier is "
+                    + turn.observed.systemIdentifier()
+                    + ", that of the other one " + other.systemIdentifier();
+        }
+        long bytes = bytesOnlyHere(turn, turn.observed.timeline(), OwnData.end(turn));
+        for (var peer : turn.peers.values()) {
+            var status = peer.status();
+            boolean counts = status.isPresent() && status.get().data() == DataCondition.OURS;
+            if (counts) bytes = Math.max(bytes, bytesOnlyHere(turn, status.get().timeline(), status.get().flushed()));
+        }
+        return bytes == 0 ? "" : bytes + " bytes of WAL that the other cluster does not have would be given up";
+    }
+
+    /** How many bytes of this WAL the other cluster lacks, as far as the last two timelines here tell. */
+    private static long bytesOnlyHere(Turn turn, Timeline timeline, Lsn end) {
+        var steps = turn.other.cluster().ancestry().steps();
+        for (var step : steps) {
+            if (step.timeline().equals(timeline)) return Math.max(0, end.bytesAfter(step.end().orElse(end)));
+        }
+        var own = turn.observed;
+        for (var step : steps) {
+            boolean leftHere = timeline.equals(own.timeline()) && step.timeline().equals(own.parentTimeline());
+            boolean later = step.end().isEmpty() || step.end().get().isAfter(own.fork());
+            if (leftHere) return Math.max(0, end.bytesAfter(later ? own.fork() : step.end().get()));
+        }
+        return Math.max(0, end.value());
+    }
+
+    /** The other cluster has no primary yet: it first gets all WAL, as the target of a switchover does. */
+    private static String beginToLeave(Turn turn) {
+        if (!Primary.servesHere(turn))
+            return "neither cluster has a primary; the other one " + turn.other.cluster().words();
+        if (FollowedCluster.confirmed(turn).equals(Lsn.ZERO)) {
+            return "no server of the other cluster receives WAL from here, and it " + turn.other.cluster().words();
+        }
+        turn.log("follow_cluster() on request: the other cluster gets everything");
+        Leading.leave(turn, FollowedCluster.PRIMARY);
+        return "";
+    }
+
+    /**
+     * Writes are refused. When a server of the other cluster has all that was written, this one gives its primary up.
+     */
+    public static void leave(Turn turn, Leaving leaving) {
+        boolean settled = turn.raft.lastPosition().index() == turn.raft.commitIndex();
+        if (!settled) return; // An uncommitted entry may still take effect.
+        long missing = leaving.written().bytesAfter(FollowedCluster.confirmed(turn));
+        boolean whole = leaving.written().isAfter(Lsn.ZERO) && missing <= 0;
+        if (whole) {
+            Consensus.propose(turn,
+                    new ClusterCommand.FollowAnother(turn.observed.systemIdentifier(), turn.observed.timeline()));
+        } else if (turn.now - leaving.sinceMillis() >= 3L * turn.settings.electionTimeoutMillis()) {
+            String why = "the other cluster has not received everything in time";
+            turn.log("follow_cluster() given up: " + why);
+            Leading.stay(turn);
+            Requests.answerAll(turn, request -> request.asked() instanceof Request.FollowCluster, false,
+                    why + "; the primary goes on. Try again");
+        } else if (turn.observedAnew() || turn.now == leaving.sinceMillis()) {
+            OwnWal.flushWal(turn);
+        }
+    }
+
+    /** Why this cluster cannot get a primary of its own now; empty if it is on its way, or has one. */
+    public static String beginToStandAlone(Turn turn, Request request) {
+        if (!FollowedCluster.isFollowed(turn)) return beginToReturn(turn, request);
+        String obstacle = Requests.obstacleToLog(turn);
+        if (!obstacle.isEmpty()) return obstacle;
+        String alive = request.allowsLoss() ? "" : FollowedCluster.otherPrimary(turn);
+        if (!alive.isEmpty())
+            return alive + "; call follow_cluster() there first; promote_cluster" + DOES_IT_ALL_THE_SAME;
+        standAlone(turn);
+        return "";
+    }
+
+    /** The other cluster has taken over, and this one is to have the primary again, with the data that it has. */
+    private static String beginToReturn(Turn turn, Request request) {
+        String replaced = FollowedCluster.replacedBy(turn);
+        if (replaced.isEmpty() || FollowedCluster.isSought(turn)) return replaced;
+        if (!request.allowsLoss()) {
+            return replaced + "; promote_cluster(allow_loss => true) does without what was written there";
+        }
+        String obstacle = obstacle(turn);
+        if (obstacle.isEmpty()) standAlone(turn);
+        return obstacle;
+    }
+
+    private static void standAlone(Turn turn) {
+        turn.log("promote_cluster() on request: " + FollowedCluster.gap(turn, OwnData.end(turn)));
+        Consensus.propose(turn, new ClusterCommand.StandAlone(FollowedCluster.highestTimeline(turn)));
+    }
+
+    public static String outcomeOfPromotion(Turn turn) {
+        // The server here ends its sessions before the next primary is known.
+        boolean ends = turn.cluster.following() == Following.ENDS && turn.observed.isPrimary();
+        if (ends) return "node " + turn.self() + " restarts, and the best node becomes primary";
+        boolean decided = turn.cluster.following() == Following.NO && FollowedCluster.replacedBy(turn).isEmpty();
+        String primary = decided ? Primary.name(turn) : "";
+        return primary.isEmpty() ? "" : "node " + primary + " is primary";
+    }
+}

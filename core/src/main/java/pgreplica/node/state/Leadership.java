@@ -1,0 +1,36 @@
+package pgreplica.node.state;
+
+import java.util.Optional;
+import pgreplica.base.Term;
+
+/**
+ * What a node knows of its own leadership in one term. Proposals and requests of an earlier term are void.
+ *
+ * @param sinceMillis since when this node leads in it; 0 while it does not
+ * @param toldToLead  the leader of the term before asked this node to take over
+ * @param rule        the rule that decided last, so that a decision is logged once
+ * @param appointing  this node proposed a reservation in this term: it appoints once
+ * @param lossAllowed an operator accepts that acknowledged commits may be lost, and waits for the answer
+ */
+public record Leadership(Term term, long sinceMillis, boolean toldToLead, int rule, String ruleText, boolean appointing,
+        boolean recordingFork, Optional<Leaving> leaving, boolean lossAllowed) {
+    public static Leadership of(Term term, boolean toldToLead) {
+        return new Leadership(term, 0, toldToLead, 0, "", false, false, Optional.empty(), false);
+    }
+
+    public Leadership leading(long since, boolean told) {
+        return new Leadership(term, since, told, rule, ruleText, appointing, recordingFork, leaving, lossAllowed);
+    }
+
+    public Leadership withRule(int id, String text) {
+        return new Leadership(term, sinceMillis, toldToLead, id, text, appointing, recordingFork, leaving, lossAllowed);
+    }
+
+    public Leadership proposing(boolean appointment, boolean fork) {
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointment, fork, leaving, lossAllowed);
+    }
+
+    public Leadership asked(Optional<Leaving> toLeave, boolean loss) {
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, toLeave, loss);
+    }
+}

@@ -1,0 +1,96 @@
+package pgreplica.node.state;
+
+import java.util.List;
+import java.util.SortedMap;
+import pgreplica.base.FrozenMap;
+import pgreplica.base.LogPosition;
+import pgreplica.base.NodeId;
+import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.base.Xorshift;
+import pgreplica.cluster.ClusterState;
+import pgreplica.instance.Gate;
+import pgreplica.instance.InstanceRecord;
+import pgreplica.instance.Observation;
+import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.PeerMessage.Directive;
+import pgreplica.node.message.Settings;
+import pgreplica.raft.RaftState;
+
+/**
+ * Everything a node knows. Immutable: between two events this is all that matters, so it can be compared, replayed and
+ * explored. {@link Turn} says which part owns each component; new state goes into the record of its owner.
+ */
+public record NodeState(Settings settings, Xorshift random, RaftState raft, ClusterState cluster, LogPosition applied,
+        SortedMap<NodeId, Peer> peers, Gate gate, Fence fence, SortedMap<Long, Waiting> requests, long nextRequestId,
+        InstanceRecord instance, Observation observed, PendingOperation operation, Watch server, SyncUse sync,
+        SyncAsked syncAsked, KeptSlots slots, SortedMap<Long, WalQuestion> questions,
+        Leadership leadership, Vacancy vacancy, Syncing syncing, Instructed instructed, Other other,
+        Planned planned, Health health, Restarts restarts, Reported reported, long looksOftenUntilMillis) {
+
+    /** A node that has just started knows what its files hold, and nothing else. */
+    public static NodeState of(Settings settings, Xorshift random, RaftState raft, InstanceRecord instance) {
+        var base = raft.log().base();
+        return new NodeState(settings, random, raft, (ClusterState) base.snapshot(), base.last(), FrozenMap.empty(),
+                Gate.CLOSED, Fence.CLOSED, FrozenMap.empty(), 1, instance, Observation.NOTHING, PendingOperation.NONE,
+                Watch.NONE, SyncUse.NONE, SyncAsked.NONE, KeptSlots.NONE, FrozenMap.empty(),
+                Leadership.of(Term.ZERO, false), Vacancy.of(-1), Syncing.NONE, Instructed.NONE, Other.UNKNOWN,
+                Planned.NONE, Health.UNKNOWN, Restarts.NONE, Reported.NONE, 0);
+    }
+
+    /**
+     * What the host was last told of the fence.
+     *
+     * @param untilMillis the end of the lease; 0: the fence is closed
+     * @param closedSeen  the fence is closed, and {@code observed} was taken after that, so its position includes every
+     *                    acknowledged commit
+     */
+    public record Fence(long untilMillis, String why, boolean quorum, boolean closedSeen) {
+        public static final Fence CLOSED = new Fence(0, "", false, false);
+    }
+
+    /** The {@code synchronous_standby_names} that the host was last asked for, and whether ordinary users may read. */
+    public record SyncAsked(String text, long atMillis, boolean reads) {
+        public static final SyncAsked NONE = new SyncAsked(SyncUse.UNKNOWN, 0, false);
+    }
+
+    /** The slots for other nodes that the host was last asked for, and what the server was then. */
+    public record KeptSlots(Observation.Phase phase, List<String> names, long atMillis) {
+        public static final KeptSlots NONE = new KeptSlots(Observation.Phase.DOWN, List.of(), 0);
+    }
+
+    /**
+     * What a primary has last asked of its standbys, and of its host for them.
+     *
+     * @param checkpointed the timeline for which a checkpoint was asked for
+     */
+    public record Instructed(SortedMap<NodeId, Directive> directives, long atMillis, List<String> admitted,
+            Timeline checkpointed) {
+        public static final Instructed NONE = new Instructed(FrozenMap.empty(), 0, List.of(), Timeline.NONE);
+
+        public Instructed withCheckpoint(Timeline timeline) {
+            return new Instructed(directives, atMillis, admitted, timeline);
+        }
+    }
+
+    /**
+     * @param seenAtMillis  when the host last looked; 0: its first look has not ended
+     * @param levelAtMillis when this node was last seen to have what the other primary had; 0: never
+     */
+    public record Other(OtherCluster cluster, long seenAtMillis, long levelAtMillis) {
+        public static final Other UNKNOWN = new Other(OtherCluster.UNKNOWN, 0, 0);
+    }
+
+    /**
+     * The results of the operator's check of the primary here, and the failovers that it has requested.
+     *
+     * @param passedAtMillis     when it last passed on this primary; 0: never
+     * @param failingSinceMillis 0: it passes, or is not run
+     * @param requests           how many failovers were asked for since it last passed, the last one at
+     *                           {@code requestedAtMillis}
+     */
+    public record Health(long passedAtMillis, long failingSinceMillis, int graceMillis, long requestedAtMillis,
+            int requests) {
+        public static final Health UNKNOWN = new Health(0, 0, 0, 0, 0);
+    }
+}

@@ -1,0 +1,39 @@
+package pgreplica.node.state;
+
+/**
+ * The state of planned handovers: those that an operator requests, or causes by stopping the primary.
+ *
+ * @param patienceMillis   {@code pg_replica.handover_patience}; 0 until the host has told it
+ * @param holdsUntilMillis new transactions wait at their first write, until then at the latest; 0: they do not wait
+ * @param drains           the fence is still open, for the transactions that were open when the handover began
+ * @param stopAtMillis     when an operator told the server here to stop
+ */
+public record Planned(int patienceMillis, long holdsUntilMillis, boolean drains, Stopping stopping, long stopAtMillis) {
+    public static final Planned NONE = new Planned(0, 0, false, Stopping.NO, 0);
+
+    /** How far an operator's stop of the server here has come. */
+    public enum Stopping {
+        NO,
+        /** The postmaster holds the stop back until the core lets it go on. */
+        WAITS,
+        /** The stop still waits, and a handover has begun. */
+        HANDS_OVER,
+        GOES_ON
+    }
+
+    public Planned withPatience(int millis) {
+        return new Planned(millis, holdsUntilMillis, drains, stopping, stopAtMillis);
+    }
+
+    public Planned withHold(long untilMillis, boolean draining) {
+        return new Planned(patienceMillis, untilMillis, draining, stopping, stopAtMillis);
+    }
+
+    public Planned withStop(Stopping next, long atMillis) {
+        return new Planned(patienceMillis, holdsUntilMillis, drains, next, atMillis);
+    }
+
+    public boolean stopWaits() {
+        return stopping == Stopping.WAITS || stopping == Stopping.HANDS_OVER;
+    }
+}

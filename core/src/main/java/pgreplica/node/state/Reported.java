@@ -1,0 +1,37 @@
+package pgreplica.node.state;
+
+import java.util.List;
+import java.util.Optional;
+import pgreplica.base.Timeline;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+
+/**
+ * What the other nodes and the SQL functions were last told, so that nothing is sent twice without need.
+ *
+ * @param status          without the parts whose change may wait
+ * @param publishAtMillis when the moving tables are published at the latest
+ */
+public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optional<Moving> moving, long publishAtMillis,
+        Optional<Settled> settled) {
+    public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty());
+
+    /** The facts whose change is published at once in {@code status()} and {@code members()}. */
+    public record Moving(Optional<NodeStatus> status, boolean leads, boolean knowsLeader, String primary,
+            String fenceReason, String syncMode, String syncState) {}
+
+    /** The facts that the other tables are made of. */
+    public record Settled(boolean leads, int rule, String ruleText, Timeline timeline, boolean forkRecorded,
+            List<List<String>> checks) {}
+
+    public Reported withStatus(Optional<NodeStatus> sent, long atMillis) {
+        return new Reported(sent, atMillis, moving, publishAtMillis, settled);
+    }
+
+    public Reported withMoving(Optional<Moving> published, long nextAtMillis) {
+        return new Reported(status, statusAtMillis, published, nextAtMillis, settled);
+    }
+
+    public Reported withSettled(Optional<Settled> published) {
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, published);
+    }
+}

@@ -1,0 +1,66 @@
+package pgreplica.node.state;
+
+import java.util.Optional;
+import pgreplica.base.NodeId;
+import pgreplica.node.message.Request;
+
+/**
+ * A request that waits for its answer: from a client of this node, or forwarded by another one.
+ *
+ * @param granted     the leader has handed over to the node that the request now names, which takes no writes yet
+ * @param incarnation the incarnation that a {@code reinit()} replaces; otherwise 0
+ * @param refusal     why the leader could not begin it yet; empty if it has begun, or another node leads
+ */
+public record Waiting(long id, Optional<NodeId> origin, Request asked, boolean granted, long incarnation,
+        String refusal, long sinceMillis) {
+    public static Waiting of(long id, Optional<NodeId> origin, Request asked, long nowMillis) {
+        return new Waiting(id, origin, asked, false, 0, "", nowMillis);
+    }
+
+    public Waiting refused(String why) {
+        return new Waiting(id, origin, asked, granted, incarnation, why, sinceMillis);
+    }
+
+    public Waiting replacing(long former) {
+        return new Waiting(id, origin, asked, granted, former, "", sinceMillis);
+    }
+
+    /** A rolling restart becomes this failover request when it is the primary's turn. */
+    public Waiting handingOver(long nowMillis) {
+        return of(id, origin, new Request.Failover(false, false), nowMillis);
+    }
+
+    /** A handover that the leader has granted becomes this request on the node whose client asked for it. */
+    public Waiting awaiting(NodeId heir) {
+        return new Waiting(id, origin, new Request.Switchover(heir, false), true, 0, "", sinceMillis);
+    }
+
+    /** The copy that waits here while the leader has the request. It has no options: they count only on the leader. */
+    public Waiting passedOn() {
+        return of(id, origin, switch (asked) {
+            case Request.Failover _ -> new Request.Failover(false, false);
+            case Request.Switchover(var node, _) -> new Request.Switchover(node, false);
+            case Request.Restart _ -> new Request.Restart(false, false);
+            case Request.FollowCluster _ -> new Request.FollowCluster(false, false, Optional.empty());
+            case Request.PromoteCluster _ -> new Request.PromoteCluster(false);
+            default -> asked;
+        }, sinceMillis);
+    }
+
+    /** The node that the request names. */
+    public Optional<NodeId> target() {
+        return asked.target();
+    }
+
+    public boolean lossAllowed() {
+        return asked.allowsLoss();
+    }
+
+    public boolean isAutomatic() {
+        return asked instanceof Request.Failover failover && failover.automatic();
+    }
+
+    public boolean handsOver() {
+        return asked.handsOver() && !granted;
+    }
+}

@@ -1,0 +1,32 @@
+package pgreplica.node.state;
+
+import pgreplica.base.Lsn;
+
+/**
+ * What a node keeps in mind of its own server, beside the last observation.
+ *
+ * @param seen              whether it was observed at all since the start of the voting core
+ * @param endSeen           the end of local WAL was proven once since the server started (B1)
+ * @param ailingSinceMillis since when it has been found unhealthy; 0 while it is not
+ * @param hold              why the leader wants this node to stay as it is; empty if it does not
+ * @param streamFailure     why the standby here receives no WAL, as the host said last
+ */
+public record Watch(boolean seen, boolean endSeen, long ailingSinceMillis, String hold, String streamFailure,
+        Told told) {
+    public static final Watch NONE = new Watch(false, false, 0, "", "", new Told(Lsn.ZERO, 0, false, ""));
+
+    /** What the host was told of the data: its floor, its identity after a crash, a warning of its collations. */
+    public record Told(Lsn floor, long floorAtMillis, boolean identity, String collation) {}
+
+    public Watch observed(boolean end, long ailingSince) {
+        return new Watch(true, endSeen || end, ailingSince, hold, streamFailure, told);
+    }
+
+    public Watch hindered(String held, String failure) {
+        return new Watch(seen, endSeen, ailingSinceMillis, held, failure, told);
+    }
+
+    public Watch with(Told next) {
+        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, next);
+    }
+}
