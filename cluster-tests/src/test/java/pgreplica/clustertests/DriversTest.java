@@ -48,7 +48,7 @@ class DriversTest {
 
     @Test
     void theProgramsHaveTheLinesOfThePage() throws IOException {
-        var sources = Map.of("Node", "node/test/writers.js", "Go", "recipes/with_pgx.go",
+        var sources = Map.of("Node.js", "node/test/writers.js", "Go", "recipes/with_pgx.go",
                 "SQLAlchemy", "recipes/with_sqlalchemy.py", "Django", "recipes/with_django.py",
                 "Rails", "recipes/with_rails.rb");
         for (var source : sources.entrySet()) {

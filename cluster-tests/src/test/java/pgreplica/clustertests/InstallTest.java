@@ -59,11 +59,10 @@ class InstallTest extends OnMachines {
         startMachines();
         makePackage();
         var section = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
-        assertThat(section).as("blocks of the section").hasSize(5);
+        assertThat(section).as("blocks of the section").hasSize(8);
         var db1 = machines.getFirst();
         for (var machine : machines) installPackage(machine, section.get(0));
-        asPostgres(db1, "createdb app && psql -d app -c 'create table old as select i from generate_series(1, 1000) i' "
-                + "-c \"create role client login password 'c'\" -c 'grant select on old to client'");
+        asPostgres(db1, "createdb old && psql -d old -c 'create table old as select generate_series(1, 1000)'");
         mistakesOfWhoeverFounds(db1, section.get(1));
         append(db1, "postgresql.conf", List.of("listen_addresses = '127.0.0.1'"));
 
@@ -88,7 +87,8 @@ class InstallTest extends OnMachines {
         }
         assertThat(asPostgres(machines.get(1), "psql -XAtc \"select to_regclass('precious')\"")).as("discarded")
                 .isEmpty();
-        theOldPrimaryComesBack(section.get(3), section.get(4));
+        anApplicationConnects();
+        theOldPrimaryComesBack(section.get(3), section.get(7));
         itStartsWithFreshData(section.get(3), join);
         aServerIsAdded(section.get(0), join);
     }
@@ -167,7 +167,7 @@ class InstallTest extends OnMachines {
 
     /** Adds a server as operations.md says: nothing is done on the others. */
     private void aServerIsAdded(String install, String join) throws IOException {
-        var section = Recipe.blocksIn("operations.md", "Add and remove servers").stream().map(List::getFirst).toList();
+        var section = Recipe.blocksIn("operations.md", "Add and remove nodes").stream().map(List::getFirst).toList();
         var secret = join.replaceAll(".*, '([^']*)'.*", "$1");
         var db4 = startMachine(4, Machine::start);
         installPackage(db4, install);
@@ -193,7 +193,7 @@ class InstallTest extends OnMachines {
         refuses(machine, found.replace("db1", "db1:5433"), "listens on port 5433, but its port is 5432");
         refuses(machine, found.replace("db3", "10.1.1.1"), "has no name");
         refuses(machine,
-                found.replace("psql", "psql -d app").replace("CREATE EXTENSION", "CREATE EXTENSION IF NOT EXISTS"),
+                found.replace("psql", "psql -d old").replace("CREATE EXTENSION", "CREATE EXTENSION IF NOT EXISTS"),
                 "must be called in the database \"postgres\"");
         asRoot(machine, "ip route add unreachable " + network.addressOf(3));
         refuses(machine, found, "server \"db3\" cannot be reached at db3, port 5432");
@@ -227,20 +227,33 @@ class InstallTest extends OnMachines {
                 + " ls /var/lib/postgresql/15");
     }
 
+    /** README's last steps. The application runs on db3, and its row arrives on the primary. */
+    private void anApplicationConnects() throws IOException {
+        var section = Recipe.blocksIn("../README.md", "Install");
+        var db1 = machines.getFirst();
+        assertThat(asPostgres(db1, section.get(4).getFirst())).containsPattern("db1 +\\| primary")
+                .containsPattern("db2 +\\| streaming").containsPattern("db3 +\\| streaming");
+        asPostgres(db1, section.get(5).getFirst());
+        var application = section.get(7).getFirst();
+        assertThat(machines.getLast().attempt("postgres", "/", application + " 2>&1").output())
+                .contains("no pg_hba.conf entry");
+        for (var machine : machines) section.get(6).forEach(line -> asPostgres(machine, line));
+        assertThat(awaitOutput(machines.getLast(), application)).endsWith("INSERT 0 1");
+        assertThat(asPostgres(db1, "psql -d app -XAtc 'select count(*) from orders'")).isEqualTo("1");
+    }
+
     /** The client finds the new primary, and the server that was killed comes back as a standby. */
     private void theOldPrimaryComesBack(String restart, String client) {
-        for (var machine : machines) {
-            append(machine, "pg_hba.conf", List.of("host app client 10.0.0.0/24 scram-sha-256"));
-            asPostgres(machine, "psql -c 'select pg_reload_conf()'");
-        }
-        var asked = "PGUSER=client PGPASSWORD=c PGCONNECT_TIMEOUT=2 " + client
-                + " -XAtc \"select count(*), current_setting('pg_replica.node_name') from old\"";
-        assertThat(awaitOutput(machines.getLast(), asked)).isEqualTo("1000|db1");
+        var asked = "PGOPTIONS='-c client_min_messages=warning' " + client + " -XqAtc 'show pg_replica.node_name'";
+        assertThat(awaitOutput(machines.getLast(), asked)).isEqualTo("db1");
         var db1 = machines.getFirst();
         // Nobody waits for killed processes on this machine, so a postmaster that left its lock file would seem to be
         // there.
         asRoot(db1, "pg_ctlcluster 15 main stop -m immediate");
-        assertThat(awaitOutput(machines.getLast(), asked)).matches("1000\\|db[23]");
+        assertThat(awaitOutput(machines.getLast(), asked)).matches("db[23]");
+        for (var machine : machines.subList(1, 3)) {
+            assertThat(awaitOutput(machine, "psql -d old -XAtc 'select count(*) from old'")).isEqualTo("1000");
+        }
         asRoot(db1, restart);
         Await.condition("the former primary is a standby", LIMIT, () -> isWhole(machines.getLast()), this::logs);
         assertThat(asPostgres(db1, "psql -XAtc 'select role from pg_replica.status()'")).isEqualTo("standby");
@@ -253,7 +266,7 @@ class InstallTest extends OnMachines {
         var db1 = machines.getFirst();
         asRoot(db1, "pg_ctlcluster 15 main stop");
         asPostgres(db1,
-                String.join("\n", Recipe.blocksIn("operations.md", "Start a server with fresh data").getFirst()));
+                String.join("\n", Recipe.blocksIn("operations.md", "Reinitialize a node").getFirst()));
         asRoot(db1, restart);
         Await.condition("it is a standby with a copy of the data", LIMIT, () -> isWhole(db1), this::logs);
 

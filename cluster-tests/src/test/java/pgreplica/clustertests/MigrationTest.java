@@ -236,7 +236,7 @@ class MigrationTest extends OnMachines {
     }
 
     private void backToPlainReplication() throws IOException {
-        var page = Recipe.blocksIn("migration.md", "Back");
+        var page = Recipe.blocksIn("migration.md", "Back to plain streaming replication");
         var db1 = machines.getFirst();
         for (var machine : machines) page.get(0).forEach(line -> asPostgres(machine, line));
         for (var standby : standbys()) page.get(1).forEach(line -> asPostgres(standby, line));

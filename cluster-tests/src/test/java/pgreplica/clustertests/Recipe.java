@@ -46,13 +46,13 @@ record Recipe(List<Step> steps) {
 
     /** Gives fresh data to a stopped server, as operations.md says. */
     static void freshData(Cluster cluster, Node node) throws IOException {
-        in("operations.md", "Start a server with fresh data").getFirst()
+        in("operations.md", "Reinitialize a node").getFirst()
                 .with("/var/lib/postgresql/15/main", node.files().data().toString()).followOn(cluster, node);
     }
 
     /** Gives fresh data to a stopped server whose data directory or pg_wal is a symbolic link or a mount point. */
     static void freshDataInPlace(Cluster cluster, Node node) throws IOException {
-        in("operations.md", "Start a server with fresh data").get(1)
+        in("operations.md", "Reinitialize a node").get(1)
                 .with("/var/tmp/fresh", node.files().home().resolve("fresh").toString()).followOn(cluster, node);
     }
 

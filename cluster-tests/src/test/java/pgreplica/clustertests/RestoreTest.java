@@ -61,7 +61,7 @@ class RestoreTest {
             for (var other : cluster.others(first)) Recipe.freshData(cluster, other);
             Files.move(first.files().data(), first.files().home().resolve("data.aside"));
             Files.move(backup, first.files().data());
-            var recipes = Recipe.in("backup.md", "Restore from a backup or to a point in time");
+            var recipes = Recipe.in("backup.md", "Point-in-time recovery");
             recipes.getFirst().followOn(cluster, first);
             recipes.get(1).with("/archive/", archive + "/").with("2026-01-31 12:00:00+00", moment)
                     .with("0x00000007", "0x" + newest).followOn(cluster, first);

@@ -41,12 +41,12 @@ class SecondSiteTest {
             assertThatThrownBy(() -> second.nodes().getFirst().sql("select pg_replica.follow_cluster()"))
                     .hasMessageContaining("all data of this cluster would be replaced");
             insert(first, 1);
-            assertThatThrownBy(() -> follow("Let the second site follow", 0, first)).as("on the wrong site")
+            assertThatThrownBy(() -> follow("Start the standby cluster", 0, first)).as("on the wrong site")
                     .hasMessageContaining("there are tables here");
             var discard = "select pg_replica.discard_and_follow('"
                     + second.awaitPrimary().sql("select cluster_id from pg_replica.status()").single() + "')";
             assertThatThrownBy(() -> first.awaitPrimary().sql(discard)).hasMessageContaining("not the cluster_id");
-            follow("Let the second site follow", 0, second);
+            follow("Start the standby cluster", 0, second);
             awaitFollowing(second, first);
             insert(first, 2);
             awaitRows(second, 2);
@@ -80,7 +80,7 @@ class SecondSiteTest {
             var source = first.nodes().getFirst();
             var follower = second.nodes().getFirst();
             name(second, "host=a1,a2,a3", first);
-            follow("Let the second site follow", 0, second);
+            follow("Start the standby cluster", 0, second);
             awaitFollowing(second, first);
             insert(first, 1);
             source.stop();
@@ -128,7 +128,7 @@ class SecondSiteTest {
             var source = first.nodes().getFirst();
             var follower = second.nodes().getFirst();
             name(second, "host=a1,a2,a3", first);
-            follow("Let the second site follow", 0, second);
+            follow("Start the standby cluster", 0, second);
             awaitFollowing(second, first);
             follower.stop();
             for (int row = 1; row <= 2; row++) {
@@ -156,7 +156,7 @@ class SecondSiteTest {
         try (var first = Cluster.of(3).start(); var second = found(3)) {
             name(second, "host=a1,a2,a3", first);
             name(first, "host=b1,b2,b3", second);
-            follow("Let the second site follow", 0, second);
+            follow("Start the standby cluster", 0, second);
             awaitFollowing(second, first);
             insert(first, 1);
 
@@ -188,8 +188,8 @@ class SecondSiteTest {
             awaitRows(first, 3);
 
             insert(second, 4);
-            follow("Change sites on purpose", 0, second);
-            follow("Change sites on purpose", 1, first);
+            follow("Planned switchover between sites", 0, second);
+            follow("Planned switchover between sites", 1, first);
             assertThat(rows(first.awaitPrimary())).isEqualTo(4);
             awaitFollowing(second, first);
             insert(first, 5);
@@ -218,7 +218,7 @@ class SecondSiteTest {
         var where = "host=" + each(other, node -> node.spec().host()) + " port="
                 + each(other, node -> "" + node.spec().port());
         int block = example.contains("a1") ? 0 : 1;
-        var recipe = Recipe.in(PAGE, "Name the other site").get(block).with(example, where);
+        var recipe = Recipe.in(PAGE, "Tell each site about the other").get(block).with(example, where);
         for (var node : cluster.nodes()) recipe.followOn(cluster, node);
     }
 

@@ -93,7 +93,7 @@ class VirtualAddressTest {
         }
         write(directory.resolve("sudo"),
                 List.of("#!/bin/sh", "program=$1", "shift", "exec " + directory + "/$program \"$@\""));
-        var script = Recipe.blocksIn("virtual-address.md", "An address that moves with the primary").getFirst();
+        var script = Recipe.blocksIn("virtual-address.md", "Virtual IP address").getFirst();
         assertThat(script).contains("address=10.0.0.100/24", "device=eth0");
         write(directory.resolve("pg_replica_role"),
                 script.stream().map(line -> line.replace("10.0.0.100", address)).toList());
@@ -104,7 +104,8 @@ class VirtualAddressTest {
     private static String notifying(Path directory) throws IOException {
         Account.forServers().own(Files.createDirectory(directory.resolve("letters")));
         write(directory.resolve("mail"), List.of("#!/bin/sh", "exec cat >" + directory + "/letters/first"));
-        write(directory.resolve("notify"), Recipe.blocksIn("virtual-address.md", "A notification").getFirst());
+        write(directory.resolve("notify"),
+                Recipe.blocksIn("virtual-address.md", "Send an email after a failover").getFirst());
         return "PATH=" + directory + ":$PATH " + directory + "/notify";
     }
 
