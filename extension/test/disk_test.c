@@ -26,6 +26,14 @@ void
 pgr_sessions_probe(void)
 {
 }
+void
+pgr_log_probe_along_with(const char *directory)
+{
+}
+void
+pgr_log_probe(void)
+{
+}
 
 /* run.sh puts these in the place of libc's. */
 extern int __real_open(const char *path, int flags, ...);

@@ -49,7 +49,7 @@ build sync_test sync_test.c ../src/node/sync_setting.c ../src/base/text.c
 "$work/sync_test"
 build http_test http_test.c ../src/http/verdict.c
 "$work/http_test"
-build disk_test disk_test.c "$(through open pwrite fdatasync nanosleep)"
+build disk_test disk_test.c ../src/base/files.c "$(through open pwrite fdatasync nanosleep)"
 "$work/disk_test" "$work"
 build segments_test segments_test.c ../src/wal/fork_segment.c
 "$work/segments_test" "$work"

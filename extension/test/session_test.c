@@ -57,6 +57,7 @@ main(void)
 	CHECK_OR_SAY(AFTER(REFUSAL("XX000"))[0] != '\0', " of who was let in before");
 	CHECK_OR_SAY(AFTER(REFUSAL("XX001"))[0] != '\0' && session.leaves, " of a damaged catalog");
 	CHECK_OR_SAY(session.due_ms == 0, ": it is tried again at once");
+	CHECK_OR_SAY(AFTER("E\0\0\0\36SFATAL\0C42501\0Mwhy\0Fmd.c\0\0")[0] != '\0', " of a read-only file system");
 	is_primary = false;
 	CHECK_OR_SAY(AFTER(REFUSAL("53200"))[0] != '\0' && !session.leaves, " of a standby");
 

@@ -285,6 +285,7 @@ static const struct
 	{tend_next_start, .at_start = pgr_next_start_look, .after_reload = pgr_next_start_look},
 	{pgr_wal_room_tend},
 	{tend_guarded_timeline},
+	{pgr_log_catch_up},
 };
 
 #define RUN_TASKS(when)                          \

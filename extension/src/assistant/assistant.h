@@ -127,6 +127,9 @@ typedef struct PgrAssistantShared
 	pg_atomic_uint64 probe_begun_ms;	/* 0: none is running */
 	pg_atomic_uint64 probe_done_ms;		/* end of the last one */
 	pg_atomic_uint32 probe_errno;		/* of the last one; 0: it succeeded */
+	pg_atomic_uint32 probe_place;		/* the disk that it tries: a tablespace's OID, or 0 for pg_wal */
+	pg_atomic_uint32 probe_errno_place; /* the one to which probe_errno belongs */
+	pg_atomic_uint64 log_waits_since_ms; /* 0: the server log takes messages */
 	pg_atomic_uint32 no_sessions;		/* not 0: no new one gets in, and another server may do better */
 	pg_atomic_uint64 health_passed_ms;	/* when the operator's check last did, here as primary; 0: never */
 	pg_atomic_uint64 health_failing_ms; /* since when it fails; 0: it does not, or is not run */
@@ -217,6 +220,21 @@ extern int pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread);
 
 /* False when the last trial write failed, or one hangs.  The text says which. */
 extern bool pgr_assistant_disks_are_well(char *why, size_t why_size);
+
+/* False when the disk of a tablespace is full.  In a backend. */
+extern bool pgr_tablespaces_have_room(char *value, size_t value_size, char *why, size_t why_size);
+
+/* assistant/log_probe.c: the server log has taken no message for some seconds. */
+#define PGR_LOG_IS_BLOCKED "its server log takes no messages"
+extern bool pgr_log_is_blocked(void);
+
+/* In _PG_init: from now on no worker of pg_replica waits for the log.  Each has it take what was kept, now and then. */
+extern void pgr_log_init(void);
+extern void pgr_log_catch_up(void);
+
+/* Before each trial write, with which a log file on the same disk would hang; and after each round of them. */
+extern void pgr_log_probe_along_with(const char *directory);
+extern void pgr_log_probe(void);
 
 /* False when nothing but votes has room in the state directory.  In a backend. */
 extern bool pgr_state_disk_has_room(char *value, size_t value_size, char *why, size_t why_size);

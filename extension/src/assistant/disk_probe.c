@@ -14,21 +14,32 @@
 #include <unistd.h>
 
 #include "access/xlog_internal.h"
+#include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/disk_space.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "state/state_directory.h"
 
 #define PROBE_INTERVAL_MS 1500
 #define PROBE_ANEW_EVERY 15
+#define PROBE_DATA_EVERY 3
 #define PROBE_SIZE (1024 * 1024)
 #define PROBE_BLOCK 8192
 #define PROBE_LIMIT_MS 5000 /* a write that takes longer hangs */
 
 #define PROBE_PATH(directory) pgr_sprintf("%s/" PGR_STORE_ROOM, directory)
+
+static void
+begin_trial(const char *directory, Oid tablespace)
+{
+	pg_atomic_write_u32(&pgr_assistant->probe_place, tablespace);
+	pg_atomic_write_u64(&pgr_assistant->probe_begun_ms, pgr_now_ms());
+	pgr_log_probe_along_with(directory);
+}
 
 /* The disk answers, if what is written gets there.  Returns an errno. */
 static int
@@ -107,6 +118,7 @@ probe_state(void)
 	int fd;
 	int result;
 
+	begin_trial(pgr_state_dir, InvalidOid);
 	fd = open(PROBE_PATH(pgr_state_dir), O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
 	if (fd < 0)
 		return errno;
@@ -128,22 +140,67 @@ are_on_one_disk(const char *a, const char *b)
 	return stat(a, &of_a) == 0 && stat(b, &of_b) == 0 && of_a.st_dev == of_b.st_dev;
 }
 
+/*
+ * Tries a disk with tables, unless it is that of pg_wal.  The file has no name, or one that backups leave out and only
+ * for a moment: a tablespace can be dropped and unmounted at any time.
+ */
+static int
+probe_data(const char *directory, Oid tablespace)
+{
+	char *path = pgr_sprintf("%s/pgsql_tmp" PGR_STORE_ROOM, directory);
+	int fd PGR_CLOSES = -1;
+
+	begin_trial(directory, tablespace);
+	if (are_on_one_disk(directory, XLOGDIR))
+		return 0;
+	fd = open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, pg_file_create_mode);
+	if (fd < 0 && errno == EOPNOTSUPP && (fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, pg_file_create_mode)) >= 0)
+		(void) unlink(path);
+	return fd < 0 ? errno : !has_room(directory) ? ENOSPC : write_block(fd);
+}
+
+/*
+ * Of a tablespace only a broken disk counts.  One that is full is as full on the standbys, and stops only those who
+ * write there; one that is gone was dropped.
+ */
+static int
+probe_tablespaces(void)
+{
+	int result = probe_data(".", DEFAULTTABLESPACE_OID);
+
+	pgr_file_foreach (link, "pg_tblspc", NULL)
+	{
+		if (result != 0)
+			break;
+		result = probe_data(link.path, atooid(link.name));
+		if (result == ENOSPC || result == EDQUOT || result == ENOENT || result == EACCES || result == EPERM)
+			result = 0;
+	}
+	return result;
+}
+
 void
 pgr_probe_loop(void)
 {
+	int result = 0;
+
 	for (uint32 round = 0;; round++)
 	{
 		struct timespec pause = {PROBE_INTERVAL_MS / 1000, (PROBE_INTERVAL_MS % 1000) * 1000000L};
 		bool anew = round % PROBE_ANEW_EVERY == 0;
-		int result;
+		bool with_data = result != 0 || round % PROBE_DATA_EVERY == 0;
 
-		pg_atomic_write_u64(&pgr_assistant->probe_begun_ms, pgr_now_ms());
+		begin_trial(XLOGDIR, InvalidOid);
 		result = anew ? probe_anew(XLOGDIR) : probe_in_place(XLOGDIR);
 		if (result == 0 && (anew || !are_on_one_disk(XLOGDIR, pgr_state_dir)))
 			result = probe_state();
+		if (result == 0 && with_data)
+			result = probe_tablespaces();
+		pg_atomic_write_u32(&pgr_assistant->probe_errno_place, pg_atomic_read_u32(&pgr_assistant->probe_place));
 		pg_atomic_write_u32(&pgr_assistant->probe_errno, result);
 		pg_atomic_write_u64(&pgr_assistant->probe_done_ms, pgr_now_ms());
 		pg_atomic_write_u64(&pgr_assistant->probe_begun_ms, 0);
+		pgr_log_probe();
 		pgr_sessions_probe();
 		(void) nanosleep(&pause, NULL);
 	}
@@ -155,14 +212,33 @@ pgr_assistant_disks_are_well(char *why, size_t why_size)
 	int64 begun = pg_atomic_read_u64(&pgr_assistant->probe_begun_ms);
 	uint32 failure = pg_atomic_read_u32(&pgr_assistant->probe_errno);
 	int64 running = begun == 0 ? 0 : pgr_now_ms() - begun;
+	Oid tablespace =
+		pg_atomic_read_u32(running > PROBE_LIMIT_MS ? &pgr_assistant->probe_place : &pgr_assistant->probe_errno_place);
+	char place[48];
 
+	snprintf(place, sizeof(place),
+			 tablespace == InvalidOid			   ? "pg_wal or of the state directory"
+			 : tablespace == DEFAULTTABLESPACE_OID ? "the data directory"
+												   : "the tablespace at pg_tblspc/%u",
+			 tablespace);
 	if (running > PROBE_LIMIT_MS)
-		return pgr_fail(why, why_size,
-						"a write to the disk of pg_wal or of the state directory has not ended for %lld ms",
+		return pgr_fail(why, why_size, "a write to the disk of %s has not ended for %lld ms", place,
 						(long long) running);
 	if (failure != 0)
-		return pgr_fail(why, why_size, "a write to the disk of pg_wal or of the state directory failed: %s",
-						strerror(failure));
+		return pgr_fail(why, why_size, "a write to the disk of %s failed: %s", place, strerror(failure));
+	return true;
+}
+
+bool
+pgr_tablespaces_have_room(char *value, size_t value_size, char *why, size_t why_size)
+{
+	strlcpy(value, "full", value_size);
+	pgr_file_foreach (link, "pg_tblspc", NULL)
+		if (!has_room(link.path))
+			return pgr_fail(why, why_size, "the disk of the tablespace at %s is full: its tables cannot grow",
+							link.path);
+	strlcpy(value, "not full", value_size);
+	why[0] = '\0';
 	return true;
 }
 

@@ -165,6 +165,9 @@ what_refuses(const char *verdict)
 	uint64 term = term_served();
 	static char text[PGR_FINDING_SIZE];
 
+	/* PostgreSQL has one SQLSTATE for a missing privilege and for a file that cannot be opened for writing. */
+	if (strcmp(sqlstate, "42501") == 0 && strcmp(field_of(verdict, 'F'), "md.c") == 0)
+		sqlstate = "58030";
 	if (is_the_servers_fault(sqlstate))
 	{
 		session.due_ms = 0;

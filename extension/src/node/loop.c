@@ -408,6 +408,7 @@ turn(PgrLoop *loop)
 		return;
 	}
 	pgr_trace_rest(now);
+	pgr_log_catch_up();
 	wait_for_something(loop, more);
 }
 

@@ -122,7 +122,7 @@ find_sqlstate(const char *message, char *sqlstate)
 }
 
 static const char *
-what_to_do(const char *sqlstate)
+what_to_do(const char *sqlstate, const char *text)
 {
 	static const struct
 	{
@@ -138,6 +138,9 @@ what_to_do(const char *sqlstate)
 
 	if (strcmp(sqlstate, "28P01") == 0 && pgr_password_is_made())
 		return "SELECT pg_reload_conf() on the primary gives the role its password again; see also its VALID UNTIL";
+	/* PostgreSQL has one SQLSTATE for a missing privilege and for a file that cannot be opened for writing. */
+	if (strcmp(sqlstate, "42501") == 0 && strstr(text, ", md.c:") != NULL)
+		return "look at its disks, and at the permissions of its files";
 	for (size_t i = 0; i < lengthof(known); i++)
 		if (strcmp(sqlstate, known[i].sqlstate) == 0)
 			return known[i].advice;
@@ -183,7 +186,7 @@ refused(PgrQuery *query, const char *message)
 		snprintf(query->problem, sizeof(query->problem), "cannot be used now: %.*s", length, text);
 	else
 		snprintf(query->problem, sizeof(query->problem), "refuses \"%s\": %s (SQLSTATE %s: %.*s)", pgr_replication_user,
-				 what_to_do(query->sqlstate), query->sqlstate, length, text);
+				 what_to_do(query->sqlstate, text), query->sqlstate, length, text);
 	return false;
 }
 

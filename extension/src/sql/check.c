@@ -127,6 +127,9 @@ report_findings(PgrReport *to)
 	}
 	if (pgr_worker != NULL && !pgr_assistant_disks_are_well(text, sizeof(text)))
 		pgr_check_report(to, "disk", "", false, text, "Look at the disks, their space and the kernel's log.");
+	if (pgr_worker != NULL && pgr_log_is_blocked())
+		pgr_check_report(to, "server log", "blocked", false, "it takes no messages, so every process that logs one hangs",
+						 "Look at what reads it: the logging collector and its disk, journald, or the log driver.");
 	if (missing != NULL)
 		pgr_check_report(to, "node worker", "", false, missing,
 						 "See the other rows of this table and the server log. After a mistake in the configuration, "
@@ -342,6 +345,8 @@ pgr_check_report_all(PgrReport *to)
 						 "max_slot_wal_keep_size to less than the disk holds.");
 		report_judgement(to, "disk of state_dir", pgr_state_disk_has_room,
 						 "Make room on the disk of pg_replica.state_dir.");
+		report_judgement(to, "disks of tablespaces", pgr_tablespaces_have_room,
+						 "Make room there, on all nodes: a standby with a full disk stops replaying.");
 		report_loaded_files(to);
 		report_next_start(to);
 		pgr_report_load(to);
