@@ -193,7 +193,10 @@ extern void pgr_replay_resume(void); /* paused_replay.c */
 /* Copies the next slot in use, from *index on, and moves *index behind it; false: there is none.  May wait for a lock.
  */
 extern bool pgr_slot_next(int *index, ReplicationSlot *copy);
+
+/* Whether it belongs to a node, or did.  Other slots may begin with PGR_SLOT_PREFIX, too. */
 extern bool pgr_slot_is_ours(const ReplicationSlot *slot);
+extern bool pgr_slot_is_named_for_a_node(const char *name);
 
 /* In any process: the slots of the nodes that vote, how many, and the majority of all voters; 0: not known. */
 extern uint32 pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n);

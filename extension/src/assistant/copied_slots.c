@@ -192,7 +192,7 @@ pgr_slots_tend_copies(void)
 	{
 		bool own = standby && exists(wishes[i].name) && !is_among(&before, wishes[i].name);
 
-		if (!own && strncmp(wishes[i].name, PGR_SLOT_PREFIX, strlen(PGR_SLOT_PREFIX)) != 0)
+		if (!own && !pgr_slot_is_named_for_a_node(wishes[i].name))
 			strlcpy(names.names[names.n++], wishes[i].name, PGR_NAME_SIZE);
 	}
 	if (standby)

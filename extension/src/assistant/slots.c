@@ -20,8 +20,12 @@
 #include "base/files.h"
 #include "base/guard.h"
 #include "settings/settings.h"
+#include "state/node_table.h"
 
 #define READER_ENDS_MS 2000
+
+/* In the field for the output plugin, which a physical slot does not use: it was a node's, even if that is gone. */
+#define MARK_OF_A_NODE "pg_replica"
 
 static void
 release_slot(void *argument)
@@ -76,7 +80,11 @@ create_slot(void *argument)
 		keep_wal_from(wish->restart_lsn);
 	/* a checkpoint may have come between */
 	if (!keeps_old || (!wish->keeps_old && !has_wal_from(wish->restart_lsn)))
+	{
+		/* PostgreSQL reserves WAL only for a slot that keeps none. */
+		keep_wal_from(InvalidXLogRecPtr);
 		ReplicationSlotReserveWal();
+	}
 	ReplicationSlotMarkDirty();
 	ReplicationSlotSave();
 	ReplicationSlotRelease();
@@ -224,9 +232,35 @@ pgr_slot_ensure(const PgrSlotWish *wish, char *detail, size_t size)
 }
 
 bool
+pgr_slot_is_named_for_a_node(const char *name)
+{
+	return strncmp(name, PGR_SLOT_PREFIX, strlen(PGR_SLOT_PREFIX)) == 0 &&
+		   pgr_node_number(name + strlen(PGR_SLOT_PREFIX)) >= 0;
+}
+
+bool
 pgr_slot_is_ours(const ReplicationSlot *slot)
 {
-	return SlotIsPhysical(slot) && strncmp(NameStr(slot->data.name), PGR_SLOT_PREFIX, strlen(PGR_SLOT_PREFIX)) == 0;
+	return SlotIsPhysical(slot) && (strcmp(NameStr(slot->data.plugin), MARK_OF_A_NODE) == 0 ||
+									pgr_slot_is_named_for_a_node(NameStr(slot->data.name)));
+}
+
+/* Somebody may be reading from it, so it is not acquired.  The next checkpoint writes it. */
+static void
+mark_slot(const char *name)
+{
+	ReplicationSlot *slot;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	slot = SearchNamedReplicationSlot(name, false);
+	if (slot != NULL && SlotIsPhysical(slot) && NameStr(slot->data.plugin)[0] == '\0')
+	{
+		SpinLockAcquire(&slot->mutex);
+		memcpy(NameStr(slot->data.plugin), MARK_OF_A_NODE, sizeof(MARK_OF_A_NODE));
+		slot->dirty = slot->just_dirtied = true;
+		SpinLockRelease(&slot->mutex);
+	}
+	LWLockRelease(ReplicationSlotControlLock);
 }
 
 uint32
@@ -280,9 +314,18 @@ pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 
 		for (int k = 0; k < n; k++)
 			stays = stays || strcmp(wishes[k].name, NameStr(slot.data.name)) == 0;
-		good = (stays || pgr_slot_drop(NameStr(slot.data.name), detail, size)) && good;
+		if (stays)
+			continue;
+		if (pgr_slot_drop(NameStr(slot.data.name), detail, size))
+			ereport(LOG, (errmsg("pg_replica dropped replication slot \"%s\": its node needs no WAL from this server",
+								 NameStr(slot.data.name))));
+		else
+			good = false;
 	}
 	for (int i = 0; i < n; i++)
+	{
 		good = pgr_slot_ensure(&wishes[i], detail, size) && good;
+		mark_slot(wishes[i].name);
+	}
 	return good;
 }
