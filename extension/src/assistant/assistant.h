@@ -215,6 +215,9 @@ extern bool pgr_slot_give_up(const char *name, char *detail, size_t size);
 extern int pgr_slots_to_copy(PgrSlotWish *out);
 extern bool pgr_slot_is_copied(const char *name);
 
+/* In a backend: how many such slots there are, also beyond PGR_COPIED_SLOTS. */
+extern int pgr_slots_count_to_copy(void);
+
 /*
  * In a backend: the names of permanent slots that are not ours and that nobody reads from now; returns how many.
  * If "unread" is valid, only physical slots whose reader has not got past that position.

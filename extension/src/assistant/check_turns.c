@@ -14,6 +14,7 @@
 #include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/process.h"
+#include "state/findings.h"
 #include "state/published_tables.h"
 
 #define TURN_MS 60000
@@ -65,7 +66,10 @@ begin(bool thoroughly)
 	worker.bgw_main_arg = BoolGetDatum(thoroughly);
 	before = MemoryContextSwitchTo(TopMemoryContext);
 	if (!RegisterDynamicBackgroundWorker(&worker, &running))
+	{
 		running = NULL;
+		pgr_finding_set(PGR_FINDING_UNCHECKED, "no background worker is free to look at pg_hba.conf and the extensions");
+	}
 	MemoryContextSwitchTo(before);
 }
 

@@ -60,6 +60,17 @@ pgr_slots_to_copy(PgrSlotWish *out)
 	return n;
 }
 
+int
+pgr_slots_count_to_copy(void)
+{
+	ReplicationSlot slot;
+	int n = 0;
+
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+		n += is_to_copy(&slot);
+	return n;
+}
+
 bool
 pgr_slot_is_copied(const char *name)
 {

@@ -18,6 +18,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "utils/guc.h"
+#include "utils/memutils.h"
 
 #include "base/control_file.h"
 #include "base/disk_space.h"
@@ -34,6 +35,7 @@
 #define PGR_WORKERS 7
 
 PgrConfig pgr_config = {.self = -1};
+List *pgr_unknown_on_command_line = NIL;
 
 char *pgr_node_name = "";
 char *pgr_nodes = "";
@@ -183,6 +185,27 @@ define_commands(void)
 				  "How long pg_replica.health_check_command may fail before a standby is asked to take over.");
 }
 
+bool
+pgr_setting_is_meant_for_us(const char *name)
+{
+	return pg_strncasecmp(name, "pg_replica.", 11) == 0 || pg_strncasecmp(name, "pgreplica.", 10) == 0;
+}
+
+/* Before the prefix is reserved, which removes them. */
+static void
+note_unknown_settings(void)
+{
+	MemoryContext before = MemoryContextSwitchTo(TopMemoryContext);
+	int n;
+	struct config_generic **all = pgr_all_settings(&n);
+
+	for (int i = 0; i < n; i++)
+		if ((all[i]->flags & GUC_CUSTOM_PLACEHOLDER) != 0 && all[i]->source == PGC_S_ARGV &&
+			pgr_setting_is_meant_for_us(all[i]->name))
+			pgr_unknown_on_command_line = lappend(pgr_unknown_on_command_line, pstrdup(all[i]->name));
+	MemoryContextSwitchTo(before);
+}
+
 void
 pgr_settings_define(void)
 {
@@ -241,6 +264,7 @@ pgr_settings_define(void)
 
 	define_commands();
 
+	note_unknown_settings();
 	MarkGUCPrefixReserved("pg_replica");
 }
 

@@ -86,6 +86,12 @@ extern char *pgr_clone_command;		  /* empty: none */
 extern char *pgr_trace_file;
 extern int pgr_trace_size; /* MB */
 
+/* Whether the name begins with "pg_replica.", or nearly so. */
+extern bool pgr_setting_is_meant_for_us(const char *name);
+
+/* Such names on the server's command line that are no settings. */
+extern struct List *pgr_unknown_on_command_line;
+
 extern void pgr_settings_define(void); /* in _PG_init: the settings */
 extern void pgr_settings_force(void);  /* in _PG_init: settings of the server */
 

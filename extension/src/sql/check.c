@@ -65,6 +65,8 @@ static const struct
 	{PGR_FINDING_SESSIONS, "new sessions",
 	 "Mend what it names, and restart the server if that is not enough. A postmaster that does not answer may be "
 	 "stopped, or the machine can start no processes."},
+	{PGR_FINDING_UNCHECKED, "comparison of the nodes",
+	 "See the server log. If no background worker was free, raise max_worker_processes and restart the server."},
 };
 
 /* Good settings are listed as well, so that silence is never mistaken for health. */
@@ -350,6 +352,7 @@ pgr_check_report_all(PgrReport *to)
 		report_loaded_files(to);
 		report_next_start(to);
 		pgr_report_load(to);
+		pgr_report_limits(to);
 		report_judgement(to, "replication password", pgr_role_password_is_well,
 						 "Reload this server: then it gives the role its password, or the server log says why not.");
 	}

@@ -35,6 +35,9 @@ extern void pgr_check_report_all(PgrReport *to);
 /* sql/check_load.c: what the server's data and its clients ask of the cluster. */
 extern void pgr_report_load(PgrReport *to);
 
+/* sql/check_limits.c: limits that are passed, and settings that nobody knows. */
+extern void pgr_report_limits(PgrReport *to);
+
 /* sql/connections.c: whether the other nodes would let this one in. */
 extern void pgr_report_connections(PgrReport *to);
 

@@ -101,10 +101,8 @@ report_settings(PgrReport *to, const PgrCompany *company)
 }
 
 static bool
-has_rule(const char *facts, const char *rule, size_t length)
+has_rule(const char *rules, const char *rule, size_t length)
 {
-	char *rules = pgr_fact_find(facts, PGR_FACT_HBA);
-
 	for (const char *at = rules; at != NULL && *at != '\0'; at += *at == PGR_NEXT_RULE)
 	{
 		size_t rest = strcspn(at, "\v");
@@ -118,7 +116,7 @@ has_rule(const char *facts, const char *rule, size_t length)
 
 /* "only n1, n2: host app all ..." if some node lacks the rule, and none before this one has it. */
 static void
-say_rule(const PgrCompany *company, int node, const char *rule, size_t length, StringInfo said)
+say_rule(const PgrCompany *company, char *const *rules, int node, const char *rule, size_t length, StringInfo said)
 {
 	StringInfoData owners;
 	int n = 0;
@@ -126,7 +124,7 @@ say_rule(const PgrCompany *company, int node, const char *rule, size_t length, S
 	initStringInfo(&owners);
 	for (int i = 0; i < company->n; i++)
 	{
-		if (!has_rule(company->nodes[i].facts, rule, length))
+		if (!has_rule(rules[i], rule, length))
 			continue;
 		if (i < node)
 			return;
@@ -139,21 +137,20 @@ say_rule(const PgrCompany *company, int node, const char *rule, size_t length, S
 static char *
 differing_rules(const PgrCompany *company)
 {
+	char *rules[PGR_MAX_NODES];
 	StringInfoData said;
 
 	initStringInfo(&said);
 	for (int i = 0; i < company->n; i++)
-	{
-		char *rules = pgr_fact_find(company->nodes[i].facts, PGR_FACT_HBA);
-
-		for (const char *at = rules; at != NULL && *at != '\0'; at += *at == PGR_NEXT_RULE)
+		rules[i] = pgr_fact_find(company->nodes[i].facts, PGR_FACT_HBA);
+	for (int i = 0; i < company->n; i++)
+		for (const char *at = rules[i]; at != NULL && *at != '\0'; at += *at == PGR_NEXT_RULE)
 		{
 			size_t length = strcspn(at, "\v");
 
-			say_rule(company, i, at, length, &said);
+			say_rule(company, rules, i, at, length, &said);
 			at += length;
 		}
-	}
 	return said.len == 0 ? "the same lines in another order" : said.data;
 }
 

@@ -15,18 +15,24 @@
 #include "postmaster/bgworker.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
+#include "utils/syscache.h"
 
 #include "base/clock.h"
 #include "base/own_session.h"
 #include "base/process.h"
+#include "base/text.h"
 #include "sql/differences.h"
 #include "state/facts.h"
+#include "state/findings.h"
 #include "state/published_tables.h"
 
 extern PGDLLEXPORT void pgr_server_files_main(Datum argument);
 
 /* However often this server is reloaded, many databases are looked into less often. */
 #define PAUSE_PER_DATABASE_MS 500
+
+/* The rest of the page is for the extensions. */
+#define LONGEST_RULES (PGR_PUBLISHED_SIZE * 3 / 4)
 
 /* Whether the nodes let each other in is tried, not compared; and options can hold passwords. */
 #define RULES                                                                                                  \
@@ -36,7 +42,9 @@ extern PGDLLEXPORT void pgr_server_files_main(Datum argument);
 	"chr(11) ORDER BY " PGR_RULE_NUMBER ") FROM pg_hba_file_rules "                                            \
 	"WHERE error IS NULL AND database <> '{replication}' AND user_name <> ARRAY[%s]"
 
-#define DATABASES "SELECT oid FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid"
+/* A limit of -2 marks one whose DROP DATABASE was interrupted. */
+#define DATABASES \
+	"SELECT oid FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 ORDER BY oid"
 
 #define EXTENSIONS                                                                                 \
 	"SELECT e.extname, (SELECT string_agg(DISTINCT probin, ',') FROM pg_depend d "                 \
@@ -57,6 +65,8 @@ add_rules(StringInfo facts)
 
 	(void) SPI_execute(psprintf(RULES, quote_literal_cstr(pgr_replication_user)), true, 0);
 	rules = SPI_processed == 1 ? value_at(0, 1) : NULL;
+	if (rules != NULL && strlen(rules) > LONGEST_RULES)
+		rules = psprintf("too many lines to show, with checksum %08x", pgr_text_checksum(rules, strlen(rules)));
 	pgr_fact_add(facts, PGR_FACT_HBA, rules != NULL ? rules : "");
 }
 
@@ -120,11 +130,27 @@ is_time_to_look(uint64 databases)
 	return told_ms == 0 || pgr_now_ms() - told_ms >= (int64) databases * PAUSE_PER_DATABASE_MS;
 }
 
+/* Says why a database that still exists is not compared. */
+static void
+note_not_looked_into(Oid database, char *finding)
+{
+	MemoryContext context = CurrentMemoryContext;
+
+	pgr_session_transaction_begin();
+	if (SearchSysCacheExists1(DATABASEOID, ObjectIdGetDatum(database)))
+		snprintf(finding, PGR_FINDING_SIZE,
+				 "the extensions of the database with OID %u could not be looked at, so their files are not compared",
+				 database);
+	pgr_session_transaction_end();
+	MemoryContextSwitchTo(context);
+}
+
 void
 pgr_server_files_tell(bool look_into_databases)
 {
 	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "pg_replica check", ALLOCSET_DEFAULT_SIZES);
 	StringInfoData facts;
+	char unchecked[PGR_FINDING_SIZE];
 	Oid *databases;
 	uint64 n;
 
@@ -139,11 +165,16 @@ pgr_server_files_tell(bool look_into_databases)
 		databases[row] = (Oid) strtoul(value_at(row, 1), NULL, 10);
 	pgr_session_transaction_end();
 	MemoryContextSwitchTo(context);
-	if (look_into_databases && is_time_to_look(n))
+	pgr_finding_get(PGR_FINDING_UNCHECKED, unchecked, sizeof(unchecked));
+	if (unchecked[0] != '\0' || (look_into_databases && is_time_to_look(n)))
 	{
+		unchecked[0] = '\0';
 		for (uint64 i = 0; i < n; i++)
 			if (look_into(databases[i]))
 				add_extensions(&facts, pgr_facts_published(PGR_PUBLISHED_EXTENSIONS));
+			else
+				note_not_looked_into(databases[i], unchecked);
+		pgr_finding_set(PGR_FINDING_UNCHECKED, unchecked);
 	}
 	else
 		add_extensions(&facts, pgr_facts_published(PGR_PUBLISHED_FILES));

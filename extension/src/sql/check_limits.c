@@ -1,0 +1,125 @@
+/*
+ * sql/check_limits.c
+ *		check(), the part about what pg_replica would otherwise pass over in silence:
+ *		more of something than it handles, and settings that it does not know.
+ */
+#include "postgres.h"
+
+#include <limits.h>
+#include <sys/stat.h>
+
+#include "base/compat.h"
+
+#include "access/xlog.h"
+#include "utils/guc.h"
+#include "utils/varlena.h"
+
+#include "assistant/assistant.h"
+#include "base/files.h"
+#include "settings/settings.h"
+#include "sql/check.h"
+
+/* As in Places.java. */
+#define MOST_TABLESPACES 100
+
+static void
+report_uncopied_slots(PgrReport *to)
+{
+	int n = RecoveryInProgress() ? 0 : pgr_slots_count_to_copy();
+
+	if (n > PGR_COPIED_SLOTS)
+		pgr_check_report(to, "copied slots", psprintf("%d of %d", PGR_COPIED_SLOTS, n), false,
+						 psprintf("only %d physical slots are copied to the standbys: the others are gone after a "
+								  "failover, and their readers may miss WAL",
+								  PGR_COPIED_SLOTS),
+						 "Drop slots that nobody uses, or let some readers stream from a standby outside of the "
+						 "cluster.");
+}
+
+/* One that lies in pg_tblspc itself is a part of the data directory. */
+static void
+report_tablespaces(PgrReport *to)
+{
+	struct stat status;
+	int n = 0;
+
+	pgr_file_foreach (link, "pg_tblspc", NULL)
+		n += lstat(link.path, &status) == 0 && S_ISLNK(status.st_mode);
+	if (n > MOST_TABLESPACES)
+		pgr_check_report(to, "tablespaces", psprintf("%d", n), false,
+						 psprintf("with more than %d no node can be rewound or cloned", MOST_TABLESPACES),
+						 "Move their tables together, and drop the tablespaces that are empty then.");
+}
+
+/* A minor release keeps the interfaces of extensions as a rule, and there have been exceptions. */
+static void
+report_build(PgrReport *to)
+{
+	bool is_newer = atoi(GetConfigOption("server_version_num", false, false)) > PG_VERSION_NUM;
+
+	pgr_check_report(to, "built for", psprintf("PostgreSQL %.*s", (int) strcspn(PG_VERSION, " "), PG_VERSION), true, "",
+					 is_newer ? "This server is of a later minor release. Install a build of pg_replica for it when "
+								"there is one."
+							  : "");
+}
+
+static const char *
+most_similar_setting(const char *name)
+{
+	int n;
+	struct config_generic **all = pgr_all_settings(&n);
+	const char *best = "";
+	int least = INT_MAX;
+
+	for (int i = 0; i < n; i++)
+	{
+		const char *known = all[i]->name;
+		int distance;
+
+		if (!pgr_setting_is_meant_for_us(known) || (all[i]->flags & (GUC_NO_SHOW_ALL | GUC_CUSTOM_PLACEHOLDER)) != 0)
+			continue;
+		distance = varstr_levenshtein(name, strlen(name), known, strlen(known), 1, 1, 2, true);
+		if (distance < least)
+			best = known;
+		least = Min(least, distance);
+	}
+	return best;
+}
+
+static void
+report_if_unknown(PgrReport *to, const char *name, const char *place)
+{
+	if (name == NULL || !pgr_setting_is_meant_for_us(name) ||
+		(GetConfigOption(name, true, false) != NULL && (GetConfigOptionFlags(name, true) & GUC_CUSTOM_PLACEHOLDER) == 0))
+		return;
+	pgr_check_report(to, name, place, false, "pg_replica has no setting of this name, so it has no effect",
+					 psprintf("Correct the name, or remove it. The most similar one is %s.", most_similar_setting(name)));
+}
+
+/* PostgreSQL drops them with a warning, so the files are read again. */
+static void
+report_unknown_settings(PgrReport *to)
+{
+	ConfigVariable *head = NULL;
+	ConfigVariable *tail = NULL;
+	ListCell *cell;
+
+	(void) ParseConfigFile(ConfigFileName, false, NULL, 0, 0, DEBUG5, &head, &tail);
+	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, DEBUG5, &head, &tail);
+	for (ConfigVariable *item = head; item != NULL; item = item->next)
+		if (item->filename != NULL)
+			report_if_unknown(to, item->name,
+							  psprintf("%s, line %d", last_dir_separator(item->filename) + 1, item->sourceline));
+	FreeConfigVariables(head);
+	foreach (cell, pgr_unknown_on_command_line)
+		report_if_unknown(to, lfirst(cell), "the command line");
+}
+
+void
+pgr_report_limits(PgrReport *to)
+{
+	report_unknown_settings(to);
+	report_uncopied_slots(to);
+	report_tablespaces(to);
+	report_build(to);
+}
