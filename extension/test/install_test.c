@@ -143,6 +143,8 @@ test_lists(void)
 	CHECK(says(nodes_of("pg-a.example.com, pg-b.example.com, c:65000", "pg_a"),
 			   "c=c:65000/63000,pg_a=pg-a.example.com:5432/7432,pg_b=pg-b.example.com:5432/7432"));
 	CHECK(says(nodes_of(three, "db2"), three));
+	CHECK(says(nodes_of("pg-1, pg-2, pg-3", "PG-2"), "pg_2=pg-2:5432/7432"));
+	CHECK(says(nodes_of("pg-1.example.com, pg-2.example.com, c", "pg-2.example.com"), "pg_2=pg-2.example.com:"));
 	CHECK(says(nodes_of("db3, db1 db2", "db2"), three));
 	/* the end of a whole name, as name servers write it */
 	CHECK(says(nodes_of("db1.example.com., db2.example.com.:5433, db3.", "db1"),
@@ -165,8 +167,26 @@ test_mistakes(void)
 	CHECK(says(nodes_of("db1, db2:x, db3", "db1"), "an entry cannot be understood"));
 	CHECK(says(nodes_of("db1, db2:5432/5432, db3", "db1"), "Postgres port and Raft port are the same"));
 	CHECK(says(nodes_of("db1, db2, db\xC3\xA4", "db1"), "an entry cannot be understood"));
+	CHECK(says(nodes_of("db1, db2, postgres-production-eu-west-3.example.com", "db1"), "gives no node name"));
 	CHECK(says(nodes_of("db1, db2, db3", "db4"), "there is no \"db4\" in the list"));
 	CHECK(says(nodes_of("db1:5433, db2, db3", "db1"), "listens on port 5433, but its port is 5432"));
+}
+
+/* The setting, as a template writes it. */
+static void
+test_setting(void)
+{
+	PgrProblem found[PGR_MAX_PROBLEMS];
+	PgrProblems problems = {.out = found, .max = PGR_MAX_PROBLEMS};
+
+	pgr_nodes = " a=a:5432/7432, b=b:5432/7432, , c=c:5432/7432, ";
+	pgr_node_name = "a";
+	pgr_nodes_configure(&problems, &pgr_config);
+	CHECK(problems.n == 0 && pgr_config.n_nodes == 3);
+	pgr_nodes = " , ";
+	pgr_nodes_configure(&problems, &pgr_config);
+	CHECK(problems.n > 0 && says(found[0].problem, "it is not set"));
+	pgr_nodes = pgr_node_name = "";
 }
 
 /* These lists can be used, but the operator is warned. */
@@ -272,6 +292,7 @@ main(void)
 	test_lists();
 	test_mistakes();
 	test_warnings();
+	test_setting();
 	test_addresses();
 	test_equal_lists();
 	test_volumes();

@@ -9,6 +9,7 @@
 
 #include "base/compat.h"
 
+#include "base/text.h"
 #include "http/http.h"
 #include "peers/connections.h"
 #include "settings/settings.h"
@@ -28,14 +29,15 @@ static int
 read_setting(PgrListener out[PGR_HTTP_ADDRESSES])
 {
 	char host[PGR_HOST_SIZE];
-	const char *setting = pgr_http_listen_at;
+	char setting[PGR_HOST_SIZE + 16] = "";
+	bool is_one = pgr_text_first_of(pgr_http_listen_at, setting, sizeof(setting)) && !strchr(pgr_http_listen_at, ',');
 	const char *colon = strrchr(setting, ':');
 	const char *port = colon != NULL ? colon + 1 : "";
 	size_t length = colon != NULL ? (size_t) (colon - setting) : 0;
 	bool brackets = length >= 2 && setting[0] == '[' && setting[length - 1] == ']';
 	int n;
 
-	if (length == 0 || length >= sizeof(host) || port[0] == '\0' || strlen(port) > 5 ||
+	if (!is_one || length == 0 || length >= sizeof(host) || port[0] == '\0' || strlen(port) > 5 ||
 		strspn(port, "0123456789") != strlen(port) || atoi(port) < 1 || atoi(port) > 65535)
 		return 0;
 	strlcpy(host, setting + brackets, length - 2 * brackets + 1);

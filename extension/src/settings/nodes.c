@@ -115,14 +115,13 @@ parse_node(const char *text, PgrNode *node)
 static bool
 next_item(const char **at, char *item, size_t size, bool *fits)
 {
-	const char *begin = *at;
+	/* An empty entry is none: templates write ", " behind the last one, too. */
+	const char *begin = *at + strspn(*at, ", \t\r\n");
 	size_t length = strcspn(begin, ",");
 
 	if (*begin == '\0')
 		return false;
-	*at += length + (begin[length] == ',' ? 1 : 0);
-	while (length > 0 && isspace((unsigned char) *begin))
-		begin++, length--;
+	*at = begin + length;
 	while (length > 0 && isspace((unsigned char) begin[length - 1]))
 		length--;
 	*fits = length < size;
@@ -220,7 +219,7 @@ check_nodes(PgrProblems *problems, PgrConfig *config)
 			config->self = i;
 	}
 
-	if (pgr_nodes[0] == '\0')
+	if (pgr_nodes[strspn(pgr_nodes, ", \t\r\n")] == '\0')
 		pgr_problem_add(problems, true, "pg_replica.nodes", "", NODE_RULE, "it is not set");
 	if (pgr_node_name[0] == '\0')
 		pgr_problem_add(problems, true, "pg_replica.node_name", "",

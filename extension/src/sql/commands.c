@@ -57,6 +57,18 @@ request(const char *verb, int n_arguments, const char **arguments)
 	return request_within(PGR_REQUEST_WITHIN_MS + pgr_handover_patience, verb, n_arguments, arguments);
 }
 
+/* The node of host "PG-2" is called pg_2. */
+static char *
+name_given(FunctionCallInfo fcinfo, int argument)
+{
+	char *name = PG_ARGISNULL(argument) ? "" : text_to_cstring(PG_GETARG_TEXT_PP(argument));
+	char *meant = pstrdup(name);
+
+	for (char *at = meant; *at != '\0'; at++)
+		*at = *at == '-' ? '_' : pg_ascii_tolower(*at);
+	return pgr_worker != NULL && pgr_node_number(meant) >= 0 ? meant : name;
+}
+
 /*
  * The node that an argument names.  Only what is in the list goes on: the core
  * takes no other bytes than names are made of.
@@ -64,7 +76,7 @@ request(const char *verb, int n_arguments, const char **arguments)
 static const char *
 node_named(FunctionCallInfo fcinfo, int argument)
 {
-	char *name = PG_ARGISNULL(argument) ? "" : text_to_cstring(PG_GETARG_TEXT_PP(argument));
+	char *name = name_given(fcinfo, argument);
 	StringInfoData known;
 
 	initStringInfo(&known);

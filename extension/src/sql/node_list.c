@@ -130,6 +130,10 @@ read_entry(char *entry)
 						errhint("Write a name before it: n1=%s.", host)));
 	else
 		name = name_of_host(host);
+	if (equals == NULL && pgr_nodes_is_host(host) && !pgr_is_node_name(name))
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("host name \"%s\" gives no node name", host),
+						errdetail("A node name begins with a letter and has at most 24 characters."),
+						errhint("Write a name before it: n1=%s.", host)));
 
 	if (ports != NULL)
 		port = atoi(ports);
@@ -214,6 +218,28 @@ is_local(const char *host)
 	return local;
 }
 
+/* "'a', 'b' or 'c'" */
+static char *
+all_names(const PgrConfig *config)
+{
+	char *names = "";
+
+	for (int i = 0; i < config->n_nodes; i++)
+		names = psprintf("%s%s'%s'", names, i == 0 ? "" : i < config->n_nodes - 1 ? ", " : " or ", config->nodes[i].name);
+	return names;
+}
+
+/* An operator names a node as the list does: by its name, or by the host from which it has that. */
+static const char *
+name_meant(const PgrConfig *config, char *given)
+{
+	drop_last_dot(given);
+	for (int i = 0; i < config->n_nodes; i++)
+		if (strcmp(config->nodes[i].name, name_of_host(given)) == 0)
+			return config->nodes[i].name;
+	return given;
+}
+
 /* Its name: that of the host, or the one whose address and port are this server's. */
 static const char *
 own_name(const PgrConfig *config)
@@ -239,8 +265,8 @@ own_name(const PgrConfig *config)
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 						errmsg("this server is not in the list: its host name is \"%s\", its port is %d", host,
 							   PostPortNumber),
-						errhint("Add it to the list. If it is there by another name, name it: node_name => '%s'.",
-								config->n_nodes > 0 ? config->nodes[0].name : "db1")));
+						errhint("Add it to the list. If it is there by another name, name it: node_name => %s.",
+								all_names(config))));
 	return found;
 }
 
@@ -295,14 +321,14 @@ pgr_install_nodes(PgrInstallation *it, const char *list, const char *name)
 						errmsg("a cluster needs three servers, and the list has %d", servers), errhint(LIST_HINT)));
 	examine(it, "");
 
-	name = name != NULL ? plain_text(name) : own_name(&it->config);
+	name = name != NULL ? pstrdup(name_meant(&it->config, plain_text(name))) : own_name(&it->config);
 	if (name != NULL)
 		examine(it, name);
 	if (name == NULL || it->config.self < 0)
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 						name == NULL ? errmsg("more than one server in the list may be this one")
 									 : errmsg("there is no \"%s\" in the list of servers", name),
-						errhint("Say which one this server is: node_name => '%s'.", it->config.nodes[0].name)));
+						errhint("Say which one this server is: node_name => %s.", all_names(&it->config))));
 	if (it->config.nodes[it->config.self].port != PostPortNumber)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),

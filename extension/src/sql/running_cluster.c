@@ -35,6 +35,7 @@ typedef struct Facts
 	uint64 system_identifier;
 	bool is_primary;
 	bool has_removed_this; /* remove_node() was called with the name of the server that asks */
+	int other_nodes;	   /* 0: a release that does not say it */
 } Facts;
 
 static bool
@@ -46,10 +47,14 @@ is_over(void)
 static void
 take_facts(char *const *values, void *argument)
 {
-	char *removed = psprintf(PGR_FACT_REMOVED "%s", pgr_config.nodes[pgr_config.self].name);
+	const char *name = pgr_config.nodes[pgr_config.self].name;
+	char *removed = psprintf(PGR_FACT_REMOVED "%s", name);
+	int other_nodes = pgr_fact_find(values[3], psprintf(PGR_FACT_NODE "%s", name)) != NULL ? -1 : 0;
 
+	for (const char *at = values[3]; (at = strstr(at, "\n" PGR_FACT_NODE)) != NULL; at++)
+		other_nodes++;
 	*(Facts *) argument = (Facts){atoi(values[0]), strtou64(values[1], NULL, 10), values[2][0] == '1',
-								  pgr_fact_find(values[3], removed) != NULL};
+								  pgr_fact_find(values[3], removed) != NULL, other_nodes};
 }
 
 /* False: "problem" says why it has not told. */
@@ -145,6 +150,10 @@ pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifi
 	if (facts.has_removed_this)
 		REFUSE(errmsg("\"%s\" was taken out of the cluster", name),
 			   errhint("On a server of the cluster: SELECT pg_replica.add_node('%s'). Then call join() again.", name));
+	if (facts.other_nodes >= PGR_MAX_NODES)
+		REFUSE(errmsg("the cluster has %d nodes, and cannot have more", PGR_MAX_NODES),
+			   errhint("Take one out with pg_replica.remove_node(), or attach this server as a standby outside of the "
+					   "cluster."));
 	it->has_primary = facts.is_primary;
 	it->cluster_runs = facts.is_primary || !it->one_waits;
 	if (facts.version == 0)

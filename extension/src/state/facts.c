@@ -16,6 +16,7 @@
 #include "settings/settings.h"
 #include "state/extension_files.h"
 #include "state/facts.h"
+#include "state/node_table.h"
 #include "state/published_tables.h"
 
 void
@@ -104,6 +105,10 @@ show_facts(void)
 	(void) pgr_table_find("removed", &removed);
 	for (int i = 0; i < removed.n_rows; i++)
 		facts = psprintf("%s" PGR_FACT_REMOVED "%s\t\n", facts, pgr_table_value(&removed, i, "node"));
+	pgr_nodes_refresh();
+	for (int i = 0; i < pgr_config.n_nodes; i++)
+		if (pgr_config.nodes[i].name[0] != '\0')
+			facts = psprintf("%s" PGR_FACT_NODE "%s\t\n", facts, pgr_config.nodes[i].name);
 	return facts;
 }
 

@@ -19,6 +19,9 @@
 /* Begins the name of a fact about a node that was taken out with remove_node(), for join(). */
 #define PGR_FACT_REMOVED "removed "
 
+/* Begins the name of a fact about each node of the cluster, for join(). */
+#define PGR_FACT_NODE "node "
+
 extern void pgr_fact_add(StringInfo to, const char *name, const char *value);
 
 /* Palloc'd; NULL: there is no such line. */
