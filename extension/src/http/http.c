@@ -3,12 +3,13 @@
  *		The health port: a worker of its own that answers HTTP.
  *
  * Each connection asks once and has a few seconds for it.  When strangers hold
- * all places, the one that has been there for longest makes room, so whoever
- * asks like a load balancer is always answered.
+ * all places, one that has its answer makes room, or else the one that has been
+ * there for longest, so whoever asks like a load balancer is always answered.
  */
 #include "postgres.h"
 
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -29,8 +30,9 @@
 #include "settings/settings.h"
 #include "state/shared_memory.h"
 
-#define CONNECTIONS 64
-#define EVENTS (CONNECTIONS + PGR_HTTP_ADDRESSES)
+#define CONNECTIONS 1000
+#define OTHER_DESCRIPTORS 24
+#define EVENTS 64
 #define TIME_TO_ASK_MS 5000
 #define TIME_TO_LEAVE_MS 1000
 #define PAUSE_WITHOUT_DESCRIPTORS_US 10000
@@ -58,6 +60,8 @@ typedef struct Connection
 static pg_atomic_uint32 *begun;
 
 static Connection connections[CONNECTIONS];
+static int places = CONNECTIONS; /* fewer, if this process may not have so many descriptors */
+static int places_touched = 0;	 /* the others take no memory */
 static MemoryContext scratch;
 static int epoll_fd;
 
@@ -95,22 +99,29 @@ place_for_one_more(void)
 {
 	Connection *oldest = &connections[0];
 
-	for (int i = 0; i < CONNECTIONS; i++)
+	for (int i = 0; i < places_touched; i++)
 	{
-		if (connections[i].stage == UNUSED)
-			return &connections[i];
-		if (connections[i].since_ms < oldest->since_ms)
-			oldest = &connections[i];
+		Connection *c = &connections[i];
+
+		if (c->stage == UNUSED)
+			return c;
+		if ((c->stage == LEAVING) != (oldest->stage == LEAVING) ? c->stage == LEAVING : c->since_ms < oldest->since_ms)
+			oldest = c;
+	}
+	if (places_touched < places)
+	{
+		connections[places_touched].request = MemoryContextAlloc(TopMemoryContext, PGR_HTTP_REQUEST_MAX + 1);
+		return &connections[places_touched++];
 	}
 	drop(oldest);
 	return oldest;
 }
 
-/* As many as there are places: those that were answered before may be many. */
+/* Only so many as are served in the next turn: newcomers must not push out those whose requests wait to be read. */
 static void
 welcome(int listener, int64 now)
 {
-	for (int n = 0; n < CONNECTIONS; n++)
+	for (int n = 0; n < EVENTS / 2; n++)
 	{
 		struct epoll_event event = {.events = EPOLLIN};
 		int fd = pgr_http_accept(listener);
@@ -243,7 +254,7 @@ tend_deadlines(int64 now)
 {
 	int64 next = PG_INT64_MAX;
 
-	for (int i = 0; i < CONNECTIONS; i++)
+	for (int i = 0; i < places_touched; i++)
 	{
 		Connection *c = &connections[i];
 
@@ -258,15 +269,14 @@ tend_deadlines(int64 now)
 static void
 set_up(void)
 {
-	/* Pages that no request has touched take no memory. */
-	char *room = MemoryContextAlloc(TopMemoryContext, CONNECTIONS * (PGR_HTTP_REQUEST_MAX + 1));
+	struct rlimit files;
 
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
 
-	for (int i = 0; i < CONNECTIONS; i++)
-		connections[i].request = room + i * (PGR_HTTP_REQUEST_MAX + 1);
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < CONNECTIONS + OTHER_DESCRIPTORS)
+		places = Max((int) files.rlim_cur - OTHER_DESCRIPTORS, 1);
 	scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica http", ALLOCSET_DEFAULT_SIZES);
 	epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (epoll_fd < 0)

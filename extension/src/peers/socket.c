@@ -12,7 +12,7 @@
 
 #include "peers/internal.h"
 
-#define BACKLOG 256
+#define BACKLOG 1024
 
 void
 pgr_socket_with_port(PgrAddress *address, int port)

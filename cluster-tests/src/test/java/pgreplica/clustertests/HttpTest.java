@@ -216,10 +216,11 @@ class HttpTest {
         assertThat(processes).hasSize(1);
         var slow = new ArrayList<Socket>();
         try {
-            for (int i = 0; i < 300; i++) {
+            // More than the port has places.
+            for (int i = 0; i < 1200; i++) {
                 slow.add(open(primary,
                         "GET /primary HTTP/1.1\r\nHost: slow".getBytes(java.nio.charset.StandardCharsets.US_ASCII)));
-                if (i % 30 == 0)
+                if (i % 100 == 0)
                     assertThat(status(primary, "/primary", AT_ONCE)).as("beside %s slow clients", i).isEqualTo(200);
             }
             var random = new Random(4);
@@ -235,6 +236,25 @@ class HttpTest {
         }
         assertThat(primary.processesTitled("pg_replica http")).as("it never ended").isEqualTo(processes);
         assertThat(cluster.awaitPrimary()).isEqualTo(primary);
+    }
+
+    /** All connect before the first one asks, as load balancers beside many application servers may. */
+    @Test
+    @Guards(P13)
+    void fiveHundredChecksAtOnceAreAllAnswered() throws IOException {
+        var primary = cluster.awaitPrimary();
+        var checks = new ArrayList<Socket>();
+        try {
+            for (int i = 0; i < 500; i++) checks.add(open(primary, new byte[0]));
+            var ascii = java.nio.charset.StandardCharsets.US_ASCII;
+            for (var check : checks) check.getOutputStream().write("GET /primary HTTP/1.0\r\n\r\n".getBytes(ascii));
+            for (var check : checks) {
+                check.setSoTimeout(10_000);
+                assertThat(new String(check.getInputStream().readNBytes(12), ascii)).isEqualTo("HTTP/1.1 200");
+            }
+        } finally {
+            for (var check : checks) check.close();
+        }
     }
 
     private Socket open(Node node, byte[] bytes) throws IOException {
