@@ -51,8 +51,10 @@ build http_test http_test.c ../src/http/verdict.c
 "$work/http_test"
 build disk_test disk_test.c ../src/base/files.c "$(through open pwrite fdatasync nanosleep)"
 "$work/disk_test" "$work"
-build segments_test segments_test.c ../src/wal/fork_segment.c
+build segments_test segments_test.c ../src/wal/fork_segment.c ../src/base/files.c
 "$work/segments_test" "$work"
+build histories_test histories_test.c ../src/wal/timeline_history.c ../src/base/files.c "$(through read pread)"
+"$work/histories_test" "$work"
 # A test says how long a program may do nothing.
 build tool_test tool_test.c ../fuzz/host.c ../src/base/program.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'

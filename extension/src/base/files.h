@@ -55,12 +55,12 @@ typedef struct PgrEntry
 {
 	const char *name;
 	char path[MAXPGPATH]; /* directory/name */
+	int n;				  /* how many the directory has */
 
 	/* private */
 	const char *directory;
 	bool *good;
 	struct dirent **all;
-	int n;
 	int next;
 } PgrEntry;
 

@@ -48,7 +48,7 @@ number_is_free(TimeLineID wanted, char *error, size_t error_size)
 
 		if (number[i] < wanted)
 			continue;
-		if (pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_REAL)
+		if (pgr_history_read(number[i], &parent, &fork) != PGR_HISTORY_PLACEHOLDER)
 			return pgr_fail(error, error_size, "timeline %u cannot be used: a history of timeline %u exists in \"%s\"",
 							wanted, number[i], XLOGDIR);
 		TLHistoryFilePath(path, number[i]);
@@ -130,9 +130,9 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	replayed = GetXLogReplayRecPtr(&current);
 	if (current == 0 || timeline <= current)
 		return pgr_fail(error, error_size, "timeline %u is not above this server's timeline %u", timeline, current);
-	if (timeline - current > PGR_HISTORIES_MAX)
+	if (timeline - current > PGR_PLACEHOLDERS_MAX)
 		return pgr_fail(error, error_size, "timeline %u is more than %d above this server's timeline %u", timeline,
-						PGR_HISTORIES_MAX, current);
+						PGR_PLACEHOLDERS_MAX, current);
 	pgr_promotion_withdraw();
 	if (!number_is_free(timeline, error, error_size))
 		return false;

@@ -20,6 +20,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 
+#include "base/files.h"
 #include "wal/fork_segment.h"
 #include "wal/timeline_history.h"
 #include "wal/wal_position.h"
@@ -88,11 +89,21 @@ pgr_segments_complete(void)
 {
 	const TimeLineID *timeline;
 	int n = pgr_histories(&timeline);
+	TimeLineID oldest = PG_UINT32_MAX; /* that has a segment here; histories stay for ever */
 	int completed = 0;
 
+	pgr_file_foreach (entry, XLOGDIR, NULL)
+		if (IsXLogFileName(entry.name))
+		{
+			TimeLineID its_timeline;
+			XLogSegNo segment;
+
+			XLogFromFileName(entry.name, &its_timeline, &segment, wal_segment_size);
+			oldest = Min(oldest, its_timeline);
+		}
 	/* Ancestors come first: the older file may itself be one that was cut short. */
 	for (int i = 0; i < n; i++)
-		completed += complete(timeline[i]);
+		completed += timeline[i] >= oldest && complete(timeline[i]);
 	return completed;
 }
 

@@ -4,6 +4,7 @@
  */
 #include "postgres.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include "access/xlog_internal.h"
@@ -11,7 +12,8 @@
 #include "base/files.h"
 #include "wal/timeline_history.h"
 
-#define HISTORY_LIMIT (1024 * 1024)
+#define HISTORY_LIMIT (256 * 1024 * 1024)
+#define FIRST_TAIL 512
 
 /* "parent<tab>position<tab>reason", as Postgres writes it. */
 static bool
@@ -26,29 +28,48 @@ history_line(const char *line, TimeLineID *timeline, XLogRecPtr *end)
 	return true;
 }
 
+/* A history has a line for each ancestor.  The parent's is the last, so only the end is read, as a rule. */
+static bool
+read_last_line(int fd, TimeLineID *parent, XLogRecPtr *fork)
+{
+	off_t size = lseek(fd, 0, SEEK_END);
+	off_t from = size;
+	bool good = size >= 0;
+
+	for (off_t length = FIRST_TAIL; good && *parent == 0 && from > 0; length *= 16)
+	{
+		char *text, *rest;
+
+		from = Max(size - length, 0);
+		rest = text = calloc(size - from + 1, 1);
+		good = text != NULL && pread(fd, text, size - from, from) == size - from;
+		if (from > 0)
+			(void) strsep(&rest, "\n"); /* it may be a part of a line */
+		while (good && rest != NULL)
+			(void) history_line(strsep(&rest, "\n"), parent, fork);
+		free(text);
+	}
+	return good;
+}
+
 PgrHistory
 pgr_history_read(TimeLineID timeline, TimeLineID *parent, XLogRecPtr *fork)
 {
 	char path[MAXPGPATH];
-	char *text, *line, *rest;
+	char head[sizeof(PGR_PLACEHOLDER_MARK)] = "";
+	int fd PGR_CLOSES = -1;
 
 	*parent = 0;
 	*fork = InvalidXLogRecPtr;
 	if (timeline <= 1)
 		return PGR_HISTORY_ABSENT;
 	TLHistoryFilePath(path, timeline);
-	text = pgr_file_read(path, HISTORY_LIMIT, NULL);
-	if (text == NULL)
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || pgr_file_read_from(fd, head, sizeof(head) - 1) < 0)
 		return PGR_HISTORY_ABSENT;
-	if (strncmp(text, PGR_PLACEHOLDER_MARK, strlen(PGR_PLACEHOLDER_MARK)) == 0)
-	{
-		free(text);
+	if (strcmp(head, PGR_PLACEHOLDER_MARK) == 0)
 		return PGR_HISTORY_PLACEHOLDER;
-	}
-	for (line = strtok_r(text, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
-		(void) history_line(line, parent, fork);
-	free(text);
-	return PGR_HISTORY_REAL;
+	return read_last_line(fd, parent, fork) ? PGR_HISTORY_REAL : PGR_HISTORY_ABSENT;
 }
 
 void
@@ -95,14 +116,25 @@ compare_numbers(const void *a, const void *b)
 int
 pgr_histories(const TimeLineID **number)
 {
-	static TimeLineID found[PGR_HISTORIES_MAX];
+	static TimeLineID *found = NULL;
 	bool good = true;
 	int n = 0;
 
 	pgr_file_foreach (entry, XLOGDIR, &good)
-		if (IsTLHistoryFileName(entry.name) && n < PGR_HISTORIES_MAX)
+	{
+		if (!IsTLHistoryFileName(entry.name))
+			continue;
+		if (n == 0)
+		{
+			free(found);
+			found = calloc(entry.n, sizeof(TimeLineID));
+		}
+		good = found != NULL;
+		if (good)
 			found[n++] = strtoul(entry.name, NULL, 16);
-	qsort(found, n, sizeof(TimeLineID), compare_numbers);
+	}
+	if (n > 0)
+		qsort(found, n, sizeof(TimeLineID), compare_numbers);
 	*number = found;
 	return good ? n : -1;
 }
@@ -206,8 +238,11 @@ pgr_history_remove_placeholders(void)
 	for (int i = n - 1; i >= 0; i--)
 	{
 		bool joined = i + 1 < n && number[i + 1] == number[i] + 1;
+		TimeLineID parent;
+		XLogRecPtr fork;
 
-		kept = is_real(number[i]) || (joined && kept);
+		/* One that cannot be read may be real. */
+		kept = (joined && kept) || pgr_history_read(number[i], &parent, &fork) != PGR_HISTORY_PLACEHOLDER;
 		if (!kept)
 			removed += remove_history(number[i]);
 	}

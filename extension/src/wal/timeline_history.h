@@ -9,8 +9,8 @@
 #include "access/xlogdefs.h"
 #include "catalog/pg_control.h"
 
-/* So many are looked at. */
-#define PGR_HISTORIES_MAX 4096
+/* So many timeline numbers may one promotion skip. */
+#define PGR_PLACEHOLDERS_MAX 4096
 
 /* The first line of a placeholder history file. */
 #define PGR_PLACEHOLDER_MARK "# pg_replica placeholder"
