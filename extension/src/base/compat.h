@@ -97,8 +97,10 @@
 #if PG_VERSION_NUM >= 170000
 #include "postmaster/walsummarizer.h"
 #define PgrOldestUnsummarized() GetOldestUnsummarizedLSN(NULL, NULL)
+#define PgrIsSleepingSummarizer(proc) ((proc)->wait_event_info == WAIT_EVENT_WAL_SUMMARIZER_WAL)
 #else
 #define PgrOldestUnsummarized() InvalidXLogRecPtr
+#define PgrIsSleepingSummarizer(proc) (false)
 #endif
 
 /* The column that orders pg_hba_file_rules, and the sessions that are kept for privileged roles. */

@@ -18,6 +18,7 @@
 #include <signal.h>
 
 #include "access/xlog.h"
+#include "access/xlogrecovery.h"
 #include "miscadmin.h"
 #include "storage/latch.h"
 #include "storage/proc.h"
@@ -114,6 +115,19 @@ waits_for_query(const PGPROC *proc)
 		   WAIT_CLASS(event) == PG_WAIT_LOCK || WAIT_CLASS(event) == PGR_WAIT_BUFFER_PIN;
 }
 
+/* With an archive a promotion waits for the WAL summarizer, which sleeps for up to 30 s, and does not wake it. */
+static void
+wake_summarizer(void)
+{
+	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
+	{
+		PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
+
+		if (proc->pid != 0 && PgrIsSleepingSummarizer(proc))
+			SetLatch(&proc->procLatch);
+	}
+}
+
 void
 pgr_replay_tend(bool gate_open, bool streams)
 {
@@ -122,6 +136,8 @@ pgr_replay_tend(bool gate_open, bool streams)
 
 	if (pgr_is_before_start || ProcGlobal == NULL || !RecoveryInProgress() || (!hurries && told == 0))
 		return;
+	if (PromoteIsTriggered())
+		wake_summarizer();
 	pg_atomic_write_u32(&replay->hurries, hurries ? 1 : 0);
 	pg_atomic_write_u32(&replay->told_pid, 0);
 	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
