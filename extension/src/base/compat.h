@@ -103,6 +103,14 @@
 #define PgrIsSleepingSummarizer(proc) (false)
 #endif
 
+/* A value of recovery_init_sync_method; needs storage/fd.h. */
+#if PG_VERSION_NUM >= 170000
+#include "common/file_utils.h"
+#define PGR_SYNC_METHOD_SYNCFS DATA_DIR_SYNC_METHOD_SYNCFS
+#else
+#define PGR_SYNC_METHOD_SYNCFS RECOVERY_INIT_SYNC_METHOD_SYNCFS
+#endif
+
 /* The column that orders pg_hba_file_rules, and the sessions that are kept for privileged roles. */
 #if PG_VERSION_NUM >= 160000
 #define PGR_RULE_NUMBER "rule_number"

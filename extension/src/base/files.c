@@ -6,6 +6,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <libgen.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -16,6 +17,7 @@
 #include "base/text.h"
 
 #define COPY_BUFFER (256 * 1024)
+#define OPEN_DIRECTORIES 8
 
 void
 pgr_file_close(const int *fd)
@@ -272,6 +274,42 @@ pgr_file_tree_fsync(const char *path)
 	else if (!S_ISREG(status.st_mode))
 		return true;
 	return good && pgr_file_fsync(path);
+}
+
+static int
+sync_file_system(const char *path, const struct stat *status, int kind, struct FTW *where)
+{
+	static dev_t synced;
+	int fd PGR_CLOSES = -1;
+
+	if (kind == FTW_NS || kind == FTW_DNR)
+		return -1;
+	if (kind == FTW_SL || (where->level > 0 && (kind != FTW_D || status->st_dev == synced)))
+		return 0;
+	synced = status->st_dev;
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd < 0 ? -1 : syncfs(fd);
+}
+
+bool
+pgr_file_tree_syncfs(const char *path)
+{
+	return nftw(path, sync_file_system, OPEN_DIRECTORIES, FTW_PHYS) == 0;
+}
+
+static int entries_left;
+
+static int
+count_entry(const char *path, const struct stat *status, int kind, struct FTW *where)
+{
+	return --entries_left < 0;
+}
+
+bool
+pgr_file_tree_exceeds(const char *path, int entries)
+{
+	entries_left = entries;
+	return nftw(path, count_entry, OPEN_DIRECTORIES, FTW_PHYS) == 1;
 }
 
 uint64

@@ -41,6 +41,12 @@ extern bool pgr_file_tree_set_modes(const char *path);
 /* fsyncs a tree, not following symbolic links. */
 extern bool pgr_file_tree_fsync(const char *path);
 
+/* The same by one syncfs() for each file system in it. */
+extern bool pgr_file_tree_syncfs(const char *path);
+
+/* Whether a tree has more than so many entries, not following symbolic links; no further ones are looked at. */
+extern bool pgr_file_tree_exceeds(const char *path, int entries);
+
 /* Bytes in regular files below a directory; what vanishes meanwhile is not counted. */
 extern uint64 pgr_file_tree_size(const char *path);
 

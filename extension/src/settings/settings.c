@@ -438,6 +438,7 @@ pgr_settings_force(void)
 	 */
 	keep_wal_by_default("max_slot_wal_keep_size", 10 * 1024, 3);
 	keep_wal_by_default("wal_keep_size", 512, 8);
+	pgr_sync_method_choose();
 
 	if (changes.len > 0)
 		ereport(LOG, (errmsg("pg_replica sets %s", changes.data)));

@@ -128,6 +128,9 @@ extern bool pgr_nodes_is_loopback(const char *addresses);
 /* A list as pg_replica.nodes has it; what cannot be understood is left out. */
 extern int pgr_nodes_parse(const char *text, PgrNode *nodes, int max);
 
+/* settings/sync_method.c, in _PG_init. */
+extern void pgr_sync_method_choose(void);
+
 /* settings/collation.c: the libraries that this server sorts text by, in one text. */
 extern void pgr_collation_look(void); /* in _PG_init */
 extern const char *pgr_collation_versions(void);
