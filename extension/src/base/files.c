@@ -131,6 +131,12 @@ pgr_file_exists(const char *path)
 }
 
 bool
+pgr_file_may_exist(const char *path)
+{
+	return pgr_file_exists(path) || (errno != ENOENT && errno != ENOTDIR);
+}
+
+bool
 pgr_file_copy(const char *from, const char *to)
 {
 	static char buffer[COPY_BUFFER];

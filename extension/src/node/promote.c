@@ -66,10 +66,10 @@ place_placeholders(TimeLineID current, TimeLineID wanted, char *error, size_t er
 		char text[256];
 
 		TLHistoryFilePath(path, number);
+		pgr_history_placeholder_text(text, sizeof(text), number);
 		if (pgr_file_exists(path))
 			continue;
-		pgr_history_placeholder_text(text, sizeof(text), number);
-		if (!pgr_file_write(path, text, strlen(text)))
+		if (errno != ENOENT || !pgr_file_write(path, text, strlen(text)))
 			return pgr_fail(error, error_size, "could not write file \"%s\": %s", path, strerror(errno));
 	}
 	return true;
@@ -114,7 +114,7 @@ void
 pgr_promotion_withdraw(void)
 {
 	/* Removing what is not there waits for a disk that hangs, looking does not. */
-	if (pgr_file_exists(PROMOTE_SIGNAL_FILE))
+	if (pgr_file_may_exist(PROMOTE_SIGNAL_FILE))
 		(void) unlink(PROMOTE_SIGNAL_FILE);
 }
 

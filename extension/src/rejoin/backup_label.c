@@ -114,7 +114,7 @@ pgr_label_look(void)
 	complete = has_checkpoint();
 	if (was_member() && pgr_node_count() > 1)
 		pg_atomic_write_u32(&pgr_work->lacks_checkpoint, !complete);
-	else if (!complete || (pgr_file_exists(RECOVERY_SIGNAL_FILE) && !pgr_file_exists(STANDBY_SIGNAL_FILE)))
+	else if (!complete || (pgr_file_may_exist(RECOVERY_SIGNAL_FILE) && !pgr_file_exists(STANDBY_SIGNAL_FILE)))
 		ereport(FATAL, (errmsg("pg_replica cannot start a server that has to recover from an archive"),
 						errdetail(complete ? "File \"%s\" asks for it." : "The WAL that \"%s\" names is missing.",
 								  complete ? RECOVERY_SIGNAL_FILE : BACKUP_LABEL_FILE),

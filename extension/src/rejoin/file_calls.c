@@ -104,6 +104,6 @@ pgr_file_call(char **word, StringInfo reply)
 		return REPLY(UINT64_FORMAT, pgr_file_tree_size(path));
 	if (IS("FREE_SPACE"))
 		return pgr_disk_space(path, &space) && REPLY(UINT64_FORMAT, space.available);
-	errno = ENOSYS;
-	return false;
+	/* Java would take a failure for the answer "no". */
+	elog(FATAL, "pg_replica's helper does not know the call %s", word[0]);
 }

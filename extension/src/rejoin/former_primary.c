@@ -29,7 +29,7 @@ pgr_ended_as_primary(void)
 	TimeLineID timeline, parent;
 	XLogRecPtr fork;
 
-	if (!pgr_file_exists(PGR_IDENTITY_FILE) || pgr_file_exists(BACKUP_LABEL_FILE) ||
+	if (!pgr_file_exists(PGR_IDENTITY_FILE) || pgr_file_may_exist(BACKUP_LABEL_FILE) ||
 		!pgr_control_read(XLOG_CONTROL_FILE, &control) || control.state != DB_IN_PRODUCTION)
 		return 0;
 	/* There may have been no checkpoint since its promotion. */

@@ -115,7 +115,7 @@ pgr_lost_blocks_highest_file(void)
 		Oid below;
 
 		strlcat(tablespace.path, "/" TABLESPACE_VERSION_DIRECTORY, sizeof(tablespace.path));
-		below = pgr_file_exists(tablespace.path) ? highest_in(tablespace.path, 1, &good) : InvalidOid;
+		below = pgr_file_may_exist(tablespace.path) ? highest_in(tablespace.path, 1, &good) : InvalidOid;
 		highest = Max(Max(highest, below), atooid(tablespace.name));
 	}
 	return good ? highest : PG_UINT32_MAX;

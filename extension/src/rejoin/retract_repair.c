@@ -182,7 +182,7 @@ empty_directory(const char *directory)
 {
 	bool good = true;
 
-	if (!pgr_file_exists(directory))
+	if (!pgr_file_may_exist(directory))
 		return true;
 	pgr_file_foreach (entry, directory, &good)
 		good = pgr_file_tree_remove(entry.path);
@@ -197,7 +197,7 @@ remove_summaries(TimeLineID timeline, XLogRecPtr at)
 	uint32 its_timeline, end_high, end_low;
 	bool good = true;
 
-	if (!pgr_file_exists(directory))
+	if (!pgr_file_may_exist(directory))
 		return true;
 	pgr_file_foreach (entry, directory, &good)
 		if (sscanf(entry.name, "%8X%*8X%*8X%8X%8X.summary", &its_timeline, &end_high, &end_low) == 3 &&

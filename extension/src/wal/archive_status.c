@@ -27,7 +27,8 @@ has_status(const char *name, const char *ending)
 	char path[MAXPGPATH];
 
 	StatusFilePath(path, name, ending);
-	return pgr_file_exists(path);
+	/* In doubt the file is not archived yet. */
+	return strcmp(ending, ".ready") == 0 ? pgr_file_may_exist(path) : pgr_file_exists(path);
 }
 
 bool

@@ -23,7 +23,7 @@ pgr_promotion_end_forget(void)
 {
 	ControlFileData control;
 
-	if (pgr_file_exists(BACKUP_LABEL_FILE) || !pgr_control_read(XLOG_CONTROL_FILE, &control) ||
+	if (pgr_file_may_exist(BACKUP_LABEL_FILE) || !pgr_control_read(XLOG_CONTROL_FILE, &control) ||
 		control.state != DB_IN_PRODUCTION || XLogRecPtrIsInvalid(control.minRecoveryPoint))
 		return false;
 	control.minRecoveryPoint = InvalidXLogRecPtr;

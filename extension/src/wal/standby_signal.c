@@ -57,7 +57,7 @@ data_is_of_a_primary(void)
 {
 	ControlFileData control;
 
-	return !pgr_file_exists(BACKUP_LABEL_FILE) &&
+	return !pgr_file_may_exist(BACKUP_LABEL_FILE) &&
 		   !(pgr_control_read(XLOG_CONTROL_FILE, &control) &&
 			 (control.state == DB_SHUTDOWNED_IN_RECOVERY || control.state == DB_IN_ARCHIVE_RECOVERY));
 }
