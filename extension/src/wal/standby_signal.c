@@ -8,9 +8,10 @@
  * that was elected in its place.
  *
  * Postgres looks at a start whether there is something of this name, and removes
- * it at a promotion.  That of a primary is a socket: base backups leave it out, and
- * a copy that has it would never end its recovery.  That of a standby is an empty
- * file, as Postgres's programs make it.
+ * it at a promotion.  That of a running primary is a socket: base backups leave it
+ * out, and a copy that has it would never end its recovery.  After a shutdown it is a
+ * plain file, which every program can copy and pg_rewind can replace.  That of a
+ * standby is an empty file, as Postgres's programs make it.
  *
  * An operator can remove the file, and start the server without pg_replica.  A
  * second file, which names the timeline that the first one guards, tells that
@@ -24,21 +25,24 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "catalog/pg_control.h"
+#include "common/file_perm.h"
 #include "storage/ipc.h"
 
 #include "base/control_file.h"
 #include "base/files.h"
 #include "wal/standby_signal.h"
 
-/* A primary's file has this content where no socket can be made, and in former releases. */
-#define OF_A_PRIMARY "This server was a primary.\n"
+/* The content of a primary's file where that is no socket.  Any content means the same. */
+#define OF_A_PRIMARY                                                                                  \
+	"This server was the primary of a cluster of pg_replica, and another one may be the primary now.\n" \
+	"Without pg_replica it takes no writes until this file is removed.\n"
 
 #define GUARDED_FILE "pg_replica.guarded"
 
 static bool
 make_signal(bool of_a_primary)
 {
-	if (of_a_primary && mknod(STANDBY_SIGNAL_FILE, S_IFSOCK | S_IRUSR | S_IWUSR, 0) == 0)
+	if (of_a_primary && mknod(STANDBY_SIGNAL_FILE, S_IFSOCK | pg_file_create_mode, 0) == 0)
 		return pgr_file_fsync(".");
 	return pgr_file_write(STANDBY_SIGNAL_FILE, OF_A_PRIMARY, of_a_primary ? strlen(OF_A_PRIMARY) : 0);
 }
@@ -62,14 +66,31 @@ data_is_of_a_primary(void)
 			 (control.state == DB_SHUTDOWNED_IN_RECOVERY || control.state == DB_IN_ARCHIVE_RECOVERY));
 }
 
+static void
+make_plain_after_shutdown(int code, Datum argument)
+{
+	ControlFileData control;
+	struct stat status;
+
+	if (lstat(STANDBY_SIGNAL_FILE, &status) == 0 && S_ISSOCK(status.st_mode) &&
+		pgr_control_read(XLOG_CONTROL_FILE, &control) && control.state == DB_SHUTDOWNED)
+		(void) pgr_file_write(STANDBY_SIGNAL_FILE, OF_A_PRIMARY, strlen(OF_A_PRIMARY));
+}
+
 bool
 pgr_standby_signal_ensure(bool is_node)
 {
+	static bool is_registered = false;
+
+	if (!is_registered)
+		on_proc_exit(make_plain_after_shutdown, 0);
+	is_registered = true;
 	if (pgr_file_exists(STANDBY_SIGNAL_FILE) && !(is_node && pgr_standby_signal_is_of_a_primary()))
 		return true;
 	/* Until replay begins, a primary's data beside a standby's file would look as if it had run without pg_replica. */
 	(void) unlink(GUARDED_FILE);
-	return make_signal(!is_node && data_is_of_a_primary());
+	/* Where the disk is full, a primary's file makes a standby as well. */
+	return make_signal(!is_node && data_is_of_a_primary()) || pgr_file_exists(STANDBY_SIGNAL_FILE);
 }
 
 void
@@ -125,6 +146,7 @@ static void
 put_back(int code, Datum argument)
 {
 	(void) make_signal(true);
+	make_plain_after_shutdown(code, argument);
 }
 
 void
