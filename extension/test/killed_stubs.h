@@ -31,6 +31,7 @@ char *pgr_node_name = "n1";
 char *pgr_state_dir = "../state";
 PgrConfig pgr_config;
 int pgr_data_lock_fd = -1;
+int recovery_init_sync_method = 0;
 MemoryContext TopMemoryContext, CurrentMemoryContext;
 
 #define ANSWERS(result, function, ...) \

@@ -68,7 +68,8 @@ begin(bool thoroughly)
 	if (!RegisterDynamicBackgroundWorker(&worker, &running))
 	{
 		running = NULL;
-		pgr_finding_set(PGR_FINDING_UNCHECKED, "no background worker is free to look at pg_hba.conf and the extensions");
+		pgr_finding_set(PGR_FINDING_UNCHECKED,
+						"no background worker is free to look at pg_hba.conf and the extensions");
 	}
 	MemoryContextSwitchTo(before);
 }

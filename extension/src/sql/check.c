@@ -130,7 +130,8 @@ report_findings(PgrReport *to)
 	if (pgr_worker != NULL && !pgr_assistant_disks_are_well(text, sizeof(text)))
 		pgr_check_report(to, "disk", "", false, text, "Look at the disks, their space and the kernel's log.");
 	if (pgr_worker != NULL && pgr_log_is_blocked())
-		pgr_check_report(to, "server log", "blocked", false, "it takes no messages, so every process that logs one hangs",
+		pgr_check_report(to, "server log", "blocked", false,
+						 "it takes no messages, so every process that logs one hangs",
 						 "Look at what reads it: the logging collector and its disk, journald, or the log driver.");
 	if (missing != NULL)
 		pgr_check_report(to, "node worker", "", false, missing,

@@ -90,10 +90,12 @@ static void
 report_if_unknown(PgrReport *to, const char *name, const char *place)
 {
 	if (name == NULL || !pgr_setting_is_meant_for_us(name) ||
-		(GetConfigOption(name, true, false) != NULL && (GetConfigOptionFlags(name, true) & GUC_CUSTOM_PLACEHOLDER) == 0))
+		(GetConfigOption(name, true, false) != NULL &&
+		 (GetConfigOptionFlags(name, true) & GUC_CUSTOM_PLACEHOLDER) == 0))
 		return;
-	pgr_check_report(to, name, place, false, "pg_replica has no setting of this name, so it has no effect",
-					 psprintf("Correct the name, or remove it. The most similar one is %s.", most_similar_setting(name)));
+	pgr_check_report(
+		to, name, place, false, "pg_replica has no setting of this name, so it has no effect",
+		psprintf("Correct the name, or remove it. The most similar one is %s.", most_similar_setting(name)));
 }
 
 /* PostgreSQL drops them with a warning, so the files are read again. */

@@ -225,7 +225,11 @@ all_names(const PgrConfig *config)
 	char *names = "";
 
 	for (int i = 0; i < config->n_nodes; i++)
-		names = psprintf("%s%s'%s'", names, i == 0 ? "" : i < config->n_nodes - 1 ? ", " : " or ", config->nodes[i].name);
+		names = psprintf("%s%s'%s'", names,
+						 i == 0					   ? ""
+						 : i < config->n_nodes - 1 ? ", "
+												   : " or ",
+						 config->nodes[i].name);
 	return names;
 }
 

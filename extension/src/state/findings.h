@@ -9,15 +9,15 @@
 
 typedef enum PgrFinding
 {
-	PGR_FINDING_LISTEN,	  /* the Raft port cannot be listened on */
-	PGR_FINDING_STORE,	  /* the state directory cannot be used */
-	PGR_FINDING_SECRET,	  /* the secret cannot be read, or peers refuse it */
-	PGR_FINDING_CORE,	  /* the core stopped itself */
-	PGR_FINDING_VERSION,  /* a node of another release cannot be talked to */
-	PGR_FINDING_NAMES,	  /* a node's host cannot be looked up */
-	PGR_FINDING_HTTP,	  /* the health port cannot be listened on */
-	PGR_FINDING_UPSTREAM, /* the primary does not let this node in */
-	PGR_FINDING_SESSIONS, /* a session ends before it has begun, and not by its client's fault */
+	PGR_FINDING_LISTEN,	   /* the Raft port cannot be listened on */
+	PGR_FINDING_STORE,	   /* the state directory cannot be used */
+	PGR_FINDING_SECRET,	   /* the secret cannot be read, or peers refuse it */
+	PGR_FINDING_CORE,	   /* the core stopped itself */
+	PGR_FINDING_VERSION,   /* a node of another release cannot be talked to */
+	PGR_FINDING_NAMES,	   /* a node's host cannot be looked up */
+	PGR_FINDING_HTTP,	   /* the health port cannot be listened on */
+	PGR_FINDING_UPSTREAM,  /* the primary does not let this node in */
+	PGR_FINDING_SESSIONS,  /* a session ends before it has begun, and not by its client's fault */
 	PGR_FINDING_UNCHECKED, /* the check worker could not look at all that the nodes compare */
 	PGR_FINDING_COUNT
 } PgrFinding;

@@ -33,7 +33,7 @@
 #include "wal/standby_signal.h"
 
 /* The content of a primary's file where that is no socket.  Any content means the same. */
-#define OF_A_PRIMARY                                                                                  \
+#define OF_A_PRIMARY                                                                                    \
 	"This server was the primary of a cluster of pg_replica, and another one may be the primary now.\n" \
 	"Without pg_replica it takes no writes until this file is removed.\n"
 

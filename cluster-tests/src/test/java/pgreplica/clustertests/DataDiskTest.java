@@ -68,7 +68,7 @@ class DataDiskTest {
 
                 disk.hang();
                 cluster.awaitPrimaryOtherThan(former).sql("create table written ()");
-                assertThat(former.log()).contains("rule 27: its disk does not take writes");
+                assertThat(former.log()).contains("rule 27: ", "its disk does not take writes");
             }
         }
     }

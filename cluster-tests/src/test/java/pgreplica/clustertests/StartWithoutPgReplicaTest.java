@@ -9,6 +9,7 @@ import static pgreplica.clustertests.Guarantee.P8;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -83,6 +84,24 @@ class StartWithoutPgReplicaTest {
             primary.sql("select pg_replica.add_node('" + standby + "')");
             assertRefusedUntilItHasFreshData(standby);
         });
+    }
+
+    /** Copying programs and pg_rewind cannot open a socket, and a backup by the group's user cannot read mode 0600. */
+    @Test
+    @Guards(P2)
+    void theFileOfAPrimaryThatWasShutDownIsAPlainOne() throws IOException {
+        try (var cluster = Cluster.of(1).create()) {
+            var node = cluster.nodes().getFirst();
+            Files.setPosixFilePermissions(node.files().data(), PosixFilePermissions.fromString("rwxr-x---"));
+            node.start();
+            cluster.awaitPrimary();
+            Await.condition("a primary has the file", LIMIT, () -> Files.exists(signalOf(node)), node::describe);
+            assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(signalOf(node))))
+                    .isEqualTo("rw-r-----");
+            node.stop();
+            assertThat(signalOf(node)).isRegularFile().content().contains("until this file is removed");
+            assertThat(startWithoutLibrary(node).isWritable()).isFalse();
+        }
     }
 
     /** The assistant notes each timeline a moment after it has begun. */
