@@ -120,6 +120,21 @@ hangs(void)
 	CHECK_OR_SAY(!pgr_assistant_disks_are_well(why, sizeof(why)), " after the limit");
 }
 
+/* /proc stands for another disk than that of pg_wal.  Nothing is opened there. */
+static void
+tablespace_fails(void)
+{
+	failing = "";
+	CHECK_OR_SAY(mkdir("pg_tblspc", S_IRWXU) == 0 && symlink("/gone", "pg_tblspc/16384") == 0, " %m");
+	CHECK_OR_SAY(probe_tablespaces() == 0, " of a tablespace that was dropped");
+	CHECK_OR_SAY(unlink("pg_tblspc/16384") == 0 && symlink("/proc", "pg_tblspc/16385") == 0, " %m");
+	failing = "open";
+	error = EROFS;
+	CHECK_OR_SAY(probe_tablespaces() == EROFS && pg_atomic_read_u32(&assistant.probe_place) == 16385, " read-only");
+	error = ENOSPC;
+	CHECK_OR_SAY(probe_tablespaces() == 0, " of one that is full");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -129,5 +144,6 @@ main(int argc, char **argv)
 	if (sigsetjmp(done, 0) == 0)
 		pgr_probe_loop();
 	hangs();
+	tablespace_fails();
 	return verdict("disk_test");
 }

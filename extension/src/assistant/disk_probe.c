@@ -214,18 +214,15 @@ pgr_assistant_disks_are_well(char *why, size_t why_size)
 	int64 running = begun == 0 ? 0 : pgr_now_ms() - begun;
 	Oid tablespace =
 		pg_atomic_read_u32(running > PROBE_LIMIT_MS ? &pgr_assistant->probe_place : &pgr_assistant->probe_errno_place);
-	char place[48];
+	const char *trial = tablespace == InvalidOid ? "a write to the disk of pg_wal or of the state directory"
+						: tablespace == DEFAULTTABLESPACE_OID
+							? "a write to the disk of the data directory"
+							: pgr_sprintf("a write to the disk of the tablespace at pg_tblspc/%u", tablespace);
 
-	snprintf(place, sizeof(place),
-			 tablespace == InvalidOid			   ? "pg_wal or of the state directory"
-			 : tablespace == DEFAULTTABLESPACE_OID ? "the data directory"
-												   : "the tablespace at pg_tblspc/%u",
-			 tablespace);
 	if (running > PROBE_LIMIT_MS)
-		return pgr_fail(why, why_size, "a write to the disk of %s has not ended for %lld ms", place,
-						(long long) running);
+		return pgr_fail(why, why_size, "%s has not ended for %lld ms", trial, (long long) running);
 	if (failure != 0)
-		return pgr_fail(why, why_size, "a write to the disk of %s failed: %s", place, strerror(failure));
+		return pgr_fail(why, why_size, "%s failed: %s", trial, strerror(failure));
 	return true;
 }
 
