@@ -1,6 +1,9 @@
 -- What pg_replica 1.1.0 adds to 1.0.0. A new installation runs pg_replica--1.0.0.sql first, and then this file.
 \echo Use "ALTER EXTENSION pg_replica UPDATE" to load this file. \quit
 
+-- The owner of the database can put operators and functions into the extension's schema, and a superuser runs this.
+SET LOCAL search_path = pg_catalog, pg_temp;
+
 CREATE FUNCTION pg_replica.found(
     nodes text,
     node_name text DEFAULT NULL,

@@ -1,6 +1,9 @@
 -- pg_replica 1.0.0: what the cluster shows and takes orders with.
 \echo Use "CREATE EXTENSION pg_replica" to load this file. \quit
 
+-- The owner of the database can put operators and functions into the extension's schema, and a superuser runs this.
+SET LOCAL search_path = pg_catalog, pg_temp;
+
 -- Names that begin with pg_ are the server's own, unless one insists.
 SET LOCAL allow_system_table_mods = on;
 CREATE SCHEMA pg_replica;

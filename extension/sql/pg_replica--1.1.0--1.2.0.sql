@@ -1,6 +1,9 @@
 -- What pg_replica 1.2.0 adds to 1.1.0.
 \echo Use "ALTER EXTENSION pg_replica UPDATE" to load this file. \quit
 
+-- The owner of the database can put operators and functions into the extension's schema, and a superuser runs this.
+SET LOCAL search_path = pg_catalog, pg_temp;
+
 CREATE FUNCTION pg_replica.discard_and_follow(cluster_id text)
 RETURNS text
 LANGUAGE C VOLATILE PARALLEL UNSAFE
