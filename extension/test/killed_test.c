@@ -176,6 +176,17 @@ play_pg_basebackup(void)
 
 static const char *line;
 
+const char *
+pgr_service_file_begin(char **words)
+{
+	return NULL;
+}
+
+void
+pgr_service_file_end(void)
+{
+}
+
 bool
 pgr_program_start(PgrProgram *program, char **words, int lock_fd, int limit_ms)
 {

@@ -64,6 +64,8 @@ build query_test query_test.c ../src/peers/query.c
 "$work/query_test"
 build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
+build service_file_test service_file_test.c ../src/peers/service_file.c
+"$work/service_file_test" "$work"
 build modes_test modes_test.c ../src/base/files.c
 "$work/modes_test" "$work"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"

@@ -19,6 +19,7 @@
 #include "fence/listed_files.h"
 #include "peers/conninfo.h"
 #include "peers/other_cluster.h"
+#include "peers/service_file.h"
 #include "rejoin/calls.h"
 #include "rejoin/lost_wal.h"
 #include "rejoin/work.h"
@@ -111,6 +112,19 @@ query_call(char **word, StringInfo reply)
 	return !(REPLY("%d", query.refusal) && REPLY("%s", query.problem));
 }
 
+static bool
+start_call(char **word, StringInfo reply)
+{
+	const char *problem = pgr_service_file_begin(word + 2);
+	bool started = problem == NULL && pgr_program_start(&program, word + 2, pgr_data_lock_fd,
+														word[1][0] == 't' ? PGR_MAY_REST : PGR_MUST_WORK);
+
+	if (!started)
+		(void) REPLY("%s", problem != NULL ? problem : strerror(errno));
+	pgr_service_file_end();
+	return started;
+}
+
 bool
 pgr_server_call(char **word, StringInfo reply)
 {
@@ -151,8 +165,7 @@ pgr_server_call(char **word, StringInfo reply)
 	if (IS("SET_VARIABLE"))
 		return setenv(word[1], word[2], 1) == 0;
 	if (IS("START"))
-		return pgr_program_start(&program, word + 2, pgr_data_lock_fd,
-								 word[1][0] == 't' ? PGR_MAY_REST : PGR_MUST_WORK);
+		return start_call(word, reply);
 	if (IS("LINE"))
 		return (value = pgr_program_line(&program)) != NULL && REPLY("%s", value);
 	if (IS("FINISH"))

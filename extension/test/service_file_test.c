@@ -1,0 +1,76 @@
+/*
+ * service_file_test.c
+ *		A program gets all parameters of its connection, and no password among its arguments (P12).
+ *
+ * A plain program: it links peers/service_file.c and loads the real libpq.  See run.sh beside it.
+ */
+#include "postgres.h"
+
+#include <dlfcn.h>
+
+#include "check.h"
+#include "peers/service_file.h"
+
+#define CHECK(condition) CHECK_OR_SAY(condition, " (%s)", words[1])
+
+/* PQconninfoOption */
+typedef struct Option
+{
+	char *keyword;
+	char *unused[2];
+	char *value;
+	char *unused_too[2];
+	int size;
+} Option;
+
+static char *words[3] = {"program"};
+
+static const char *
+begin(const char *argument)
+{
+	pgr_service_file_end();
+	words[1] = pstrdup(argument);
+	return pgr_service_file_begin(words);
+}
+
+/* Whether libpq comes to this value.  The socket's directory does not exist, so nothing is connected to. */
+static bool
+libpq_has(const char *keyword, const char *value)
+{
+	void *(*start)(const char *) = dlsym(RTLD_DEFAULT, "PQconnectStart");
+	Option *(*options_of)(void *) = dlsym(RTLD_DEFAULT, "PQconninfo");
+
+	for (Option *it = options_of(start(strchr(words[1], '=') + 1)); it->keyword != NULL; it++)
+		if (strcmp(it->keyword, keyword) == 0)
+			return it->value != NULL && strcmp(it->value, value) == 0;
+	return false;
+}
+
+int
+main(int argc, char **argv)
+{
+	char *host = psprintf("host=%s/nowhere", argv[1]);
+	FILE *services = fopen(psprintf("%s/pg_service.conf", argv[1]), "w");
+
+	fputs("[own]\nsslcert=/own.crt\nsslpassword=older\n", services);
+	fclose(services);
+	(void) setenv("PGSYSCONFDIR", argv[1], 1);
+	if (dlopen("libpq.so.5", RTLD_NOW | RTLD_GLOBAL) == NULL)
+		return 1;
+
+	CHECK(begin("--dbname=port=1") == NULL && strcmp(words[1], "--dbname=port=1") == 0);
+	CHECK(begin(psprintf("--source-server=%s password=Phrase sslpassword = ' a \\'Phrase#' options='-c a=b\\\\ \\''",
+						 host)) == NULL);
+	CHECK(strstr(words[1], "Phrase") == NULL && strncmp(words[1], "--source-server=", 16) == 0);
+	CHECK(libpq_has("password", "Phrase") && libpq_has("sslpassword", " a 'Phrase#"));
+	CHECK(libpq_has("options", "-c a=b\\ '"));
+
+	CHECK(begin(psprintf("--dbname=%s service=own sslpassword=Phrase", host)) == NULL);
+	CHECK(strstr(words[1], "Phrase") == NULL && libpq_has("sslpassword", "Phrase") && libpq_has("sslcert", "/own.crt"));
+
+	CHECK(begin("--dbname=sslpassword='Phrase '") != NULL);
+	CHECK(begin("--dbname=sslpassword=two words") != NULL);
+	pgr_service_file_end();
+	CHECK(getenv("PGSERVICE") == NULL && getenv("PGSERVICEFILE") == NULL);
+	return verdict("service_file_test");
+}
