@@ -210,13 +210,17 @@ connect_to_upstream(PGR_WALRCV_CONNECT_ARGUMENTS)
 {
 	char actual[PGR_CONNINFO_SIZE];
 	WalReceiverConn *connection = NULL;
+	const char *language = pgr_sprintf("%s", setlocale(LC_MESSAGES, NULL));
 
 	pgr_conninfo_forget_environment();
+	/* The health port hides the values in libpq's messages, and knows them by their English quotes. */
+	(void) setlocale(LC_MESSAGES, "C");
 	if (!pgr_other_cluster_conninfo(actual, sizeof(actual), my_upstream.node, NULL, my_upstream.application_name))
 		*err = pstrdup("its connection string is too long");
 	else if ((connection = (original.walrcv_connect)(PGR_WALRCV_CONNECT_VALUES(actual))) == NULL &&
 			 !pgr_is_other_cluster(my_upstream.node))
 		pgr_query_mend_password(actual);
+	(void) setlocale(LC_MESSAGES, language);
 	return connection;
 }
 

@@ -22,14 +22,18 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
         if (verdict.status() == 400) return Answer.refusal(400, verdict.reason());
         if (!verdict.equals(Verdict.NONE)) return Answer.json(verdict.status(), health(verdict));
         return switch (path) {
-            case "/cluster" -> Answer.json(200, "{\"members\": " + new Json().table(facts.table("members")) + "}");
-            case "/history" -> Answer.json(200, new Json().table(facts.table("history")).toString());
+            case "/cluster" -> Answer.json(200, "{\"members\": " + new Json().table(redacted("members")) + "}");
+            case "/history" -> Answer.json(200, new Json().table(redacted("history")).toString());
             case "/metrics" -> Metrics.of(facts);
             case "/overview" -> Answer.json(200, overview());
             case "/ui" -> page.answer();
             default -> Answer.refusal(404, "there is /primary, /replica, /read-only, /synchronous, /asynchronous, "
                     + "/health, /readiness, /liveness, /cluster, /history, /overview and /metrics, and for people /ui");
         };
+    }
+
+    private Table redacted(String table) {
+        return Redaction.of(facts).of(facts.table(table));
     }
 
     private String health(Verdict shown) {
@@ -43,7 +47,7 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
         json.raw(", \"replayed_lsn\": ").text(wal.replayed().toString());
         if (standby && wal.lagBytes() >= 0) json.raw(", \"lag_bytes\": ").number(wal.lagBytes());
         if (!standby) json.raw(", \"lease_left_ms\": ").number(facts.server().leaseLeftMillis());
-        if (shown.status() != 200) json.raw(", \"reason\": ").text(shown.reason());
+        if (shown.status() != 200) json.raw(", \"reason\": ").text(Redaction.of(facts).of(shown.reason()));
         return json.raw("}").toString();
     }
 
@@ -56,7 +60,7 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
 
     /** All that the page shows, in one answer, so that its parts fit together. */
     private String overview() {
-        var status = facts.table("status");
+        var status = redacted("status");
         var json = new Json().raw("{\"at\": ").text(Numbers.moment(facts.nowMillis()));
         json.raw(", \"version\": ").text(facts.names().version());
         json.raw(", \"server_version\": ").text(facts.names().serverVersion());
@@ -64,10 +68,10 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
         json.raw(", \"worker_heartbeat_age_ms\": ").number(facts.worker().heartbeatAgeMillis());
         json.raw(",\n\"status\": ");
         json.raw(status.rows().isEmpty() ? "null" : new Json().row(status, status.rows().get(0)).toString());
-        json.raw(",\n\"members\": ").table(facts.table("members"));
-        json.raw(",\n\"history\": ").table(facts.table("history"));
+        json.raw(",\n\"members\": ").table(redacted("members"));
+        json.raw(",\n\"history\": ").table(redacted("history"));
         json.raw(",\n\"rule\": ").raw(currentRule(facts.table("rules")));
-        json.raw(",\n\"problems\": ").raw(problems(facts.table("findings")));
+        json.raw(",\n\"problems\": ").raw(problems(redacted("findings")));
         json.raw(", \"check_age_ms\": ").number(facts.checkAgeMillis());
         return json.raw(",\n\"server\": ").raw(health(readable)).raw("\n}").toString();
     }

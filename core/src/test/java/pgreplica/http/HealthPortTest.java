@@ -14,7 +14,7 @@ import pgreplica.base.Lsn;
 class HealthPortTest {
     private static final Verdict YES = new Verdict(200, "");
     private static final Table MEMBERS = table("at|node|last_heard_ms|lag_bytes|reason|version|voter",
-            "1700000000042|n1|0|||1.0.0|true", "|n2|1500|16|a \"word\"\n\u00ff||false");
+            "1700000000042|n1|0|||1.0.0|true", "|n2|1500|16|a \"n1\"\n\u00ff||false");
     private static final Table FINDINGS = table("setting|value|ok|problem|fix",
             "rejoin|/etc/secret|false|no node can be rewound|...", "fsync|on|true||", "rejoin||false|another|...");
 
@@ -46,6 +46,29 @@ class HealthPortTest {
 
     private String get(String target) {
         return ask("GET", target);
+    }
+
+    @Test
+    void messagesShowNoValues() {
+        var redaction = new Redaction(List.of("n1"));
+        for (var message : List.of("invalid sslmode value: \"prefer&sslpassword=Phrase\"",
+                "missing \"=\" after \"Phrase\" in connection info string", "invalid value: \"a\"Phrase\",Phrase\"",
+                "syntax error in file \"/Phrase\" line 3, near token \"'a Phrase'\"", "cut short: \"a Phrase",
+                "could not load library: /Phrase.so: no such file", "Set it to 'sslmode=require sslkey=Phrase'",
+                "pg_replica.clone_command failed: key Phrase is wrong", "at postgresql://user:Phrase@host")) {
+            assertThat(redaction.of(message)).doesNotContain("Phrase");
+            tables.put("members", table("node|reason|takeover_obstacle", "n2|" + message + "|" + message));
+            tables.put("status", table("reason|fence_reason", message + "|" + message));
+            tables.put("history", table("reason", message));
+            tables.put("findings", table("setting|ok|problem|fix", "next start|false|" + message + "|" + message));
+            verdict = Verdict.NONE;
+            for (var path : List.of("/cluster", "/history", "/overview", "/metrics"))
+                assertThat(get(path)).startsWith("HTTP/1.1 200").doesNotContain("Phrase");
+            verdict = new Verdict(503, message);
+            assertThat(get("/primary")).doesNotContain("Phrase");
+        }
+        assertThat(redaction.of("node \"n1\" refuses \"admin\": it is at 0/3000; call failover(allow_loss => true)"))
+                .isEqualTo("node \"n1\" refuses \"...\": it is at 0/3000; call failover(allow_loss => true)");
     }
 
     @Test
@@ -125,7 +148,7 @@ class HealthPortTest {
                 {"members": [{"at": "2023-11-14T22:13:20.042Z", "node": "n1", "last_heard_ms": 0, "lag_bytes": null, \
                 "reason": null, "version": "1.0.0", "voter": true},
                  {"at": null, "node": "n2", "last_heard_ms": 1500, "lag_bytes": 16, \
-                "reason": "a \\"word\\"\\u000a\\u00ff", "version": null, "voter": false}]}
+                "reason": "a \\"n1\\"\\u000a\\u00ff", "version": null, "voter": false}]}
                 """);
         assertThat(get("/history")).endsWith("\n[{\"a\": \"007\", \"b\": 1.5, \"c\": \"1.\", \"d\": \"x\"}]\n");
     }
