@@ -196,6 +196,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	StringInfoData by_hand;
 	StringInfoData next;
 	int answering;
+	uint8 identity[PGR_IDENTITY_MAX];
 
 	initStringInfo(&by_hand);
 	initStringInfo(&next);
@@ -253,13 +254,18 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 		appendStringInfoString(&next,
 							   "Then call found() once more, without write => false: it answers those who join, and "
 							   "says what they call.");
+	else if (pgr_worker != NULL && pgr_identity_read(identity, sizeof(identity)) > 0)
+		appendStringInfo(&next,
+						 "This server, %s, is a node of the cluster already, and needs no restart.\n\nOn a server of "
+						 "the list that has not joined yet, as the user postgres:\n\n%s",
+						 it->config.nodes[it->config.self].name, join_line(it));
 	else
 		appendStringInfo(&next,
-						 "The data of this server, %s, is the cluster's.\n\nOn %s, as the user postgres:\n\n%s\n"
+						 "The data of this server, %s, is the cluster's.\n\n%sOn %s, as the user postgres:\n\n%s\n"
 						 "Then, within a day, restart the others. Restart this one last, because it takes no writes "
 						 "until all have restarted; %s",
-						 it->config.nodes[it->config.self].name, others(&it->config), join_line(it),
-						 pgr_restart_command());
+						 it->config.nodes[it->config.self].name, pgr_install_access(it), others(&it->config),
+						 join_line(it), pgr_restart_command());
 	return answer(next.data, &by_hand);
 }
 
@@ -454,11 +460,12 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 			   "replaced.";
 	else
 		next = psprintf(
-			"This server, %s, %s%s.\n\n%s %s", it->config.nodes[it->config.self].name,
+			"This server, %s, %s%s.\n\n%s%s %s", it->config.nodes[it->config.self].name,
 			it->witness	 ? "votes, and holds no data"
 			: keeps_data ? "is a standby, and keeps its data if the cluster has all of it"
 						 : "takes a copy of the cluster's data in place of its own if it restarts before ",
 			it->witness || keeps_data ? "" : psprintf("%s.\nWhat is written here until then is lost, too", until),
+			pgr_install_access(it),
 			it->cluster_runs ? "The cluster runs already. Restart this server alone,"
 							 : "When all servers of the list are this far, restart them, the one that founds the "
 							   "cluster last; this one",

@@ -119,6 +119,9 @@ extern void pgr_install_write(PgrInstallation *it, StringInfo by_hand);
 /* All of it for the operator. */
 extern void pgr_install_describe(const PgrInstallation *it, StringInfo by_hand);
 
+/* Paragraphs about the access that pgr_install_write() has opened; may be empty. */
+extern char *pgr_install_access(const PgrInstallation *it);
+
 /* sql/restart_command.c: behind "restart this server, ". */
 extern char *pgr_restart_command(void);
 

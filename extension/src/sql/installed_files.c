@@ -182,6 +182,18 @@ password_line(const PgrInstallation *it)
 	return psprintf("*:*:*:%s:%s", it->user, it->password);
 }
 
+/* The line comes before the operator's own, which may demand TLS.  libpq uses TLS where it can, unless told not to. */
+static char *
+hba_line(const PgrInstallation *it)
+{
+	bool tls =
+		strcmp(GetConfigOption("ssl", false, false), "on") == 0 &&
+		pgr_session_value("SELECT 'no' WHERE $1 ~ $$\\msslmode\\s*=\\s*'?disable$$", it->conninfo_options) == NULL;
+
+	return psprintf("%s replication,%s %s all scram-sha-256", tls ? "hostssl" : "host", PGR_DATABASE,
+					quote_identifier(it->user));
+}
+
 void
 pgr_install_compare(PgrInstallation *it)
 {
@@ -205,7 +217,7 @@ pgr_install_compare(PgrInstallation *it)
 						  !(pgr_worker != NULL && pgr_password_is_made());
 	/* a node that runs is let in, in whatever words */
 	if (pgr_worker == NULL && !is_admitted(it->user))
-		it->hba_line = psprintf("host replication,%s %s all scram-sha-256", PGR_DATABASE, quote_identifier(it->user));
+		it->hba_line = hba_line(it);
 }
 
 bool
@@ -261,6 +273,30 @@ pgr_install_describe(const PgrInstallation *it, StringInfo by_hand)
 	if (it->passfile_is_new)
 		appendStringInfo(by_hand, "\nIn %s, with mode 0600, for the server's user:\n\n    %s\n", it->passfile,
 						 password_line(it));
+}
+
+/* It says what the files hold, so a second call of found() or join() says it again. */
+char *
+pgr_install_access(const PgrInstallation *it)
+{
+	const char *rules = pgr_install_text_of(HbaFileName);
+	const char *line = rules != NULL ? strstr(rules, HBA_COMMENT "\n") : NULL;
+	const char *addresses = file_setting(ADDRESSES);
+	StringInfoData text;
+
+	initStringInfo(&text);
+	if (line != NULL)
+	{
+		line += strlen(HBA_COMMENT "\n");
+		appendStringInfo(&text,
+						 "The role %s can read all data. This line of %s admits it, whatever later lines say; you may "
+						 "narrow it to the addresses of the servers:\n\n    %.*s\n\n",
+						 quote_identifier(it->user), HbaFileName, (int) strcspn(line, "\r\n"), line);
+	}
+	if (addresses != NULL && strcmp(addresses, "*") == 0 && strcmp(GetConfigOption(ADDRESSES, false, false), "*") != 0)
+		appendStringInfoString(&text,
+							   "After the restart this server listens on all addresses: " ADDRESSES " = '*'.\n\n");
+	return text.data;
 }
 
 /* ---- writing ----------------------------------------------------------- */

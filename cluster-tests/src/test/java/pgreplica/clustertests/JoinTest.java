@@ -56,6 +56,8 @@ class JoinTest {
             Files.writeString(secretFile, "\uFEFF  " + secret + "\r\n");
             var answer = install(founding.getFirst(), "found('" + list + "')");
             assertThat(answer).as("without what an editor of another system adds").contains("'" + secret + "'");
+            assertThat(answer).as("with TLS on").contains(founding.getFirst().files().hba().toString(),
+                    "\n    hostssl replication,postgres node_replicator all scram-sha-256\n");
             var asOne = "', '" + secret + "', replication_user => 'node_replicator'";
             refuses(founding.get(1), "join('" + list.replaceAll("[0-9]+$", "1") + asOne + ")",
                     "found() was called there with another list of servers");
@@ -69,17 +71,18 @@ class JoinTest {
                     .contains("When all servers of the list are this far");
             for (var node : founding) {
                 Files.writeString(node.files().hba(), Files.readString(node.files().hba()).replaceFirst(
-                        "(?m)^host replication,postgres (.*)$",
+                        "(?m)^hostssl replication,postgres (.*)$",
                         "hostssl\treplication\t$1 clientcert=verify-ca\nhostssl  postgres  $1 clientcert=verify-ca"));
             }
             var access = Files.readString(founding.getFirst().files().hba());
-            assertThat(install(founding.getFirst(), "found('" + list + "')")).as("called again").isEqualTo(answer);
+            assertThat(install(founding.getFirst(), "found('" + list + "')")).as("called again")
+                    .contains(joinIn(answer), "clientcert=verify-ca");
             assertThat(founding.getFirst().files().hba()).as("what an operator made of its line").hasContent(access);
             founding.forEach(Node::restart);
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 witness");
 
             assertThat(install(founding.getFirst(), "found('" + list + "')")).as("of a node that runs")
-                    .isEqualTo(answer);
+                    .contains(joinIn(answer), "needs no restart");
             assertThat(install(founding.get(1), "join('" + list + asOne + ")")).contains("is a node of the cluster");
 
             var secretOfSecond = directoryOf(founding.get(1)).resolve("secret");
