@@ -54,12 +54,30 @@ write_file(const char *path, const char *content)
 	chmod(path, 0600);
 }
 
+static bool
+is_in_force(const char *password)
+{
+	return true;
+}
+
+static bool
+is_not_in_force(const char *password)
+{
+	return false;
+}
+
+/* What stands before and behind the line. */
+static const char *const saved[][2] = {
+	{"", ""}, {"", "\r\n"}, {"", "\n\n"}, {"# managed\r\n\r\n", "\n"}, {"", "\n*:*:*:backup:chosen\n"}};
+
 int
 main(int argc, char **argv)
 {
 	char first[256];
 	char second[256];
 	char problem[256];
+	char password[PGR_PASSWORD_SIZE];
+	char next[PGR_PASSWORD_SIZE];
 
 	pgr_passfile = psprintf("%s/passfile", argv[1]);
 	pgr_secret_file = psprintf("%s/secret_of_passwords", argv[1]);
@@ -72,7 +90,8 @@ main(int argc, char **argv)
 
 	/* there is no other one than that of the only secret */
 	CHECK(pgr_auth_load(pgr_secret_file, problem, sizeof(problem)));
-	CHECK(pgr_password_make(false, second) && pgr_password_write(second));
+	CHECK(pgr_password_make(false, password) && !pgr_password_write(password));
+	write_file(pgr_passfile, psprintf("*:*:*:replicator:%s\n", password));
 	CHECK(pgr_password_is_made() && !pgr_password_exchange());
 	strlcpy(first, content_of(pgr_passfile), sizeof(first));
 
@@ -89,8 +108,27 @@ main(int argc, char **argv)
 	CHECK(pgr_password_exchange() && strcmp(content_of(pgr_passfile), second) == 0);
 	CHECK(!pgr_password_exchange() && strcmp(content_of(pgr_passfile), second) == 0);
 
+	/* as editors and configuration management save it; all but the password stays */
+	CHECK(pgr_password_make(false, next));
+	for (int i = 0; i < lengthof(saved); i++)
+	{
+		write_file(pgr_passfile, psprintf("%s*:*:*:replicator:%s%s", saved[i][0], password, saved[i][1]));
+		CHECK(pgr_password_is_made() && pgr_password_exchange());
+		CHECK(strcmp(content_of(pgr_passfile), psprintf("%s*:*:*:replicator:%s%s", saved[i][0], next, saved[i][1])) ==
+			  0);
+		CHECK(!pgr_password_is_left_over(is_in_force));
+	}
+
 	/* somebody has edited it */
 	write_file(pgr_passfile, psprintf("db1:*:*:replicator:other\n%s", first));
 	CHECK(!pgr_password_is_made() && !pgr_password_exchange());
+	CHECK(pgr_password_is_left_over(is_in_force) && !pgr_password_is_left_over(is_not_in_force));
+
+	/* what cat does not show is named */
+	CHECK(pgr_auth_invisible_part()[0] == '\0');
+	write_file(pgr_secret_file, "\xEF\xBB\xBFthe second secret of all\r\n");
+	CHECK(pgr_auth_load(pgr_secret_file, problem, sizeof(problem)) && strstr(pgr_auth_invisible_part(), "byte order"));
+	write_file(pgr_secret_file, "the second secret of all \n");
+	CHECK(pgr_auth_load(pgr_secret_file, problem, sizeof(problem)) && strstr(pgr_auth_invisible_part(), "blanks"));
 	return verdict("password_test");
 }

@@ -21,6 +21,7 @@
 #include "base/clock.h"
 #include "base/own_session.h"
 #include "base/process.h"
+#include "base/text.h"
 #include "fence/fence.h"
 #include "peers/auth.h"
 #include "peers/password.h"
@@ -135,6 +136,10 @@ pgr_role_password_is_well(char *value, size_t value_size, char *why, size_t why_
 	bool well = !follows || RecoveryInProgress() || is_in_force(password);
 
 	strlcpy(value, follows ? "made from the secret" : "", value_size);
+	if (!follows && pgr_password_is_left_over(is_in_force))
+		return pgr_fail(why, why_size,
+						"the role still has the password that was made from a former secret; it follows the secret "
+						"only if pg_replica.passfile begins with the line that found() writes");
 	snprintf(why, why_size, "%s",
 			 well ? "" : "the role has another password than the secret gives, or none, or an expired one");
 	return well;

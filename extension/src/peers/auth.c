@@ -151,6 +151,18 @@ pgr_auth_use(const char *secret)
 	former.length = 0;
 }
 
+const char *
+pgr_auth_invisible_part(void)
+{
+	if (current.length == 0)
+		return "";
+	if (memcmp(current.bytes, "\xEF\xBB\xBF", 3) == 0)
+		return "; its file here begins with a byte order mark, which counts as a part of it";
+	if (current.bytes[0] <= ' ' || current.bytes[current.length - 1] <= ' ')
+		return "; its file here begins or ends with blanks, which count as a part of it";
+	return "";
+}
+
 bool
 pgr_auth_has_former(void)
 {

@@ -48,4 +48,10 @@ extern bool pgr_auth_equal(const uint8 *a, const uint8 *b, size_t length);
 
 extern bool pgr_auth_nonce(uint8 nonce[PGR_NONCE_SIZE]);
 
+/*
+ * What an editor may have added to the loaded secret, as the end of a message; or nothing.  It is not taken off,
+ * because a cluster whose files all have it would get another secret with the first upgraded node.
+ */
+extern const char *pgr_auth_invisible_part(void);
+
 #endif /* PGR_AUTH_H */

@@ -305,7 +305,8 @@ on_readable(PgrConnection *c, int64 now)
 		if (pgr_peers[c->node].former_secret)
 			return;
 		note_refusal(c->node, PGR_FINDING_SECRET,
-					 pgr_sprintf("node \"%s\" does not accept this node's secret", pgr_config.nodes[c->node].name));
+					 pgr_sprintf("node \"%s\" does not accept this node's secret%s", pgr_config.nodes[c->node].name,
+								 pgr_auth_invisible_part()));
 		complain(c, now,
 				 "it closed the connection instead of accepting our proof; do both nodes have the same secret?");
 	}

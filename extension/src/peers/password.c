@@ -18,7 +18,7 @@
 /* An operator's own does not begin so. */
 #define MADE "pg_replica-"
 #define LABEL "pg_replica password 1"
-#define FILE_LIMIT 1024
+#define FILE_LIMIT 65536
 
 bool
 pgr_password_make(bool from_former, char password[PGR_PASSWORD_SIZE])
@@ -32,21 +32,63 @@ pgr_password_make(bool from_former, char password[PGR_PASSWORD_SIZE])
 	return true;
 }
 
-/* As found() and join() write it: one line. */
+/* Whether a password that was made begins here, and ends its line. */
+static bool
+is_made(const char *at)
+{
+	return strncmp(at, MADE, strlen(MADE)) == 0 && strcspn(at, "\r\n") == PGR_PASSWORD_SIZE - 1;
+}
+
+/*
+ * The password in the line that found() and join() write, or NULL.  libpq takes the first line that fits, so only
+ * comments and empty lines may come before it.
+ */
+static char *
+find_made(char *content)
+{
+	const char *head = pgr_sprintf("*:*:*:%s:", pgr_replication_user);
+
+	if (content == NULL)
+		return NULL;
+	content += strspn(content, "\r\n");
+	while (*content == '#')
+	{
+		content += strcspn(content, "\n");
+		content += strspn(content, "\r\n");
+	}
+	return strncmp(content, head, strlen(head)) == 0 && is_made(content + strlen(head)) ? content + strlen(head) : NULL;
+}
+
 static bool
 read_made(char password[PGR_PASSWORD_SIZE])
 {
-	char head[PGR_NAME_SIZE + 16];
 	size_t length;
-	char *line = pgr_file_read(pgr_passfile, FILE_LIMIT, &length);
-	size_t start = snprintf(head, sizeof(head), "*:*:*:%s:", pgr_replication_user);
-	bool made = line != NULL && length == start + PGR_PASSWORD_SIZE && line[length - 1] == '\n' &&
-				strncmp(line, head, start) == 0 && strncmp(line + start, MADE, strlen(MADE)) == 0;
+	char *content = pgr_file_read(pgr_passfile, FILE_LIMIT, &length);
+	char *made = find_made(content);
 
-	if (made)
-		strlcpy(password, line + start, PGR_PASSWORD_SIZE);
-	free(line);
-	return made;
+	if (made != NULL)
+		strlcpy(password, made, PGR_PASSWORD_SIZE);
+	free(content);
+	return made != NULL;
+}
+
+bool
+pgr_password_is_left_over(bool (*is_in_force)(const char *password))
+{
+	char present[PGR_PASSWORD_SIZE];
+	char problem[256];
+	size_t length;
+	char *content;
+	bool left = false;
+
+	if (!pgr_auth_load(pgr_secret_file, problem, sizeof(problem)) || pgr_auth_has_former() ||
+		!pgr_password_make(false, present) || (content = pgr_file_read(pgr_passfile, FILE_LIMIT, &length)) == NULL)
+		return false;
+	for (const char *at = content; !left && (at = strstr(at, MADE)) != NULL; at++)
+		left = is_made(at) && strncmp(at, present, PGR_PASSWORD_SIZE - 1) != 0 &&
+			   is_in_force(pgr_sprintf("%.*s", (int) PGR_PASSWORD_SIZE - 1, at));
+	free(content);
+	return left;
 }
 
 bool
@@ -60,10 +102,18 @@ pgr_password_is_made(void)
 bool
 pgr_password_write(const char *password)
 {
-	char line[PGR_NAME_SIZE + 16 + PGR_PASSWORD_SIZE];
-	int length = snprintf(line, sizeof(line), "*:*:*:%s:%s\n", pgr_replication_user, password);
+	size_t length;
+	char *content = pgr_file_read(pgr_passfile, FILE_LIMIT, &length);
+	char *made = find_made(content);
+	bool written = made != NULL;
 
-	return pgr_file_write(pgr_passfile, line, length);
+	if (made != NULL && memcmp(made, password, PGR_PASSWORD_SIZE - 1) != 0)
+	{
+		memcpy(made, password, PGR_PASSWORD_SIZE - 1);
+		written = pgr_file_write(pgr_passfile, content, length);
+	}
+	free(content);
+	return written;
 }
 
 bool

@@ -15,6 +15,10 @@ extern bool pgr_password_make(bool from_former, char password[PGR_PASSWORD_SIZE]
 /* Does the password file have one that was made so?  A password that an operator chose is left alone. */
 extern bool pgr_password_is_made(void);
 
+/* Does the role have a password of the file that was made from another secret, which no node accepts any more? */
+extern bool pgr_password_is_left_over(bool (*is_in_force)(const char *password));
+
+/* Replaces the password that was made, and leaves the rest of the file as it is. */
 extern bool pgr_password_write(const char *password);
 
 /* A node refuses the one in the password file.  True: the file has the other one now. */
