@@ -143,6 +143,7 @@ build_variants() {
     [ "$1" = "$OWN" ] || build=$BUILD/$1
     build_retracting "$build" "$(pg_config_of "$1")"
     build_for_tests shared_setting "$build" "$(pg_config_of "$1")"
+    build_for_tests chained_handler "$build" "$(pg_config_of "$1")"
     [ -z "${2:-}" ] || return 0
     build_breakable "$build" "$(pg_config_of "$1")"
     build_later "$build" "$(pg_config_of "$1")"

@@ -93,7 +93,7 @@ hold_on(bool writes)
 		return;
 	if (writes && pg_atomic_read_u32(&pgr_fence->crowded) != 0)
 		refuse_to_wait();
-	pgr_wait_begins();
+	pgr_wait_begins(writes);
 }
 
 /* A prepared transaction is visible to nobody, so its wait may be given up. */

@@ -23,6 +23,7 @@
 
 #include "base/compat.h"
 
+#include "access/xlog.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "replication/syncrep.h"
@@ -40,6 +41,7 @@ typedef struct Deferred
 	int number;
 	struct sigaction original;
 	volatile sig_atomic_t arrived;
+	volatile sig_atomic_t is_passed_on;
 } Deferred;
 
 static Deferred deferred[] = {{SIGINT}, {SIGTERM}};
@@ -49,6 +51,22 @@ static volatile sig_atomic_t committing PGR_HOT_DATA = 0;
 
 /* Its client was told that nobody will answer. */
 static volatile sig_atomic_t hung_up PGR_HOT_DATA = 0;
+
+/* A library that was loaded during a commit takes our handler for PostgreSQL's, and calls it in turn. */
+static void
+pass_on(Deferred *which, siginfo_t *info)
+{
+	if (which->is_passed_on)
+	{
+		*(which->number == SIGINT ? &QueryCancelPending : &ProcDiePending) = true;
+		InterruptPending = true;
+		SetLatch(MyLatch);
+		return;
+	}
+	which->is_passed_on = 1;
+	pgr_process_call_handler(&which->original, which->number, info);
+	which->is_passed_on = 0;
+}
 
 static void
 on_signal(int number, siginfo_t *info, void *context)
@@ -61,7 +79,7 @@ on_signal(int number, siginfo_t *info, void *context)
 	 * that waits.  There it is still rolled back.
 	 */
 	if (!committing || MyProc->waitLock != NULL)
-		pgr_process_call_handler(&which->original, number, info);
+		pass_on(which, info);
 	else
 	{
 		if (!which->arrived)
@@ -76,25 +94,35 @@ on_signal(int number, siginfo_t *info, void *context)
 	errno = saved;
 }
 
-/* Once in each backend.  A handler that is not a function has nothing to defer. */
+/*
+ * Our handlers are in place only during a commit.  Libraries such as PostGIS put their own in front of what they find,
+ * or in its place, when they are loaded.  A handler that is not a function has nothing to defer.
+ */
 static void
-install(void)
+install(Deferred *which)
 {
-	static bool installed = false;
+	struct sigaction ours = {.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
 
-	for (int i = 0; !installed && i < lengthof(deferred); i++)
-	{
-		struct sigaction action;
+	(void) sigaction(which->number, &ours, &which->original);
+	if (which->original.sa_handler == SIG_DFL || which->original.sa_handler == SIG_IGN)
+		(void) sigaction(which->number, &which->original, NULL);
+}
 
-		if (sigaction(deferred[i].number, NULL, &deferred[i].original) != 0 ||
-			deferred[i].original.sa_handler == SIG_DFL || deferred[i].original.sa_handler == SIG_IGN)
-			continue;
-		action = deferred[i].original;
-		action.sa_sigaction = on_signal;
-		action.sa_flags |= SA_SIGINFO;
-		(void) sigaction(deferred[i].number, &action, NULL);
-	}
-	installed = true;
+static void
+uninstall(const Deferred *which)
+{
+	struct sigaction found;
+
+	if (sigaction(which->number, &which->original, &found) == 0 && found.sa_sigaction != on_signal)
+		(void) sigaction(which->number, &found, NULL);
+}
+
+/* A library that was preloaded before ours is called after it, and may still write. */
+static PGR_HOT bool
+may_wait(bool writes)
+{
+	return writes || XactLastRecEnd != InvalidXLogRecPtr ||
+		   (strchr(shared_preload_libraries_string, ',') != NULL && !RecoveryInProgress());
 }
 
 /*
@@ -104,11 +132,12 @@ install(void)
  *		extension may have a handler that does not come back.
  */
 PGR_HOT void
-pgr_wait_begins(void)
+pgr_wait_begins(bool writes)
 {
-	if (committing || MyBackendType != B_BACKEND)
+	if (committing || MyBackendType != B_BACKEND || !may_wait(writes))
 		return;
-	install();
+	for (int i = 0; i < lengthof(deferred); i++)
+		install(&deferred[i]);
 	committing = 1;
 	CHECK_FOR_INTERRUPTS();
 }
@@ -129,11 +158,12 @@ pgr_wait_ends(void)
 	hung_up = 0;
 	for (int i = 0; i < lengthof(deferred); i++)
 	{
+		uninstall(&deferred[i]);
 		if (!deferred[i].arrived)
 			continue;
 		deferred[i].arrived = 0;
 		pg_atomic_fetch_sub_u32(&pgr_fence->commits, 1);
-		pgr_process_call_handler(&deferred[i].original, deferred[i].number, NULL);
+		pass_on(&deferred[i], NULL);
 	}
 }
 

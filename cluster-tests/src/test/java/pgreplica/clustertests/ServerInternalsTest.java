@@ -1,6 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P10;
 import static pgreplica.clustertests.Guarantee.P11;
@@ -16,6 +17,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.wire.Session;
 
 /** Parts of PostgreSQL that the host reaches into, and that a major version can change without a compiler's warning. */
 @Tag("cluster")
@@ -46,6 +48,32 @@ class ServerInternalsTest {
                 assertThat(primary.logSince(mark)).doesNotContain("terminated by signal");
                 bystander.query("select from cancelled, terminated", Quorums.LIMIT);
             }
+        }
+    }
+
+    /** PostGIS, pgsql-http and pg_curl do so when they are loaded, which may be after the session's first commit. */
+    @Test
+    @Guards({P3, P11})
+    void aLibraryMayPutItsOwnSignalHandlerInFront() throws Exception {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var standbys = cluster.others(primary).toArray(Node[]::new);
+            try (var session = Session.open(primary.superuser("postgres"), Quorums.LIMIT)) {
+                session.query("create table chained ()", Quorums.LIMIT);
+                session.query("load '" + CrashedPair.library().resolveSibling("chained_handler.so") + "'",
+                        Quorums.LIMIT);
+                assertThatThrownBy(
+                        () -> session.query("set statement_timeout = 50; select pg_sleep(30)", Quorums.LIMIT))
+                        .hasMessageContaining("statement timeout");
+
+                Quorums.stopReceiving(standbys);
+                var commit = SentStatement.send(primary, session, "insert into chained default values").awaitWaiting();
+                commit.cancel();
+                assertThat(commit.await()).isEqualTo(SentStatement.Outcome.UNKNOWN);
+                assertThat(primary.sql("select count(*) from chained").single()).as("unconfirmed rows").isEqualTo("0");
+                Quorums.thaw(standbys);
+            }
+            assertThat(primary.log()).doesNotContain("terminated by signal");
         }
     }
 
