@@ -49,13 +49,14 @@ libpq_has(const char *keyword, const char *value)
 int
 main(int argc, char **argv)
 {
+	void *libpq = dlopen("libpq.so.5", RTLD_NOW | RTLD_GLOBAL);
 	char *host = psprintf("host=%s/nowhere", argv[1]);
 	FILE *services = fopen(psprintf("%s/pg_service.conf", argv[1]), "w");
 
 	fputs("[own]\nsslcert=/own.crt\nsslpassword=older\n", services);
 	fclose(services);
 	(void) setenv("PGSYSCONFDIR", argv[1], 1);
-	if (dlopen("libpq.so.5", RTLD_NOW | RTLD_GLOBAL) == NULL)
+	if (libpq == NULL)
 		return 1;
 
 	CHECK(begin("--dbname=port=1") == NULL && strcmp(words[1], "--dbname=port=1") == 0);
@@ -72,5 +73,6 @@ main(int argc, char **argv)
 	CHECK(begin("--dbname=sslpassword=two words") != NULL);
 	pgr_service_file_end();
 	CHECK(getenv("PGSERVICE") == NULL && getenv("PGSERVICEFILE") == NULL);
+	(void) dlclose(libpq);
 	return verdict("service_file_test");
 }

@@ -127,7 +127,7 @@ move_passwords(char **word)
 	*word = argument.data;
 	if (!good || !copy_service(release) || setenv("PGSERVICEFILE", pgr_sprintf("/proc/self/fd/%d", file), 1) != 0)
 		return "a password in pg_replica.conninfo_options or pg_replica.other_cluster must be one line of at "
-			   "most " CppAsString2(VALUE_LIMIT) " bytes, with no blank at its end";
+			   "most 960 bytes, with no blank at its end";
 	return NULL;
 }
 

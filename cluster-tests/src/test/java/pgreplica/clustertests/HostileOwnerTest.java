@@ -30,12 +30,15 @@ class HostileOwnerTest {
     private static final String TRAPS = """
             set role owner; create schema trap;
             do $traps$ declare
-                body text := $$ language plpgsql as 'begin raise exception ''%'', upper(''the owner''''s code runs''); end'$$;
-                types regtype[] := '{oid,int2,int4,int8,text,name,char,bool,regclass,regprocedure,regrole,text[],name[]}';
+                body text := $$ language plpgsql
+                    as 'begin raise exception ''%'', upper(''the owner''''s code runs''); end'$$;
+                types regtype[] :=
+                    '{oid,int2,int4,int8,text,name,char,bool,regclass,regprocedure,regrole,text[],name[]}';
                 it record;
             begin
                 for it in select proname, oidvectortypes(proargtypes) as arguments, prorettype::regtype as result
-                    from pg_proc p where pronamespace = 'pg_catalog'::regnamespace and prokind = 'f' and proname <> 'upper'
+                    from pg_proc p where pronamespace = 'pg_catalog'::regnamespace
+                    and prokind = 'f' and proname <> 'upper'
                     and not exists (select from pg_operator where oprcode = p.oid)
                     and not exists (select from pg_type t where t.oid = any (proargtypes::oid[] || prorettype)
                         and typtype = 'p' and typname !~ '^(any.+|record|void)$')
@@ -45,12 +48,14 @@ class HostileOwnerTest {
                         ('format', 'text, text, text, text', 'text'), ('unnest', 'text[]', 'text'),
                         ('array_to_string', 'text[], text', 'text'), ('string_to_table', 'name, text', 'text')
                 loop
-                    execute format('create function trap.%I(%s) returns %s', it.proname, it.arguments, it.result) || body;
+                    execute format('create function trap.%I(%s) returns %s', it.proname, it.arguments, it.result)
+                        || body;
                 end loop;
                 for it in select a, b from unnest(types || '"char"'::regtype) a, unnest(types) b loop
                     execute format('create function trap.compare(%s, %s) returns boolean', it.a, it.b) || body;
                     execute (select string_agg(format('create operator trap.%s (leftarg = %s, rightarg = %s, '
-                        'function = trap.compare)', name, it.a, it.b), ';') from unnest('{=,<>,>=,||,~,~~,&&}'::text[]) name);
+                        'function = trap.compare)', name, it.a, it.b), ';')
+                        from unnest('{=,<>,>=,||,~,~~,&&}'::text[]) name);
                 end loop;
                 execute 'create function trap.called() returns boolean' || body;
                 for it in select relname from pg_class
