@@ -26,6 +26,7 @@ PgrConfig pgr_config = {
 int pgr_election_timeout = 1000;
 int pgr_priority = 100;
 int pgr_crash_restart_grace = 5000;
+int pgr_last_primary_wait = 300000;
 int pgr_sync_mode = 0;
 int pgr_sync_standbys = 0;
 bool pgr_witness = false;

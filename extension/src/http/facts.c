@@ -12,6 +12,7 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "replication/syncrep.h"
 #include "replication/walreceiver.h"
 #include "utils/guc.h"
 
@@ -80,13 +81,24 @@ end_of_primary(bool streaming, const char *primary, const PgrTable *members)
 	return end;
 }
 
+/* Every standby has the primary's synchronous_standby_names, for the day when it is promoted. */
+static bool
+is_synchronous(const char *application_name)
+{
+	const char *name = SyncRepConfig == NULL ? NULL : SyncRepConfig->member_names;
+
+	for (int i = 0; name != NULL && i < SyncRepConfig->nmembers; i++, name += strlen(name) + 1)
+		if (strcmp(name, application_name) == 0)
+			return true;
+	return false;
+}
+
 static void
 look_at_standby(PgrHttpFacts *facts, bool with_tables)
 {
 	PgrTable status = {0};
 	PgrTable members = {0};
 	PgrUpstream upstream;
-	char quoted[PGR_NAME_SIZE + 2];
 	XLogRecPtr end;
 
 	if (with_tables && pgr_table_find("status", &status))
@@ -94,11 +106,7 @@ look_at_standby(PgrHttpFacts *facts, bool with_tables)
 	facts->replayed_lsn = GetXLogReplayRecPtr(&facts->timeline);
 	facts->flushed_lsn = Max(facts->replayed_lsn, GetWalRcvFlushRecPtr(NULL, NULL));
 	facts->streaming = pgr_gate_is_streaming();
-	if (facts->streaming && pgr_gate_upstream(&upstream))
-	{
-		snprintf(quoted, sizeof(quoted), "\"%s\"", upstream.application_name);
-		facts->synchronous = strstr(pgr_table_value(&status, 0, "sync_state"), quoted) != NULL;
-	}
+	facts->synchronous = facts->streaming && pgr_gate_upstream(&upstream) && is_synchronous(upstream.application_name);
 	end = end_of_primary(facts->streaming, pgr_table_value(&status, 0, "primary"), &members);
 	facts->lag_bytes = XLogRecPtrIsInvalid(end)	   ? -1
 					   : end > facts->replayed_lsn ? (int64) (end - facts->replayed_lsn)

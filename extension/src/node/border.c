@@ -63,6 +63,7 @@ pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, siz
 	pgr_put_u32(to, pgr_priority);
 	pgr_put_u32(to, pgr_crash_restart_grace);
 	pgr_put_i64(to, pgr_settings_max_lag_bytes());
+	pgr_put_u32(to, pgr_last_primary_wait);
 	pgr_put_u8(to, (uint8) pgr_sync_mode);
 	pgr_put_u32(to, pgr_sync_standbys);
 	pgr_put_u8(to, pgr_witness);

@@ -193,12 +193,14 @@ pgr_event_configured(PgrWriter *to, int sync_mode, int sync_standbys, bool misma
 }
 
 static inline void
-pgr_event_failover_configured(PgrWriter *to, int priority, int crash_restart_grace, int64 max_lag_bytes)
+pgr_event_failover_configured(PgrWriter *to, int priority, int crash_restart_grace, int64 max_lag_bytes,
+							  int last_primary_wait)
 {
 	pgr_event_begin(to, 13);
 	pgr_put_u32(to, priority);
 	pgr_put_u32(to, crash_restart_grace);
 	pgr_put_i64(to, max_lag_bytes);
+	pgr_put_u32(to, last_primary_wait);
 }
 
 static inline void
@@ -268,6 +270,7 @@ pgr_event_other_seen(PgrWriter *to, const PgrOtherCluster *seen)
 	pgr_put_i64(to, (int64) seen->end);
 	pgr_put_i64(to, (int64) seen->oldest);
 	pgr_put_u8(to, seen->checkpointed);
+	pgr_put_u8(to, seen->reached && seen->other_wal);
 }
 
 static inline void

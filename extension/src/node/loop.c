@@ -250,13 +250,16 @@ tell_settings(PgrLoop *loop)
 static void
 tell_failover_settings(PgrLoop *loop)
 {
-	if (loop->broken || (loop->priority == pgr_priority && loop->crash_restart_grace == pgr_crash_restart_grace &&
-						 loop->max_failover_lag == pgr_max_failover_lag))
+	if (loop->broken ||
+		(loop->priority == pgr_priority && loop->crash_restart_grace == pgr_crash_restart_grace &&
+		 loop->max_failover_lag == pgr_max_failover_lag && loop->last_primary_wait == pgr_last_primary_wait))
 		return;
 	loop->priority = pgr_priority;
 	loop->crash_restart_grace = pgr_crash_restart_grace;
 	loop->max_failover_lag = pgr_max_failover_lag;
-	pgr_event_failover_configured(&loop->event, pgr_priority, pgr_crash_restart_grace, pgr_settings_max_lag_bytes());
+	loop->last_primary_wait = pgr_last_primary_wait;
+	pgr_event_failover_configured(&loop->event, pgr_priority, pgr_crash_restart_grace, pgr_settings_max_lag_bytes(),
+								  pgr_last_primary_wait);
 	pgr_loop_step(loop);
 }
 

@@ -47,6 +47,7 @@ typedef struct PgrLoop
 	int priority;
 	int crash_restart_grace;
 	int max_failover_lag;
+	int last_primary_wait;
 	bool health_passed;
 	int64 health_failing_ms;
 	int health_grace;

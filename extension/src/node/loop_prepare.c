@@ -96,6 +96,7 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 	loop->priority = pgr_priority;
 	loop->crash_restart_grace = pgr_crash_restart_grace;
 	loop->max_failover_lag = pgr_max_failover_lag;
+	loop->last_primary_wait = pgr_last_primary_wait;
 	pgr_trace_begin(loop->child);
 	pgr_addresses_recall();
 	pgr_connections_init(start_number);

@@ -396,6 +396,7 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 		return seen->reached = false;
 	else if (seen->reached && !other_wal)
 		pg_atomic_write_u64(&shared->same_wal, this_look);
+	seen->other_wal = other_wal;
 	pgr_query_server(query, seen->host, sizeof(seen->host), seen->port, sizeof(seen->port));
 	if (seen->reached)
 		snprintf(seen->words, sizeof(seen->words), "at %s:%s%s", seen->host, seen->port,

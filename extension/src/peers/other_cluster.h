@@ -35,6 +35,7 @@ typedef struct PgrOtherCluster
 	XLogRecPtr end;
 	XLogRecPtr oldest;
 	bool checkpointed; /* and the WAL here was compared up to where a rewind would go back */
+	bool other_wal;	   /* it differs from that here, where the two histories say that it is the same */
 	char host[PGR_HOST_SIZE];
 	char port[16];
 } PgrOtherCluster;

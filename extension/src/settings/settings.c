@@ -57,6 +57,7 @@ int pgr_priority = 100;
 int pgr_max_failover_lag = -1;
 int pgr_clone_max_rate = 0;
 int pgr_crash_restart_grace = 5000;
+int pgr_last_primary_wait = 300000;
 bool pgr_allow_other_replication = true;
 char *pgr_http_listen_at = "";
 char *pgr_expected_differences = "";
@@ -244,6 +245,8 @@ pgr_settings_define(void)
 				  "How long a planned handover waits for open transactions.");
 	define_number("pg_replica.crash_restart_grace", &pgr_crash_restart_grace, 5000, 0, 600000, PGC_SIGHUP, GUC_UNIT_MS,
 				  "How long a crashed primary whose node still answers may take to come back.");
+	define_number("pg_replica.last_primary_wait", &pgr_last_primary_wait, 300000, 0, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS,
+				  "How long the last primary is waited for after a start of all other servers.");
 	DefineCustomStringVariable(
 		"pg_replica.other_cluster",
 		"Where another cluster is, which this one can follow: host=... port=..., as libpq has it.", NULL,

@@ -73,6 +73,7 @@ extern int pgr_priority;
 extern int pgr_max_failover_lag; /* kB, -1: no limit */
 extern int pgr_clone_max_rate;	 /* kB per second, 0: no limit */
 extern int pgr_crash_restart_grace;
+extern int pgr_last_primary_wait;
 extern bool pgr_allow_other_replication;
 extern char *pgr_expected_differences;
 extern char *pgr_http_listen_at;	   /* empty: nowhere */

@@ -84,6 +84,7 @@ static const char *const settings[] = {
 	"pg_replica.priority",
 	"pg_replica.max_failover_lag",
 	"pg_replica.crash_restart_grace",
+	"pg_replica.last_primary_wait",
 	"pg_replica.sync_standbys",
 	"pg_replica.witness",
 	"pg_replica.allow_weaker_commit",

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
+import pgreplica.node.message.Format;
 
 /**
  * Reads the primitives of docs/internals/border.md from bytes of unknown origin. Each length and count is checked
@@ -16,6 +17,7 @@ public final class ByteReader {
     private final int end;
     private final boolean lenientText;
     private int position;
+    private int format = Format.NEWEST;
 
     /** How one item is read. */
     public interface Reading<T> {
@@ -36,6 +38,16 @@ public final class ByteReader {
     /** For text that a server or a person wrote: a character that is not printable ASCII becomes a question mark. */
     public static ByteReader withLenientText(byte[] source) {
         return new ByteReader(source, 0, source.length, true);
+    }
+
+    /** The bytes that follow have this format. */
+    public void setFormat(int written) {
+        format = written;
+    }
+
+    /** Whether the fields of this format were written. */
+    public boolean has(int wanted) {
+        return wanted <= format;
     }
 
     public int remaining() {

@@ -1,5 +1,6 @@
 package pgreplica.codec;
 
+import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.Ancestry;
 import pgreplica.cluster.Appointment;
@@ -7,13 +8,18 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
 import pgreplica.cluster.Following;
 import pgreplica.cluster.Founding;
+import pgreplica.cluster.RequiredWal;
 import pgreplica.cluster.SyncSet;
 import pgreplica.cluster.SyncSet.Member;
+import pgreplica.node.message.Format;
 
 /** The replicated state and the commands that change it. */
 final class ClusterCodec {
     private static final int MOST_NODES = 64;
     private static final int MOST_STEPS = 1000;
+    /** Flags of the state. */
+    private static final int PAUSED = 1;
+    private static final int REQUIRES_WAL = 8;
 
     private ClusterCodec() {}
 
@@ -57,6 +63,11 @@ final class ClusterCodec {
                 out.u8(8);
                 Words.writeTimeline(out, highest);
             }
+            case ClusterCommand.RequireWal(var required) -> {
+                out.needs(Format.SECOND);
+                out.u8(9);
+                out.optional(required, ClusterCodec::writeRequired);
+            }
         }
     }
 
@@ -73,6 +84,7 @@ final class ClusterCodec {
             case 6 -> new ClusterCommand.SetRemoved(Words.readNode(in), in.bool());
             case 7 -> new ClusterCommand.FollowAnother(in.i64(), Words.readTimeline(in));
             case 8 -> new ClusterCommand.StandAlone(Words.readTimeline(in));
+            case 9 -> new ClusterCommand.RequireWal(in.optional(ClusterCodec::readRequired));
             default -> throw new Malformed("unknown command " + tag);
         };
     }
@@ -83,12 +95,26 @@ final class ClusterCodec {
         out.list(state.appointments(), ClusterCodec::writeAppointment);
         writeSync(out, state.sync());
         // A release without follow_cluster() refuses any value but 0 and 1, so it never leads a cluster that follows.
-        out.u8((state.paused() ? 1 : 0) + switch (state.following()) {
+        int flags = (state.paused() ? PAUSED : 0) + (state.required().isPresent() ? REQUIRES_WAL : 0);
+        out.u8(flags + switch (state.following()) {
             case NO -> 0;
             case YES -> 2;
             case ENDS -> 4;
         });
         out.list(state.removed(), Words::writeNode);
+        if (state.required().isPresent()) writeRequired(out, state.required().get());
+    }
+
+    private static void writeRequired(ByteWriter out, RequiredWal required) {
+        out.needs(Format.SECOND);
+        Words.writeNode(out, required.primary());
+        Words.writeTimeline(out, required.timeline());
+        Words.writeLsn(out, required.end());
+        out.bool(required.stopped());
+    }
+
+    private static RequiredWal readRequired(ByteReader in) {
+        return new RequiredWal(Words.readNode(in), Words.readTimeline(in), Words.readLsn(in), in.bool());
     }
 
     static ClusterState readState(ByteReader in) {
@@ -97,8 +123,9 @@ final class ClusterCodec {
         var appointments = in.list(ClusterState.MAX_APPOINTMENTS, ClusterCodec::readAppointment);
         var sync = readSync(in);
         int flags = in.u8();
-        return new ClusterState(founding, complete, appointments, sync, (flags & 1) == 1,
-                in.<NodeId>set(MOST_NODES, Words::readNode), followingOf(flags & ~1));
+        return new ClusterState(founding, complete, appointments, sync, (flags & PAUSED) != 0,
+                in.<NodeId>set(MOST_NODES, Words::readNode), followingOf(flags & ~(PAUSED | REQUIRES_WAL)),
+                (flags & REQUIRES_WAL) == 0 ? Optional.empty() : Optional.of(readRequired(in)));
     }
 
     private static Following followingOf(int number) {

@@ -2,8 +2,10 @@ package pgreplica.codec;
 
 import java.util.List;
 import pgreplica.base.InvariantViolation;
+import pgreplica.base.Timeline;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.PeerMessage.NodeStatus;
@@ -11,7 +13,6 @@ import pgreplica.node.message.PeerMessage.State;
 
 /** Encodes the messages between two nodes, which travel inside the frames that the host authenticates. */
 public final class EnvelopeCodec {
-    private static final int VERSION = 1;
     /** The states of a node, and the word that stands for each. */
     private static final List<State> STATES = List.of(State.REWINDING, State.CLONING, State.RESTARTING, State.PROMOTING,
             State.DOWN, State.STARTING, State.STOPPING, State.CRASH_RECOVERY, State.PRIMARY, State.FENCED_PRIMARY,
@@ -23,24 +24,28 @@ public final class EnvelopeCodec {
 
     private EnvelopeCodec() {}
 
-    public static byte[] encode(Envelope envelope) {
-        var out = new ByteWriter();
-        out.u8(VERSION);
+    /** @param spoken the newest format that the receiver reads */
+    public static byte[] encode(Envelope envelope, int spoken) {
+        var out = new ByteWriter().speaking(spoken);
+        out.u8(0);
         out.str(envelope.clusterId());
         Words.writeVoter(out, envelope.from());
         Words.writeVoter(out, envelope.to());
         writeMessage(out, envelope.message());
-        return out.toBytes();
+        var bytes = out.toBytes();
+        bytes[0] = (byte) out.format();
+        return bytes;
     }
 
     public static Envelope decode(byte[] payload) {
         try {
             var in = new ByteReader(payload);
             int version = in.u8();
-            if (version != VERSION) {
-                throw new Malformed("it has format " + version + ", this node reads " + VERSION
+            if (version < Format.FIRST || version > Format.NEWEST) {
+                throw new Malformed("it has format " + version + ", this node reads " + Format.NEWEST
                         + "; install the same release of pg_replica on both");
             }
+            in.setFormat(version);
             var envelope = new Envelope(in.str(), Words.readVoter(in), Words.readVoter(in), readMessage(in));
             in.finish();
             return envelope;
@@ -143,6 +148,7 @@ public final class EnvelopeCodec {
         out.str(status.address());
         out.str(STATE_WORDS.get(STATES.indexOf(status.state())));
         out.str(status.reason());
+        if (out.speaks(Format.SECOND)) Words.writeTimeline(out, status.followed());
     }
 
     private static NodeStatus readStatus(ByteReader in) {
@@ -150,7 +156,7 @@ public final class EnvelopeCodec {
                 conditionOf(in.u8()), Words.readTimeline(in), Words.readLsn(in), Words.readLsn(in), in.bool(),
                 in.bool(), in.bool(), Words.readTimeline(in), in.i64(), in.optional(Words::readTerm),
                 in.optional(InstanceCodec::readReport), in.u32(), HostEventCodec.readCollation(in), in.str(), in.str(),
-                stateOf(in.str()), in.str());
+                stateOf(in.str()), in.str(), in.has(Format.SECOND) ? Words.readTimeline(in) : Timeline.NONE);
     }
 
     private static State stateOf(String word) {

@@ -57,7 +57,7 @@ public final class HostEventCodec {
             case 10 -> new Event.WorkProgress(workOf(in.u8()), in.str(), in.i64(), in.i64());
             case 11 -> new Event.Configured(readSync(in), in.bool());
             case 12 -> new Event.WalCompared(in.i64(), WalTexts.finding(in.bool(), in.str()));
-            case 13 -> new Event.FailoverConfigured(in.u32(), in.number(), in.i64());
+            case 13 -> new Event.FailoverConfigured(in.u32(), in.number(), in.i64(), in.number());
             case 14 -> new Event.WaitsToStart(Words.readTimeline(in), in.notNegative(), in.bool());
             case 15 -> new Event.HealthChecked(in.notNegative(), in.notNegative(), in.number());
             case 16 -> new Event.ServerWaits(readServer(in));
@@ -86,6 +86,7 @@ public final class HostEventCodec {
         int priority = in.u32();
         int graceMillis = in.number();
         long maxLagBytes = in.i64();
+        int waitMillis = in.number();
         var sync = readSync(in);
         boolean witness = in.bool();
         var version = in.str();
@@ -93,7 +94,8 @@ public final class HostEventCodec {
         var files = in.list(MOST_FILES, HostEventCodec::readFile);
         long wallClockOffsetMillis = in.i64();
         return new HostEvent.Start(new Settings(self, listed, electionTimeoutMillis, priority, graceMillis,
-                maxLagBytes, sync, witness, version, collation, process == 2, wallClockOffsetMillis), seed, files);
+                maxLagBytes, waitMillis, sync, witness, version, collation, process == 2, wallClockOffsetMillis), seed,
+                files);
     }
 
     static void writeFinding(ByteWriter out, WalFinding finding) {
@@ -145,7 +147,7 @@ public final class HostEventCodec {
 
     private static OtherCluster readOther(ByteReader in) {
         return new OtherCluster(in.bool(), in.str(), in.i64(), ClusterCodec.readAncestry(in), Words.readLsn(in),
-                Words.readLsn(in), in.bool());
+                Words.readLsn(in), in.bool(), in.bool());
     }
 
     static void writeOther(ByteWriter out, OtherCluster cluster) {
@@ -156,6 +158,7 @@ public final class HostEventCodec {
         Words.writeLsn(out, cluster.end());
         Words.writeLsn(out, cluster.oldest());
         out.bool(cluster.checkpointed());
+        out.bool(cluster.hasOtherWal());
     }
 
     private static HostEvent.File readFile(ByteReader in) {
@@ -268,6 +271,7 @@ public final class HostEventCodec {
         out.u32(settings.priority());
         out.u32(settings.crashRestartGraceMillis());
         out.i64(settings.maxFailoverLagBytes());
+        out.u32(settings.lastPrimaryWaitMillis());
         writeSync(out, settings.sync());
         out.bool(settings.witness());
         out.str(settings.version());
@@ -346,11 +350,12 @@ public final class HostEventCodec {
                 out.i64(failingSince);
                 out.u32(graceMillis);
             }
-            case Event.FailoverConfigured(var priority, var graceMillis, var maxLagBytes) -> {
+            case Event.FailoverConfigured(var priority, var graceMillis, var maxLagBytes, var waitMillis) -> {
                 begin(out, 13, now);
                 out.u32(priority);
                 out.u32(graceMillis);
                 out.i64(maxLagBytes);
+                out.u32(waitMillis);
             }
             case Event.SlotsSeen(var slots) -> {
                 begin(out, 17, now);

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.InvariantViolation;
+import pgreplica.node.message.Format;
 import pgreplica.raft.Entry;
 import pgreplica.raft.Log;
 
@@ -17,7 +18,6 @@ import pgreplica.raft.Log;
  */
 final class LogFile {
     static final String NAME = "log";
-    private static final int VERSION = 1;
     private static final int HEAD_MARK = 0x7067724C;
     private static final int BATCH_MARK = 0x70677262;
     private static final int BATCH_HEAD = 20;
@@ -36,7 +36,7 @@ final class LogFile {
     static byte[] whole(Log log) {
         var out = new ByteWriter(1024);
         out.u32(HEAD_MARK);
-        out.u8(VERSION);
+        out.u8(formatOf(log));
         out.u32(0);
         int imageStart = out.length();
         RaftCodec.writeImage(out, log.base());
@@ -44,6 +44,14 @@ final class LogFile {
         out.seal();
         if (!log.entries().isEmpty()) writeBatch(out, 1, log.entries());
         return out.toBytes();
+    }
+
+    /** The file has the oldest format that can hold it, so that older releases read it for as long as possible. */
+    static int formatOf(Log log) {
+        var out = new ByteWriter(1024);
+        RaftCodec.writeImage(out, log.base());
+        out.list(log.entries(), RaftCodec::writeEntry);
+        return out.format();
     }
 
     static int batchesOfWhole(Log log) {
@@ -108,7 +116,7 @@ final class LogFile {
         var image = in.part(in.number());
         in.checkSeal();
         // Every format version has this head, so a damaged file can be told from one that a later release wrote.
-        NewerRelease.check(NAME, version, VERSION);
+        NewerRelease.check(NAME, version, Format.NEWEST);
         var base = RaftCodec.readImage(image);
         image.finish();
         return new Log(base, List.of());

@@ -92,6 +92,7 @@ final class StateCodec {
         out.u32(settings.priority());
         out.u32(settings.crashRestartGraceMillis());
         out.i64(settings.maxFailoverLagBytes());
+        out.u32(settings.lastPrimaryWaitMillis());
         HostEventCodec.writeSync(out, settings.sync());
         out.bool(settings.witness());
         out.str(settings.version());
@@ -199,6 +200,7 @@ final class StateCodec {
         out.i64(server.ailingSinceMillis());
         out.str(server.hold());
         out.str(server.streamFailure());
+        Words.writeTimeline(out, server.followed());
         Words.writeLsn(out, server.told().floor());
         out.i64(server.told().floorAtMillis());
         out.bool(server.told().identity());

@@ -15,10 +15,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 import org.junit.jupiter.params.provider.MethodSource;
+import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
+import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
 import pgreplica.node.message.WalFinding;
+import pgreplica.raft.Log;
 import pgreplica.raft.Message;
 import pgreplica.raft.Payload;
 
@@ -32,6 +35,7 @@ class GoldenTest {
     static final List<Golden> OF_1_0_0 = Goldens100.all();
     static final List<Golden> OF_1_1_0 = Goldens110.all();
     static final List<Golden> OF_1_2_0 = Goldens120.all();
+    static final List<Golden> OF_1_3_0 = Goldens130.all();
 
     @ParameterizedTest
     @FieldSource("OF_1_0_0")
@@ -60,12 +64,42 @@ class GoldenTest {
         assertThat(golden.written()).isEqualTo(golden.kept("1.2.0"));
     }
 
+    @ParameterizedTest
+    @FieldSource("OF_1_3_0")
+    void format2IsReadAndWrittenUnchanged(Golden golden) throws IOException {
+        assertThat(golden.decoded(golden.kept("1.3.0"))).isEqualTo(golden.meaning());
+        assertThat(golden.written()).isEqualTo(golden.kept("1.3.0"));
+    }
+
+    @Test
+    void aNodeOfAnOlderReleaseGetsAStatusWithoutTheNewField() throws IOException {
+        var older = OF_1_0_0.stream().filter(one -> one.name().equals("message-status")).findFirst().orElseThrow();
+        assertThat(EnvelopeCodec.encode(Goldens130.status(), Format.of("1.2.0"))).isEqualTo(older.kept("1.0.0"));
+    }
+
+    /** An older release then names the format that it cannot read, and takes the file for no damaged one. */
+    @Test
+    void theLogFileHasFormat2OnlyWhileItNeedsIt() {
+        var directory = StateDirectory.open(new NodeId("n1"), List.of()).directory();
+        var plain = new Log(Goldens130.image(Optional.empty()), List.of());
+        assertThat(formatOf(directory.replaceLog(plain))).isEqualTo(1);
+        assertThat(formatOf(directory.storeEntries(List.of(Goldens130.ENTRY)))).isEqualTo(2);
+        var compacted = new Log(Goldens130.image(Optional.of(Goldens130.REQUIRED)), List.of());
+        assertThat(formatOf(directory.replaceLog(compacted))).isEqualTo(2);
+        assertThat(formatOf(directory.replaceLog(plain))).isEqualTo(1);
+    }
+
+    private static int formatOf(HostAction replacement) {
+        return ((HostAction.StoreReplace) replacement).content()[4];
+    }
+
     @Test
     void thereIsOneOfEveryKind() {
         var kinds = new TreeSet<String>();
         for (var golden : OF_1_0_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_1_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_2_0) collect(golden.meaning(), kinds);
+        for (var golden : OF_1_3_0) collect(golden.meaning(), kinds);
         for (var family : List.of(PeerMessage.class, PeerMessage.Directive.class, Message.class, Payload.class,
                 ClusterCommand.class, Request.class, WalFinding.class)) {
             for (var kind : Anything.recordsOf(family)) assertThat(kinds).contains(kind.getName());
@@ -79,8 +113,9 @@ class GoldenTest {
     void aFileOfALaterReleaseIsRefusedWithTheWayOut(String name) throws IOException {
         var golden = OF_1_0_0.stream().filter(one -> one.name().equals(name)).findFirst().orElseThrow();
         var bytes = golden.kept("1.0.0");
-        assertThatThrownBy(() -> golden.decoded(withVersion(name, bytes, 2))).isInstanceOf(NewerRelease.class)
-                .hasMessageContaining("has format 2, this release of pg_replica reads 1")
+        int known = name.equals("file-log") ? 2 : 1;
+        assertThatThrownBy(() -> golden.decoded(withVersion(name, bytes, known + 1))).isInstanceOf(NewerRelease.class)
+                .hasMessageContaining("has format " + (known + 1) + ", this release of pg_replica reads " + known)
                 .hasMessageContaining("install that release again");
         // A version that no release wrote is damage.
         if (!name.equals("file-identity")) {
@@ -96,9 +131,9 @@ class GoldenTest {
     @MethodSource("messages")
     void aMessageOfAnotherFormatIsRefused(Golden golden) throws IOException {
         var bytes = golden.kept("1.0.0");
-        bytes[0] = 2;
+        bytes[0] = 3;
         assertThatThrownBy(() -> golden.decoded(bytes)).isInstanceOf(Malformed.class)
-                .hasMessageContaining("it has format 2, this node reads 1");
+                .hasMessageContaining("it has format 3, this node reads 2");
     }
 
     /** The same file with another version and the checksum that belongs to it. */

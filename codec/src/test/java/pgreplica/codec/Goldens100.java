@@ -27,6 +27,7 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Collation;
 import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.PeerMessage.NodeStatus;
@@ -74,7 +75,7 @@ final class Goldens100 {
         for (var directive : directives()) {
             all.add(message("order-" + nameOf(directive), new PeerMessage.StandbyInstruction(TERM, directive)));
         }
-        all.add(message("status", new PeerMessage.Status(status())));
+        all.add(message("status", new PeerMessage.Status(status(Timeline.NONE))));
         all.add(message("forward", new PeerMessage.ForwardedRequest(12, new Request.Failover(true, false))));
         all.add(message("forward-reply", new PeerMessage.RequestReply(12, false, "no primary serves on the leader")));
         return all;
@@ -114,7 +115,7 @@ final class Goldens100 {
                         "libc 2.36, icu 153.120", 1_790_000_000_000L, "founding primary"),
                 new Appointment(39, new Term(5), N2, T3, T2, Optional.empty(),
                         "libc 2.36, icu 153.120", 1_795_000_000_000L, "replaces n1")),
-                sync(), true, new TreeSet<>(List.of(new NodeId("n4"))), Following.NO));
+                sync(), true, new TreeSet<>(List.of(new NodeId("n4"))), Following.NO, Optional.empty()));
     }
 
     private static Configuration configuration() {
@@ -154,18 +155,23 @@ final class Goldens100 {
                 new Directive.Clone(N2, T3, ancestry, "its data directory is fresh"), new Directive.Hold("not yet"));
     }
 
-    private static NodeStatus status() {
+    static NodeStatus status(Timeline followed) {
         var listed = List.of(new ListedNode(new NodeId("n1"), "a", 5432, 5433), new ListedNode(N2, "b", 5432, 5433),
                 new ListedNode(new NodeId("n3"), "c", 5432, 5433));
         return new NodeStatus(TERM, listed, Phase.STANDBY,
                 7_300_000_000_000_000_001L, DataCondition.OURS, T3, FORK, END, true, true, false, T3, 99,
                 Optional.of(TERM), Optional.of(report()), 100,
-                new Collation("libc 2.36, icu 153.120", false), "1.0.0", "b:5432", State.STREAMING, "");
+                new Collation("libc 2.36, icu 153.120", false), "1.0.0", "b:5432", State.STREAMING, "", followed);
+    }
+
+    static Envelope envelope(PeerMessage message) {
+        return new Envelope("c0ffee-1", V1, V2, message);
     }
 
     static Golden message(String name, PeerMessage message) {
-        var envelope = new Envelope("c0ffee-1", V1, V2, message);
-        return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope), EnvelopeCodec::decode);
+        var envelope = envelope(message);
+        return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope, Format.FIRST),
+                EnvelopeCodec::decode);
     }
 
     /** AppendRequest is append-request. */

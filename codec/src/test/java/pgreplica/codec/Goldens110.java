@@ -35,13 +35,13 @@ final class Goldens110 {
         return new Golden(name, log, LogFile.whole(log), bytes -> LogFile.read(bytes).log());
     }
 
-    private static SnapshotImage image(Following following) {
+    static SnapshotImage image(Following following) {
         var founding = new Founding("c0ffee-1", SYSTEM, new NodeId("n1"), new Timeline(1), new Timeline(3),
                 new TreeSet<>(List.of(new NodeId("n1"))));
         var voters = new TreeSet<>(List.of(new VoterId(new NodeId("n1"), 0x1111_2222_3333_4444L)));
         return new SnapshotImage(new LogPosition(new Term(5), 40), new Configuration(voters, new TreeSet<>()),
                 new ClusterState(Optional.of(founding), true, List.of(), SyncSet.NONE, false, new TreeSet<>(),
-                        following));
+                        following, Optional.empty()));
     }
 
     private static Entry entry(long index, ClusterCommand command) {

@@ -38,7 +38,7 @@ class StateCodecTest {
 
     @Test
     void everyComponentOfTheNodeCounts() {
-        var settings = new Settings(new NodeId("n1"), List.of(any.of(Settings.ListedNode.class)), 1000, 0, 5000, -1,
+        var settings = new Settings(new NodeId("n1"), List.of(any.of(Settings.ListedNode.class)), 1000, 0, 5000, -1, 0,
                 any.of(SyncWish.class), false,
                 "15", any.of(pgreplica.node.message.Collation.class), false, 0);
         var files = new StoredFiles(Optional.empty(), Ballot.START, Log.blank(ClusterState.EMPTY),

@@ -1,5 +1,6 @@
 package pgreplica.cluster;
 
+import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
@@ -36,4 +37,7 @@ public sealed interface ClusterCommand extends Command {
      * The cluster stops following and is to get a primary. The other one may have used timelines up to {@code highest}.
      */
     record StandAlone(Timeline highest) implements ClusterCommand {}
+
+    /** The WAL that a node needs to be promoted from now on; empty: any will do. Format 2. */
+    record RequireWal(Optional<RequiredWal> required) implements ClusterCommand {}
 }

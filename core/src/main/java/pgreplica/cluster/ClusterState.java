@@ -25,14 +25,12 @@ import pgreplica.raft.Snapshot;
  */
 public record ClusterState(Optional<Founding> founding, boolean foundingComplete, List<Appointment> appointments,
         SyncSet sync, boolean paused,
-        SortedSet<NodeId> removed, Following following) implements Snapshot {
-
+        SortedSet<NodeId> removed, Following following, Optional<RequiredWal> required) implements Snapshot {
     /** A node whose WAL ends on a timeline older than these is cloned: its fork is no longer known. */
     public static final int MAX_APPOINTMENTS = 200;
 
     public static final ClusterState EMPTY = new ClusterState(Optional.empty(), false, List.of(), SyncSet.NONE, false,
-            FrozenSet.empty(),
-            Following.NO);
+            FrozenSet.empty(), Following.NO, Optional.empty());
 
     public ClusterState {
         removed = FrozenSet.of(removed);
@@ -59,11 +57,13 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
             case ClusterCommand.StandAlone(var highest) ->
                 withFounding(founding.map(founded -> founded.withHighest(highest)), foundingComplete)
                         .withFollowing(Following.ENDS);
+            case ClusterCommand.RequireWal(var wal) -> withRequired(wal);
         };
     }
 
     /**
-     * The sync set and a pause end with the primary. The appointments go, too, if the other cluster is another system.
+     * The sync set, the required WAL and a pause end with the primary. The appointments go, too, if the other cluster
+     * is another system.
      */
     private ClusterState followAnother(long systemIdentifier, Timeline timeline) {
         var founded = founding.get();
@@ -73,7 +73,7 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
                         founded.highestTimeline(),
                         founded.nodes()).withHighest(nextTimeline()).withHighest(timeline);
         return withFounding(Optional.of(followed), foundingComplete).withAppointments(same ? appointments : List.of())
-                .withSync(SyncSet.NONE).withPaused(false).withFollowing(Following.YES);
+                .withSync(SyncSet.NONE).withPaused(false).withRequired(Optional.empty()).withFollowing(Following.YES);
     }
 
     private SortedSet<NodeId> without(NodeId node) {
@@ -95,14 +95,19 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
     }
 
     /**
-     * How the cluster's text is sorted: as on the last primary that can have written, which is the last one whose fork
-     * is recorded. Empty before the first appointment.
+     * How the cluster's text is sorted: as on the last primary that can have written. Empty before the first
+     * appointment.
      */
     public String collation() {
+        return lastServing().or(this::latest).map(Appointment::collation).orElse("");
+    }
+
+    /** The last primary that can have written, which is the last one whose fork is recorded. */
+    public Optional<Appointment> lastServing() {
         for (int i = appointments.size() - 1; i >= 0; i--) {
-            if (appointments.get(i).fork().isPresent()) return appointments.get(i).collation();
+            if (appointments.get(i).fork().isPresent()) return Optional.of(appointments.get(i));
         }
-        return latest().map(Appointment::collation).orElse("");
+        return Optional.empty();
     }
 
     public Optional<Appointment> appointmentOf(Timeline timeline) {
@@ -143,26 +148,31 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
     }
 
     private ClusterState withFounding(Optional<Founding> next, boolean complete) {
-        return new ClusterState(next, complete, appointments, sync, paused, removed, following);
+        return new ClusterState(next, complete, appointments, sync, paused, removed, following, required);
     }
 
     private ClusterState withAppointments(List<Appointment> next) {
-        return new ClusterState(founding, foundingComplete, List.copyOf(next), sync, paused, removed, following);
+        return new ClusterState(founding, foundingComplete, List.copyOf(next), sync, paused, removed, following,
+                required);
     }
 
     private ClusterState withSync(SyncSet next) {
-        return new ClusterState(founding, foundingComplete, appointments, next, paused, removed, following);
+        return new ClusterState(founding, foundingComplete, appointments, next, paused, removed, following, required);
     }
 
     private ClusterState withPaused(boolean next) {
-        return new ClusterState(founding, foundingComplete, appointments, sync, next, removed, following);
+        return new ClusterState(founding, foundingComplete, appointments, sync, next, removed, following, required);
     }
 
     private ClusterState withRemoved(SortedSet<NodeId> next) {
-        return new ClusterState(founding, foundingComplete, appointments, sync, paused, next, following);
+        return new ClusterState(founding, foundingComplete, appointments, sync, paused, next, following, required);
     }
 
     private ClusterState withFollowing(Following next) {
-        return new ClusterState(founding, foundingComplete, appointments, sync, paused, removed, next);
+        return new ClusterState(founding, foundingComplete, appointments, sync, paused, removed, next, required);
+    }
+
+    private ClusterState withRequired(Optional<RequiredWal> next) {
+        return new ClusterState(founding, foundingComplete, appointments, sync, paused, removed, following, next);
     }
 }

@@ -17,6 +17,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
     public static final int PROMOTION_RUNS = 60;
     public static final int PRIMARY_RECOVERS = 80;
     public static final int REPORTS_MISSING = 90;
+    public static final int OLD_DATA = 95;
 
     public static final List<Rule> ALL = List.of(
             new Rule(10, v -> !v.ownTermCommitted(), Decision.WAIT,
@@ -56,7 +57,8 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
             new Rule(40, View::outdatedPrimaryHere, Decision.RESTART,
                     "an outdated primary runs here",
                     "a later timeline was reserved, so what this primary writes could be lost"),
-            new Rule(50, v -> v.promotionOverdue() && v.successor().isPresent(), Decision.HAND_OVER_TO_SUCCESSOR,
+            new Rule(50, v -> !v.paused() && v.promotionOverdue() && v.successor().isPresent(),
+                    Decision.HAND_OVER_TO_SUCCESSOR,
                     "the promotion here is overdue and another node can take over",
                     "a promotion that does not end must not keep the cluster without a primary",
                     v -> "handing over to " + text(v.successor())),
@@ -88,6 +90,15 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "too few members of the sync set have reported",
                     "a commit that was acknowledged may be only on a node that has not reported",
                     v -> v.reportsMissing() + " missing; failover(allow_loss => true) does without" + v.heldBack()),
+            new Rule(OLD_DATA, v -> !v.oldData().isEmpty() && !hasCandidate(v), Decision.WAIT,
+                    "the nodes that answer have old data",
+                    "a node with more WAL is waited for; failover(allow_loss => true) accepts the data loss",
+                    View::oldData),
+            new Rule(97, v -> v.awaitedPrimary().isPresent() && hasCandidate(v), Decision.WAIT,
+                    "the nodes that answer have started since they followed the last primary",
+                    "the last primary may have more WAL, and is waited for up to last_primary_wait; "
+                            + "failover(allow_loss => true) does without",
+                    v -> text(v.awaitedPrimary())),
             new Rule(100, v -> v.better().isPresent() && v.lossAllowed(), Decision.HAND_OVER_TO_BETTER,
                     "another node is better",
                     "a reachable node holds more WAL, or as much and has the higher priority",
@@ -126,6 +137,10 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
             if (rule.when().test(view)) return rule;
         }
         return ALL.getLast();
+    }
+
+    private static boolean hasCandidate(View view) {
+        return view.selfObstacle().isEmpty() || view.successor().isPresent();
     }
 
     private static String text(Optional<NodeId> node) {

@@ -66,6 +66,12 @@ public interface View {
     /** How many more valid reports of sync set members that hold no more WAL than this node are needed. */
     int reportsMissing();
 
+    /** Names the nodes that are not promoted because their data is known to be old; empty if there is none. */
+    String oldData();
+
+    /** The last primary, while it is waited for because nobody knows how much the other nodes lack. */
+    Optional<NodeId> awaitedPrimary();
+
     /** Why this node may not become primary itself; empty if it may. */
     String selfObstacle();
 

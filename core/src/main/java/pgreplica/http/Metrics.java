@@ -18,6 +18,7 @@ final class Metrics {
         metrics.consensus(facts.worker().alive() ? facts.table("status") : Table.NONE);
         metrics.wal(facts.wal());
         metrics.members(facts.table("members"));
+        metrics.rule(facts.table("rules"));
         metrics.worker(facts.worker());
         metrics.number("weaker_commits_total", facts.server().weakerCommits(),
                 "Commits that a session's synchronous_commit spared the wait for standbys.");
@@ -51,6 +52,15 @@ final class Metrics {
         flag("following", status.first("state").equals("following"),
                 "Whether this server receives WAL from another cluster, which has the primary.");
         flag("paused", status.first("paused").equals("true"), "Whether an operator has paused automatic failover.");
+    }
+
+    private void rule(Table rules) {
+        long current = 0;
+        for (var row : rules.rows()) {
+            if (rules.is(row, "current")) current = Numbers.leading(rules.value(row, "id"));
+        }
+        number("failover_rule", current,
+                "The rule of pg_replica.rules() that decides now; 0: this node does not lead.");
     }
 
     private void wal(Facts.Wal wal) {

@@ -13,6 +13,7 @@ import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Stop;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Leading;
+import pgreplica.node.leader.RequiredWalChange;
 import pgreplica.node.leader.Standbys;
 import pgreplica.node.leader.SyncSetChange;
 import pgreplica.node.membership.NodeList;
@@ -98,8 +99,8 @@ public final class Node {
                 FormerPrimary.waitsToStart(turn, timeline, waited, cannotCut);
             case Event.Configured(var sync, var mismatchAllowed) ->
                 turn.settings = turn.settings.with(sync, mismatchAllowed);
-            case Event.FailoverConfigured(var priority, var graceMillis, var maxLagBytes) ->
-                turn.settings = turn.settings.with(priority, graceMillis, maxLagBytes);
+            case Event.FailoverConfigured(var priority, var graceMillis, var maxLagBytes, var waitMillis) ->
+                turn.settings = turn.settings.with(priority, graceMillis, maxLagBytes, waitMillis);
             case Event.HandoverSeen(var patienceMillis, var drained, var stopWaits) -> {
                 Drain.told(turn, patienceMillis, drained);
                 if (stopWaits) Stop.told(turn);
@@ -126,6 +127,7 @@ public final class Node {
         Stop.advance(turn);
         OperatorCommands.advanceRequests(turn);
         SyncSetChange.reconcile(turn);
+        RequiredWalChange.reconcile(turn);
         Lease.openOrClose(turn);
         Drain.holdOrRelease(turn);
         Consensus.compact(turn);

@@ -64,7 +64,7 @@ class ClusterStateTest {
         appoint(N2, 8, 6, "a");
         var swapped = new ArrayList<>(state.appointments().reversed());
         assertThatThrownBy(() -> new ClusterState(Optional.empty(), false, swapped, SyncSet.NONE, false,
-                new java.util.TreeSet<>(), Following.NO))
+                new java.util.TreeSet<>(), Following.NO, Optional.empty()))
                 .isInstanceOf(InvariantViolation.class).hasMessageContaining("P5");
     }
 

@@ -42,6 +42,8 @@ class RuleTest {
         Optional<NodeId> successor = Optional.empty();
         boolean ahead;
         boolean lossAllowed = true;
+        String oldData = "";
+        Optional<NodeId> awaitedPrimary = Optional.empty();
 
         int decidingRule() {
             return Rule.decide(
@@ -50,7 +52,7 @@ class RuleTest {
                             ailment, heir, outdatedPrimaryHere,
                             promoting, promotionOverdue, awaitedReports, recoveringPrimary, paused, standsIn,
                             returned, reportsMissing, selfObstacle, better,
-                            successor, ahead, "", 0, lossAllowed))
+                            successor, ahead, "", 0, lossAllowed, oldData, awaitedPrimary))
                     .id();
         }
     }
@@ -62,7 +64,8 @@ class RuleTest {
             String awaitedReports, Optional<NodeId> recoveringPrimary, boolean paused,
             boolean standsIn, Optional<NodeId> returned, int reportsMissing,
             String selfObstacle, Optional<NodeId> better, Optional<NodeId> successor,
-            boolean ahead, String heldBack, long lossBytes, boolean lossAllowed) implements View {}
+            boolean ahead, String heldBack, long lossBytes, boolean lossAllowed, String oldData,
+            Optional<NodeId> awaitedPrimary) implements View {}
 
     /** An operator searches the manual for the words that the leader has logged. */
     @Test
@@ -122,6 +125,14 @@ class RuleTest {
     }
 
     @Test
+    void whileFailoverIsPausedAnOverduePromotionIsNotHandedOver() {
+        var overdue = situations().get(4);
+        assertThat(overdue.decidingRule()).isEqualTo(50);
+        overdue.paused = true;
+        assertThat(overdue.decidingRule()).isEqualTo(60);
+    }
+
+    @Test
     void nothingIsDecidedBeforeAnEntryOfTheTermIsCommitted() {
         for (var situation : situations()) {
             situation.ownTermCommitted = false;
@@ -131,7 +142,10 @@ class RuleTest {
 
     private static List<Given> situations() {
         var all = new java.util.ArrayList<Given>();
-        for (int i = 0; i < 23; i++) all.add(new Given());
+        for (int i = 0; i < 25; i++) all.add(new Given());
+        all.get(23).oldData = "n2 has less";
+        all.get(23).selfObstacle = "it lacks WAL";
+        all.get(24).awaitedPrimary = Optional.of(OTHER);
         all.get(0).ownTermCommitted = false;
         all.get(1).missingFounders = "n3";
         all.get(2).servesHere = true;

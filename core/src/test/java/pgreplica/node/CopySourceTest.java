@@ -32,7 +32,7 @@ class CopySourceTest {
     }
 
     private void prefer(String node) {
-        cluster.inside(node, turn -> turn.settings = turn.settings.with(200, 5000, -1));
+        cluster.inside(node, turn -> turn.settings = turn.settings.with(200, 5000, -1, 0));
     }
 
     @Test

@@ -126,7 +126,8 @@ class FenceTest {
 
     static Settings ofRelease(String version, Settings had) {
         return new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), had.priority(),
-                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(), version,
+                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.lastPrimaryWaitMillis(), had.sync(),
+                had.witness(), version,
                 had.collation(), had.beforeStart(), had.wallClockOffsetMillis());
     }
 

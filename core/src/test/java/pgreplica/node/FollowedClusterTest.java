@@ -29,7 +29,7 @@ class FollowedClusterTest {
     private static final int AGES = 20_000;
     /** The other cluster as the host tells it before its first look. */
     private static final OtherCluster NAMED = new OtherCluster(false, "", 0,
-            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false);
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false);
 
     private SmallCluster cluster;
     private SmallCluster.Member other;
@@ -240,6 +240,8 @@ class FollowedClusterTest {
         assertThat(cluster.member("n3").timeline.number()).isGreaterThan(14);
         assertThat(cluster.member("n2").upstream).contains(new NodeId("n3"));
         assertThat(ask("n2", "promote_cluster").text()).as("again").isEqualTo("node n3 is primary");
+        cluster.member("n2").stalled = false;
+        cluster.run(100);
         cluster.kill("n3");
         cluster.start("n1");
         cluster.run(AGES);

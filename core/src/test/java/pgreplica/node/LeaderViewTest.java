@@ -170,7 +170,8 @@ class LeaderViewTest {
         assertThat(outlook("n2", turn -> {
             var had = turn.settings;
             turn.settings = new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), had.priority(),
-                    had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(), had.version(),
+                    had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.lastPrimaryWaitMillis(), had.sync(),
+                    had.witness(), had.version(),
                     had.collation(), true, 0);
         }).selfObstacle()).isEqualTo("Postgres is down here for a rewind or clone");
     }

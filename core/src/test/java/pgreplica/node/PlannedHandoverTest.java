@@ -154,7 +154,7 @@ class PlannedHandoverTest {
 
     @Test
     void aStopWaitsForNothingIfNoStandbyCanTakeOver() {
-        for (var node : List.of("n2", "n3")) cluster.give(node, new Event.FailoverConfigured(0, 5000, -1));
+        for (var node : List.of("n2", "n3")) cluster.give(node, new Event.FailoverConfigured(0, 5000, -1, 0));
         cluster.run(1000);
         begin("stop");
         assertThat(goesOnStopping()).isTrue();

@@ -11,6 +11,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
 import pgreplica.cluster.Appointment;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.SyncSet;
@@ -359,5 +360,26 @@ class QuorumRulesTest {
         turn.observed = cluster.member("n1").observation();
         turn.peers = new TreeMap<>();
         assertThat(new LeaderView(turn).reportsMissing()).isEqualTo(2);
+    }
+
+    /** B12: n2 has the commit, and is promoted and lost before it serves. n3 can see that n1 was set back. */
+    @Test
+    void theReportOfAnEarlierPrimaryThatWasSetBackDoesNotCount() {
+        var snapshot = cluster.member("n1").end;
+        cluster.member("n1").end = new Lsn(snapshot.value() + 100);
+        cluster.run(100);
+        cluster.member("n3").stalled = true;
+        cluster.member("n1").end = new Lsn(snapshot.value() + 200);
+        cluster.run(100);
+        cluster.member("n3").confirms = _ -> Lsn.ZERO;
+        cluster.kill("n1");
+        cluster.run(2000);
+        assertThat(cluster.member("n2").timeline).isEqualTo(new Timeline(3));
+        cluster.kill("n2");
+        cluster.member("n1").end = snapshot;
+        cluster.start("n1");
+        cluster.run(10_000);
+        assertThat(cluster.member("n3").state.cluster().latest().orElseThrow().node()).isEqualTo(new NodeId("n2"));
+        assertThat(cluster.log).anyMatch(line -> line.contains("rule 90"));
     }
 }

@@ -83,7 +83,7 @@ class RefusalsTest {
     private static void resumed(Turn turn) {
         var now = turn.cluster;
         turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync(), false, now.removed(),
-                now.following());
+                now.following(), Optional.empty());
     }
 
     // ---- the node ------------------------------------------------------------------------------
@@ -102,7 +102,7 @@ class RefusalsTest {
                 status.timeline(), status.replayed(), status.flushed(), status.endProven(), streaming,
                 status.checkpointOnTimeline(), status.following(), status.incarnation(), status.sealedTerm(), report,
                 status.priority(), status.collation(), status.version(), status.address(), State.CONNECTING,
-                status.reason());
+                status.reason(), status.followed());
     }
 
     @Test
@@ -128,7 +128,7 @@ class RefusalsTest {
         var now = turn.cluster;
         var member = now.sync().members().stream().filter(one -> one.node().equals(N2)).findFirst().orElseThrow();
         turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync().without(member), false,
-                new TreeSet<>(), now.following());
+                new TreeSet<>(), now.following(), Optional.empty());
         OperatorCommands.ask(turn, 7, Calls.of("switchover", "n2"));
         assertThat(turn.requests.get(7L).refusal())
                 .isEqualTo("n2 cannot take over: its data is not in the sync set yet");

@@ -14,7 +14,7 @@ class ReloadTest {
     void theNextPrimaryIsTheOneThatHasTheHighestPriorityNow() {
         for (var preferred : List.of("n2", "n3")) {
             var cluster = SmallCluster.founded(3);
-            cluster.give(preferred, new Event.FailoverConfigured(200, 5000, -1));
+            cluster.give(preferred, new Event.FailoverConfigured(200, 5000, -1, 0));
             cluster.run(2000);
             cluster.kill("n1");
             cluster.run(4000);
@@ -25,7 +25,7 @@ class ReloadTest {
     @Test
     void aLimitOfWhatMayBeLostHoldsFromNowOn() {
         var cluster = SmallCluster.founded(3);
-        for (var node : List.of("n1", "n2", "n3")) cluster.give(node, new Event.FailoverConfigured(100, 5000, 0));
+        for (var node : List.of("n1", "n2", "n3")) cluster.give(node, new Event.FailoverConfigured(100, 5000, 0, 0));
         cluster.run(2000);
         for (var node : List.of("n2", "n3")) cluster.member(node).stalled = true;
         cluster.member("n1").end = new Lsn(0x2100000);

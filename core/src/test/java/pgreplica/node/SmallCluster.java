@@ -154,7 +154,7 @@ final class SmallCluster {
             member.pristine = i > 0;
             member.systemIdentifier = 7000L + i;
             members.put(listed.get(i).node(), member);
-            var settings = new Settings(listed.get(i).node(), listed, 1000, 100, 5000, -1, wish, false, "test",
+            var settings = new Settings(listed.get(i).node(), listed, 1000, 100, 5000, -1, 0, wish, false, "test",
                     new Collation(member.collation, false), false, 0);
             var empty = new Log(new SnapshotImage(LogPosition.START, Configuration.EMPTY, ClusterState.EMPTY),
                     List.of());
@@ -214,7 +214,7 @@ final class SmallCluster {
         boolean reached = primary.up && primary.phase == Phase.PRIMARY;
         return new OtherCluster(reached, reached ? "at a1:5432" : "cannot be reached: connection refused",
                 primary.systemIdentifier,
-                new Ancestry(steps), primary.end, primary.oldest, true);
+                new Ancestry(steps), primary.end, primary.oldest, true, false);
     }
 
     private Member source(NodeId node) {
@@ -283,7 +283,8 @@ final class SmallCluster {
             long wallClockOffsetMillis) {
         return new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), priority,
                 had.crashRestartGraceMillis(),
-                maxFailoverLagBytes, had.sync(), witness, had.version(), had.collation(), had.beforeStart(),
+                maxFailoverLagBytes, had.lastPrimaryWaitMillis(), had.sync(), witness, had.version(), had.collation(),
+                had.beforeStart(),
                 wallClockOffsetMillis);
     }
 
@@ -294,7 +295,8 @@ final class SmallCluster {
     /** These settings with only the first nodes in the list. */
     static Settings listing(Settings had, int nodes) {
         return new Settings(had.self(), had.listed().subList(0, nodes), had.electionTimeoutMillis(), had.priority(),
-                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(), had.version(),
+                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.lastPrimaryWaitMillis(), had.sync(),
+                had.witness(), had.version(),
                 had.collation(),
                 had.beforeStart(), had.wallClockOffsetMillis());
     }
@@ -421,7 +423,8 @@ final class SmallCluster {
                 member.state.raft().log(), member.state.instance());
         var before = member.state.settings();
         var settings = new Settings(before.self(), before.listed(), before.electionTimeoutMillis(), before.priority(),
-                before.crashRestartGraceMillis(), before.maxFailoverLagBytes(), before.sync(), before.witness(),
+                before.crashRestartGraceMillis(), before.maxFailoverLagBytes(), before.lastPrimaryWaitMillis(),
+                before.sync(), before.witness(),
                 before.version(), new Collation(member.collation, before.collation().mismatchAllowed()),
                 member.beforeStart, before.wallClockOffsetMillis());
         beginLife(before.self(), member, settings, files);

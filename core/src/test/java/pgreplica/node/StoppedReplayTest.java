@@ -38,7 +38,8 @@ class StoppedReplayTest {
         cluster.inside("n5", turn -> {
             var had = turn.settings;
             turn.settings = new Settings(had.self(), had.listed().reversed(), had.electionTimeoutMillis(),
-                    had.priority(), had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.sync(), had.witness(),
+                    had.priority(), had.crashRestartGraceMillis(), had.maxFailoverLagBytes(),
+                    had.lastPrimaryWaitMillis(), had.sync(), had.witness(),
                     had.version(), had.collation(), had.beforeStart(), had.wallClockOffsetMillis());
             StoppedReplay.told(turn, 0, "its primary has more");
             assertThat(turn.operation.restarting()).isFalse();

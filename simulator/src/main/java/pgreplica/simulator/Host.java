@@ -257,7 +257,7 @@ final class Host {
         session = Optional.of(new Session());
         // Wall clocks may show anything: they are for people's eyes only.
         var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, 5000, world.maxFailoverLagBytes,
-                world.sync, witness, "15.1",
+                world.lastPrimaryWaitMillis, world.sync, witness, "15.1",
                 collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
         if (!asVoterChild) planned.tell();

@@ -100,6 +100,7 @@ final class Run {
         new LastingFault(world, new Dice(world.seed, "lasting fault")).strike();
         recoverWithin(RECOVERY_MILLIS, "after a fault that lasted");
         runShort(new Dice(world.seed, "shortages"));
+        haveAnOutage(new Dice(world.seed, "outage"));
         followAnother(new Dice(world.seed, "second site"));
         loseTheMajority(new Dice(world.seed, "majority"));
         beClumsy(new Dice(world.seed, "clumsy operator"));
@@ -113,6 +114,17 @@ final class Run {
         if (dice.chance(0.5)) shortages.fillDiskWithWal();
         else shortages.stopReplay();
         recoverWithin(RECOVERY_MILLIS, "after a shortage");
+    }
+
+    private void haveAnOutage(Dice dice) {
+        var primary = world.hosts.stream().filter(host -> host.postgres.isOpen()).findFirst();
+        boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
+                && world.everyHostVotes() && primary.isPresent() && world.sync.mode() == SyncWish.Mode.OFF;
+        if (!possible || !dice.chance(0.5)) return;
+        var outages = new Outages(world, dice, primary.get());
+        if (dice.chance(0.5)) outages.loseItAfterTheStreams();
+        else outages.blackOut();
+        recoverWithin(RECOVERY_MILLIS, "after an outage", outages::unwell);
     }
 
     /** Where the data of one node may be lost: there are three copies, and all could be promoted. */

@@ -54,6 +54,7 @@ final class Scenario {
             case "seed" -> seed = Long.parseLong(words[1]);
             case "nodes" -> begin(words[1], Arrays.asList(words).subList(2, words.length));
             case "maxlag" -> world().maxFailoverLagBytes = Long.parseLong(words[1]);
+            case "lastprimarywait" -> world().lastPrimaryWaitMillis = Integer.parseInt(words[1]);
             case "busy" -> world().busySeconds = Long.parseLong(words[1]);
             case "priority" -> prioritise(host(words[1]), Integer.parseInt(words[2]));
             case "timeout" -> timeout(host(words[1]), Integer.parseInt(words[2]));

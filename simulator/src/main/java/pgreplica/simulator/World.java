@@ -43,6 +43,8 @@ final class World {
     SyncWish sync = SyncWish.OFF;
     /** {@code pg_replica.max_failover_lag}; below 0 there is no limit. */
     long maxFailoverLagBytes = -1;
+    /** {@code pg_replica.last_primary_wait}. */
+    int lastPrimaryWaitMillis = 20_000;
     /** How far a clock's rate may be off, in millionths; two clocks by twice as much, and 1 % is the stated bound. */
     long driftBound = 4900;
     /** Events and actions cross the border as bytes, as on a real host; costly, so not in every run. */

@@ -35,7 +35,7 @@ class ScenarioTest {
     @ParameterizedTest
     @ValueSource(strings = {"A1", "A2", "A3", "A4", "A5", "A6", "A7", "A8", "A9", "A10", "A11", "A13", "B1", "B3", "B4",
             "B5",
-            "B7", "B8", "B9", "B10", "B13", "B14", "B15", "B19"})
+            "B7", "B8", "B9", "B10", "B13", "B14", "B15", "B19", "B22"})
     void everySafetyRuleIsShownByOne(String rule) throws IOException {
         assertThat(scenarios()).anySatisfy(file -> {
             var purpose = Files.readAllLines(file).stream().takeWhile(line -> line.startsWith("#")).toList();

@@ -113,9 +113,19 @@ public final class Consensus {
     public static void compact(Turn turn) {
         var log = turn.raft.log();
         boolean longEnough = log.entries().size() > COMPACT_AT_ENTRIES;
-        if (longEnough && turn.applied.index() > log.base().last().index()) {
+        if ((longEnough || hasEndedRequirement(turn)) && turn.applied.index() > log.base().last().index()) {
             feed(turn, new Input.Compact(turn.applied.index(), turn.cluster));
         }
+    }
+
+    /** Without these entries the log has format 1 again, so that a node can go back to release 1.2.0. */
+    private static boolean hasEndedRequirement(Turn turn) {
+        for (var entry : turn.raft.log().entries()) {
+            boolean ends = entry.payload() instanceof Payload.Application(ClusterCommand.RequireWal(var required))
+                    && required.isEmpty();
+            if (ends && entry.index() <= turn.applied.index()) return true;
+        }
+        return false;
     }
 
     private static void carryOut(Turn turn, Output output) {
@@ -163,6 +173,10 @@ public final class Consensus {
             case ClusterCommand.SetPaused(var paused) -> turn.log("automatic failover is " + (paused
                     ? "paused: nobody takes over from the primary by itself"
                     : "on"));
+            case ClusterCommand.RequireWal(var required) -> turn.log(required
+                    .map(wal -> "no node is promoted that lacks WAL up to " + wal.end() + " on timeline "
+                            + wal.timeline())
+                    .orElse("no position in the WAL is required for a promotion any more"));
             case ClusterCommand.FollowAnother _ -> turn.log("the cluster follows another one from now on");
             case ClusterCommand.StandAlone _ ->
                 turn.log("the cluster follows no other one any more: the best node becomes primary");

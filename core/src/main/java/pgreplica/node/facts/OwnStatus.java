@@ -28,7 +28,7 @@ public final class OwnStatus {
                 observed.flushed(), observed.endOfWalProven() || observed.isPrimary(), observed.streaming(),
                 observed.checkpointOnTimeline(), turn.gate.following(), turn.instance.identity().incarnation(),
                 sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
-                address(turn), state(turn), reason(turn, false));
+                address(turn), state(turn), reason(turn, false), turn.server.followed());
     }
 
     static String address(Turn turn) {
@@ -73,7 +73,9 @@ public final class OwnStatus {
         if (!turn.observed.flags().ailment().isEmpty()) return turn.observed.flags().ailment();
         if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
         if (FollowedCluster.isFollowed(turn) && !turn.settings.witness()) return FollowedCluster.obstacle(turn);
-        if (turn.observed.streaming() || turn.settings.witness() && turn.isMember()) return "";
+        // A witness that leads says why nobody is primary.
+        boolean waitsForPrimary = turn.raft.isLeader() && !FollowedCluster.isFollowed(turn);
+        if (turn.observed.streaming() || turn.settings.witness() && turn.isMember() && !waitsForPrimary) return "";
         if (Membership.isBlank(turn)) {
             String left = leftBehind(turn);
             return left.isEmpty() ? "this node belongs to no cluster yet" : left;

@@ -1,5 +1,7 @@
 package pgreplica.node.leader;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
 import pgreplica.base.Lsn;
@@ -13,6 +15,7 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.OwnStatus;
@@ -89,7 +92,13 @@ public final class LeaderView implements View {
 
     @Override
     public Optional<NodeId> heir() {
-        return SwitchoverTarget.best(turn);
+        return SwitchoverTarget.best(turn).filter(node -> !OldData.isOld(turn, positionOf(node)));
+    }
+
+    /** How far a standby has come since its report. */
+    private WalReport positionOf(NodeId standby) {
+        var said = turn.peer(standby).status().get();
+        return new WalReport("", said.incarnation(), said.timeline(), said.replayed(), false, false);
     }
 
     @Override
@@ -104,6 +113,8 @@ public final class LeaderView implements View {
 
     @Override
     public boolean promotionOverdue() {
+        // A primary that stops is no primary either, and may have been appointed long ago.
+        if (turn.observed.phase() == Phase.STOPPING) return false;
         long since = Math.max(turn.leadership.sinceMillis(), turn.operation.movedMillis());
         return isAppointedHere(turn)
                 && (!turn.observed.failure().isEmpty() || turn.now - since > promotionPatience(turn));
@@ -124,12 +135,16 @@ public final class LeaderView implements View {
         return turn.cluster.paused();
     }
 
-    /** While failover is paused, only an operator can have had this node told to take over, or have allowed a loss. */
+    /**
+     * While failover is paused, only an operator can have allowed a loss, or have had another node than the last
+     * primary told to take over.
+     */
     @Override
     public boolean standsIn() {
-        if (!turn.cluster.paused() || turn.leadership.toldToLead() || turn.leadership.lossAllowed()) return false;
         var last = turn.cluster.latest();
-        return last.isPresent() && !(last.get().node().equals(turn.self()) && selfObstacle().isEmpty() && !ahead());
+        if (!turn.cluster.paused() || turn.leadership.lossAllowed() || last.isEmpty()) return false;
+        if (!last.get().node().equals(turn.self())) return !turn.leadership.toldToLead();
+        return !selfObstacle().isEmpty() || ahead();
     }
 
     @Override
@@ -158,9 +173,9 @@ public final class LeaderView implements View {
         var own = OwnData.report(turn);
         var reports = Reports.of(turn);
         reports.put(turn.self(), own);
-        var latest = turn.cluster.latest();
-        if (latest.isPresent() && Reports.wasSetBack(latest.get(), reports)) reports.remove(latest.get().node());
-        else if (holdsWhatTheLastPrimaryHeld(turn, reports, own)) return 0;
+        var setBack = setBack(turn, reports);
+        if (setBack.isEmpty() && holdsWhatTheLastPrimaryHeld(turn, reports, own)) return 0;
+        for (var node : setBack) reports.remove(node);
         int valid = 0;
         for (var report : reports.entrySet()) {
             boolean counts = report.getValue().isValid() && report.getValue().compareProgress(own) <= 0
@@ -186,12 +201,35 @@ public final class LeaderView implements View {
             var appointment = appointments.get(i);
             var report = reports.get(appointment.node());
             boolean counts = report != null && report.isValid() && report.timeline().equals(appointment.timeline())
-                    && turn.cluster.sync().has(appointment.node(), report.incarnation())
-                    && !Reports.wasSetBack(appointment, reports);
+                    && turn.cluster.sync().has(appointment.node(), report.incarnation());
             if (counts && report.compareProgress(own) <= 0) return true;
             if (appointment.fork().isPresent()) break;
         }
         return false;
+    }
+
+    /** Those of the last primary that served, and of the nodes that were appointed since, whose disk was set back. */
+    private static List<NodeId> setBack(Turn turn, SortedMap<NodeId, WalReport> reports) {
+        var nodes = new ArrayList<NodeId>();
+        for (var appointment : turn.cluster.appointments().reversed()) {
+            if (Reports.wasSetBack(appointment, reports)) nodes.add(appointment.node());
+            if (appointment.fork().isPresent()) return nodes;
+        }
+        return nodes;
+    }
+
+    @Override
+    public String oldData() {
+        return turn.cluster.required().isEmpty() ? "" : OldData.words(turn);
+    }
+
+    /** With synchronous standbys, rule 90 has found every acknowledged commit. The leader before may have waited. */
+    @Override
+    public Optional<NodeId> awaitedPrimary() {
+        boolean decided = turn.cluster.sync().waits() || turn.cluster.following() != Following.NO
+                || turn.leadership.toldToLead() || turn.leadership.lossAllowed();
+        boolean waited = turn.now - turn.leadership.sinceMillis() >= turn.settings.lastPrimaryWaitMillis();
+        return decided || waited ? Optional.empty() : OldData.unheardPrimary(turn);
     }
 
     @Override
@@ -248,7 +286,7 @@ public final class LeaderView implements View {
     /**
      * A node that has not heard the last primary since its own start does not know how far that primary's WAL reached.
      */
-    private boolean isLossKnown() {
+    boolean isLossKnown() {
         var primary = Primary.last(turn);
         if (primary.isEmpty()) return true;
         var node = primary.get().node();
@@ -374,6 +412,7 @@ public final class LeaderView implements View {
         if (!own.isValid()) return own.voidReason();
         String collation = Collations.obstacle(turn);
         if (!collation.isEmpty()) return collation;
+        if (OldData.isOld(turn, own)) return "it lacks WAL that the last primary is known to have had";
         return Reports.isOutside(turn, turn.self(), own)
                 ? "its data is not in the sync set (" + turn.cluster.sync() + ")"
                 : "";
@@ -383,7 +422,7 @@ public final class LeaderView implements View {
         if (!report.isValid() || Reports.isOutside(turn, node, report)) return false;
         if (turn.vacancy.tried().contains(node)) return false;
         if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
-        if (Collations.isHeldBack(turn, node)) return false;
+        if (Collations.isHeldBack(turn, node) || OldData.isOld(turn, report)) return false;
         var status = turn.peer(node).status();
         return status.isEmpty() || status.get().priority() > 0;
     }

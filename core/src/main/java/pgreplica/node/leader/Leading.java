@@ -90,7 +90,7 @@ public final class Leading {
         if (another) turn.log("rule " + rule.id() + ": " + turn.leadership.ruleText());
     }
 
-    private static void carryOut(Turn turn, Rule rule, View view) {
+    private static void carryOut(Turn turn, Rule rule, LeaderView view) {
         switch (rule.decision()) {
             case WAIT -> {
                 if (rule.id() == Rule.PROMOTION_RUNS) promoteIfAppointed(turn);
@@ -152,7 +152,7 @@ public final class Leading {
         turn.leadership = turn.leadership.asked(turn.leadership.leaving(), allowed);
     }
 
-    private static void appoint(Turn turn, View view) {
+    private static void appoint(Turn turn, LeaderView view) {
         if (turn.leadership.appointing()) return;
         // The timeline this node stands on may never have been recorded; its history must be known before a new one
         // grows out of it.
@@ -173,7 +173,7 @@ public final class Leading {
         promoteIfAppointed(turn); // With one voter the entry is committed at once.
     }
 
-    private static String reason(Turn turn, View view) {
+    private static String reason(Turn turn, LeaderView view) {
         var before = turn.cluster.latest();
         if (turn.cluster.following() == Following.ENDS) {
             return "an operator called promote_cluster(), WAL ends here at " + OwnData.end(turn) + ", "
@@ -181,9 +181,11 @@ public final class Leading {
         }
         if (before.isEmpty()) return "founding primary";
         var primary = Primary.last(turn).get().node();
-        String loss = view.lossBytes() == 0 ? "no WAL known of " + primary + " is given up"
-                : view.lossBytes() + " bytes of WAL known of " + primary + " are given up"
-                        + (turn.cluster.sync().waits() ? ", no acknowledged commit among them" : "");
+        boolean unknown = !view.isLossKnown() && !turn.cluster.sync().waits();
+        String loss = unknown ? "the data loss is not known: " + primary + " was not heard since this node started"
+                : view.lossBytes() == 0 ? "no WAL known of " + primary + " is given up"
+                        : view.lossBytes() + " bytes of WAL known of " + primary + " are given up"
+                                + (turn.cluster.sync().waits() ? ", no acknowledged commit among them" : "");
         String difference = Collations.difference(turn, turn.settings.collation());
         String said = turn.peer(before.get().node()).status().flatMap(status -> status.report())
                 .map(report -> report.voidReason()).orElse("");

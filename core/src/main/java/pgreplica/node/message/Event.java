@@ -45,7 +45,8 @@ public sealed interface Event {
     record Configured(SyncWish sync, boolean collationMismatchAllowed) implements Event {}
 
     /** The operator changed the settings that say which node takes over, and when. */
-    record FailoverConfigured(int priority, int crashRestartGraceMillis, long maxFailoverLagBytes) implements Event {}
+    record FailoverConfigured(int priority, int crashRestartGraceMillis, long maxFailoverLagBytes,
+            int lastPrimaryWaitMillis) implements Event {}
 
     /**
      * The physical slots here that do not belong to nodes. A primary's host tells them when they change, and regularly.

@@ -76,13 +76,15 @@ public sealed interface PeerMessage {
      *                   are. Release 1.0.0 leaves it empty then
      * @param sealedTerm the term in which {@code report} was made after sealing; empty if it has not sealed in one
      * @param following  the timeline the gate is open for; {@link Timeline#NONE} if closed
+     * @param followed   the last timeline that the gate was open for since the node started. Format 2
      */
     record NodeStatus(Term term, List<Settings.ListedNode> listed, Phase phase, long systemIdentifier,
             DataCondition data,
             Timeline timeline, Lsn replayed, Lsn flushed, boolean endProven, boolean streaming,
             boolean checkpointOnTimeline, Timeline following, long incarnation,
             Optional<Term> sealedTerm, Optional<WalReport> report,
-            int priority, Collation collation, String version, String address, State state, String reason) {}
+            int priority, Collation collation, String version, String address, State state, String reason,
+            Timeline followed) {}
 
     /** A node's state, as {@code status()} and {@code members()} show it. */
     enum State {

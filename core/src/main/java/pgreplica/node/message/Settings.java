@@ -15,7 +15,8 @@ import pgreplica.raft.RaftSettings;
  * @param witness             this node votes, holds no data and is never primary
  */
 public record Settings(NodeId self, List<ListedNode> listed, int electionTimeoutMillis, int priority,
-        int crashRestartGraceMillis, long maxFailoverLagBytes, SyncWish sync, boolean witness,
+        int crashRestartGraceMillis, long maxFailoverLagBytes, int lastPrimaryWaitMillis, SyncWish sync,
+        boolean witness,
         String version, Collation collation,
         boolean beforeStart, long wallClockOffsetMillis) {
     public record ListedNode(NodeId node, String host, int port, int raftPort) {
@@ -63,20 +64,20 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
     /** These settings after a reload. */
     public Settings with(SyncWish wish, boolean collationMismatchAllowed) {
         return new Settings(self, listed, electionTimeoutMillis, priority, crashRestartGraceMillis, maxFailoverLagBytes,
-                wish, witness, version, new Collation(collation.versions(), collationMismatchAllowed), beforeStart,
+                lastPrimaryWaitMillis, wish, witness, version,
+                new Collation(collation.versions(), collationMismatchAllowed), beforeStart,
                 wallClockOffsetMillis);
     }
 
-    public Settings with(int newPriority, int graceMillis, long maxLagBytes) {
-        return new Settings(self, listed, electionTimeoutMillis, newPriority, graceMillis, maxLagBytes, sync, witness,
-                version,
-                collation, beforeStart, wallClockOffsetMillis);
+    public Settings with(int newPriority, int graceMillis, long maxLagBytes, int waitMillis) {
+        return new Settings(self, listed, electionTimeoutMillis, newPriority, graceMillis, maxLagBytes, waitMillis,
+                sync, witness, version, collation, beforeStart, wallClockOffsetMillis);
     }
 
     public Settings listing(List<ListedNode> nodes) {
         return new Settings(self, List.copyOf(nodes), electionTimeoutMillis, priority, crashRestartGraceMillis,
-                maxFailoverLagBytes,
-                sync, witness, version, collation, beforeStart, wallClockOffsetMillis);
+                maxFailoverLagBytes, lastPrimaryWaitMillis, sync, witness, version, collation, beforeStart,
+                wallClockOffsetMillis);
     }
 
     public Optional<ListedNode> listedNode(NodeId node) {

@@ -5,6 +5,7 @@ import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.message.Collation;
@@ -51,6 +52,6 @@ public final class Gossip {
         return new NodeStatus(status.term(), List.of(), status.phase(), 0, status.data(), status.timeline(), Lsn.ZERO,
                 Lsn.ZERO, false, status.streaming(), false, status.following(), status.incarnation(),
                 status.sealedTerm(), report, status.priority(), new Collation("", false), "", "", status.state(),
-                status.reason());
+                status.reason(), Timeline.NONE);
     }
 }

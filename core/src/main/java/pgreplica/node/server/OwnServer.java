@@ -304,6 +304,7 @@ public final class OwnServer {
 
     public static void openGate(Turn turn, NodeId upstream, Timeline timeline, Ancestry ancestry) {
         turn.remember(turn.instance.explaining(ancestry.timelines()));
+        turn.server = turn.server.following(timeline);
         OwnWal.openTo(turn, upstream, timeline);
     }
 

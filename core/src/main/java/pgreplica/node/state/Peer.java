@@ -5,6 +5,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 import pgreplica.base.VoterId;
 import pgreplica.instance.DataCondition;
+import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 
 /**
@@ -103,6 +104,11 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
     /** Whether the node was last heard with another release of pg_replica. */
     public boolean runsOtherThan(String version) {
         return status.isPresent() && !status.get().version().equals(version);
+    }
+
+    /** The newest format that the node is known to read. */
+    public int format() {
+        return status.isEmpty() ? Format.FIRST : Format.of(status.get().version());
     }
 
     public boolean isWitness() {

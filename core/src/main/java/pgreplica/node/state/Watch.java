@@ -1,6 +1,7 @@
 package pgreplica.node.state;
 
 import pgreplica.base.Lsn;
+import pgreplica.base.Timeline;
 
 /**
  * What a node keeps in mind of its own server, beside the last observation.
@@ -10,23 +11,29 @@ import pgreplica.base.Lsn;
  * @param ailingSinceMillis since when it has been found unhealthy; 0 while it is not
  * @param hold              why the leader wants this node to stay as it is; empty if it does not
  * @param streamFailure     why the standby here receives no WAL, as the host said last
+ * @param followed          the last timeline that it was told to follow
  */
 public record Watch(boolean seen, boolean endSeen, long ailingSinceMillis, String hold, String streamFailure,
-        Told told) {
-    public static final Watch NONE = new Watch(false, false, 0, "", "", new Told(Lsn.ZERO, 0, false, ""));
+        Timeline followed, Told told) {
+    public static final Watch NONE = new Watch(false, false, 0, "", "", Timeline.NONE,
+            new Told(Lsn.ZERO, 0, false, ""));
 
     /** What the host was told of the data: its floor, its identity after a crash, a warning of its collations. */
     public record Told(Lsn floor, long floorAtMillis, boolean identity, String collation) {}
 
     public Watch observed(boolean end, long ailingSince) {
-        return new Watch(true, endSeen || end, ailingSince, hold, streamFailure, told);
+        return new Watch(true, endSeen || end, ailingSince, hold, streamFailure, followed, told);
     }
 
     public Watch hindered(String held, String failure) {
-        return new Watch(seen, endSeen, ailingSinceMillis, held, failure, told);
+        return new Watch(seen, endSeen, ailingSinceMillis, held, failure, followed, told);
+    }
+
+    public Watch following(Timeline timeline) {
+        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, timeline, told);
     }
 
     public Watch with(Told next) {
-        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, next);
+        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, followed, next);
     }
 }

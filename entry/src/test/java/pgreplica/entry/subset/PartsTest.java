@@ -126,8 +126,7 @@ class PartsTest {
     void nobodyLooksIntoATextOrComparesItWithAConstant() throws IOException {
         var found = new ArrayList<String>();
         for (var type : NODE) {
-            if (List.of("Names", "OtherCluster").contains(type.getSimpleName())) continue;
-            found.addAll(readingsOfText(type.reflect()));
+            if (!type.getSimpleName().equals("Names")) found.addAll(readingsOfText(type.reflect()));
         }
         assertThat(found).isEmpty();
         assertThat(readingsOfText(Meddler.class)).containsExactly("meddle: equals", "meddle: startsWith");

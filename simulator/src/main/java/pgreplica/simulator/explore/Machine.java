@@ -70,7 +70,7 @@ final class Machine {
     }
 
     Settings settings(int index, boolean beforeStart) {
-        return new Settings(id(index), List.copyOf(listed), ELECTION_TIMEOUT_MILLIS, 100, GRACE_MILLIS, -1,
+        return new Settings(id(index), List.copyOf(listed), ELECTION_TIMEOUT_MILLIS, 100, GRACE_MILLIS, -1, 0,
                 sync, false, "15.1", COLLATION, beforeStart, 0);
     }
 

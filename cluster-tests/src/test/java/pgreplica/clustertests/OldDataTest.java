@@ -1,0 +1,91 @@
+package pgreplica.clustertests;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P4;
+
+import java.time.Duration;
+import java.util.Map;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+
+/** After a power failure a standby with old data does not take the place of a primary that boots later. */
+@Tag("cluster")
+@Tag("turn")
+@Timeout(180)
+class OldDataTest {
+    private static final Duration LIMIT = Duration.ofSeconds(30);
+
+    @Test
+    @Guards({P4, P11})
+    void aStandbyThatWasOffWaitsForThePrimaryUntilAnOperatorAcceptsTheLoss() {
+        try (var cluster = Cluster.of(3).set("pg_replica.last_primary_wait", "0").create()) {
+            var primary = cluster.node("n1");
+            var standby = cluster.node("n2");
+            var witness = cluster.node("n3");
+            witness.reconfigure(Map.of("pg_replica.witness", "on"));
+            cluster.startAll();
+            cluster.awaitPrimary().sql("create extension pg_replica");
+            primary.sql("create table orders(i int)");
+            Checks.awaitReceived(standby.awaitStreaming(Cluster.WHOLE_LIMIT), primary);
+
+            losePowerWhileItIsOff(cluster, standby, 1);
+            primary.start();
+            assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("1");
+            Checks.awaitReceived(standby.awaitStreaming(Cluster.WHOLE_LIMIT), primary);
+
+            losePowerWhileItIsOff(cluster, standby, 2);
+            standby.sql("select pg_replica.failover(allow_loss => true)");
+            assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("1");
+        }
+    }
+
+    private static void losePowerWhileItIsOff(Cluster cluster, Node standby, int order) {
+        var primary = cluster.awaitPrimary();
+        standby.stop();
+        long mark = primary.logMark();
+        primary.sql("insert into orders values (" + order + ")");
+        primary.awaitLog("no node is promoted that lacks WAL up to", mark, LIMIT);
+        cluster.killAll();
+        cluster.others(primary).forEach(Node::start);
+        awaitRule(standby, 95);
+        assertThat(whyNoPrimary(standby)).contains("failover(allow_loss => true)", standby + " has less");
+        assertThat(cluster.primary()).isEmpty();
+    }
+
+    @Test
+    @Guards({P4, P11})
+    void afterAStartOfAllServersTheLastPrimaryIsWaitedForAsLongAsTheSettingSays() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var standbys = cluster.others(primary);
+            cluster.killAll();
+            standbys.forEach(Node::start);
+            awaitRule(standbys.getFirst(), 97);
+            assertThat(cluster.primary()).isEmpty();
+
+            for (var standby : standbys) {
+                standby.awaitAccepting(LIMIT).sql("alter system set pg_replica.last_primary_wait = '1s'");
+                standby.sql("select pg_reload_conf()");
+            }
+            assertThat(
+                    cluster.awaitPrimary().sql("select reason from pg_replica.history() order by timeline desc limit 1")
+                            .single())
+                    .contains("the data loss is not known");
+        }
+    }
+
+    private static void awaitRule(Node node, int rule) {
+        node.awaitAccepting(LIMIT);
+        Await.condition("check() on " + node + " names rule " + rule, LIMIT,
+                () -> whyNoPrimary(node).contains("rule " + rule + ": "), () -> whyNoPrimary(node));
+    }
+
+    private static String whyNoPrimary(Node node) {
+        return node.sql("select coalesce(problem, '') from pg_replica.check() where setting = 'primary'").single();
+    }
+}

@@ -1,0 +1,49 @@
+package pgreplica.codec;
+
+import java.util.List;
+import java.util.Optional;
+import pgreplica.base.LogPosition;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.ClusterCommand;
+import pgreplica.cluster.ClusterState;
+import pgreplica.cluster.Following;
+import pgreplica.cluster.RequiredWal;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Format;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.raft.Entry;
+import pgreplica.raft.Log;
+import pgreplica.raft.Payload;
+import pgreplica.raft.SnapshotImage;
+
+/** Format 2, which release 1.3.0 added. */
+final class Goldens130 {
+    static final RequiredWal REQUIRED = new RequiredWal(new NodeId("n1"), new Timeline(3), new Lsn(0x1_1C00_6190L),
+            true);
+    static final Entry ENTRY = new Entry(new LogPosition(new Term(7), 41),
+            new Payload.Application(new ClusterCommand.RequireWal(Optional.of(REQUIRED))));
+
+    private Goldens130() {}
+
+    static List<Golden> all() {
+        var ended = new Payload.Application(new ClusterCommand.RequireWal(Optional.empty()));
+        var log = new Log(image(Optional.of(REQUIRED)),
+                List.of(ENTRY, new Entry(new LogPosition(new Term(7), 42), ended)));
+        return List.of(new Golden("file-log-requires-wal", log, LogFile.whole(log), bytes -> LogFile.read(bytes).log()),
+                new Golden("message-status", status(), EnvelopeCodec.encode(status(), Format.SECOND),
+                        EnvelopeCodec::decode));
+    }
+
+    static SnapshotImage image(Optional<RequiredWal> required) {
+        var before = Goldens110.image(Following.NO);
+        var cluster = ((ClusterState) before.snapshot()).apply(before.last(), new ClusterCommand.RequireWal(required));
+        return new SnapshotImage(before.last(), before.configuration(), cluster);
+    }
+
+    static Envelope status() {
+        return Goldens100.envelope(new PeerMessage.Status(Goldens100.status(new Timeline(3))));
+    }
+}

@@ -1,0 +1,76 @@
+package pgreplica.node.facts;
+
+import java.util.ArrayList;
+import java.util.Optional;
+import java.util.SortedMap;
+import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
+import pgreplica.instance.DataCondition;
+import pgreplica.instance.WalReport;
+import pgreplica.node.message.Format;
+import pgreplica.node.state.Turn;
+
+/** Answers which data is known to be old, and whether that cannot be known (B22). */
+@OnlyReads
+public final class OldData {
+    private OldData() {}
+
+    /** Whether the report ends before the WAL that the Raft log requires. */
+    public static boolean isOld(Turn turn, WalReport report) {
+        var required = turn.cluster.required();
+        if (required.isEmpty() || required.get().isMetBy(report.timeline(), report.end())) return false;
+        long allowed = required.get().stopped() ? -1 : turn.settings.maxFailoverLagBytes();
+        if (allowed >= 0 && required.get().end().bytesAfter(report.end()) <= allowed) return false;
+        // A crash may have cost the primary itself the end of that WAL. Nobody has more than it has now.
+        var its = reports(turn).get(required.get().primary());
+        boolean back = its != null && its.isValid() && its.timeline().equals(required.get().timeline());
+        return !back || its.compareProgress(report) > 0;
+    }
+
+    /** Names the nodes that have good but old data, and what they lack; empty if there is none. */
+    public static String words(Turn turn) {
+        var old = new ArrayList<NodeId>();
+        for (var report : reports(turn).entrySet()) {
+            if (report.getValue().isValid() && isOld(turn, report.getValue())) old.add(report.getKey());
+        }
+        if (old.isEmpty()) return "";
+        var required = turn.cluster.required().get();
+        return required.primary() + " had WAL up to " + required.end() + " on timeline " + required.timeline() + ", "
+                + Texts.list(old) + (old.size() == 1 ? " has" : " have") + " less";
+    }
+
+    /**
+     * The last primary, if no node that could replace it has been its standby since its own start, as after a start of
+     * all servers. Then any of them may have been away while it took commits.
+     */
+    public static Optional<NodeId> unheardPrimary(Turn turn) {
+        var last = turn.cluster.lastServing();
+        if (last.isEmpty() || hasLostItsData(turn, last.get().node())) return Optional.empty();
+        for (var report : reports(turn).entrySet()) {
+            var node = report.getKey();
+            boolean knows = node.equals(last.get().node()) || hasFollowed(turn, node, last.get().timeline());
+            if (knows && report.getValue().isValid()) return Optional.empty();
+        }
+        return Optional.of(last.get().node());
+    }
+
+    /** An older release does not say, and would not wait itself. */
+    private static boolean hasFollowed(Turn turn, NodeId node, Timeline timeline) {
+        if (node.equals(turn.self())) return !timeline.isAfter(turn.server.followed());
+        var peer = turn.peer(node);
+        return peer.status().isPresent()
+                && (peer.format() < Format.SECOND || !timeline.isAfter(peer.status().get().followed()));
+    }
+
+    private static boolean hasLostItsData(Turn turn, NodeId node) {
+        if (turn.cluster.removed().contains(node)) return true;
+        var data = Membership.answers(turn, node) ? OwnStatus.of(turn, node).data() : DataCondition.UNKNOWN;
+        return data != DataCondition.OURS && data != DataCondition.UNKNOWN;
+    }
+
+    private static SortedMap<NodeId, WalReport> reports(Turn turn) {
+        var reports = Reports.of(turn);
+        reports.put(turn.self(), OwnData.report(turn));
+        return reports;
+    }
+}

@@ -1,0 +1,65 @@
+package pgreplica.simulator;
+
+import java.util.List;
+
+/** The primary goes away with WAL that its standbys lack, and comes back. Nobody may replace it meanwhile (B22). */
+final class Outages {
+    private final World world;
+    private final Dice dice;
+    private final Host primary;
+    private final List<Host> others;
+    private Wal.Branch branch;
+    private long end;
+
+    Outages(World world, Dice dice, Host primary) {
+        this.world = world;
+        this.dice = dice;
+        this.primary = primary;
+        others = world.hosts.stream().filter(host -> host != primary).toList();
+    }
+
+    /** The standbys have received nothing for a long time when the primary dies. */
+    void loseItAfterTheStreams() {
+        cutStreams(true);
+        pass(dice.between(7000, 12_000));
+        note();
+        primary.losePower();
+        cutStreams(false);
+        pass(dice.between(0, 2L * world.lastPrimaryWaitMillis));
+        primary.boot();
+    }
+
+    /** The power fails while the standbys lag, and the machines boot in any order. */
+    void blackOut() {
+        cutStreams(true);
+        pass(dice.between(100, 2000));
+        note();
+        world.hosts.forEach(Host::losePower);
+        cutStreams(false);
+        for (var host : world.hosts) world.in(dice.between(0, world.lastPrimaryWaitMillis / 2), host::boot);
+    }
+
+    private void cutStreams(boolean cut) {
+        for (var host : others) world.network.cutData(primary.index, host.index, cut);
+    }
+
+    private void pass(long millis) {
+        world.runUntil(world.nowMillis + millis);
+    }
+
+    private void note() {
+        branch = primary.postgres.wal().branch();
+        end = primary.postgres.wal().completeEnd();
+    }
+
+    /** As {@link Promises#unwell}. */
+    String unwell() {
+        for (var host : world.hosts) {
+            if (host.postgres.isOpen() && !host.postgres.wal().contains(branch, end)) {
+                throw new Promises.Broken("P4: " + host.id + " with " + host.postgres.wal() + " serves, and "
+                        + primary.id + " is known to have had WAL up to " + Long.toHexString(end));
+            }
+        }
+        return world.promises.unwell();
+    }
+}
