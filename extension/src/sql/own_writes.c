@@ -19,6 +19,7 @@
 #include "utils/snapmgr.h"
 
 #include "base/clock.h"
+#include "fence/fence.h"
 #include "wal/wal_position.h"
 
 /* A wait is this long at most before the next look at the timeline. */
@@ -43,8 +44,13 @@ pgr_sql_last_commit(PG_FUNCTION_ARGS)
 {
 	bool standby = RecoveryInProgress();
 	TimeLineID timeline;
-	XLogRecPtr end = visible_end(standby, &timeline);
+	/* A commit is visible while its record is still replayed. */
+	XLogRecPtr end = standby ? GetCurrentReplayRecPtr(&timeline) : visible_end(false, &timeline);
 
+	if (!standby && !pgr_fence_is_open() && !pgr_fence_reopens())
+		ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+						errmsg("this server is not the primary now, and may lack the last commits"),
+						errhint("Connect again, to the server that takes writes.")));
 	if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		ereport(ERROR, (errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
 						errmsg("pg_replica.last_commit() cannot be called in a transaction that has written"),

@@ -47,6 +47,7 @@ class OwnWritesTest {
             urlNamesTheServers(cluster, primary);
             waitsWithoutASnapshot(primary, standby);
             refusesWhatCannotWork(primary, standby);
+            coversACommitThatIsStillReplayed(primary, standby);
             knowsALostPosition(cluster, primary);
         }
     }
@@ -121,6 +122,22 @@ class OwnWritesTest {
                 .returns(CANCELED, SqlFailure::sqlState);
         for (var arguments : List.of("''", "'0/1@'", "'0/1@x'", "'@1'", "null", "'0/1', null")) {
             assertThat(refusal(standby, "call pg_replica.wait_for(" + arguments + ")").sqlState()).startsWith("22");
+        }
+    }
+
+    /** The rows of a commit are visible while replay still removes the files that it has dropped. */
+    private static void coversACommitThatIsStillReplayed(Node primary, Node standby) throws Exception {
+        primary.sql("app", "create schema work; do $$ begin for i in 1..300 loop "
+                + "execute format('create table work.t%s ()', i); end loop; end $$");
+        try (var writer = Session.open(primary.superuser("app"), LIMIT); var reader = SentStatement.open(standby)) {
+            var beforeCommit = writer.query("begin; drop schema work cascade; insert into own values (9); "
+                    + "select pg_current_wal_insert_lsn()", LIMIT).single();
+            var position = new FutureTask<>(() -> reader.query("do $$ begin while not exists (select from own "
+                    + "where i = 9) loop end loop; end $$; select pg_replica.last_commit()", LIMIT).single());
+            Thread.ofPlatform().daemon().start(position);
+            writer.query("commit", LIMIT);
+            assertThat(ask(primary, "select '" + lsnOf(position.get()) + "' > pg_lsn '" + beforeCommit + "'").single())
+                    .isEqualTo("t");
         }
     }
 
