@@ -114,9 +114,11 @@
 /* The column that orders pg_hba_file_rules, and the sessions that are kept for privileged roles. */
 #if PG_VERSION_NUM >= 160000
 #define PGR_RULE_NUMBER "rule_number"
+#define PGR_RESERVED_SESSIONS (SuperuserReservedConnections + ReservedConnections)
 #define PgrReserveNoSessions() (SuperuserReservedConnections = ReservedConnections = 0)
 #else
 #define PGR_RULE_NUMBER "line_number"
+#define PGR_RESERVED_SESSIONS ReservedBackends
 #define PgrReserveNoSessions() (ReservedBackends = 0)
 #endif
 
@@ -224,6 +226,29 @@ pgr_find_setting(const char *name)
 	(WaitLSNCleanup(), WaitForLSN(WAIT_LSN_TYPE_STANDBY_REPLAY, (lsn), (ms)) != WAIT_LSN_RESULT_NOT_IN_RECOVERY)
 #else
 #define PgrWaitForReplay(lsn, ms) (false)
+#endif
+
+/* The statement WAIT FOR. */
+#if PG_VERSION_NUM >= 190000
+#define PgrIsWaitForLsn(statement) IsA(statement, WaitStmt)
+#else
+#define PgrIsWaitForLsn(statement) (false)
+#endif
+
+/* The arguments of ExecutorRun_hook. */
+#if PG_VERSION_NUM >= 180000
+#define PGR_EXECUTOR_RUN_ARGUMENTS QueryDesc *query, ScanDirection direction, uint64 count
+#define PGR_EXECUTOR_RUN_VALUES query, direction, count
+#else
+#define PGR_EXECUTOR_RUN_ARGUMENTS QueryDesc *query, ScanDirection direction, uint64 count, bool execute_once
+#define PGR_EXECUTOR_RUN_VALUES query, direction, count, execute_once
+#endif
+
+/* The beginnings of the names of functions that a standby refuses because it cannot decode WAL. */
+#if PG_VERSION_NUM >= 160000
+#define PGR_FUNCTIONS_THAT_DECODE
+#else
+#define PGR_FUNCTIONS_THAT_DECODE "pg_copy_logical_", "pg_create_logical_", "pg_logical_slot_"
 #endif
 
 /* Has the slot lost WAL that its user needs?  ("lost" in pg_replication_slots) */

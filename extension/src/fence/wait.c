@@ -26,6 +26,7 @@
 #include "access/xlog.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
+#include "postmaster/postmaster.h"
 #include "replication/syncrep.h"
 #include "replication/walsender_private.h"
 #include "storage/proc.h"
@@ -35,6 +36,9 @@
 #include "base/process.h"
 #include "fence/fence.h"
 #include "settings/settings.h"
+
+/* So long standbys may confirm nothing before commits are refused. */
+#define PATIENCE_IN_TIMEOUTS 10
 
 typedef struct Deferred
 {
@@ -181,7 +185,9 @@ is_stalled(int kind)
 	return pgr_now_ms() - confirmed_ms[kind] > pgr_election_timeout;
 }
 
-/* Counts the commits that wait in vain.  One that is flushed on the standbys and still waits, waits for their replay.
+/*
+ * Counts the commits that wait in vain.  One that is flushed on the standbys and still waits, waits for their replay.
+ * A standby may only hesitate, or restart: so half of all sessions may wait for some time, but not nearly all.
  */
 void
 pgr_wait_look(void)
@@ -189,6 +195,7 @@ pgr_wait_look(void)
 	bool no_flush = is_stalled(SYNC_REP_WAIT_FLUSH);
 	bool no_replay = is_stalled(SYNC_REP_WAIT_APPLY);
 	int n = 0;
+	static int64 none_waited_ms = 0;
 
 	for (int i = 0; (no_flush || no_replay) && i < MaxBackends; i++)
 	{
@@ -198,7 +205,12 @@ pgr_wait_look(void)
 			(no_flush || proc->waitLSN <= WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH]))
 			n++;
 	}
-	pg_atomic_write_u32(&pgr_fence->crowded, n > MaxConnections / 2);
+	if (n == 0 || none_waited_ms == 0)
+		none_waited_ms = pgr_now_ms();
+	pg_atomic_write_u32(&pgr_fence->crowded,
+						n > (pgr_now_ms() - none_waited_ms > (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout
+								 ? MaxConnections / 2
+								 : (MaxConnections - PGR_RESERVED_SESSIONS) * 9 / 10));
 }
 
 bool

@@ -153,7 +153,8 @@ class QuorumCommitTest {
             receivers(cluster, primary, "STOP");
             var sessions = new ArrayList<Session>();
             int most = Integer.parseInt(primary.sql("show max_connections").single());
-            while (sessions.size() <= most / 2) sessions.add(SentStatement.open(primary));
+            // So many are refused without the ten election timeouts that half of all sessions are given.
+            while (sessions.size() <= (most - 3) * 9 / 10) sessions.add(SentStatement.open(primary));
             var waiting = crowd(primary, sessions, "insert into t values (2)");
             assertThat(read(primary.application(), "select count(*) from t")).as("a reader").isEqualTo("1");
 
@@ -163,6 +164,34 @@ class QuorumCommitTest {
             Await.condition("commits are taken again", LIMIT, () -> !isRefused(primary), primary::describe);
             waiting = crowd(primary, sessions, "set synchronous_commit = remote_apply; insert into t values (2)");
             cluster.others(primary).forEach(standby -> standby.sql("select pg_wal_replay_resume()"));
+            for (var statement : waiting) assertThat(statement.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void standbysMayHesitateWhileHalfOfAllSessionsWait() throws Exception {
+        try (var cluster = quorum(Map.of())) {
+            var primary = cluster.awaitPrimary();
+            primary.sql("select pg_replica.pause()");
+            primary.sql("app", "grant insert on t to app", SOON);
+            var sessions = new ArrayList<Session>();
+            while (sessions.size() < 55) sessions.add(SentStatement.open(primary));
+            receivers(cluster, primary, "STOP");
+            var insert = "insert into t values (2)";
+            var waiting = new ArrayList<SentStatement>();
+            for (var session : sessions) waiting.add(SentStatement.send(primary, session, insert));
+            Await.staysTrue("no commit is refused", Duration.ofSeconds(3),
+                    () -> waiting.stream().noneMatch(SentStatement::isAnswered), primary::describe);
+            waiting.add(SentStatement.send(primary, insert).awaitWaiting());
+
+            Await.condition("the standbys have been silent for long", LIMIT, () -> Boolean.parseBoolean(primary
+                    .sql("select (now() - min(query_start) > '12 s')::text from pg_stat_activity "
+                            + "where wait_event = 'SyncRep'")
+                    .single()), primary::describe);
+            assertThat(isRefused(primary)).isTrue();
+            receivers(cluster, primary, "CONT");
             for (var statement : waiting) assertThat(statement.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
         }
     }
