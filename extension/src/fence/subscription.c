@@ -31,7 +31,6 @@
 #define ATTEMPT_MS 5000
 
 static WalReceiverFunctionsType original;
-static WalReceiverFunctionsType watched;
 
 /* The latch stays as it is: the worker has more to do when it is set. */
 static void
@@ -138,8 +137,7 @@ pgr_fence_subscription_init(void)
 {
 	RegisterXactCallback(try_less_often, NULL);
 	original = *WalReceiverFunctions;
-	watched = original;
-	watched.walrcv_receive = watched_receive;
-	watched.walrcv_send = watched_send;
-	WalReceiverFunctions = &watched;
+	/* In place, because a minor release of PostgreSQL may append members. */
+	WalReceiverFunctions->walrcv_receive = watched_receive;
+	WalReceiverFunctions->walrcv_send = watched_send;
 }
