@@ -20,6 +20,11 @@ pgr_assistant_wake(void)
 {
 }
 
+void
+pgr_sleepers_wake(PgrNews news)
+{
+}
+
 /* Nor is there a watchdog. */
 void
 pgr_loop_heartbeat(int64 now)

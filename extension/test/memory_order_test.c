@@ -67,6 +67,7 @@ static uint8 page_copy[128 * 1024];
 
 #define ProcGlobal (&proc_header)
 #define MyProc (&procs[weak_me()])
+#define MyLatch (&MyProc->procLatch)
 #define MyProcPid weak_me()
 #define WaitLatch(...) weak_sleep()
 #define ResetLatch(latch)
@@ -98,6 +99,23 @@ void *
 pgr_shared_part(size_t size)
 {
 	return weak_shared(size);
+}
+
+/* A session that waits for the lease looks again and again here. */
+void
+pgr_sleepers_expect(PgrNews news)
+{
+}
+
+void
+pgr_sleepers_sleep(int64 limit_ms, uint32 wait_event)
+{
+	weak_pause();
+}
+
+void
+pgr_sleepers_wake(PgrNews news)
+{
 }
 
 void

@@ -195,6 +195,8 @@ authentication(Port *port, int status)
 		refuse_subscriber(name);
 	if (am_walsender)
 		pgr_sync_enter(name);
+	else
+		pgr_fence_watch_connection();
 }
 
 /* Called in the postmaster; every child inherits the hook. */

@@ -22,13 +22,26 @@
 #include "tcop/tcopprot.h"
 
 #include "base/hot.h"
+#include "fence/drain.h"
 #include "fence/fence.h"
 
 /* A transaction was committed, and its client was not told yet. */
 static bool answer_waits PGR_HOT_DATA = false;
 
 static const PQcommMethods *original PGR_HOT_DATA = NULL;
-static PQcommMethods watched PGR_HOT_DATA;
+
+/*
+ * A minor release of PostgreSQL may append methods, and its own table is in read-only memory.  So the copy takes along
+ * what lies behind the members that we were built with.
+ */
+static struct
+{
+	PQcommMethods known;
+	void *appended[4];
+} watched PGR_HOT_DATA;
+
+/* The transaction status in a ReadyForQuery that is still in the send buffer, or 0. */
+static char ready PGR_HOT_DATA = 0;
 
 /*
  * pgr_fence_suppress_answer
@@ -66,9 +79,15 @@ look_again(void)
 static PGR_HOT int
 watched_flush(void)
 {
+	int result;
+
 	look_again();
 	answer_waits = false;
-	return original->flush();
+	result = original->flush();
+	if (ready != 0)
+		pgr_drain_answered(ready == 'I');
+	ready = 0;
+	return result;
 }
 
 static PGR_HOT int
@@ -82,7 +101,22 @@ static PGR_HOT int
 watched_putmessage(char type, const char *message, size_t length)
 {
 	look_again();
+	if (type == 'Z' && length == 1)
+		ready = message[0];
 	return original->putmessage(type, message, length);
+}
+
+PGR_HOT void
+pgr_fence_watch_connection(void)
+{
+	if (original != NULL)
+		return;
+	original = PqCommMethods;
+	memcpy(&watched, original, sizeof(watched));
+	watched.known.flush = watched_flush;
+	watched.known.flush_if_writable = watched_flush_if_writable;
+	watched.known.putmessage = watched_putmessage;
+	PqCommMethods = &watched.known;
 }
 
 PGR_HOT void
@@ -91,12 +125,5 @@ pgr_fence_watch_answer(void)
 	if (whereToSendOutput != DestRemote || MyProcPort == NULL)
 		return;
 	answer_waits = true;
-	if (PqCommMethods == &watched)
-		return;
-	original = PqCommMethods;
-	watched = *original;
-	watched.flush = watched_flush;
-	watched.flush_if_writable = watched_flush_if_writable;
-	watched.putmessage = watched_putmessage;
-	PqCommMethods = &watched;
+	pgr_fence_watch_connection();
 }

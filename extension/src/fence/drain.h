@@ -11,6 +11,13 @@ extern void pgr_drain_init(void);
 /* Before a write: pgr_fence_require(), but during a drain a new transaction waits for the outcome first. */
 extern void pgr_drain_require(void);
 
+/* Two-phase commit: after PREPARE TRANSACTION, and before COMMIT PREPARED or ROLLBACK PREPARED. */
+extern void pgr_drain_prepared(void);
+extern void pgr_drain_require_second_phase(void);
+
+/* This session has sent ReadyForQuery; "idle": outside of a transaction block. */
+extern void pgr_drain_answered(bool idle);
+
 /* For the node worker: a drain begins, and nobody waits for longer than this; 0: it is over. */
 extern void pgr_drain_set(int64 until_ms);
 extern bool pgr_drain_is_set(void);

@@ -26,7 +26,10 @@
 #include "base/hot.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
+#include "fence/sleepers.h"
 #include "settings/settings.h"
+
+bool pgr_fence_function_has_written PGR_HOT_DATA = false;
 
 void
 pgr_fence_reset(void)
@@ -86,7 +89,7 @@ transaction_event(XactEvent event, void *arg)
 	{
 		case XACT_EVENT_PRE_COMMIT:
 		case XACT_EVENT_PRE_PREPARE:
-			if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
+			if (pgr_fence_function_has_written || TransactionIdIsValid(GetTopTransactionIdIfAny()))
 				pgr_drain_require();
 			pgr_commit_begins(event == XACT_EVENT_PRE_PREPARE);
 			break;
@@ -95,10 +98,14 @@ transaction_event(XactEvent event, void *arg)
 		case XACT_EVENT_PREPARE:
 			/* a NOTIFY gets its xid only after PRE_COMMIT, and so does what another extension writes there */
 			after_commit(event == XACT_EVENT_PREPARE);
+			if (event == XACT_EVENT_PREPARE)
+				pgr_drain_prepared();
+			pgr_fence_function_has_written = false;
 			pgr_commit_forget();
 			break;
 
 		case XACT_EVENT_ABORT:
+			pgr_fence_function_has_written = false;
 			pgr_commit_forget();
 			break;
 
@@ -115,6 +122,8 @@ pgr_fence_init(void)
 {
 	pgr_lease_init();
 	pgr_drain_init();
+	pgr_sleepers_init();
+	pgr_fence_functions_init();
 	RegisterXactCallback(transaction_event, NULL);
 	pgr_fence_statements_init();
 	pgr_fence_subscription_init();

@@ -31,6 +31,9 @@ typedef struct PgrFenceShared
 	pg_atomic_uint32 commits; /* of sessions that were told to end, and cannot be rolled back */
 	pg_atomic_uint32 crowded; /* half of all sessions wait for standbys that confirm nothing */
 
+	/* the fence has been closed since a planned handover */
+	pg_atomic_uint32 handed_over;
+
 	/* ordinary users may read in a synchronous mode */
 	pg_atomic_uint32 reads;
 
@@ -79,8 +82,22 @@ extern void pgr_fence_reason(char *out, size_t size);
 extern void pgr_fence_suppress_answer(const char *why);
 extern void pgr_fence_watch_answer(void);
 
-/* ERROR unless this server may write now. */
+/* At the login of a session. */
+extern void pgr_fence_watch_connection(void);
+
+/* ERROR unless this server may write now; FATAL in a session that has known it as the primary. */
 extern void pgr_fence_require(void);
+extern void pgr_fence_require_second_phase(void);
+
+/* The client is told, or has been, whether this server is the primary. */
+extern void pgr_fence_note_role(void);
+
+/* fence/functions.c: the built-in functions that write without a transaction id. */
+extern void pgr_fence_functions_init(void);
+extern bool pgr_fence_function_writes(Oid function);
+
+/* This transaction has used one of them. */
+extern bool pgr_fence_function_has_written;
 
 /* Between fence/fence.c, fence/lease.c and fence/statements.c. */
 extern void pgr_lease_init(void);

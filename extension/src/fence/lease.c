@@ -14,12 +14,14 @@
 #include "base/hot.h"
 #include "base/shared_text.h"
 #include "fence/fence.h"
+#include "fence/sleepers.h"
 #include "settings/settings.h"
 #include "state/shared_memory.h"
 
-#define POLL_MS 5
-
 PgrFenceShared *pgr_fence PGR_HOT_DATA = NULL;
+
+/* The client of this session may take the server for the primary. */
+static bool known_as_primary = false;
 
 void
 pgr_lease_init(void)
@@ -94,6 +96,9 @@ pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, bool quorum)
 
 	if (is_open_until(before) != is_open_until(after))
 		pg_atomic_fetch_add_u32(&fence->changes, 1);
+	if (after != 0)
+		pg_atomic_write_u32(&fence->handed_over, 0);
+	pgr_sleepers_wake(PGR_NEWS_OF_LEASE);
 }
 
 void
@@ -140,30 +145,31 @@ wait_for_renewal(bool interruptible)
 	/* After a long stall the lease is far past, and the worker needs a moment to renew it all the same. */
 	int64 least_wait = patience / 5;
 	int64 begin = pgr_now_ns();
+	bool slept = false;
+	uint64 deadline;
+	int64 now;
 
 	if (interruptible && wait_event == 0)
 		wait_event = WaitEventExtensionNew("PgReplicaLeaseRenewal");
 
-	for (;;)
+	for (;; slept = true)
 	{
-		uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
-		int64 now = pgr_now_ns();
+		int64 until;
 
-		if ((int64) deadline > now)
-			return true;
-		if (deadline == 0)
-			return false;
-		if (now > (int64) deadline + patience && now > begin + least_wait)
-			return false;
-		if (!interruptible)
-		{
-			pg_usleep(POLL_MS * 1000L);
-			continue;
-		}
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, wait_event);
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		pgr_sleepers_expect(PGR_NEWS_OF_LEASE);
+		deadline = pg_atomic_read_u64(&pgr_fence->deadline);
+		now = pgr_now_ns();
+		until = Max((int64) deadline + patience, begin + least_wait);
+		if (deadline == 0 || (int64) deadline > now || now > until)
+			break;
+		pgr_sleepers_sleep((until - now) / 1000000 + 1, wait_event != 0 ? wait_event : PG_WAIT_EXTENSION);
+		if (interruptible)
+			CHECK_FOR_INTERRUPTS();
 	}
+	/* The latch may have been set for an interrupt, which is served later. */
+	if (slept)
+		SetLatch(MyLatch);
+	return (int64) deadline > now;
 }
 
 bool
@@ -172,17 +178,22 @@ pgr_fence_reopens(void)
 	return !pgr_fence_stays_closed() && wait_for_renewal(false);
 }
 
-/*
- * pgr_fence_require
- *		ERROR unless this server may write now.
- */
-PGR_HOT void
-pgr_fence_require(void)
+void
+pgr_fence_note_role(void)
 {
-	char why[PGR_REASON_SIZE];
+	if (MyBackendType == B_BACKEND && !pgr_fence_stays_closed())
+		known_as_primary = true;
+}
 
-	if (pgr_fence_is_open())
-		return;
+/*
+ * Pools keep a connection that answers with an ERROR, and would hand it out again and again.  So a session that may
+ * have been made for the primary is ended.  One that was made with a fenced server was told so, and stays.
+ */
+static void
+refuse_unless_renewed(int sqlstate_at_the_end)
+{
+	char why[PGR_REASON_SIZE] = "this server has given up its role as the primary in a planned handover";
+
 	/* on a standby Postgres itself refuses, and says so better */
 	if (RecoveryInProgress())
 		return;
@@ -190,7 +201,28 @@ pgr_fence_require(void)
 	if (!PgrAmAutovacuum() && wait_for_renewal(true))
 		return;
 
-	pgr_fence_reason(why, sizeof(why));
-	ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION), errmsg("cannot write: %s", why),
-					errhint("pg_replica.members() says which server takes writes, or why none does.")));
+	if (pg_atomic_read_u32(&pgr_fence->handed_over) == 0)
+		pgr_fence_reason(why, sizeof(why));
+	ereport(known_as_primary ? FATAL : ERROR,
+			(errcode(known_as_primary ? sqlstate_at_the_end : ERRCODE_READ_ONLY_SQL_TRANSACTION),
+			 errmsg("cannot write: %s", why),
+			 errhint("pg_replica.members() says which server takes writes, or why none does.")));
+}
+
+PGR_HOT void
+pgr_fence_require(void)
+{
+	if (!pgr_fence_is_open())
+		refuse_unless_renewed(ERRCODE_READ_ONLY_SQL_TRANSACTION);
+}
+
+/*
+ * A transaction manager repeats COMMIT PREPARED only after the failure of a connection.  pgjdbc reports every other
+ * error as "rolled back", and the transaction would stay prepared for ever.
+ */
+void
+pgr_fence_require_second_phase(void)
+{
+	if (!pgr_fence_is_open())
+		refuse_unless_renewed(ERRCODE_CONNECTION_FAILURE);
 }

@@ -23,15 +23,15 @@
 #include "base/clock.h"
 #include "base/hot.h"
 #include "fence/fence.h"
+#include "fence/sleepers.h"
 #include "settings/settings.h"
-
-#define POLL_MS 5
 
 void
 pgr_reads_allow(bool allowed)
 {
 	pg_atomic_write_u32(&pgr_fence->reads, allowed ? 1 : 0);
 	pg_memory_barrier();
+	pgr_sleepers_wake(PGR_NEWS_OF_READS);
 }
 
 PGR_HOT bool
@@ -49,15 +49,16 @@ wait_for_permission(void)
 
 	if (wait_event == 0)
 		wait_event = WaitEventExtensionNew("PgReplicaReads");
-	while (!pgr_reads_are_allowed())
+	for (;;)
 	{
+		pgr_sleepers_expect(PGR_NEWS_OF_READS);
+		if (pgr_reads_are_allowed())
+			return true;
 		if (pgr_now_ms() >= until)
 			return false;
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, wait_event);
-		ResetLatch(MyLatch);
+		pgr_sleepers_sleep(until - pgr_now_ms(), wait_event);
 		CHECK_FOR_INTERRUPTS();
 	}
-	return true;
 }
 
 static void

@@ -3,7 +3,8 @@
  *		The fence as sessions see it: an early error for statements that write, settings
  *		that say "read only" to drivers that look for a primary, and no promotion by hand.
  *
- * None of this is needed for safety (fence/fence.c is), only for clear answers.
+ * What has a transaction id is stopped by fence/fence.c in any case, and gets only a clearer answer here.  What has
+ * none, such as nextval(), is stopped here.
  */
 #include "postgres.h"
 
@@ -29,12 +30,16 @@
 #include "fence/former_signature.h"
 
 static ExecutorStart_hook_type previous_executor_start PGR_HOT_DATA = NULL;
+static ExecutorRun_hook_type previous_executor_run PGR_HOT_DATA = NULL;
 static ProcessUtility_hook_type previous_process_utility PGR_HOT_DATA = NULL;
 static object_access_hook_type previous_object_access = NULL;
 static GucShowHook previous_show_hot_standby = NULL;
 
 /* fence.changes when this session last looked */
 static uint32 changes_seen PGR_HOT_DATA = 0;
+
+/* A plan is set up for EXPLAIN without ANALYZE, and its functions will not be called. */
+static bool only_explains = false;
 
 /*
  * report_again
@@ -69,10 +74,35 @@ notice_changes(void)
 	changes_seen = changes;
 	pg_read_barrier(); /* the deadline is read next */
 	pgr_login_is_over();
+	pgr_fence_note_role();
 	if (whereToSendOutput != DestRemote)
 		return;
 	report_again("in_hot_standby", PGC_INTERNAL);
 	report_again("default_transaction_read_only", PGC_SUSET);
+}
+
+static PGR_HOT void
+pass_start_on(QueryDesc *query, int eflags)
+{
+	if (previous_executor_start)
+		previous_executor_start(query, eflags);
+	else
+		standard_ExecutorStart(query, eflags);
+}
+
+static void
+start_to_explain(QueryDesc *query, int eflags)
+{
+	only_explains = true;
+	PG_TRY();
+	{
+		pass_start_on(query, eflags);
+	}
+	PG_FINALLY();
+	{
+		only_explains = false;
+	}
+	PG_END_TRY();
 }
 
 static PGR_HOT void
@@ -88,10 +118,48 @@ executor_start(QueryDesc *query, int eflags)
 		(eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0 && !IsParallelWorker())
 		pgr_drain_require();
 
-	if (previous_executor_start)
-		previous_executor_start(query, eflags);
+	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) != 0)
+		start_to_explain(query, eflags);
 	else
-		standard_ExecutorStart(query, eflags);
+		pass_start_on(query, eflags);
+}
+
+static PGR_HOT void
+pass_run_on(PGR_EXECUTOR_RUN_ARGUMENTS)
+{
+	if (previous_executor_run)
+		previous_executor_run(PGR_EXECUTOR_RUN_VALUES);
+	else
+		standard_ExecutorRun(PGR_EXECUTOR_RUN_VALUES);
+}
+
+/* Functions of extensions ask this variable before they write, or call nextval() in C, which asks it. */
+static void
+run_read_only(PGR_EXECUTOR_RUN_ARGUMENTS)
+{
+	XactReadOnly = true;
+	PG_TRY();
+	{
+		pass_run_on(PGR_EXECUTOR_RUN_VALUES);
+	}
+	PG_FINALLY();
+	{
+		XactReadOnly = false;
+	}
+	PG_END_TRY();
+}
+
+static PGR_HOT void
+executor_run(PGR_EXECUTOR_RUN_ARGUMENTS)
+{
+	if (!XactReadOnly && pgr_fence_stays_closed() && !pgr_drain_is_set() && query->operation == CMD_SELECT &&
+		!pgr_fence_function_has_written)
+		run_read_only(PGR_EXECUTOR_RUN_VALUES);
+	else
+		pass_run_on(PGR_EXECUTOR_RUN_VALUES);
+	/* The lease may have ended meanwhile, and a client uses a number without waiting for the commit. */
+	if (pgr_fence_function_has_written)
+		pgr_drain_require();
 }
 
 typedef enum StatementKind
@@ -133,6 +201,9 @@ statement_kind(Node *statement)
 		case T_CopyStmt:
 			return ((CopyStmt *) statement)->is_from ? STATEMENT_WRITES : STATEMENT_HARMLESS;
 
+		case T_LockStmt: /* as a standby judges it */
+			return ((LockStmt *) statement)->mode > RowExclusiveLock ? STATEMENT_WRITES : STATEMENT_HARMLESS;
+
 		case T_AlterSystemStmt: /* a repair by the operator, no transaction */
 		case T_CallStmt:
 		case T_CheckPointStmt:
@@ -145,9 +216,7 @@ statement_kind(Node *statement)
 		case T_ExecuteStmt:
 		case T_ExplainStmt:
 		case T_FetchStmt:
-		case T_ListenStmt:
 		case T_LoadStmt:
-		case T_LockStmt:
 		case T_PrepareStmt:
 		case T_UnlistenStmt:
 		case T_VariableSetStmt:
@@ -155,7 +224,7 @@ statement_kind(Node *statement)
 			return STATEMENT_HARMLESS;
 
 		default:
-			return STATEMENT_WRITES;
+			return PgrIsWaitForLsn(statement) ? STATEMENT_HARMLESS : STATEMENT_WRITES;
 	}
 }
 
@@ -170,10 +239,13 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 	if (IsTransactionState())
 		notice_changes();
 
-	if (kind != STATEMENT_HARMLESS)
+	if (kind == STATEMENT_WRITES)
 		pgr_drain_require();
 	if (kind == STATEMENT_ENDS_PREPARED)
+	{
+		pgr_drain_require_second_phase();
 		pgr_commit_prepared_begins();
+	}
 	if (IsA(planned->utilityStmt, CopyStmt) && !pgr_reads_are_allowed())
 		pgr_reads_require_copy((CopyStmt *) planned->utilityStmt);
 	if (IsA(planned->utilityStmt, GrantStmt))
@@ -201,6 +273,13 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 				 "A promotion that the cluster did not decide would be a second primary with a timeline of its own."),
 			 errhint("Use pg_replica.failover().")));
 
+	if (access == OAT_FUNCTION_EXECUTE && pgr_fence_function_writes(object_id) && !only_explains &&
+		!IsParallelWorker() && !RecoveryInProgress())
+	{
+		pgr_drain_require();
+		pgr_fence_function_has_written = true;
+	}
+
 	if (previous_object_access)
 		previous_object_access(access, class_id, object_id, sub_id, arg);
 }
@@ -209,7 +288,11 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 static bool
 is_shut(void)
 {
-	return IsUnderPostmaster && !pgr_fence_reopens();
+	bool shut = IsUnderPostmaster && !pgr_fence_is_open() && !pgr_fence_reopens();
+
+	if (!shut)
+		pgr_fence_note_role();
+	return shut;
 }
 
 /*
@@ -261,6 +344,8 @@ pgr_fence_statements_init(void)
 {
 	previous_executor_start = ExecutorStart_hook;
 	ExecutorStart_hook = executor_start;
+	previous_executor_run = ExecutorRun_hook;
+	ExecutorRun_hook = executor_run;
 	previous_process_utility = ProcessUtility_hook;
 	ProcessUtility_hook = process_utility;
 	previous_object_access = object_access_hook;
