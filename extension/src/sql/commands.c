@@ -14,6 +14,7 @@
 #include "lib/stringinfo.h"
 #include "utils/builtins.h"
 
+#include "fence/fence.h"
 #include "node/worker.h"
 #include "settings/settings.h"
 #include "sql/check.h"
@@ -46,6 +47,9 @@ request_within(int timeout_ms, const char *verb, int n_arguments, const char **a
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 						errmsg("cannot ask this node for a %s: %s", verb, missing),
 						errhint("Ask another node of the cluster, or see pg_replica.check().")));
+	/* In "SELECT pg_switch_wal(), failover()" the write comes before the handover, and is no reason for an error. */
+	if (pgr_fence_is_open())
+		pgr_fence_function_has_written = false;
 	if (!pgr_mailbox_ask(verb, n_arguments, arguments, timeout_ms, reply, sizeof(reply)))
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("%s was refused: %s", verb, reply)));
 	return PointerGetDatum(cstring_to_text(reply));
