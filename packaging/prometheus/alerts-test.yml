@@ -39,6 +39,26 @@ tests:
                 Start the servers that are down. If a majority is up, members() on any of them names what stands against a
                 promotion. See docs/troubleshooting.md#nobody-is-promoted
 
+  - name: in Kubernetes, where staging has a primary, prod has none, no pod of shop answers, and those of test are gone
+    interval: 1m
+    input_series:
+      - {series: 'pg_replica_primary{job="pg-nodes", namespace="staging"}', values: '1x420'}
+      - {series: 'pg_replica_primary{job="pg-nodes", namespace="prod"}', values: '0x420'}
+      - {series: 'up{job="pg-nodes", namespace="shop"}', values: '1 1 0x18'}
+      - {series: 'pg_replica_primary{job="pg-nodes", namespace="shop"}', values: '1 1 stale'}
+      - {series: 'pg_replica_primary{job="pg-nodes", namespace="test"}', values: '1 1 stale'}
+    promql_expr_test:
+      - expr: count by (namespace) (ALERTS{alertname="PgReplicaNoPrimary", alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{namespace="prod"}', value: 1}
+          - {labels: '{namespace="shop"}', value: 1}
+          - {labels: '{namespace="test"}', value: 1}
+      - expr: count by (namespace) (ALERTS{alertname="PgReplicaNoPrimary", alertstate="firing"})
+        eval_time: 7h
+        exp_samples:
+          - {labels: '{namespace="prod"}', value: 1}
+
   - name: a cluster that follows another one, until that one is lost
     interval: 15s
     input_series:

@@ -1,15 +1,18 @@
 # Alerts for Prometheus: what needs somebody when the cluster cannot help itself. An ordinary failover raises none.
 #
-# They take all targets of one job for one cluster, and jobs whose name begins with pg_replica for clusters, as in
-# docs/monitoring.md. "critical" is worth waking somebody for; "warning" can wait for the morning.
+# All targets of one job in one namespace are one cluster. Outside of Kubernetes there is no namespace.
+# "critical" is worth waking somebody for; "warning" can wait for the morning.
 groups:
   - name: pg_replica
     rules:
       - alert: PgReplicaNoPrimary
-        # A server that does not answer is no primary, either. A cluster that follows another one needs none.
+        # A server that does not answer is no primary, either. Pods that are gone are no targets any more, so a cluster
+        # is remembered for six hours. A job whose name begins with pg_replica counts for as long as it has targets.
+        # A cluster that follows another one needs no primary.
         expr: >-
-          max by (job) (pg_replica_primary or up{job=~"pg_replica.*"} * 0) == 0
-          unless max by (job) (pg_replica_following) == 1
+          max by (namespace, job) (
+          pg_replica_primary or last_over_time(pg_replica_primary[6h]) * 0 or up{job=~"pg_replica.*"} * 0) == 0
+          unless max by (namespace, job) (pg_replica_following) == 1
         for: 1m
         labels:
           severity: critical
@@ -20,7 +23,7 @@ groups:
             promotion. See docs/troubleshooting.md#nobody-is-promoted
 
       - alert: PgReplicaCommitsWait
-        expr: max by (job, instance) (pg_replica_check_problem{check="waiting commits"}) == 1
+        expr: max by (namespace, job, instance) (pg_replica_check_problem{check="waiting commits"}) == 1
         for: 3m
         labels:
           severity: critical
@@ -31,7 +34,7 @@ groups:
             the primary go on without them. See docs/troubleshooting.md#commits-wait
 
       - alert: PgReplicaWalDiskFills
-        expr: max by (job, instance) (pg_replica_check_problem{check="disk of pg_wal"}) == 1
+        expr: max by (namespace, job, instance) (pg_replica_check_problem{check="disk of pg_wal"}) == 1
         for: 5m
         labels:
           severity: critical
@@ -42,7 +45,7 @@ groups:
             docs/troubleshooting.md#the-disk-of-pg_wal-fills-up
 
       - alert: PgReplicaNodeAway
-        expr: max by (job, member) (pg_replica_member_problem) == 1
+        expr: max by (namespace, job, member) (pg_replica_member_problem) == 1
         for: 15m
         labels:
           severity: warning
@@ -53,7 +56,7 @@ groups:
             its clone is. See docs/troubleshooting.md#a-node-does-not-come-back
 
       - alert: PgReplicaFarBehind
-        expr: max by (job, member) (pg_replica_member_lag_bytes) > 1e9
+        expr: max by (namespace, job, member) (pg_replica_member_lag_bytes) > 1e9
         for: 10m
         labels:
           severity: warning
@@ -64,7 +67,7 @@ groups:
             the primary. See docs/troubleshooting.md#a-node-does-not-come-back
 
       - alert: PgReplicaFailoverPaused
-        expr: max by (job) (pg_replica_paused) == 1
+        expr: max by (namespace, job) (pg_replica_paused) == 1
         for: 2h
         labels:
           severity: warning
@@ -77,8 +80,8 @@ groups:
       - alert: PgReplicaProblem
         # A check() that has not run for long counts as a problem, too.
         expr: >-
-          max by (job, instance) (pg_replica_problems) > 0
-          or max by (job, instance) (pg_replica_check_age_seconds) > 900
+          max by (namespace, job, instance) (pg_replica_problems) > 0
+          or max by (namespace, job, instance) (pg_replica_check_age_seconds) > 900
         for: 30m
         labels:
           severity: warning
