@@ -30,9 +30,11 @@ FROM ${BASE}
 # The entrypoint goes on as the user postgres.
 USER root
 COPY --from=package /package/*.deb /tmp/package/
-RUN dpkg --install /tmp/package/*.deb && rm -r /tmp/package
-COPY --chmod=755 packaging/docker/entrypoint /usr/local/bin/pg_replica-entrypoint
-COPY --chmod=755 packaging/kubernetes/label /usr/local/bin/pg_replica-label
+COPY packaging/docker/entrypoint /usr/local/bin/pg_replica-entrypoint
+COPY packaging/kubernetes/label /usr/local/bin/pg_replica-label
+COPY packaging/kubernetes/ready /usr/local/bin/pg_replica-ready
+# Docker's classic builder has no COPY --chmod.
+RUN dpkg --install /tmp/package/*.deb && rm -r /tmp/package && chmod 755 /usr/local/bin/pg_replica-*
 # A fast shutdown; SIGTERM would wait for every client.
 STOPSIGNAL SIGINT
 EXPOSE 5432 7432

@@ -1,48 +1,47 @@
 # shellcheck shell=bash
-# Part of ./dev: the container image, built and run without an engine.
+# Part of ./dev: the container image, built by podman and run without an engine; and the Helm chart.
 
-# Docker Compose, and the API server and controllers of Kubernetes, from conda-forge.
-fetch_orchestrators() {
-    local conda
-    [ ! -e "$SERVERS/orchestrators/fetched" ] || return 0
-    conda=$(command -v micromamba || command -v mamba || command -v conda) || return 1
-    say "fetching Docker Compose and Kubernetes"
-    rm -rf "$SERVERS/orchestrators"
-    "$conda" create -q -y -p "$SERVERS/orchestrators" --override-channels -c conda-forge \
-        docker-compose etcd kubernetes-{client,server}=1.34 >&2 && : >"$SERVERS/orchestrators/fetched"
+# The checks of the chart that need no cluster. With --write: makes the files that follow from other ones.
+chart() {
+    [[ $* = "" || $* = --write ]] || die "chart does not know \"$*\". It takes: [--write]"
+    if ! need_helm; then
+        [ $# = 0 ] || die "missing: helm. Install it, or micromamba to fetch it"
+        say "NOT TESTED: the Helm chart, without helm or a micromamba that can fetch it"
+        return
+    fi
+    need_promtool
+    PATH=$PATH:${PROMTOOL%/*} packaging/helm/test-chart "$@"
 }
 
-# The stand-in for the official image, as "base" in the directory $1.
-build_base_image() {
-    whole_debian 17 trixie || return 1
-    echo "layers=$SERVERS/17-debian-trixie environment=(PATH=/usr/local/bin:/usr/sbin:/usr/bin)" >"$1/tree.image"
-    packaging/docker/test/build "$1" base packaging/docker/test/base.Dockerfile
-}
-
-# $@: compose, kubernetes, or both.
+# $@: compose or kubernetes, and stories of that test. Without any: all of both.
 image() {
     local store=$BUILD/image tool test
-    [ $# -gt 0 ] || set -- compose kubernetes
     if [ "$(id -u)" != 0 ]; then
         say "NOT TESTED: the image, which needs root for its namespaces"
         return
     fi
-    for tool in jq:jq ip:iproute2 curl:curl openssl:openssl psql:postgresql-client; do
-        command -v "${tool%:*}" >/dev/null || install_packages "${tool#*:}"
+    for tool in jq:jq ip:iproute2 curl:curl openssl:openssl psql:postgresql-client podman:podman mkfs.ext4:e2fsprogs; do
+        has "${tool%:*}" || install_packages --no-install-recommends "${tool#*:}"
     done
     build
     pack
-    mkdir -p "$store"
-    touch "$store/begun"
-    if ! build_base_image "$store"; then
-        say "NOT TESTED: the image, whose base cannot be fetched or mounted here"
+    if ! whole_debian 17 trixie; then
+        say "NOT TESTED: the image, whose base cannot be fetched here"
         return
     fi
-    packaging/docker/test/build "$store" pg_replica packaging/docker/Dockerfile BASE=base
-    find "$store" -maxdepth 1 -name 'layer-*' ! -newer "$store/begun" -exec rm -rf {} +
-    if ! fetch_orchestrators; then
+    packaging/docker/test/build "$store" "$SERVERS/podman" "$SERVERS/17-debian-trixie"
+    if ! from_conda_forge "$SERVERS/orchestrators" docker-compose etcd kubernetes-{client,server}=1.34 ||
+        ! need_helm; then
         say "NOT TESTED: the image's containers. Docker Compose and Kubernetes cannot be fetched from conda-forge here"
         return
     fi
+    need_promtool
+    PATH=$PATH:${PROMTOOL%/*}
+    [ "$*" = compose ] || tools/servers "$SERVERS" 17-libc || true
+    if [[ $# -gt 1 && $2 != compose && $2 != kubernetes ]]; then
+        "packaging/docker/test/$1" "$store" "$SERVERS/orchestrators/bin" "${@:2}"
+        return
+    fi
+    [ $# -gt 0 ] || set -- compose kubernetes
     for test in "$@"; do "packaging/docker/test/$test" "$store" "$SERVERS/orchestrators/bin"; done
 }

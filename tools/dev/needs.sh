@@ -191,20 +191,38 @@ need_browser() {
 # The one that the page names first, so that its picture does not depend on the machine.
 need_font() { [ -d /usr/share/fonts/opentype/inter ] || install_packages fonts-inter; }
 
-# promtool alone: the package would start a server on this machine.
+# promtool, and prometheus beside it. They are only unpacked: the package would make a service of this machine.
 need_promtool() {
     PROMTOOL=$(command -v promtool || true)
     [ -z "$PROMTOOL" ] || return 0
     PROMTOOL=$BUILD/prometheus/usr/bin/promtool
-    [ ! -x "$PROMTOOL" ] || return 0
+    [ ! -x "${PROMTOOL%/*}/prometheus" ] || return 0
     command -v apt-get >/dev/null || die "missing: promtool. Install it and try again."
     say "fetching promtool"
     rm -rf "$BUILD/prometheus.new" && mkdir -p "$BUILD/prometheus.new"
     [ "$(id -u)" != 0 ] || update_package_lists
     (cd "$BUILD/prometheus.new" && apt-get download -qq -o APT::Sandbox::User=root prometheus >&2 &&
-        dpkg-deb --fsys-tarfile prometheus_*.deb | tar -xf - ./usr/bin/promtool && rm prometheus_*.deb) ||
+        dpkg-deb --fsys-tarfile prometheus_*.deb | tar -xf - ./usr/bin && rm prometheus_*.deb) ||
         die "could not fetch promtool: install the package prometheus"
     rm -rf "$BUILD/prometheus" && mv "$BUILD/prometheus.new" "$BUILD/prometheus"
+}
+
+# Installs the packages $2... of conda-forge into the directory $1, unless they are there.
+from_conda_forge() {
+    local conda
+    [ ! -e "$1/fetched" ] || return 0
+    conda=$(command -v micromamba || command -v mamba || command -v conda) || return 1
+    say "fetching from conda-forge: ${*:2}"
+    rm -rf "$1"
+    "$conda" create -q -y -p "$1" --override-channels -c conda-forge "${@:2}" >&2 && : >"$1/fetched"
+}
+
+# Puts helm into the PATH, or fails. Debian does not have it.
+need_helm() {
+    local place=$SERVERS/helm
+    ! has helm || return 0
+    [[ $EUID = 0 || -e $place/fetched ]] || place=$BUILD/helm
+    from_conda_forge "$place" kubernetes-helm=4 && PATH=$place/bin:$PATH
 }
 
 need_pgbouncer() { [ -x /usr/sbin/pgbouncer ] || install_packages pgbouncer; }

@@ -275,6 +275,8 @@ containers() {
         say "NOT TESTED: the container's entrypoint, which needs root for its namespaces"
         return
     fi
+    has ip || install_packages iproute2
+    packaging/kubernetes/test-label
     packaging/docker/test-entrypoint "$BUILD" "$("$PG_CONFIG" --bindir)"
 }
 

@@ -96,7 +96,7 @@ test_all() {
     need_c
     rm -rf ./*/target/surefire-reports
     homes_in_memory test "$@"
-    beside alerts first-command "arm64 --syntax" "lint c shell" wire
+    beside alerts chart first-command "arm64 --syntax" "lint c shell" wire
     stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
@@ -208,6 +208,7 @@ prove() {
     stage clients
     on_arm64
     stage alerts
+    stage chart
     stage first-command
     stage dist
     deb_of_all
@@ -286,7 +287,8 @@ test_changed() {
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
     [[ ! " ${files[*]} " =~ (\ clients/|/clients\.(md|sh)\ |/DriversTest\.java\ ) ]] || stage clients
     ! concerns_arm64 || on_arm64
-    [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|debian)/|tools/dev/image.sh) ]] || stage image
+    [[ ! " ${files[*]}" =~ \ packaging/(helm|kubernetes|prometheus|grafana)/ ]] || stage chart
+    [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|helm|debian)/|tools/dev/image.sh) ]] || stage image
     joined
     say "all of it took $((SECONDS - start)) s"
     report

@@ -1,6 +1,6 @@
 # Stands in for an image that is made from the official one, as those of pgvector, PostGIS and ParadeDB are. "tree" is
 # a Debian with PostgreSQL 17 (tools/servers).
-FROM tree
+FROM localhost/tree
 # The official image has no cluster of Debian's, no headers, the user 999, and libnss_wrapper.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends libnss-wrapper postgresql-17-pgvector \
@@ -11,5 +11,5 @@ RUN apt-get update \
 # An image with an extension may load a library, and bring a script.
 RUN echo "shared_preload_libraries = 'pg_stat_statements'" >>/usr/share/postgresql/17/postgresql.conf.sample \
     && echo 'CREATE EXTENSION vector' >/docker-entrypoint-initdb.d/10-vector.sql
-COPY --chmod=755 packaging/docker/test/docker-ensure-initdb.sh /usr/local/bin/docker-ensure-initdb.sh
+COPY packaging/docker/test/docker-ensure-initdb.sh /usr/local/bin/docker-ensure-initdb.sh
 ENV PG_MAJOR=17 LANG=C.UTF-8 PGDATA=/var/lib/postgresql/data PATH=$PATH:/usr/lib/postgresql/17/bin

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # What an engine would do for the tests of the image: a network, and containers in it. A test takes the arguments
-# STORE, where test/build has left the image pg_replica, and TOOLS, the directory of docker-compose and Kubernetes.
+# STORE, where test/build has described the image pg_replica, and TOOLS, the directory of docker-compose and Kubernetes.
 set -Eeuo pipefail
 # The test is process 1 of namespaces of its own, so its processes, mounts and networks end with it.
 [ $$ = 1 ] || exec unshare --mount --net --pid --mount-proc --fork --kill-child "$0" "$@"
@@ -11,7 +11,8 @@ work=/run/test
 mkdir "$work" && cd "$work"
 GATEWAY=10.39.0.1 PATIENCE=${PATIENCE:-120}
 ip link set lo up
-ip link add bridge0 up type bridge
+# Without an address of its own, a bridge changes it when containers come and go.
+ip link add bridge0 address 02:00:00:00:00:01 up type bridge
 ip address add "$GATEWAY/24" dev bridge0
 last_address=1
 declare -A addresses holders
@@ -47,11 +48,11 @@ connect() {
 }
 
 # Starts a new container, as docker run does: run NAME HOST [OPTION...] -- [ARGUMENT...]. It has the options of
-# test/enter, and --entrypoint PROGRAM. HOST has been connected.
+# test/enter, and --entrypoint PROGRAM. HOST has been connected. IMAGE may name another file than that of pg_replica.
 run() {
     local name=$1 host=$2 options=() layers environment entrypoint cmd
     # shellcheck disable=SC1090 # The image's variables, made local.
-    . <(sed 's/^declare -g/local/' "$store/pg_replica.image")
+    . <(sed 's/^declare -g/local/' "${IMAGE:-$store/pg_replica.image}")
     while [ "$3" != -- ]; do
         if [ "$3" = --entrypoint ]; then entrypoint=("$4") cmd=(); else options+=("$3" "$4"); fi
         shift 2

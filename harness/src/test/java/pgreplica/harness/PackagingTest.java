@@ -21,6 +21,7 @@ class PackagingTest {
     private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
     private static final String DOCKERFILE = "packaging/docker/Dockerfile";
     private static final String COMPOSITION = "packaging/docker/compose.yaml";
+    private static final String CHART = "packaging/helm/pg-replica/Chart.yaml";
     private static final String VERSION = "\\d+\\.\\d+\\.\\d+(-[0-9A-Za-z][0-9A-Za-z.-]*)?";
     private static final Set<String> LICENSES = Set.of("agpl_3", "apache_1_1", "apache_2_0", "artistic_1", "artistic_2",
             "bsd", "freebsd", "gfdl_1_2", "gfdl_1_3", "gpl_1", "gpl_2", "gpl_3", "lgpl_2_1", "lgpl_3_0", "mit",
@@ -58,6 +59,8 @@ class PackagingTest {
         assertThat(provided.get("version")).isEqualTo(version);
         assertThat(first("extension/pg_replica.control", "default_version = '(.*)'")).isEqualTo(version);
         assertThat(first("packaging/debian/changelog", "pg-replica \\((.*)-\\d+\\)")).isEqualTo(version);
+        assertThat(first(CHART, "(?m)^version: (.*)")).isEqualTo(version);
+        assertThat(first(CHART, "appVersion: (.*)")).isEqualTo(version);
         // The release has at its top what the work tree has in extension/.
         assertThat(ROOT.resolve("extension").resolve(provided.get("file").toString())).exists();
         assertThat(ROOT.resolve(provided.get("docfile").toString())).exists();
@@ -67,9 +70,9 @@ class PackagingTest {
     /** {@code ./dev image} builds and runs all this, but takes minutes, and has a base and an image name of its own. */
     @Test
     void compositionAndManifestFitTheImage() throws IOException {
-        var copied = Pattern.compile("(?m)^COPY --chmod=755 (\\S+) ")
+        var copied = Pattern.compile("(?m)^COPY (packaging/\\S+) ")
                 .matcher(Files.readString(ROOT.resolve(DOCKERFILE))).results().map(found -> found.group(1)).toList();
-        assertThat(copied).hasSize(2).allSatisfy(file -> assertThat(ROOT.resolve(file)).isExecutable());
+        assertThat(copied).hasSize(3).allSatisfy(file -> assertThat(ROOT.resolve(file)).isExecutable());
         var version = first(DOCKERFILE, "ARG PG=(\\d+)");
         assertThat(first(DOCKERFILE, "ARG BASE=(.*)").replace("${PG}", version))
                 .isEqualTo(first(COMPOSITION, "BASE: (.*)"));

@@ -1,0 +1,92 @@
+# Alerts for Prometheus: what needs somebody when the cluster cannot help itself. An ordinary failover raises none.
+#
+# All targets of one job in one namespace are one cluster. Outside of Kubernetes there is no namespace.
+# "critical" is worth waking somebody for; "warning" can wait for the morning.
+groups:
+  - name: pg_replica
+    rules:
+      - alert: PgReplicaNoPrimary
+        # A server that does not answer is no primary, either. Pods that are gone are no targets any more, so a cluster
+        # is remembered for six hours. A job whose name begins with pg_replica counts for as long as it has targets.
+        # A cluster that follows another one needs no primary.
+        expr: >-
+          max by (namespace, job) (
+          pg_replica_primary or last_over_time(pg_replica_primary[6h]) * 0 or up{job=~"pg_replica.*"} * 0) == 0
+          unless max by (namespace, job) (pg_replica_following) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No server of {{ $labels.job }} accepts writes
+          description: >-
+            Start the servers that are down. If a majority is up, members() on any of them names what stands against a
+            promotion. See docs/troubleshooting.md#nobody-is-promoted
+
+      - alert: PgReplicaCommitsWait
+        expr: max by (namespace, job, instance) (pg_replica_check_problem{check="waiting commits"}) == 1
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: Commits hang on {{ $labels.instance }}
+          description: >-
+            They wait for standbys that do not stream. members() says why; pg_replica.sync_mode = quorum_available lets
+            the primary go on without them. See docs/troubleshooting.md#commits-wait
+
+      - alert: PgReplicaWalDiskFills
+        expr: max by (namespace, job, instance) (pg_replica_check_problem{check="disk of pg_wal"}) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk of pg_wal may fill up on {{ $labels.instance }}
+          description: >-
+            Make room, and start the node that is away or take it out of the cluster: check() says which. See
+            docs/troubleshooting.md#the-disk-of-pg_wal-fills-up
+
+      - alert: PgReplicaNodeAway
+        expr: max by (namespace, job, member) (pg_replica_member_problem) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.member }} of {{ $labels.job }} does not come back by itself
+          description: >-
+            Until it does, the cluster bears one failure less. members() on any server says what it waits for, or how far
+            its clone is. See docs/troubleshooting.md#a-node-does-not-come-back
+
+      - alert: PgReplicaFarBehind
+        expr: max by (namespace, job, member) (pg_replica_member_lag_bytes) > 1e9
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.member }} of {{ $labels.job }} lacks {{ $value | humanize1024 }}B of WAL
+          description: >-
+            In asynchronous mode a failover to it would lose that much. Look at its disk and at the network between it and
+            the primary. See docs/troubleshooting.md#a-node-does-not-come-back
+
+      - alert: PgReplicaFailoverPaused
+        expr: max by (namespace, job) (pg_replica_paused) == 1
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: Nobody takes over if the primary of {{ $labels.job }} fails
+          description: >-
+            An operator has called pause(). If the work is done, SELECT pg_replica.resume() on any server. See
+            docs/troubleshooting.md#nobody-is-promoted
+
+      - alert: PgReplicaProblem
+        # A check() that has not run for long counts as a problem, too.
+        expr: >-
+          max by (namespace, job, instance) (pg_replica_problems) > 0
+          or max by (namespace, job, instance) (pg_replica_check_age_seconds) > 900
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: check() names a problem on {{ $labels.instance }}
+          description: >-
+            There, SELECT setting, problem, fix FROM pg_replica.check() WHERE NOT ok says which, and what to do. What
+            differs between the nodes shows only after a failover. See docs/troubleshooting.md#the-nodes-differ

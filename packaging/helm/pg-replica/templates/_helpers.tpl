@@ -1,0 +1,89 @@
+{{/*
+The name of the StatefulSet. Kubernetes adds 11 characters to it for a label of at most 63, so a longer one than 52 ends
+with a hash. The name of a service begins with a letter and has no dot.
+*/}}
+{{- define "pg-replica.fullname" -}}
+{{- $chart := .Chart.Name | lower | replace "_" "-" -}}
+{{- $whole := .Release.Name -}}
+{{- if ne $whole $chart }}{{ $whole = printf "%s-%s" $whole $chart }}{{ end -}}
+{{- $name := regexReplaceAll "^([0-9])" (replace "." "-" $whole) "pg-${1}" -}}
+{{- if or (gt (len $name) 52) (ne $name $whole) -}}
+{{- $name = printf "%s-%s" (trunc 43 $name | trimAll "-") (sha256sum $whole | trunc 8) -}}
+{{- end -}}
+{{- .Values.fullnameOverride | default $name -}}
+{{- end }}
+
+{{/* What selects the pods of this cluster. The selector of a StatefulSet cannot be changed. */}}
+{{- define "pg-replica.selector" -}}
+app.kubernetes.io/name: {{ include "pg-replica.fullname" . }}
+{{- end }}
+
+{{/* The pods that the cluster can have. The list does not follow the replicas, so that scaling restarts no pod. */}}
+{{- define "pg-replica.pods" -}}
+{{- range $i := until 5 }}{{ if $i }}, {{ end }}{{ include "pg-replica.fullname" $ }}-{{ $i }}{{ end -}}
+{{- end }}
+
+{{/* The job of this cluster's metrics in Prometheus. */}}
+{{- define "pg-replica.job" -}}
+pg_replica/{{ include "pg-replica.fullname" . }}
+{{- end }}
+
+{{/* The chart's pg_hba.conf. Where it is empty, the servers use the one in their data directories. */}}
+{{- define "pg-replica.hba" -}}
+{{- $tls := and .Values.tls.existingSecret .Values.tls.required -}}
+{{- if or .Values.pgHba $tls -}}
+local all all trust
+local replication all trust
+{{- if $tls }}
+hostnossl all all all reject
+hostnossl replication all all reject
+{{- end }}
+host replication,postgres node_replicator all scram-sha-256
+{{- range .Values.pgHba | default (list "host all all all scram-sha-256") }}
+{{ . }}
+{{- end }}
+{{ end -}}
+{{- end }}
+
+{{/* The files for /docker-entrypoint-initdb.d, as YAML. */}}
+{{- define "pg-replica.scripts" -}}
+{{- $scripts := deepCopy (.Values.initScripts | default dict) -}}
+{{- if .Values.application.enabled -}}
+{{- $_ := set $scripts "00-application.sql" (include "pg-replica.application" .Values.application) -}}
+{{- end -}}
+{{- toYaml $scripts -}}
+{{- end }}
+
+{{- define "pg-replica.application" -}}
+SET log_statement = none;
+SET log_min_error_statement = panic;
+\set password `cat /etc/pg_replica-application/password`
+CREATE ROLE "{{ .user }}" LOGIN PASSWORD :'password';
+ALTER DATABASE "{{ .database }}" OWNER TO "{{ .user }}";
+{{ end }}
+
+{{/* The server's settings, as YAML. */}}
+{{- define "pg-replica.settings" -}}
+{{- $all := dict "pg_replica.http_listen" "*:8008" -}}
+{{- /* YAML reads an unquoted "off" as false. */ -}}
+{{- if ne (.Values.syncMode | default "off") "off" }}{{ $_ := set $all "pg_replica.sync_mode" .Values.syncMode }}{{ end -}}
+{{- if include "pg-replica.hba" . }}{{ $_ := set $all "hba_file" "/etc/pg_replica-config/pg_hba.conf" }}{{ end -}}
+{{- if .Values.tls.existingSecret -}}
+{{- $_ := set $all "ssl" "on" -}}
+{{- $_ = set $all "ssl_cert_file" "/etc/pg_replica-tls/tls.crt" -}}
+{{- $_ = set $all "ssl_key_file" "/etc/pg_replica-tls/tls.key" -}}
+{{- if .Values.tls.required -}}
+{{- $_ = set $all "pg_replica.conninfo_options" "sslmode=verify-full sslrootcert=/etc/pg_replica-tls/ca.crt" -}}
+{{- end -}}
+{{- end -}}
+{{- range $name, $value := .Values.settings -}}
+{{- if kindIs "bool" $value -}}
+{{- $value = ternary "on" "off" $value -}}
+{{- else if not (kindIs "string" $value) -}}
+{{- /* toString would write a million as 1e+06. */ -}}
+{{- $value = toJson $value -}}
+{{- end -}}
+{{- $_ := set $all (lower $name) $value -}}
+{{- end -}}
+{{- toYaml $all -}}
+{{- end }}

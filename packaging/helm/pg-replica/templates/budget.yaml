@@ -1,0 +1,9 @@
+# A drain leaves a majority.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "pg-replica.fullname" . }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { {{- include "pg-replica.selector" . -}} }

@@ -1,0 +1,14 @@
+{{- $name := include "pg-replica.fullname" . -}}
+# A pod reads the list of nodes when it starts. Running nodes learn of new ones by themselves.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-config
+data:
+  nodes: {{ range $i := until (int .Values.replicas) }}{{ if $i }},{{ end }}pg_{{ $i }}={{ $name }}-{{ $i }}{{ end }}
+  {{- with include "pg-replica.hba" . }}
+  pg_hba.conf: {{ toJson . }}
+  {{- end }}
+  {{- range $file, $text := include "pg-replica.scripts" . | fromYaml }}
+  {{ quote $file }}: {{ toJson $text }}
+  {{- end }}

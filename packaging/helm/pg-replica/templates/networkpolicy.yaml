@@ -1,0 +1,24 @@
+{{- if .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "pg-replica.fullname" . }}
+spec:
+  podSelector:
+    matchLabels: { {{- include "pg-replica.selector" . -}} }
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 5432}, {port: 7432}]
+      from:
+        - podSelector:
+            matchLabels: { {{- include "pg-replica.selector" . -}} }
+    {{- /* A rule with an empty "from" would admit everybody. */}}
+    {{- with .Values.networkPolicy.clients }}
+    - ports: [{port: 5432}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - ports: [{port: 8008}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- end }}
