@@ -59,6 +59,18 @@ tests:
         exp_samples:
           - {labels: '{namespace="prod"}', value: 1}
 
+  - name: a leader that waits for data, one that waits only for a moment, and one whose primary runs
+    interval: 15s
+    input_series:
+      - {series: 'pg_replica_failover_rule{job="waits", instance="db1"}', values: '90 95 97 130x4'}
+      - {series: 'pg_replica_failover_rule{job="moment", instance="db1"}', values: '30 30 90 90 30x3'}
+      - {series: 'pg_replica_failover_rule{job="runs", instance="db1"}', values: '30x7'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="PgReplicaWaitsForData", alertstate="firing"})
+        eval_time: 45s
+        exp_samples:
+          - {labels: '{job="waits"}', value: 1}
+
   - name: a cluster that follows another one, until that one is lost
     interval: 15s
     input_series:

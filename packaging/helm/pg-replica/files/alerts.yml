@@ -22,6 +22,20 @@ groups:
             Start the servers that are down. If a majority is up, members() on any of them names what stands against a
             promotion. See docs/troubleshooting.md#nobody-is-promoted
 
+      - alert: PgReplicaWaitsForData
+        # The numbers are those of pg_replica.rules().
+        expr: >-
+          count by (namespace, job) (pg_replica_failover_rule == 90 or pg_replica_failover_rule == 95
+          or pg_replica_failover_rule == 97 or pg_replica_failover_rule == 130) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: No failover in {{ $labels.job }}, because it would lose data
+          description: >-
+            Start the last primary, or accept the loss with SELECT pg_replica.failover(allow_loss => true). See
+            docs/troubleshooting.md#no-node-is-promoted
+
       - alert: PgReplicaCommitsWait
         expr: max by (namespace, job, instance) (pg_replica_check_problem{check="waiting commits"}) == 1
         for: 3m
