@@ -23,17 +23,29 @@ function servers(config) {
         url.searchParams.set('host', decodeURIComponent(url.hostname.replace(/^\[|]$/g, '')));
         // In pg the string wins over these options also where it has no user, as that of pg_replica.url().
         if (config.user) url.searchParams.set('user', config.user);
-        if (typeof config.password === 'string') url.searchParams.set('password', config.password);
         return { ...config, connectionString: url.href, connectionTimeoutMillis };
     });
 }
 
 /**
+ * In pg the connection string wins over this option also where it has no password. A function has no place in it.
+ * @param {pg.Client} client
+ * @param {pg.ClientConfig['password']} password
+ */
+function setPassword(client, password) {
+    if (!password) return;
+    Object.assign(client, { password });
+    Object.assign(Object(client).connectionParameters, { password });
+}
+
+/**
  * Resolves if this server takes writes.
  * @param {pg.ClientConfig} server
+ * @param {pg.ClientConfig['password']} password
  */
-async function probe(server) {
+async function probe(server, password) {
     const client = new pg.Client({ ...server, query_timeout: server.connectionTimeoutMillis }).on('error', ignore);
+    setPassword(client, password);
     try {
         await client.connect();
         const { rows } = await client.query('SHOW in_hot_standby');
@@ -49,11 +61,17 @@ async function probe(server) {
 /**
  * Asks all servers at once, so that a frozen one delays nobody.
  * @param {pg.ClientConfig[]} all
+ * @param {pg.ClientConfig['password']} password
  */
-function findPrimary(all) {
-    return Promise.any(all.map(probe)).catch((/** @type {AggregateError} */ { errors }) => {
-        throw new AggregateError(errors, `no server takes writes: ${errors.map((each) => each.message).join('; ')}`);
-    });
+function findPrimary(all, password) {
+    return Promise.any(all.map((server) => probe(server, password))).catch(
+        (/** @type {AggregateError} */ { errors }) => {
+            throw new AggregateError(
+                errors,
+                `no server takes writes: ${errors.map((each) => each.message).join('; ')}`,
+            );
+        },
+    );
 }
 
 /** A pg.Pool whose new connections go to the server that takes writes. */
@@ -65,15 +83,21 @@ export class Pool extends pg.Pool {
         let search;
 
         class Client extends pg.Client {
-            constructor() {
+            /** @type {pg.ClientConfig['password']} */
+            #password;
+
+            /** @param {string | pg.ClientConfig} [options] The pool's, as they are now. */
+            constructor(options) {
                 super(all[0]);
+                this.#password = Object(options).password;
+                setPassword(this, this.#password);
                 // An 'error' event without a listener ends the process. The next statement reports the loss.
                 this.on('error', ignore);
             }
 
             /** @type {(callback?: (error: any, client?: any) => void) => any} */
             connect(callback) {
-                search ??= findPrimary(all).finally(() => (search = undefined));
+                search ??= findPrimary(all, this.#password).finally(() => (search = undefined));
                 const connected = search.then((primary) => {
                     Object.assign(this, primary);
                     Object.assign(Object(this).connectionParameters, primary);

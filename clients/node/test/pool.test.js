@@ -79,6 +79,17 @@ test('takes an IPv6 address, and user and password beside the string', async (t)
     await session(poolOf(t, [], { connectionString: `postgresql://[::1]:${relay}${after}`, user, password }));
 });
 
+test('takes a password that is a function, or that is changed later', async (t) => {
+    const { username: user, password } = new URL(`${before}host`);
+    const config = { connectionString: `postgresql://${list}${after}`, user };
+    await session(poolOf(t, [], { ...config, password: () => password }));
+    await session(poolOf(t, [], { ...config, password: async () => password }));
+    const pool = poolOf(t, [], { ...config, password: 'former' });
+    await assert.rejects(session(pool), /password authentication failed/);
+    pool.options.password = password;
+    await session(pool);
+});
+
 test('survives the end of idle and of borrowed connections', async (t) => {
     const pool = poolOf(t, hosts);
     const clients = await Promise.all([pool.connect(), pool.connect()]);
