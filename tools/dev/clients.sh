@@ -14,6 +14,8 @@ fetch_node_package() {
 clients() {
     local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=()
     mkdir -p "$work"
+    need_pgbouncer
+    command -v haproxy >/dev/null || install_packages haproxy
     if fetch_node_package "$work/node"; then
         # Prisma would download an engine that only migrations need, and report its use.
         PRISMA_SCHEMA_ENGINE_BINARY=/bin/true CHECKPOINT_DISABLE=1 npm --prefix "$work/node" --silent run generate
@@ -27,8 +29,8 @@ clients() {
             go build -o "$work/with_pgx" clients/recipes/with_pgx.go
         properties+=("-Dpgreplica.drivers=$drivers" "-Dpgreplica.pgx=$work/with_pgx")
     else
-        say "NOT TESTED: SQLAlchemy, Django, Rails and pgx, which cannot be fetched here"
+        say "NOT TESTED: SQLAlchemy, Django, Rails, pgx and the recovery times, whose drivers cannot be fetched here"
     fi
     say "NOT TESTED: Npgsql, which neither Debian nor conda-forge has"
-    [ ${#properties[@]} = 0 ] || cluster_tests -Dtest=DriversTest "${properties[@]}"
+    cluster_tests -Dtest=DriversTest,ClientRecipesTest "${properties[@]}"
 }

@@ -1,4 +1,5 @@
 // The pool and what builds on it write rows until they are ended, and go on after each error. DriversTest runs this.
+// With names as arguments, only these writers run.
 import { setTimeout } from 'node:timers/promises';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { PrismaClient } from '@prisma/client';
@@ -38,8 +39,8 @@ const writers = {
 };
 
 await Promise.all(
-    Object.entries(writers).map(async ([name, writer]) => {
-        const write = writer(newPool());
+    (process.argv.length > 2 ? process.argv.slice(2) : Object.keys(writers)).map(async (name) => {
+        const write = writers[name](newPool());
         for (;;) {
             await write().catch((error) => console.log(`${name}: ${error}`));
             await setTimeout(50);

@@ -14,7 +14,8 @@ import pgreplica.harness.run.Exec;
 /** Measures a planned handover from outside: the slowest write of an application, with all of its own retries. */
 public final class HandoverBench {
     /**
-     * The loop of docs/clients.md. For each line of input it prints its slowest write and its retries since the last.
+     * The loop of docs/clients.md, with a fixed pause. For each line of input it prints its slowest write and its
+     * retries since the last.
      */
     private static final String CLIENT = """
             import psycopg, select, sys, time
