@@ -82,7 +82,7 @@ class MajorUpgradeTest {
         Files.writeString(old.resolve("postgresql.conf"),
                 Files.readString(node.files().config()).replace(data, old.toString()));
         var programs = Path.of(node.program("pg_upgrade")).getParent().toString();
-        var command = Recipe.blocksIn("upgrades.md", "Major upgrades of PostgreSQL").getFirst().getFirst()
+        var command = Recipe.blocksIn("upgrades.md", "Major upgrades by hand").getFirst().getFirst()
                 .replace("/old/bin", programs).replace("/new/bin", programs)
                 .replace("/old/data", old.toString()).replace("/new/data", data);
         var asServer = Account.forServers().command(Habits.in(node.files().home(),

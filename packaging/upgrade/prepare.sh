@@ -1,0 +1,186 @@
+# shellcheck shell=bash disable=SC2015,SC2034,SC2153 # "A && B || refuse" is meant; "steps" shares the variables.
+# Steps of pg_replica_upgrade before anything stops: what would fail later is refused, and the new cluster is made.
+
+# $1 a query that finds obstacles, $2 what to say with them.
+refuse_any() {
+    local found
+    found=$(ask "select string_agg(obstacle, ', ') from ($1) found (obstacle)")
+    [ -z "$found" ] || refuse "${2//%/$found}"
+}
+
+look_at_cluster() {
+    refuse_any "select node from pg_replica.members() where state = 'witness'" "% is a witness; $BY_HAND"
+    refuse_any "select node || ' is ' || state from pg_replica.members() where state not in ('primary', 'streaming')" \
+        "all nodes have to stream from the primary, but %"
+    refuse_any "select node from pg_replica.members() where pg_current_wal_flush_lsn() - replayed_lsn > 2 ^ 28" \
+        "replay on % is more than 256 MB behind. Wait until it has caught up"
+    refuse_any "select 'paused' from pg_replica.status() where paused" "failover is %. Call pg_replica.resume() first"
+    refuse_any "select gid from pg_prepared_xacts" "prepared transactions cannot be upgraded: %. End them first"
+}
+
+look_at_server() {
+    refuse_any "select '$OLD/$NAME' where current_setting('shared_preload_libraries') !~ '\\mpg_replica\\M'" \
+        "% is no node of pg_replica. Upgrade it with pg_upgradecluster"
+    refuse_any "select '$OLD/$NAME' where current_setting('pg_replica.witness')::bool" "% is a witness; $BY_HAND"
+    refuse_any "select current_user::text where to_regrole(quote_ident(current_user))::oid <> 10" \
+        "the role % has to be the superuser that initdb made; $BY_HAND"
+    refuse_any "select 'postgres' where not exists (select from pg_extension where extname = 'pg_replica')" \
+        "run CREATE EXTENSION pg_replica in the database %, on the primary"
+    refuse_any "select name from pg_settings where name = 'pg_replica.other_cluster' and setting <> ''" \
+        "% is set, and another site cannot follow an upgrade. Reset it, and clone that site afterwards"
+    refuse_any "select name from pg_settings where name = 'pg_replica.conninfo_options' and setting ~ 'password'" \
+        "% has a password, which this command would show in the list of processes; $BY_HAND"
+    refuse_any "select name from pg_settings where (name ~ '^ssl_.*_(file|dir)$' and current_setting('ssl')::bool
+            or name ~ '^(hba_file|ident_file|pg_replica.(secret_|pass)file)$')
+        and (setting ~ '^[^/]' or starts_with(setting, current_setting('data_directory') || '/'))" \
+        "% names a file in the old data directory. Move it to $OLD_CONFIG"
+    refuse_any "select slot_name::text from pg_replication_slots where slot_type = 'logical'" \
+        "logical replication slots would be lost: %. Drop them, and make them anew after the upgrade"
+    refuse_any "select 'paused' where case when pg_is_in_recovery() then pg_is_wal_replay_paused() end" \
+        "replay is % here. Call pg_wal_replay_resume()"
+    refuse_any "select 'fenced' where current_setting('in_hot_standby')::bool <> pg_is_in_recovery()" \
+        "this primary is %. pg_replica.members() says why"
+}
+
+# The setting need not list the nodes that have joined or moved later; the second line of this file does. This node
+# comes first, since the first one in the primary's list founds the new cluster.
+find_nodes() {
+    local known name entry
+    known=$({
+        sed -n 2p "$OLD_STATE/nodes" 2>/dev/null | grep . || true
+        ask 'show pg_replica.nodes'
+    } | tr , '\n' | tr -d ' \t')
+    NODES='' PEERS='' STANDBYS=''
+    for name in $(ask "select node from pg_replica.members() order by node <> '$NODE', node"); do
+        entry=$(grep -m 1 "^$name=" <<<"$known") || refuse "the address of the node $name is not known here"
+        NODES+=${NODES:+,}$entry entry=${entry#*=}
+        [ "$name" = "$NODE" ] || PEERS+=${PEERS:+ }${entry%/*} STANDBYS+=${STANDBYS:+,}$name
+    done
+}
+
+note_facts() {
+    local name
+    NODE=$(ask 'show pg_replica.node_name') ROLE=$(ask 'show pg_replica.replication_user')
+    PASSFILE=$(ask 'show pg_replica.passfile') OPTIONS=$(ask 'show pg_replica.conninfo_options')
+    WAL_LEVEL=$(ask 'show wal_level') OLD_STATE=$(ask 'show pg_replica.state_dir')
+    LIBRARIES=$(ask "select string_agg(trim(name), ',') from string_to_table(
+        current_setting('shared_preload_libraries'), ',') name where name !~ '\\mpg_replica\\M'")
+    find_nodes
+    NEW_WAL=''
+    [ ! -L "$OLD_DATA/pg_wal" ] ||
+        NEW_WAL=$(realpath "$OLD_DATA/pg_wal" | sed -E "s,/$OLD(/|\$),/$NEW\1,; t; s,\$,-$NEW,")
+    for name in "$NEW_CONFIG" "$NEW_DATA" "$NEW_FILES" "$NEW_WAL" "$OLD_DATA"/pg_tblspc/*/PG_"$NEW"_*; do
+        [ ! -e "$name" ] || refuse "$name is in the way. If that is an unused cluster: pg_dropcluster --stop $NEW $NAME"
+    done
+    mkdir -p "$WORK" && chmod 700 "$WORK" && cd "$WORK" || exit 1
+    for name in PGHOST PGPORT NODE ROLE PASSFILE OPTIONS WAL_LEVEL OLD_STATE LIBRARIES PEERS STANDBYS NODES NEW_WAL; do
+        printf 'export %s=%q\n' "$name" "${!name}"
+    done | put facts
+}
+
+segment_size() { echo "--wal-segsize=$(($(control "$OLD_BIN" "$OLD_DATA" 'Bytes per WAL segment') >> 20))"; }
+
+# As the old one was made.
+make_data_directory() {
+    local options=(--no-sync --auth=reject "$(segment_size)")
+    if [ "$(control "$OLD_BIN" "$OLD_DATA" 'Data page checksum version')" != 0 ]; then
+        options+=(--data-checksums)
+    elif [ "$NEW" -ge 18 ]; then
+        options+=(--no-data-checksums)
+    fi
+    [ "$(stat -Lc %a "$OLD_DATA")" != 750 ] || options+=(--allow-group-access)
+    "$NEW_BIN/initdb" "${options[@]}" ${NEW_WAL:+--waldir="$NEW_WAL"} \
+        -D "$NEW_DATA" >initdb.log 2>&1 || refuse "initdb: $(tail -n 3 initdb.log)"
+    rm "$NEW_DATA"/{postgresql,pg_hba,pg_ident}.conf
+    ln "$OLD_DATA/PG_VERSION" "$NEW_DATA/link" && rm "$NEW_DATA/link" ||
+        refuse "$NEW_DATA is not on the file system of $OLD_DATA, so no files can be linked; $BY_HAND"
+    [ -z "$NEW_WAL" ] || [ "$(stat -c %d "$NEW_WAL")" = "$(stat -Lc %d "$OLD_DATA/pg_wal")" ] ||
+        refuse "$NEW_WAL is not on the file system of the old pg_wal; $BY_HAND"
+}
+
+# The catalogs are there three times at most: in the new data directory, in the archive, and in pg_upgrade's dump.
+look_at_room() {
+    local needed free
+    needed=$(find -L "$OLD_DATA"/{base,global,pg_xact,pg_multixact,pg_tblspc} -type f -regextype posix-extended \
+        ! -regex '.*/(base|PG_[^/]*)/[0-9]+/([0-9]{6,}|[2-9][0-9]{4}|1[7-9][0-9]{3}|2613)([._].*)?' -printf '%k\n' \
+        2>/dev/null | awk '{ kb += $1 } END { printf "%d", 3 * kb / 1024 + 128 }') || true
+    free=$(df -m --output=avail "$NEW_DATA" | tail -n 1)
+    [ "$free" -ge "$needed" ] ||
+        refuse "the file system of $NEW_DATA has $((free)) MB free, and about $needed MB are needed"
+}
+
+copy_configuration() {
+    mkdir -p "$NEW_CONFIG"
+    echo manual >"$NEW_CONFIG/start.conf"
+    tar -C "$OLD_CONFIG" --exclude=./{start.conf,log,pgdata} -cf - . | tar -C "$NEW_CONFIG" -xpf -
+    sed -E '/^(synchronous_standby_names|pg_replica\.(sync_generation|state_dir|nodes)|primary_conninfo) /d' \
+        "$OLD_DATA/postgresql.auto.conf" >"$NEW_DATA/postgresql.auto.conf"
+    echo "pg_replica.state_dir = '$NEW_FILES/state'" >>"$NEW_DATA/postgresql.auto.conf"
+    # A file that is a link becomes one of its own, so the old version's stays as it is.
+    find "$NEW_CONFIG" "$NEW_DATA/postgresql.auto.conf" -name '*.conf' -xtype f -exec sed -Ei \
+        -e "s,$OLD_CONFIG\\b,$NEW_CONFIG,g; s,$OLD_FILES/,$NEW_FILES/,g" \
+        -e "/^\\s*(cluster_name|external_pid_file)\\b/s,\\b$OLD([/-]),$NEW\\1," {} +
+    pg_conftool "$NEW_CONFIG/postgresql.conf" set data_directory "$NEW_DATA"
+    [ "$("$NEW_BIN/postgres" -D "$NEW_CONFIG" -C data_directory 2>settings.log)" = "$NEW_DATA" ] &&
+        "$NEW_BIN/postgres" -D "$NEW_CONFIG" -c "shared_preload_libraries=$LIBRARIES" -C shared_memory_size \
+            &>settings.log || refuse "PostgreSQL $NEW does not start with these settings: $(cat settings.log)"
+    mkdir -m 700 "$NEW_FILES" "$NEW_FILES/state"
+    [ ! -d "$OLD_FILES" ] || find "$OLD_FILES/" -maxdepth 1 -xtype f -exec cp -pt "$NEW_FILES" {} +
+}
+
+pg_upgrade() {
+    "$NEW_BIN/pg_upgrade" -b "$OLD_BIN" -d "$OLD_CONFIG" -B "$NEW_BIN" -D "$NEW_CONFIG" --link -j "$(nproc)" \
+        -o '-c archive_mode=off' -O '-c allow_system_table_mods=on -c archive_mode=off' "$@" &>pg_upgrade.log 9>&- ||
+        refuse "pg_upgrade: $(
+            grep -v ' ok *$' pg_upgrade.log | tail -n 15
+            cat "$NEW_DATA"/pg_upgrade_output.d/*/*.txt 2>/dev/null
+        )"
+}
+
+# pg_upgrade --check does not notice a view that the new version cannot make. Making the schema there does.
+rehearse() {
+    local status=0
+    pg_upgrade --check -p "$PGPORT" -P 50433
+    "$NEW_BIN/initdb" --no-sync --auth=trust "$(segment_size)" -D scratch >/dev/null
+    "$NEW_BIN/pg_ctl" -s -D scratch -l scratch.log start -o "-c config_file='$NEW_CONFIG/postgresql.conf' \
+        -c data_directory='$WORK/scratch' -c hba_file='$WORK/scratch/pg_hba.conf' -c external_pid_file='$WORK/pid' \
+        -c shared_preload_libraries='$LIBRARIES' -c listen_addresses= -k '$WORK' -p $PGPORT -c shared_buffers=32MB \
+        -c huge_pages=off -c fsync=off -c archive_mode=off -c synchronous_standby_names=" 9>&- ||
+        refuse "PostgreSQL $NEW does not start with these settings: $(tail -n 5 scratch.log)"
+    "$NEW_BIN/pg_dumpall" -w --schema-only --no-tablespaces --no-role-passwords 2>schema.log |
+        grep -avxF "$(ask "select format('CREATE ROLE %I;', current_user)")" 2>/dev/null |
+        sql -h "$WORK" >/dev/null 2>>schema.log || status=$?
+    "$NEW_BIN/pg_ctl" -s -D scratch -m immediate stop
+    rm -r scratch
+    [ "$status" = 0 ] || refuse "the schema cannot be made in PostgreSQL $NEW: $(grep -ai -m 1 -A 2 error schema.log)"
+}
+
+prepare() {
+    local address answer
+    [ -x "$NEW_BIN/pg_upgrade" ] && [ -e "/usr/lib/postgresql/$NEW/lib/pg_replica.so" ] ||
+        refuse "install postgresql-$NEW and postgresql-$NEW-pg-replica first"
+    [[ $OLD_DATA =~ ^[[:alnum:]/._-]+$ ]] || refuse "the path $OLD_DATA has blanks or special characters; $BY_HAND"
+    PGPORT=$(sed -n 4p "$OLD_DATA/postmaster.pid") PGHOST=$(sed -n 5p "$OLD_DATA/postmaster.pid")
+    export PGPORT PGHOST
+    look_at_server
+    note_facts
+    make_data_directory
+    look_at_room
+    copy_configuration
+    if [ "$(ask 'select pg_is_in_recovery()')" = f ]; then
+        look_at_cluster
+        rehearse
+        ask "select 'the physical slot ' || slot_name || ' is not kept; its reader needs a new base backup'
+            from pg_replication_slots where slot_name !~ '^pg_replica_' and not temporary"
+        mark primary
+    fi
+    for address in $PEERS; do
+        # A node that is silent may be in the middle of its upgrade.
+        [ -e primary ] || [ "$(state_of "$address")" != silent ] || continue
+        answer=$(peer "$address" -c "select has_function_privilege('pg_read_binary_file(text, bigint, bigint, bool)',
+            'execute')") || refuse "the role $ROLE cannot connect to the database postgres at $address"
+        [ "$answer" = t ] || refuse "the role $ROLE may not call pg_read_binary_file(), as it also must for a rewind"
+        reached=yes
+    done
+    [ -z "$PEERS" ] || [ -n "${reached:-}" ] || refuse "the role $ROLE reaches none of the other nodes: $PEERS"
+}
