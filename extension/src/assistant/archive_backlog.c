@@ -22,10 +22,12 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogarchive.h"
+#include "lib/stringinfo.h"
 #include "pgstat.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "utils/guc.h"
+#include "utils/memutils.h"
 #include "utils/timestamp.h"
 
 #include "assistant/archive_backlog.h"
@@ -33,7 +35,9 @@
 #include "base/files.h"
 #include "base/shell_command.h"
 #include "settings/settings.h"
+#include "state/published_tables.h"
 #include "wal/archive_status.h"
+#include "wal/timeline_history.h"
 
 #define STATUS_DIRECTORY XLOGDIR "/archive_status"
 #define READY ".ready"
@@ -148,6 +152,60 @@ take_if_earlier(const char *directory, const char *name)
 	handing.is_copy = strcmp(directory, XLOGDIR) != 0;
 }
 
+/* Appends the history that Postgres wrote at the promotion to this timeline.  False: no such promotion is known. */
+static bool
+append_history(StringInfo text, const PgrTable *forks, TimeLineID timeline)
+{
+	char path[MAXPGPATH];
+	TimeLineID parent;
+	XLogRecPtr fork;
+	char *content;
+
+	TLHistoryFilePath(path, timeline);
+	if (pgr_history_read(timeline, &parent, &fork) == PGR_HISTORY_REAL &&
+		(content = pgr_file_read(path, MaxAllocSize / 2, NULL)) != NULL)
+	{
+		appendStringInfoString(text, content);
+		free(content);
+		return true;
+	}
+	for (int row = 0; row < forks->n_rows; row++)
+	{
+		parent = strtoul(pgr_table_value(forks, row, "parent"), NULL, 10);
+		if (strtoul(pgr_table_value(forks, row, "timeline"), NULL, 10) != timeline || parent >= timeline)
+			continue;
+		appendStringInfo(text, "%s%u\t%s\tno recovery target specified\n",
+						 append_history(text, forks, parent) ? "\n" : "", parent,
+						 pgr_table_value(forks, row, "fork_lsn"));
+		return true;
+	}
+	return false;
+}
+
+/*
+ * A number that this primary's history skips may have been used, and given up.  The archive has that history or lacks
+ * it, and the command may replace files.  So the real one is handed in.  False: it could not be written.
+ */
+static bool
+offer_real_history(void)
+{
+	MemoryContext scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica history", ALLOCSET_SMALL_SIZES);
+	MemoryContext before = MemoryContextSwitchTo(scratch);
+	StringInfo text = makeStringInfo();
+	PgrTable forks;
+	bool good = pgr_table_find("forks", &forks);
+
+	if (good && append_history(text, &forks, strtoul(handing.name, NULL, 16)))
+	{
+		snprintf(handing.path, sizeof(handing.path), "%s/%s", pgr_state_dir, handing.name);
+		handing.is_copy = true;
+		good = pgr_file_write(handing.path, text->data, text->len);
+	}
+	MemoryContextSwitchTo(before);
+	MemoryContextDelete(scratch);
+	return good;
+}
+
 static bool
 find_file(void)
 {
@@ -165,7 +223,7 @@ find_file(void)
 	handing.is_unused = handing.name[0] == '\0' && may_lack_numbers && !RecoveryInProgress();
 	if (handing.is_unused && (may_lack_numbers = pgr_archive_status_lacks_number(false, name)))
 		take_if_earlier(XLOGDIR, name);
-	return handing.name[0] != '\0';
+	return handing.name[0] != '\0' && (!handing.is_unused || offer_real_history());
 }
 
 static bool
@@ -198,6 +256,8 @@ settle(int status, int64 now)
 	if (handing.is_unused && (status == 0 || is_used_after_all()))
 	{
 		XLogArchiveForceDone(handing.name);
+		if (handing.is_copy)
+			(void) unlink(handing.path);
 		handing.failures = 0;
 		return;
 	}

@@ -176,6 +176,35 @@ class ArchiveTest {
         }
     }
 
+    /** The second primary is lost before anybody has its timeline. A plain cp replaces what it has archived. */
+    @Test
+    @Guards({P4, P5})
+    @Tag("turn")
+    void theHistoryOfATimelineThatWasGivenUpStaysInTheArchive() throws IOException {
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            var archive = Files.createDirectory(first.files().home().resolve("archive"));
+            Account.forServers().own(archive);
+            Quorums.reconfigure(cluster, Map.of("archive_command", "cp %p " + archive + "/%f"));
+            var second = cluster.others(first).getFirst();
+            Files.writeString(Path.of(second.sql("show hba_file").single()), "host replication all all reject\n"
+                    + Files.readString(Path.of(second.sql("show hba_file").single())));
+            second.sql("select pg_reload_conf()");
+            second.sql("select pg_replica.switchover('" + second + "')");
+            var name = "%08X.history".formatted(Checks.awaitStatus(second).server().orElseThrow().timeline());
+            var real = Files.readString(second.files().data().resolve("pg_wal").resolve(name));
+            Await.condition("its history is archived", Quorums.LIMIT, () -> Files.exists(archive.resolve(name)),
+                    second::describe);
+            second.kill();
+            var third = cluster.awaitPrimaryOtherThan(second);
+            assertThat(third.files().data().resolve("pg_wal").resolve(name)).content().contains("placeholder");
+            Await.condition("the number is handed in", Quorums.LIMIT,
+                    () -> Files.exists(third.files().data().resolve("pg_wal/archive_status/" + name + ".done")),
+                    third::describe);
+            assertThat(archive.resolve(name)).content().isEqualTo(real);
+        }
+    }
+
     private static boolean goesOnAlone(Node node) {
         try {
             return node.sql("select pg_replica.force_new_cluster(true)").single().contains("goes on alone");

@@ -9,7 +9,6 @@ import org.junit.jupiter.api.Timeout;
 
 import java.util.Map;
 
-import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
@@ -27,9 +26,6 @@ class SingleUserTest {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             primary.sql("select pg_replica.pause()");
-            Await.condition("the pause shows", Quorums.LIMIT,
-                    () -> primary.sql("select paused from pg_replica.status()").single().equals("t"),
-                    primary::describe);
             primary.stop();
             assertThat(single(primary, "create table repaired ()")).doesNotContain(WARNING);
             primary.start();

@@ -58,7 +58,7 @@ public final class Publisher {
         if (!due && !changed) return;
         var facts = Optional.of(new Reported.Moving(turn.reported.status(), turn.raft.isLeader(),
                 turn.raft.leader().isPresent(), Primary.name(turn), turn.fence.why(), Quorum.mode(turn),
-                Quorum.state(turn)));
+                Quorum.state(turn), turn.cluster.paused()));
         if (!due && turn.reported.moving().equals(facts)) return;
         turn.reported = turn.reported.withMoving(facts, turn.now + timeout * 3);
         turn.act(new Action.Publish(Action.Page.MOVING, List.of(status(turn), members(turn))));
@@ -72,7 +72,7 @@ public final class Publisher {
                 latest.flatMap(Appointment::fork).isPresent(), checks));
         if (turn.reported.settled().equals(facts)) return;
         turn.reported = turn.reported.withSettled(facts);
-        turn.act(new Action.Publish(Action.Page.SETTLED, List.of(history(turn), rules(turn), removed(turn),
+        turn.act(new Action.Publish(Action.Page.SETTLED, List.of(history(turn), forks(turn), rules(turn), removed(turn),
                 new Action.Table("checks", List.of("setting", "value", "ok", "problem", "fix"), checks))));
     }
 
@@ -196,6 +196,17 @@ public final class Publisher {
         }
         return new Action.Table("history", List.of("at", "term", "node", "timeline", "fork_lsn", "reason"),
                 List.copyOf(rows));
+    }
+
+    /** For the archive's history files of timelines that were used and given up. */
+    private static Action.Table forks(Turn turn) {
+        var rows = new ArrayList<List<String>>();
+        for (var appointment : turn.cluster.appointments()) {
+            if (appointment.fork().isEmpty()) continue;
+            rows.add(List.of(number(appointment.timeline()), number(appointment.parent()),
+                    lsn(appointment.fork().get())));
+        }
+        return new Action.Table("forks", List.of("timeline", "parent", "fork_lsn"), List.copyOf(rows));
     }
 
     private static Action.Table rules(Turn turn) {

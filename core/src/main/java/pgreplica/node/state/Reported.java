@@ -17,7 +17,7 @@ public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optiona
 
     /** The facts whose change is published at once in {@code status()} and {@code members()}. */
     public record Moving(Optional<NodeStatus> status, boolean leads, boolean knowsLeader, String primary,
-            String fenceReason, String syncMode, String syncState) {}
+            String fenceReason, String syncMode, String syncState, boolean paused) {}
 
     /** The facts that the other tables are made of. */
     public record Settled(boolean leads, int rule, String ruleText, Timeline timeline, boolean forkRecorded,
