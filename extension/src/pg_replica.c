@@ -148,7 +148,6 @@ _PG_init(void)
 	pgr_other_init();
 	pgr_nodes_init();
 	pgr_assistant_init();
-	on_proc_exit(pgr_role_tell_after_handover, 0);
 	pgr_wal_room_init();
 	pgr_sync_init();
 	pgr_failover_slots_init();

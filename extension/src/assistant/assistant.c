@@ -42,6 +42,7 @@
 /* Requests and the end of a child wake the assistant.  These times are for the tasks that must look by themselves. */
 #define TURN_MS 5000
 #define TURN_UNTIL_READY_MS 200
+#define TURN_WHILE_STOPPING_MS 10
 #define CHECKPOINT_AGAIN_MS 60000
 #define CHECKPOINT_TURN_MS 20
 
@@ -310,7 +311,7 @@ pgr_assistant_main(Datum argument)
 	{
 		CHECK_FOR_INTERRUPTS();
 		/* After status 0 the postmaster would never start this worker again. */
-		if (ShutdownRequestPending)
+		if (ShutdownRequestPending && !pgr_restart_stop_keeps_worker())
 			proc_exit(1);
 		if (ConfigReloadPending)
 		{
@@ -320,7 +321,7 @@ pgr_assistant_main(Datum argument)
 				pgr_assistant_reloaded();
 			RUN_TASKS(after_reload);
 		}
-		pgr_assistant_pause_ms = TURN_MS;
+		pgr_assistant_pause_ms = ShutdownRequestPending ? TURN_WHILE_STOPPING_MS : TURN_MS;
 		RUN_TASKS(at_each_turn);
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pgr_assistant_pause_ms,
 						 PG_WAIT_EXTENSION);

@@ -264,9 +264,6 @@ extern void pgr_sessions_probe(void);					  /* assistant/session_probe.c: tells 
  */
 extern void pgr_role_tell_before_start(void);
 
-/* In the postmaster, at its end: a stop that has handed over is an immediate one, so the assistant has not told it. */
-extern void pgr_role_tell_after_handover(int code, Datum argument);
-
 /* For the node worker: a handover need not be announced, or the command that announces it has ended. */
 extern bool pgr_role_lets_drain(void);
 

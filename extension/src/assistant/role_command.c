@@ -120,7 +120,7 @@ tell(PgrRole role)
 	put_reason(role, reason, sizeof(reason));
 	put_environment(role, timeline_now(), reason);
 	command.told = role;
-	command.shell.outlives = role == PGR_ROLE_STOPPED;
+	command.shell.outlives = proc_exit_inprogress;
 	pg_atomic_write_u32(&pgr_assistant->role_status, NOT_ENDED);
 	pg_write_barrier(); /* see pgr_role_lets_drain() */
 	pg_atomic_write_u32(&pgr_assistant->role_told, role);
@@ -130,12 +130,15 @@ tell(PgrRole role)
 	MemoryContextDelete(context);
 }
 
-/* A stop, and the death of the postmaster.  After a crash and an immediate stop the next start tells. */
+/*
+ * A stop, and the death of the postmaster.  After a crash and an immediate stop the next start tells.  A primary
+ * restarts only to become a standby.
+ */
 static void
 tell_end(int code, Datum argument)
 {
 	if (pgr_role_change_command[0] != '\0' && command.told != PGR_ROLE_UNKNOWN)
-		tell(PGR_ROLE_STOPPED);
+		tell(pgr_restart_is_under_way() && !RecoveryInProgress() ? PGR_ROLE_STANDBY : PGR_ROLE_STOPPED);
 }
 
 void
@@ -147,17 +150,6 @@ pgr_role_tell_before_start(void)
 	if (pgr_shell_begin(&command.shell, pgr_role_change_command, true))
 		ereport(LOG, (errmsg("pg_replica tells pg_replica.role_change_command role \"%s\" before the server starts",
 							 role_names[PGR_ROLE_STANDBY])));
-}
-
-void
-pgr_role_tell_after_handover(int code, Datum argument)
-{
-	if (getpid() != PostmasterPid || pgr_role_change_command[0] == '\0' || !pgr_restart_stop_waits())
-		return;
-	put_environment(PGR_ROLE_STOPPED, timeline_on_disk(), "the server stops");
-	command.shell.outlives = true;
-	(void) pgr_shell_begin(&command.shell, pgr_role_change_command, true);
-	command.shell.pid = 0; /* so that the rest of the exit does not kill it */
 }
 
 bool

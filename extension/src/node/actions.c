@@ -15,6 +15,7 @@
 #include "node/loop.h"
 #include "node/observe.h"
 #include "node/promote.h"
+#include "node/shutdown.h"
 #include "node/sync_setting.h"
 #include "node/worker.h"
 #include "peers/connections.h"
@@ -131,12 +132,23 @@ stop_mode(bool immediate, int work)
 }
 
 static void
+plan_restart(PgrLoop *loop, PgrRestartMode mode)
+{
+	if (loop->restart == PGR_RESTART_NONE)
+		loop->restart_by_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
+	loop->restart = Max(loop->restart, mode);
+}
+
+static void
 restart(PgrLoop *loop, const PgrRestartAction *action)
 {
 	char error[PGR_TASK_DETAIL_SIZE] = "";
-	PgrRestartMode mode = stop_mode(action->mode == PGR_RESTART_IMMEDIATE, action->work);
+	bool stops = pgr_restart_stop_waits() || pg_atomic_read_u32(&pgr_restart->operator_stop) != 0;
+	PgrRestartMode mode = stops || pgr_shutdown_has_begun()
+							  ? PGR_RESTART_FAST
+							  : stop_mode(action->mode == PGR_RESTART_IMMEDIATE, action->work);
 
-	ereport(LOG, (errmsg("pg_replica %s this server (%s%s): %s", pgr_restart_stop_waits() ? "stops" : "restarts",
+	ereport(LOG, (errmsg("pg_replica %s this server (%s%s): %s", stops ? "stops" : "restarts",
 						 mode == PGR_RESTART_FAST ? "fast" : "immediate",
 						 action->work == PGR_WORK_REWIND  ? ", then rewinds it"
 						 : action->work == PGR_WORK_CLONE ? ", then clones it"
@@ -156,9 +168,10 @@ restart(PgrLoop *loop, const PgrRestartAction *action)
 			return;
 		}
 	}
-	if (loop->restart == PGR_RESTART_NONE)
-		loop->restart_by_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
-	loop->restart = Max(loop->restart, mode);
+	if (pgr_shutdown_has_begun())
+		pgr_shutdown_handed_over();
+	else
+		plan_restart(loop, mode);
 }
 
 void
@@ -316,6 +329,11 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_GoOnStopping:
 			pgr_restart_go_on_stopping();
+			pgr_shutdown_handed_over();
+			break;
+		case PGR_ACTION_ShutDown:
+			pgr_shutdown_begin(action->ShutDown.receiver);
+			plan_restart(loop, PGR_RESTART_FAST);
 			break;
 		case PGR_ACTION_CompareWal:
 			pgr_assistant_compare_wal(action->CompareWal.question_id, action->CompareWal.summary);
@@ -367,6 +385,7 @@ run(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_Seal:
 			pgr_gate_close();
+			pgr_shutdown_sealed();
 			loop->sealing = true;
 			loop->seal_term = action->Seal.term;
 			loop->seal_until_ms = pgr_now_ms() + SEAL_WITHIN_MS;

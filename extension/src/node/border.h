@@ -27,6 +27,7 @@
 #define PGR_TASK_PROMOTE 3
 #define PGR_TASK_RESTART 4
 #define PGR_TASK_IDENTITY 5
+#define PGR_TASK_SHUTDOWN 7
 
 /*
  * The events.  Each function begins one in the writer, with its number; what
@@ -383,7 +384,8 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(29, TryAgain, I64(attempt_id) WORK STR(source) U32(failures) U32(refusals) I64(after_ms)) \
 	ACTION(30, GiveUpSlot, I64(look_id) STR(slot))                                                   \
 	ACTION(31, HoldWrites, I64(until_ms))                                                            \
-	ACTION(32, GoOnStopping, )
+	ACTION(32, GoOnStopping, )                                                                       \
+	ACTION(33, ShutDown, STR(receiver))
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

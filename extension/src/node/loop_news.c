@@ -8,9 +8,11 @@
 #include "access/xlogrecovery.h"
 #include "utils/timestamp.h"
 
+#include "base/clock.h"
 #include "fence/drain.h"
 #include "node/border.h"
 #include "node/loop.h"
+#include "node/shutdown.h"
 #include "restart/restart.h"
 #include "state/findings.h"
 
@@ -66,9 +68,16 @@ pgr_loop_tell_handover(PgrLoop *loop)
 	static int patience = 0;
 	static bool stop_waits = false;
 	bool drained;
+	bool confirmed;
 
 	if (loop->child || loop->broken)
 		return;
+	pg_atomic_write_u64(&pgr_restart->primary_ms, loop->seen.phase == PGR_POSTGRES_PRIMARY ? pgr_now_ms() : 0);
+	if (pgr_shutdown_has_news(&confirmed))
+	{
+		pgr_event_task(&loop->event, PGR_TASK_SHUTDOWN, confirmed, confirmed ? "" : "it does not stream any more");
+		pgr_loop_step(loop);
+	}
 	drained = pgr_role_lets_drain() && pgr_drain_advance();
 	if (!drained && patience == pgr_handover_patience && stop_waits == pgr_restart_stop_waits())
 		return;

@@ -34,6 +34,7 @@
 #include "base/process.h"
 #include "fence/fence.h"
 #include "node/observe.h"
+#include "node/shutdown.h"
 #include "peers/other_cluster.h"
 #include "receiver/gate.h"
 #include "receiver/room.h"
@@ -138,7 +139,7 @@ is_consistent(XLogRecPtr replayed)
 static PgrPhase
 phase_now(XLogRecPtr replayed)
 {
-	if (pgr_restart_server_is_stopping())
+	if (pgr_restart_server_is_stopping() && !pgr_shutdown_hands_over())
 		return PGR_POSTGRES_STOPPING;
 	if (!RecoveryInProgress())
 		return PGR_POSTGRES_PRIMARY;

@@ -1,7 +1,7 @@
 /*
  * node/worker.c
- *		The two processes that run the voting loop: the node worker, and the
- *		child that keeps this node's vote alive while Postgres is down.
+ *		The processes that run the voting loop: the node worker, its fork during a
+ *		shutdown, and the child that keeps this node's vote alive while Postgres is down.
  */
 #include "postgres.h"
 
@@ -25,6 +25,7 @@
 #include "base/process.h"
 #include "runtime/core_guard.h"
 #include "node/loop.h"
+#include "node/shutdown.h"
 #include "node/worker.h"
 #include "peers/auth.h"
 #include "peers/connections.h"
@@ -39,6 +40,7 @@
 #define BACK_OFF_MIN_MS 100
 #define BACK_OFF_MAX_MS 30000
 #define FAREWELL_MAX_S 1
+#define STOP_FOLLOWS_MS 100
 
 static volatile sig_atomic_t leave = false;
 static volatile sig_atomic_t reload = false;
@@ -120,9 +122,23 @@ read_settings(void *argument)
 	ProcessConfigFile(PGC_SIGHUP);
 }
 
+/* When all processes get SIGTERM at once, the postmaster may be the last one to see it. */
+static bool
+may_precede_a_stop(void)
+{
+	static int64 told_ms = 0;
+
+	if (told_ms == 0)
+		told_ms = pgr_now_ms();
+	return pg_atomic_read_u32(&pgr_restart->operator_stop) == 0 && pg_atomic_read_u64(&pgr_restart->primary_ms) != 0 &&
+		   pgr_now_ms() - told_ms < STOP_FOLLOWS_MS;
+}
+
 static bool
 worker_goes_on(void)
 {
+	if (pgr_is_last_voter)
+		return pgr_shutdown_goes_on();
 	if (crashed)
 	{
 		pgr_loop_say_crashed();
@@ -142,7 +158,9 @@ worker_goes_on(void)
 		else if (had_former && !pgr_auth_has_former())
 			pgr_handshake_meet_anew();
 	}
-	if (!leave)
+	if (leave && pgr_shutdown_has_begun() && pgr_restart_server_is_stopping())
+		pgr_shutdown_fork_last_voter();
+	if (!leave || pgr_shutdown_has_begun() || pgr_restart_stop_keeps_worker() || may_precede_a_stop())
 		return true;
 
 	/*
@@ -201,6 +219,9 @@ static void
 on_worker_exit(int code, Datum argument)
 {
 	pg_atomic_write_u32(&pgr_worker->pid, 0);
+	/* Postgres starts no worker again once it has told them all to leave, and the assistant must not wait for one. */
+	if (leave)
+		pg_atomic_write_u64(&pgr_restart->primary_ms, 0);
 }
 
 static void
@@ -238,7 +259,7 @@ pgr_node_worker_main(Datum argument)
 	started = pgr_now_ms();
 	pgr_single_user_note_pause(false);
 	if (pgr_loop_run(false, worker_goes_on, problem, sizeof(problem)))
-		pgr_single_user_note_pause(!RecoveryInProgress());
+		pgr_single_user_note_pause(!RecoveryInProgress() && !pgr_is_last_voter);
 	else
 	{
 		count_failure(started);
@@ -248,6 +269,8 @@ pgr_node_worker_main(Datum argument)
 										  : 0));
 	}
 
+	if (pgr_is_last_voter)
+		pgr_shutdown_end_last_voter();
 	/* 0 would mean: never start it again. */
 	proc_exit(1);
 }

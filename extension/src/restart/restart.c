@@ -11,8 +11,10 @@
 #include "base/compat.h"
 
 #include <signal.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include "access/xlog.h"
 #include "libpq/pqsignal.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
@@ -26,10 +28,15 @@
 #include "settings/settings.h"
 #include "state/wake.h"
 
-#define FAST_LIMIT_MS 10000
+/* A restart after a handover waits so long for an archive command that does not end. */
+#define ARCHIVER_LIMIT_MS 60000
 
-/* Beyond pg_replica.handover_patience.  The core gives up earlier; this is for a node worker that is stuck. */
-#define HANDOVER_LIMIT_MS 7000
+/* The rest of a handover is an election.  The core gives it up after three timeouts. */
+#define LAST_VOTER_TIMEOUTS 5
+#define LAST_VOTER_LOOK_MS 2
+
+/* The core bounds how long a stop is held back.  This is for a voting loop that is stuck. */
+#define SILENCE_LIMIT_MS 7000
 
 void (*pgr_restart_before_exec)(void) = NULL;
 
@@ -51,24 +58,42 @@ pgr_restart_go_on_stopping(void)
 
 	if (signal_number == 0)
 		return;
+	pg_atomic_write_u32(&pgr_restart->stop_goes_on, 1);
 	pg_atomic_write_u32(&pgr_restart->operator_stop, signal_number);
+	pg_atomic_write_u32(&pgr_restart->stop_waits, 0);
 	(void) kill(PostmasterPid, signal_number);
 }
 
-/* True if the stop waits for a handover.  Of several signals the fast one counts, and the time limit of the first. */
+static bool
+may_hand_over(void)
+{
+	int64 turned = (int64) pg_atomic_read_u64(&pgr_restart->primary_ms);
+
+	return turned != 0 && pgr_now_ms() - turned < SILENCE_LIMIT_MS && !pgr_restart_server_is_stopping() &&
+		   pg_atomic_read_u32(&pgr_restart->stop_goes_on) == 0;
+}
+
+bool
+pgr_restart_stop_keeps_worker(void)
+{
+	uint32 none = 0;
+
+	if (!may_hand_over())
+		return false;
+	if (pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGTERM &&
+		pg_atomic_compare_exchange_u32(&pgr_restart->stop_waits, &none, SIGTERM))
+		pgr_worker_wake();
+	return pgr_restart_stop_waits();
+}
+
+/* True if the stop waits for a handover.  A smart stop does not yet: it waits for its sessions first. */
 static bool
 holds_back(int signal_number)
 {
-	PgrRestartShared *restart = pgr_restart;
-	bool waits = pgr_restart_stop_waits();
-
-	if (signal_number == SIGQUIT || pg_atomic_read_u32(&restart->operator_stop) != 0 ||
-		(!waits && (pgr_fence == NULL || pgr_fence_stays_closed())))
+	if (signal_number != SIGINT || !may_hand_over())
 		return false;
-	if (!waits)
-		(void) alarm((pgr_handover_patience + HANDOVER_LIMIT_MS) / 1000);
-	if (!waits || signal_number == SIGINT)
-		pg_atomic_write_u32(&restart->stop_waits, signal_number);
+	pg_atomic_write_u32(&pgr_restart->stop_waits, SIGINT);
+	(void) alarm(1);
 	pgr_worker_wake();
 	return true;
 }
@@ -77,16 +102,22 @@ static void
 on_operator_stop(int signal_number, siginfo_t *info, void *context)
 {
 	struct sigaction *old = signal_number == SIGTERM ? &old_term : signal_number == SIGINT ? &old_int : &old_quit;
+	uint32 none = 0;
 
 	if (getpid() == postmaster_pid)
 	{
 		stop_sender = info->si_pid;
 		if (holds_back(signal_number))
 			return;
-		pg_atomic_write_u32(&pgr_restart->operator_stop, signal_number);
-		pg_atomic_write_u32(&pgr_restart->stop_waits, 0);
+		if (signal_number == SIGTERM)
+			(void) pg_atomic_compare_exchange_u32(&pgr_restart->operator_stop, &none, SIGTERM);
+		else
+		{
+			pg_atomic_write_u32(&pgr_restart->operator_stop, signal_number);
+			pg_atomic_write_u32(&pgr_restart->stop_waits, 0);
+		}
 		if (signal_number == SIGINT)
-			(void) alarm(FAST_LIMIT_MS / 1000);
+			(void) alarm(PGR_FAST_LIMIT_MS / 1000);
 	}
 	if (old->sa_handler != SIG_DFL && old->sa_handler != SIG_IGN)
 		pgr_process_call_handler(old, signal_number, info);
@@ -108,7 +139,7 @@ shut_down(PgrRestartMode mode)
 		hide_from_systemd();
 	if (mode == PGR_RESTART_FAST)
 	{
-		(void) alarm(FAST_LIMIT_MS / 1000);
+		(void) alarm(PGR_FAST_LIMIT_MS / 1000);
 		pgr_process_call_handler(&old_int, SIGINT, NULL);
 	}
 	else
@@ -131,6 +162,22 @@ on_restart_request(int signal_number, siginfo_t *info, void *context)
 	errno = saved;
 }
 
+static bool
+last_voter_runs(void)
+{
+	pid_t pid = (pid_t) pg_atomic_read_u32(&pgr_restart->last_voter);
+
+	return pid != 0 && pg_atomic_read_u32(&pgr_restart->last_voter_left) == 0 && kill(pid, 0) == 0;
+}
+
+/* The last voter knows whether the archiver is at work, and ends the wait of a restart if it is not. */
+static bool
+may_wait_for_archiver(void)
+{
+	return pgr_restart_is_under_way() && last_voter_runs() &&
+		   pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_restart->requested_ms) < ARCHIVER_LIMIT_MS;
+}
+
 /*
  * A fast shutdown waits for ever for a process that is stopped or stuck, so ours
  * becomes an immediate one.  An operator's does so only if commits wait for a
@@ -142,7 +189,9 @@ on_fast_limit(int signal_number, siginfo_t *info, void *context)
 	PgrRestartShared *restart = pgr_restart;
 	int saved = errno;
 
-	if (getpid() == postmaster_pid && pgr_restart_stop_waits() && !pgr_restart_is_under_way())
+	if (getpid() == postmaster_pid && ((pgr_restart_stop_waits() && may_hand_over()) || may_wait_for_archiver()))
+		(void) alarm(1);
+	else if (getpid() == postmaster_pid && pgr_restart_stop_waits() && !pgr_restart_is_under_way())
 		pgr_restart_go_on_stopping();
 	else if (getpid() == postmaster_pid && pgr_restart_is_under_way())
 	{
@@ -168,6 +217,28 @@ install(int signal_number, void (*handler)(int, siginfo_t *, void *), struct sig
 		ereport(FATAL, (errmsg("pg_replica could not handle signal %d: %m", signal_number)));
 }
 
+/* A shutdown may be over before the election is that it has made way for. */
+static void
+await_last_voter(void)
+{
+	pid_t pid = (pid_t) pg_atomic_read_u32(&pgr_restart->last_voter);
+	int64 until = pgr_now_ms() + LAST_VOTER_TIMEOUTS * (int64) pgr_election_timeout;
+	sigset_t pending;
+
+	if (pid == 0)
+		return;
+	(void) alarm(0);
+	pg_atomic_write_u32(&pgr_restart->has_ended, 1);
+	pgr_worker_wake();
+	while (last_voter_runs() && pgr_now_ms() < until && sigpending(&pending) == 0 &&
+		   sigismember(&pending, SIGQUIT) != 1)
+		pg_usleep(LAST_VOTER_LOOK_MS * 1000L);
+	if (last_voter_runs())
+		(void) kill(pid, SIGKILL);
+	/* It is this process's child only where that has process ID 1.  The next start would take its end for a crash. */
+	(void) waitpid(pid, NULL, 0);
+}
+
 /* Status 1 without a request: Postgres could not recover inside the postmaster, or was not to (before_start.c). */
 static void
 restart_at_exit(int code, Datum argument)
@@ -177,6 +248,7 @@ restart_at_exit(int code, Datum argument)
 
 	if (getpid() != postmaster_pid)
 		return;
+	await_last_voter();
 	crashed = code == 1 && pg_atomic_read_u32(&pgr_restart->began) != 0;
 	if (!crashed && pg_atomic_read_u32(&pgr_restart->mode) == PGR_RESTART_NONE)
 		return;
@@ -219,6 +291,13 @@ pgr_restart_request(PgrRestartMode mode)
 	/* Before a start the server is down already, and the helper takes the new order by itself. */
 	if (pgr_is_before_start)
 		return true;
+	/* An operator's stop stays an orderly one.  A primary that gives its place up waits for no session. */
+	if (pgr_restart_stop_waits() || (pg_atomic_read_u32(&restart->operator_stop) == SIGTERM && !RecoveryInProgress()))
+	{
+		pg_atomic_write_u32(&restart->stop_waits, SIGINT);
+		pgr_restart_go_on_stopping();
+		return true;
+	}
 	if (pg_atomic_read_u32(&restart->operator_stop) != 0)
 		return false;
 	pg_atomic_write_u32(&restart->requester_pid, MyProcPid);
@@ -257,7 +336,7 @@ pgr_restart_watch(void)
 
 	if (!pgr_restart_is_under_way() || pg_atomic_read_u32(&restart->mode) == PGR_RESTART_IMMEDIATE)
 		return false;
-	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&restart->requested_ms) > FAST_LIMIT_MS)
+	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&restart->requested_ms) > PGR_FAST_LIMIT_MS)
 	{
 		(void) pgr_restart_request(PGR_RESTART_IMMEDIATE);
 		return false;

@@ -13,6 +13,9 @@
 #define PGR_FAILURE_SIZE 512
 #define PGR_WAITING_MAX 64
 
+/* A restart whose fast shutdown takes longer goes on with an immediate one. */
+#define PGR_FAST_LIMIT_MS 10000
+
 /* The settings that wait for the next start of this server. */
 typedef struct PgrNextStart
 {
@@ -36,6 +39,11 @@ typedef struct PgrRestartShared
 	pg_atomic_uint32 accepted;		/* the postmaster has begun to shut down for it */
 	pg_atomic_uint32 operator_stop; /* the signal with which somebody else stops the server */
 	pg_atomic_uint32 stop_waits;	/* such a signal, while it is held back for a handover */
+	pg_atomic_uint32 stop_goes_on;	/* no stop is held back any more */
+	pg_atomic_uint64 primary_ms;	/* when the voting loop last turned on this primary; 0: this is no primary */
+	pg_atomic_uint32 last_voter;	/* the process that finishes a handover during the shutdown (node/shutdown.c) */
+	pg_atomic_uint32 last_voter_left;
+	pg_atomic_uint32 has_ended; /* the postmaster has no child any more */
 	pg_atomic_uint64 requested_ms;
 	pg_atomic_uint32 began;			 /* this start has come as far as its first process */
 	pg_atomic_uint64 ready_ms;		 /* since when the server is open for clients; 0: not since the start or crash */
@@ -107,11 +115,15 @@ extern void pgr_restart_init(void);
 extern bool pgr_restart_request(PgrRestartMode mode);
 
 /*
- * A primary holds an operator's fast or smart stop back, so that it can hand over first.  The next restart that is
- * requested ends the server instead.  If there will be none, the second function carries the stop out as it was asked.
+ * A primary holds an operator's stop back, so that it can hand over first: the postmaster holds a fast one, and the
+ * node worker a smart one whose sessions have ended.  The next restart that is requested is a fast stop instead.  If
+ * there will be none, the second function lets the stop go on.
  */
 extern bool pgr_restart_stop_waits(void);
 extern void pgr_restart_go_on_stopping(void);
+
+/* For a worker that was told to leave: true while a handover needs it.  Postgres's shutdown waits for such a worker. */
+extern bool pgr_restart_stop_keeps_worker(void);
 
 /*
  * For the node worker, when the server shuts down (it was told to leave with

@@ -31,13 +31,8 @@ class CrashAfterPromotionTest {
             cluster.prepareLedger();
             var standbys = cluster.others(first);
             for (var standby : standbys) standby.freezeTitled("checkpointer");
-            // WAL that the former primary wrote after the handover would need a rewind, which needs a checkpoint of the
-            // new one.
-            first.freezeTitled("background writer");
-            long handover = first.logMark();
             Checks.switchOver(first, standbys.getFirst());
             var promoted = cluster.awaitPrimaryOtherThan(first);
-            first.awaitLog("received immediate shutdown request", handover, Cluster.PRIMARY_LIMIT);
             cluster.others(promoted).forEach(Node::thaw);
             cluster.awaitWhole();
 

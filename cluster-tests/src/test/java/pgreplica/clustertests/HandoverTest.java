@@ -59,7 +59,7 @@ class HandoverTest {
         try (var cluster = start("off")) {
             var former = cluster.awaitPrimary();
             try (var written = begin(former, "insert into counted values (1)"); var read = begin(former, "select 1")) {
-                former.signalPostmaster("TERM");
+                former.signalPostmaster("INT");
                 former.awaitLog("the server is told to stop", 0, LIMIT);
                 var late = held(former);
                 written.query("commit", LIMIT);
@@ -104,7 +104,7 @@ class HandoverTest {
             setPatience(former, "200ms");
             try (var open = begin(former, "insert into counted values (3)")) {
                 former.stop();
-                assertThatThrownBy(() -> open.query("commit", LIMIT)).isInstanceOf(IOException.class);
+                assertThatThrownBy(() -> open.query("commit", LIMIT)).hasMessageContaining("administrator command");
             }
             assertThat(former.log()).contains("transactions are still open after pg_replica.handover_patience");
             var next = cluster.awaitPrimaryOtherThan(former);

@@ -61,22 +61,22 @@ class TimelineTest {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "true").defaultSegments()
                 .set("pg_replica.election_timeout", "2s").start()) {
             var first = cluster.awaitPrimary();
-            var second = cluster.others(first).getFirst();
             var away = cluster.others(first).getLast();
             away.stop();
             first.sql("app", "create table missed ()");
-            for (var next : List.of(second, first)) {
-                next.awaitStreaming(Cluster.WHOLE_LIMIT);
-                Await.condition(next + " can take over", Cluster.WHOLE_LIMIT, () -> cluster.awaitPrimary()
-                        .sql("select takeover_obstacle is null from pg_replica.members() where node = '" + next + "'")
-                        .single().equals("t"), cluster::describe);
-                cluster.awaitPrimary().sql("select pg_replica.switchover('" + next + "')");
-                Await.condition(next + " is the primary", Cluster.PRIMARY_LIMIT, next::isWritable, cluster::describe);
+            // A shutdown would begin a new segment.
+            for (int round = 0; round < 2; round++) {
+                var primary = cluster.awaitPrimary();
+                var standby = cluster.others(primary).stream().filter(node -> !node.equals(away)).findFirst();
+                Checks.awaitReceived(standby.orElseThrow().awaitStreaming(Cluster.WHOLE_LIMIT), primary);
+                primary.kill();
+                primary.start();
             }
-            first.sql("app", "create table later ()");
+            var last = cluster.awaitPrimary();
+            last.sql("app", "create table later ()");
             away.start();
             Await.condition("members() says why " + away + " does not stream", Cluster.WHOLE_LIMIT,
-                    () -> first.sql("select reason from pg_replica.members() where node = '" + away + "'").values()
+                    () -> last.sql("select reason from pg_replica.members() where node = '" + away + "'").values()
                             .toString().contains("has already been removed"),
                     cluster::describe);
             cluster.awaitWhole();

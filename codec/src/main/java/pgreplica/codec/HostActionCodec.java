@@ -146,6 +146,10 @@ public final class HostActionCodec {
                 out.i64(untilMillis);
             }
             case Action.GoOnStopping() -> out.u8(32);
+            case Action.ShutDown(var receiver) -> {
+                out.u8(33);
+                out.str(receiver);
+            }
             case Action.LookOften(var untilMillis) -> {
                 out.u8(28);
                 out.i64(untilMillis);
@@ -273,6 +277,7 @@ public final class HostActionCodec {
             case 30 -> new Action.GiveUpSlot(in.i64(), in.str());
             case 31 -> new Action.HoldWrites(in.i64());
             case 32 -> new Action.GoOnStopping();
+            case 33 -> new Action.ShutDown(in.str());
             default -> throw new Malformed("unknown action " + tag);
         };
     }

@@ -173,6 +173,7 @@ public final class HostEventCodec {
             case 4 -> Event.Task.RESTART;
             case 5 -> Event.Task.IDENTITY;
             case 6 -> Event.Task.SYNC;
+            case 7 -> Event.Task.SHUTDOWN;
             default -> throw new Malformed("unknown task " + number);
         };
     }
@@ -185,6 +186,7 @@ public final class HostEventCodec {
             case RESTART -> 4;
             case IDENTITY -> 5;
             case SYNC -> 6;
+            case SHUTDOWN -> 7;
         };
     }
 

@@ -2,6 +2,7 @@ package pgreplica.codec;
 
 import java.util.List;
 import pgreplica.instance.Gate;
+import pgreplica.node.message.Request;
 import pgreplica.node.message.Settings;
 import pgreplica.node.message.Settings.ListedNode;
 import pgreplica.node.state.Leadership;
@@ -67,6 +68,10 @@ final class StateCodec {
             case GOES_ON -> 3;
         });
         out.i64(planned.stopAtMillis());
+        out.str(planned.progress().stage().name());
+        out.i64(planned.progress().sinceMillis());
+        out.i64(planned.progress().checkpointMillis());
+        Words.writeLsn(out, planned.progress().confirmed());
     }
 
     private static void writeHealth(ByteWriter out, NodeState.Health health) {
@@ -238,6 +243,7 @@ final class StateCodec {
         out.optional(moving.status(), EnvelopeCodec::writeStatus);
         out.bool(moving.leads());
         out.bool(moving.knowsLeader());
+        out.bool(moving.paused());
         out.list(List.of(moving.primary(), moving.fenceReason(), moving.syncMode(), moving.syncState()),
                 ByteWriter::str);
     }
@@ -264,6 +270,7 @@ final class StateCodec {
         out.i64(request.id());
         out.optional(request.origin(), Words::writeNode);
         RequestCodec.write(out, request.asked());
+        out.bool(request.asked() instanceof Request.Unknown unknown && unknown.lacksNode());
         out.bool(request.granted());
         out.i64(request.incarnation());
         out.str(request.refusal());

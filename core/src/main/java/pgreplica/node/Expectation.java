@@ -2,6 +2,7 @@ package pgreplica.node;
 
 import pgreplica.base.Timeline;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.handover.Shutdown;
 import pgreplica.node.message.Action;
 import pgreplica.node.state.Turn;
 
@@ -31,6 +32,7 @@ final class Expectation {
         var seen = turn.observed;
         if (turn.operation.isPromotion()) return PROMOTED_WITHIN_MILLIS;
         if (turn.operation.restarting()) return seen.phase() == Phase.STOPPING ? 0 : STOPPING_WITHIN_MILLIS;
+        if (turn.planned.progress().shutsDown()) return Shutdown.WITHIN_MILLIS;
         if (turn.planned.drains()) return turn.planned.patienceMillis();
         boolean connects = turn.gate.following().isAfter(Timeline.NONE) && !seen.streaming();
         if (connects || !turn.sync.isKnown()) return READY_WITHIN_MILLIS;
@@ -44,7 +46,7 @@ final class Expectation {
     private static boolean asks(Turn turn) {
         for (var action : turn.actions()) {
             boolean asks = switch (action) {
-                case Action.Restart _, Action.Follow _, Action.FlushWal _ -> true;
+                case Action.Restart _, Action.Follow _, Action.FlushWal _, Action.ShutDown _ -> true;
                 case Action.Promote _ -> !turn.wasPromoting();
                 case Action.HoldWrites(var untilMillis) -> untilMillis > 0;
                 case Action.SetSync(_, var again) -> !again;

@@ -10,6 +10,8 @@ import pgreplica.node.consensus.Requests;
 import pgreplica.node.handover.Drain;
 import pgreplica.node.handover.HealthCheck;
 import pgreplica.node.handover.PendingRestarts;
+import pgreplica.node.handover.Preparation;
+import pgreplica.node.handover.Shutdown;
 import pgreplica.node.handover.Stop;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Leading;
@@ -80,6 +82,8 @@ public final class Node {
             case Event.Sealed(var term, var closed, var observation) ->
                 OwnServer.sealed(turn, term, closed, observation);
             case Event.TaskDone(var task, var ok, var detail) -> {
+                if (task == Event.Task.CHECKPOINT) Preparation.checkpointed(turn);
+                if (task == Event.Task.SHUTDOWN) Shutdown.waitNoLonger(turn);
                 OwnServer.taskDone(turn, task, ok, detail);
                 if (!ok && task == Event.Task.CHECKPOINT) Standbys.checkpointFailed(turn);
             }

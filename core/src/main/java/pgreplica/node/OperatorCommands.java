@@ -8,6 +8,7 @@ import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Reinit;
@@ -187,6 +188,9 @@ final class OperatorCommands {
     private static void expire(Turn turn) {
         for (var key : turn.requests.keySet()) {
             long drain = turn.requests.get(key).asked().handsOver() ? turn.planned.patienceMillis() : 0;
+            // The leader may prepare the handover for a while. Without a leader nobody does.
+            if (turn.requests.get(key).handsOver() && turn.raft.leader().isPresent())
+                drain += Preparation.WITHIN_MILLIS;
             boolean old = turn.now - turn.requests.get(key).sinceMillis()
                     - drain > turn.settings.electionTimeoutMillis() * 8L;
             // The leader answers a restart when it ends. Other nodes take one that was not refused by now as running.

@@ -111,6 +111,12 @@ public record RaftState(
         return role instanceof Role.Leader leader ? leader.handover() : Optional.empty();
     }
 
+    /** Whether this leader could hand over to the voter at once. */
+    public boolean hasWholeLog(VoterId voter) {
+        return role instanceof Role.Leader leader && leader.progress().containsKey(voter)
+                && leader.progress().get(voter).matchIndex() >= lastPosition().index();
+    }
+
     /** Whether this candidate still lets other voters seal themselves before it does. */
     public boolean sealsLast() {
         return role instanceof Role.Candidate asking && asking.release().isPresent() && preparing.isEmpty()

@@ -11,6 +11,9 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.node.consensus.Lease;
+import pgreplica.instance.Observation;
+import pgreplica.node.handover.Preparation;
+import pgreplica.node.handover.Shutdown;
 import pgreplica.node.handover.Stop;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
@@ -193,15 +196,113 @@ class PlannedHandoverTest {
         assertThat(five.last("n1", Action.GoOnStopping.class)).isPresent();
     }
 
-    @Test
-    void aStopDoesNotWaitForEverForAnElection() {
+    /** A server that ails hands over without a shutdown, which has a limit of its own. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aStopDoesNotWaitForEverForAnElection(boolean ails) {
         cluster.loses = (_, sent) -> SmallCluster.isCandidacy(sent);
+        cluster.member("n1").flags = new Observation.Flags(false, false, false, false, false, ails);
+        cluster.run(5);
         begin("stop");
         drained();
-        cluster.run(PATIENCE_MILLIS + Stop.WITHIN_MILLIS - 5);
+        cluster.run((ails ? PATIENCE_MILLIS + Stop.WITHIN_MILLIS : 3000) - 20);
+        assertThat(count(Action.ShutDown.class)).isEqualTo(ails ? 0 : 1);
         assertThat(goesOnStopping()).isFalse();
-        cluster.run(5);
+        cluster.run(50);
         assertThat(goesOnStopping()).isTrue();
+    }
+
+    private void taskDone(Event.Task task) {
+        cluster.give("n1", new Event.TaskDone(task, true, ""));
+    }
+
+    private long count(Class<? extends Action> kind) {
+        return cluster.done.stream().filter(one -> one.node().equals(N1.get()) && kind.isInstance(one.action()))
+                .count();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"failover", "switchover", "restart", "stop"})
+    void clientsWriteDuringTheCheckpointsAndTheTargetWaitsForTheShutdown(String how) {
+        cluster.member("n1").ignores = action -> action instanceof Action.Checkpoint
+                || action instanceof Action.ShutDown;
+        begin(how);
+        cluster.run(9000);
+        taskDone(Event.Task.CHECKPOINT);
+        assertThat(count(Action.Checkpoint.class)).as("a long one is followed by another").isEqualTo(2);
+        assertThat(cluster.open()).isEqualTo(N1);
+        assertThat(holds()).isFalse();
+        taskDone(Event.Task.CHECKPOINT);
+        drained();
+        cluster.run(1000);
+        assertThat(count(Action.ShutDown.class)).isOne();
+        assertThat(holds()).as("sessions are refused before they are ended").isFalse();
+        assertThat(cluster.member("n1").state.raft().released()).isFalse();
+        assertThat(cluster.open()).isEmpty();
+        taskDone(Event.Task.SHUTDOWN);
+        cluster.run(200);
+        assertThat(cluster.open()).isPresent().isNotEqualTo(N1);
+        assertThat(goesOnStopping()).isFalse();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"failover", "stop"})
+    void neitherACheckpointNorAShutdownIsWaitedForForEver(String how) {
+        cluster.member("n1").ignores = action -> action instanceof Action.Checkpoint
+                || action instanceof Action.ShutDown;
+        begin(how);
+        cluster.run(Preparation.WITHIN_MILLIS - 5);
+        assertThat(holds()).isFalse();
+        cluster.run(5);
+        drained();
+        cluster.run(Shutdown.WITHIN_MILLIS - 100);
+        assertThat(cluster.open()).isEmpty();
+        cluster.run(500);
+        assertThat(cluster.open()).isPresent().isNotEqualTo(N1);
+    }
+
+    /** Its sessions are gone, so it must not count as the primary that goes on. */
+    @Test
+    void aServerThatHasShutDownRestartsIfNobodyTakesOver() {
+        cluster.loses = (_, sent) -> SmallCluster.isCandidacy(sent);
+        begin("failover");
+        drained();
+        for (int millis = 0; millis < 3100; millis += 5) {
+            cluster.run(5);
+            assertThat(cluster.open()).isEmpty();
+        }
+        assertThat(count(Action.Restart.class)).isOne();
+    }
+
+    /** P4: the others would end the streams that bring the rest. */
+    @Test
+    void aStopGoesOnSendingWhileTheTargetGetsOn() {
+        long end = cluster.member("n1").end.value();
+        cluster.member("n1").end = new Lsn(end + 1000);
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = true;
+        begin("stop");
+        drained();
+        for (int received = 100; received <= 1000; received += 100) {
+            assertThat(count(Action.ShutDown.class)).isZero();
+            cluster.run(2000);
+            for (var node : List.of("n2", "n3")) cluster.member(node).end = new Lsn(end + received);
+        }
+        cluster.run(300);
+        assertThat(cluster.open()).isPresent().isNotEqualTo(N1);
+        assertThat(goesOnStopping()).isFalse();
+    }
+
+    @Test
+    void aStandbyThatHasMuchToReplayIsNotChosenOrIsWaitedForWhileClientsWrite() {
+        cluster.member("n2").halfRecordBytes = 100 << 20;
+        cluster.run(1000);
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.run(5000);
+        assertThat(cluster.open()).isEqualTo(N1);
+        assertThat(holds()).isFalse();
+        cluster.member("n2").halfRecordBytes = 0;
+        cluster.run(1000);
+        assertThat(holds()).isTrue();
     }
 
     @Test

@@ -13,6 +13,7 @@ import pgreplica.node.consensus.Consensus;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.leader.Leading;
+import pgreplica.node.handover.Preparation;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Event;
@@ -144,7 +145,7 @@ class RequestsTest {
     void aForwardedRequestWithoutAnAnswerIsGivenUp() {
         cluster.loses = (from, send) -> send.envelope().message() instanceof PeerMessage.ForwardedRequest;
         cluster.give("n2", request(7, "failover"));
-        cluster.run(7900);
+        cluster.run(Preparation.WITHIN_MILLIS + 7900);
         assertThat(cluster.last("n2", Action.Reply.class)).isEmpty();
         cluster.run(300);
         assertThat(cluster.last("n2", Action.Reply.class)).contains(

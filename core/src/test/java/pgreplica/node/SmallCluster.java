@@ -54,6 +54,8 @@ import pgreplica.raft.SnapshotImage;
  * conversation at a time; the simulator is where faults are.
  */
 final class SmallCluster {
+    private static final Event CHECKPOINTED = new Event.TaskDone(Event.Task.CHECKPOINT, true, "");
+
     final Map<NodeId, Member> members = new LinkedHashMap<>();
     final List<String> log = new ArrayList<>();
     /** Everything that any node asked of its host, oldest first. */
@@ -305,6 +307,8 @@ final class SmallCluster {
     void give(String name, Event event) {
         var member = member(name);
         take(new NodeId(name), member, Node.step(member.state, now, event));
+        // A checkpoint takes no time here.
+        if (member.inbox.remove(CHECKPOINTED)) give(name, CHECKPOINTED);
     }
 
     /** Something inside of one node, that in life another event would bring about. */
@@ -377,12 +381,14 @@ final class SmallCluster {
                 member.end = new Lsn(member.end.value() + member.unflushedBytes);
                 member.unflushedBytes = 0;
             }
+            case Action.Checkpoint() -> member.inbox.add(CHECKPOINTED);
+            case Action.ShutDown _ -> member.inbox.add(new Event.TaskDone(Event.Task.SHUTDOWN, true, ""));
             case Action.Restart restart -> restart(member, restart);
             case Action.WriteIdentity(var identity) -> member.identity = identity;
             case Action.Log(_, var text) -> log.add(now + " " + text);
             case Action.NoteFloor _, Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _,
                     Action.PersistInstance _,
-                    Action.Checkpoint _, Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _,
+                    Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _,
                     Action.StartAfter _, Action.TryAgain _,
                     Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.HoldWrites _,
                     Action.GoOnStopping _, Action.ForUsers _ ->

@@ -472,6 +472,7 @@ final class Host {
             case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
             case Action.HoldWrites hold -> planned.hold(hold);
             case Action.GoOnStopping() -> planned.goOnStopping();
+            case Action.ShutDown(var receiver) -> planned.shutDown(receiver);
             case Action.ForUsers _ -> {}
             case Action.FlushWal() -> postgres.flushWal();
             case Action.ListNodes(var nodes) -> take(nodes);

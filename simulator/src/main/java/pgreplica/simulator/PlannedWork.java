@@ -8,7 +8,7 @@ import pgreplica.node.message.Event;
  * (fence/drain.c, restart/restart.c). Clients go on committing for as long as the fence is open.
  */
 final class PlannedWork {
-    /** The postmaster's alarm: it does not wait for its node worker for longer than the patience and this. */
+    /** The postmaster waits so long for a voting loop that does not turn, or that outlives the shutdown. */
     private static final long ALARM_MILLIS = 7000;
 
     private final Host host;
@@ -16,6 +16,8 @@ final class PlannedWork {
     int patienceMillis;
     /** The start of the server whose stop is held back. */
     private int stoppedStart = -1;
+    /** The start of the server that shuts down for a handover. */
+    private int shutStart = -1;
     private long holds;
 
     PlannedWork(Host host) {
@@ -37,8 +39,40 @@ final class PlannedWork {
         if (!host.postgres.isOpen() || stopWaits() || host.frozen) return;
         host.world.say(host, "IS TOLD TO STOP");
         stoppedStart = host.postgres.startNumber();
-        host.postgres.later(patienceMillis + ALARM_MILLIS, this::goOnStopping);
+        watchWorker();
         tell();
+    }
+
+    private void watchWorker() {
+        host.postgres.later(ALARM_MILLIS, () -> {
+            if (host.isRunning() && !host.isStuck()) watchWorker();
+            else goOnStopping();
+        });
+    }
+
+    boolean shutsDown() {
+        return shutStart == host.postgres.startNumber();
+    }
+
+    /** Some checkpoints take longer than the core waits (node/shutdown.c). */
+    void shutDown(String receiver) {
+        shutStart = host.postgres.startNumber();
+        host.postgres.later(dice.between(10, dice.chance(0.9) ? 200 : 5000), () -> {
+            host.postgres.writeShutdownCheckpoint();
+            awaitReceiver(receiver);
+            host.postgres.later(ALARM_MILLIS, this::endShutdown);
+        });
+    }
+
+    private void awaitReceiver(String receiver) {
+        long flushed = host.postgres.flushedBy(receiver);
+        boolean has = flushed >= host.postgres.wal().end();
+        if (!has && flushed > 0) host.postgres.later(5, () -> awaitReceiver(receiver));
+        else host.give(new Event.TaskDone(Event.Task.SHUTDOWN, has, has ? "" : "it does not stream any more"));
+    }
+
+    void endShutdown() {
+        host.postgres.restart(Action.Restart.of(false, "it has shut down"));
     }
 
     void goOnStopping() {

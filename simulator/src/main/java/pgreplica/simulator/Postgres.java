@@ -275,7 +275,8 @@ final class Postgres {
         if (phase == Phase.DOWN || !host.isRunning()) return;
         world.say(host, "WORKER DIES");
         host.endProcess();
-        later(dice.between(5, 300), () -> host.startProcess(false));
+        if (host.planned.shutsDown()) host.planned.endShutdown();
+        else later(dice.between(5, 300), () -> host.startProcess(false));
     }
 
     /** Runs {@code what} later, as another process of the server would. */
@@ -378,7 +379,9 @@ final class Postgres {
     }
 
     void checkpoint() {
-        later(dice.between(20, 800), () -> {
+        // The first one after a promotion has the most to write.
+        boolean brief = data.checkpointBranch == data.wal.branch().id() && dice.chance(0.8);
+        later(dice.between(20, brief ? 60 : 800), () -> {
             data.checkpointBranch = data.wal.branch().id();
             look();
             host.give(new Event.TaskDone(Task.CHECKPOINT, true, ""));
@@ -441,6 +444,7 @@ final class Postgres {
     }
 
     private void write() {
+        if (host.planned.shutsDown()) return;
         buffers.flushSometimes(data.wal);
         // The server writes some WAL of its own even when clients may not, and nobody waits for it.
         if (dice.chance(0.02)) buffers.write((int) dice.between(30, 200));
@@ -453,6 +457,13 @@ final class Postgres {
         }
         buffers.flush(data.wal);
         sync.committed(data.wal.branch(), data.wal.end());
+    }
+
+    void writeShutdownCheckpoint() {
+        buffers.write(120);
+        buffers.flush(data.wal);
+        data.inProduction = false;
+        look();
     }
 
     void flushWal() {

@@ -16,7 +16,7 @@ public final class Primary {
     /** What keeps this node from accepting writes. */
     public enum Obstacle {
         NONE, FOLLOWS_CLUSTER, NOT_LEADER, NOT_APPOINTED, NOT_REACHED, FORK_NOT_RECORDED, SYNC, REPLACED, HANDS_OVER,
-        EARLIER_LEASE, LEASE_RAN_OUT
+        SHUTS_DOWN, EARLIER_LEASE, LEASE_RAN_OUT
     }
 
     private Primary() {}
@@ -69,7 +69,8 @@ public final class Primary {
         if (appointment.isEmpty() || appointment.get().fork().isEmpty()) return Obstacle.FORK_NOT_RECORDED;
         if (!Quorum.obstacle(turn).isEmpty()) return Obstacle.SYNC;
         if (!FollowedCluster.replacedBy(turn).isEmpty()) return Obstacle.REPLACED;
-        if (turn.leadership.leaving().isPresent() && !turn.planned.drains()) return Obstacle.HANDS_OVER;
+        if (turn.leadership.leaving().isPresent() && !turn.planned.leavesFenceOpen()) return Obstacle.HANDS_OVER;
+        if (turn.planned.progress().shutsDown()) return Obstacle.SHUTS_DOWN;
         if (turn.now < turn.raft.othersLeaseOverAtMillis()) return Obstacle.EARLIER_LEASE;
         return turn.raft.leaseUntilMillis() <= turn.now ? Obstacle.LEASE_RAN_OUT : Obstacle.NONE;
     }
@@ -92,6 +93,7 @@ public final class Primary {
             case SYNC -> Quorum.obstacle(turn);
             case REPLACED -> FollowedCluster.replacedBy(turn);
             case HANDS_OVER -> "the primary is handing over to " + turn.leadership.leaving().get().target();
+            case SHUTS_DOWN -> "the server shuts down";
             case EARLIER_LEASE -> "an earlier primary's lease may still run";
             case LEASE_RAN_OUT -> Membership.NO_MAJORITY;
         };

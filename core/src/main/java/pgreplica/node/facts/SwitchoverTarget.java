@@ -58,7 +58,15 @@ public final class SwitchoverTarget {
         if (near && isNear(turn, other) && status.priority() != other.priority()) {
             return status.priority() > other.priority();
         }
+        if (near && isNear(turn, other) && replaysLate(turn, status) != replaysLate(turn, other)) {
+            return replaysLate(turn, other);
+        }
         return status.flushed().isAfter(other.flushed());
+    }
+
+    /** Whether the standby has received much more than it has replayed. Its promotion would wait for the rest. */
+    public static boolean replaysLate(Turn turn, NodeStatus status) {
+        return status.flushed().bytesAfter(status.replayed()) > turn.settings.nearBytes();
     }
 
     private static boolean isNear(Turn turn, NodeStatus status) {

@@ -8,7 +8,7 @@ import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Turn;
 
 /**
- * The first step of a planned handover: open transactions may end, while new ones wait at their first write. The fence
+ * The second step of a planned handover: open transactions may end, while new ones wait at their first write. The fence
  * stays open meanwhile, so no guarantee depends on which sessions the host holds back.
  */
 public final class Drain {
@@ -56,7 +56,8 @@ public final class Drain {
      * {@link Lease#openOrClose}: if the primary goes on, they must find the fence open again.
      */
     public static void holdOrRelease(Turn turn) {
-        boolean undecided = turn.leadership.leaving().isPresent() && turn.raft.isLeader() && !turn.raft.released();
+        boolean undecided = turn.leadership.leaving().isPresent() && turn.raft.isLeader() && !turn.raft.released()
+                && !turn.planned.progress().shutsDown();
         if (!undecided && turn.planned.holdsUntilMillis() != 0) turn.planned = turn.planned.withHold(0, false);
         if (turn.holdChanged()) turn.act(new Action.HoldWrites(turn.planned.holdsUntilMillis()));
     }

@@ -180,7 +180,7 @@ public final class RollingRestart {
             }
             turn.restarts = turn.restarts.with(Optional.of(round.told(turn.now, 0)));
             turn.log("restart on request: handing over to " + target.get());
-            Drain.begin(turn, target.get());
+            Preparation.begin(turn, target.get());
         } else if (isOverdue(turn, round)) {
             end(turn, false, turn.self() + " " + obstacle(turn, turn.self()));
         }

@@ -8,11 +8,13 @@ import pgreplica.node.state.Planned.Stopping;
 import pgreplica.node.state.Turn;
 
 /**
- * A primary that an operator tells to stop hands over first. If that succeeds, the server ends where it would otherwise
- * restart as a standby ({@link OwnServer#restart}). If not, it stops as the operator has asked.
+ * A primary that an operator tells to stop hands over first. If that succeeds, the server stays down where it would
+ * otherwise restart as a standby ({@link Shutdown}). If not, it stops as the operator has asked.
  */
 public final class Stop {
-    /** The longest that a stop waits, beyond {@code pg_replica.handover_patience}. */
+    /**
+     * The longest that a stop waits for a handover that does not get on, beyond {@code pg_replica.handover_patience}.
+     */
     public static final long WITHIN_MILLIS = 5000;
 
     private Stop() {}
@@ -31,11 +33,13 @@ public final class Stop {
             if (turn.leadership.leaving().isPresent()) return;
             var target = SwitchoverTarget.best(turn).get();
             turn.log("the server is told to stop: handing over to " + target);
-            Drain.begin(turn, target);
+            Preparation.begin(turn, target);
         }
     }
 
+    /** The preparation has a limit of its own. */
     public static long dueMillis(Turn turn) {
+        if (turn.planned.progress().prepares()) return Long.MAX_VALUE;
         if (!turn.planned.stopWaits() || turn.operation.restarting()) return Long.MAX_VALUE;
         return turn.planned.stopAtMillis() + turn.planned.patienceMillis() + WITHIN_MILLIS;
     }
@@ -45,7 +49,8 @@ public final class Stop {
         if (turn.now >= dueMillis(turn)) return "it takes too long";
         if (!Membership.isMajorityWithout(turn, turn.self())) return "the other nodes that answer are no majority";
         boolean begun = turn.planned.stopping() == Stopping.HANDS_OVER;
-        if (begun && isOutOfHand(turn)) return "";
+        if (Shutdown.hasFailed(turn)) return "no other node has taken over";
+        if (begun && isOutOfHand(turn) || turn.planned.progress().shutsDown()) return "";
         if (!Primary.servesHere(turn)) return "no primary serves here";
         if (turn.leadership.leaving().isPresent()) {
             var target = turn.leadership.leaving().get().target();
@@ -59,7 +64,8 @@ public final class Stop {
 
     /** Whether leadership is on its way to the target, or has left this node. */
     private static boolean isOutOfHand(Turn turn) {
-        return !turn.raft.isLeader() || turn.raft.released() || turn.raft.handover().isPresent();
+        return !turn.raft.isLeader() || turn.raft.released() || turn.raft.handover().isPresent()
+                || turn.planned.progress().shutsDown();
     }
 
     private static void goOn(Turn turn, String why) {

@@ -20,6 +20,8 @@ import pgreplica.node.message.Action;
 import pgreplica.node.message.Request;
 import pgreplica.node.site.SiteChange;
 import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Progress;
+import pgreplica.node.state.Progress.Stage;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Waiting;
 import pgreplica.raft.Input;
@@ -33,8 +35,10 @@ public final class Switchover {
 
     public static void advance(Turn turn) {
         giveUpReports(turn);
+        Preparation.advance(turn);
         Drain.endIfDue(turn);
         leave(turn);
+        Shutdown.advance(turn);
         if (turn.leadership.lossAllowed() && !isLossAskedFor(turn)) Leading.allowLoss(turn, false);
     }
 
@@ -48,7 +52,7 @@ public final class Switchover {
         turn.log(request.asked().name() + " on request: handing over to " + target.get());
         // A primary that fails its health check may not be able to end its transactions.
         if (request.isAutomatic()) Leading.leave(turn, target.get());
-        else Drain.begin(turn, target.get());
+        else Preparation.begin(turn, target.get());
         return "";
     }
 
@@ -109,19 +113,21 @@ public final class Switchover {
         if (turn.leadership.leaving().isEmpty() || !turn.raft.isLeader()) return;
         if (turn.raft.released() || turn.raft.handover().isPresent()) return;
         // The fence may be closed for a moment of the drain, but it opens again, and more commits come.
-        if (turn.planned.drains()) return;
+        if (turn.planned.leavesFenceOpen() || turn.planned.progress().shutsDown()) return;
         var leaving = noteWritten(turn, turn.leadership.leaving().get());
         var target = leaving.target();
         if (target.equals(FollowedCluster.PRIMARY)) {
             SiteChange.leave(turn, leaving);
             return;
         }
-        long since = turn.now - leaving.sinceMillis();
-        boolean waited = since >= turn.settings.electionTimeoutMillis();
         var voter = Membership.voterOf(turn, target);
         var confirmed = confirmed(turn, target);
-        var missing = confirmed.map(position -> missingBytes(leaving.written(), position));
+        var written = leaving.written();
+        var missing = confirmed.map(position -> missingBytes(written, position));
         boolean whole = missing.equals(Optional.of(0L));
+        if (!whole && confirmed.isPresent()) leaving = goOnSending(turn, leaving, confirmed.get());
+        long since = turn.now - leaving.sinceMillis();
+        boolean waited = since >= turn.settings.electionTimeoutMillis();
         // WAL written after the fence closed was never acknowledged, but if the target lacks it, this node is rewound.
         boolean clean = whole && missingBytes(turn.observed.replayed(), confirmed.get()) == 0;
         boolean allThereWillBe = isAllThereWillBe(turn, confirmed);
@@ -138,11 +144,27 @@ public final class Switchover {
                         "; failover(allow_loss => true) does without it");
             }
         } else if (voter.isPresent() && enough) {
+            boolean shutsDown = whole && turn.planned.progress().stage() == Stage.PREPARED;
+            // A shutdown cannot be taken back, so it waits until nothing else keeps the target from leading.
+            if (shutsDown && !turn.raft.hasWholeLog(voter.get())) return;
             tellOfHandover(turn, target, whole, !whole && allThereWillBe);
-            Consensus.feed(turn, new Input.Transfer(voter.get(), true));
+            if (shutsDown) Shutdown.begin(turn, nameOf(turn, target));
+            else Consensus.feed(turn, new Input.Transfer(voter.get(), true));
         } else if (turn.observedAnew() || since == 0) {
             OwnWal.flushWal(turn);
         }
+    }
+
+    /** A server that stops cannot go on as the primary, so its time limits count from the target's last progress. */
+    private static Leaving goOnSending(Turn turn, Leaving leaving, Lsn confirmed) {
+        var progress = turn.planned.progress();
+        if (!turn.planned.stopWaits() || !confirmed.isAfter(progress.confirmed())) return leaving;
+        turn.planned = turn.planned
+                .with(new Progress(progress.stage(), progress.sinceMillis(), progress.checkpointMillis(), confirmed));
+        turn.planned = turn.planned.gotOnAt(turn.now);
+        var renewed = new Leaving(leaving.target(), turn.now, leaving.written());
+        Leading.goOnLeaving(turn, renewed);
+        return renewed;
     }
 
     /**
@@ -184,6 +206,7 @@ public final class Switchover {
     static void stay(Turn turn, String why, String otherwise) {
         turn.log("handing over given up: " + why);
         Leading.stay(turn);
+        turn.planned = turn.planned.with(Progress.NONE);
         Requests.answerAll(turn, Waiting::handsOver, false, why + "; the primary goes on. Try again" + otherwise);
     }
 
@@ -207,6 +230,9 @@ public final class Switchover {
 
     /** When the next time limit of {@link #leave} ends: writes are refused until then. */
     public static long dueMillis(Turn turn) {
+        if (turn.planned.progress().prepares()) return Preparation.dueMillis(turn);
+        if (turn.planned.progress().shutsDown())
+            return Shutdown.dueMillis(turn) > turn.now ? Shutdown.dueMillis(turn) : Long.MAX_VALUE;
         if (turn.leadership.leaving().isEmpty() || turn.planned.drains()) return Drain.dueMillis(turn);
         long timeout = turn.settings.electionTimeoutMillis();
         for (long patience : new long[] {CLEAN_WITHIN_MILLIS, timeout, 3L * timeout}) {
@@ -240,11 +266,15 @@ public final class Switchover {
     private static Optional<Lsn> confirmed(Turn turn, NodeId target) {
         var status = turn.peer(target).status();
         if (!turn.fence.closedSeen() || status.isEmpty()) return Optional.empty();
-        var name = Names.replication(target, status.get().incarnation(), turn.observed.timeline());
+        var name = nameOf(turn, target);
         for (var receiver : turn.observed.receivers()) {
             if (receiver.applicationName().equals(name)) return Optional.of(receiver.flushed());
         }
         return Optional.empty();
+    }
+
+    private static String nameOf(Turn turn, NodeId target) {
+        return Names.replication(target, turn.peer(target).status().get().incarnation(), turn.observed.timeline());
     }
 
     private static long missingBytes(Lsn written, Lsn confirmed) {

@@ -151,6 +151,13 @@ public sealed interface Action {
     /** The postmaster carries out the operator's stop that it has held back. */
     record GoOnStopping() implements Plain {}
 
+    /**
+     * PostgreSQL's fast shutdown begins, while this node goes on voting and its server counts as a primary, until
+     * {@link Restart} or {@link GoOnStopping}. {@link Event.TaskDone} tells whether this receiver has got the shutdown
+     * checkpoint. Afterwards the server starts again, unless an operator has stopped it.
+     */
+    record ShutDown(String receiver) implements Plain {}
+
     /** The host has all written WAL flushed, and looks often until every standby has confirmed it. */
     record FlushWal() implements Plain {}
 

@@ -146,7 +146,7 @@ public sealed interface Event {
         DENIED
     }
 
-    enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC }
+    enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC, SHUTDOWN }
 
     /** The kind of a job: a change of the data directory that needs Postgres down. */
     enum Work { NONE, REWIND, CLONE }

@@ -87,6 +87,7 @@ public final class OwnServer {
             case SLOTS -> {
                 if (!ok) SlotsOfNodes.failed(turn);
             }
+            case SHUTDOWN -> {} // The handover goes on either way.
             case CHECKPOINT, IDENTITY, SYNC -> {} // Asked again after a while, as long as it is not seen to be so.
         }
     }
@@ -99,6 +100,7 @@ public final class OwnServer {
             case SLOTS -> "replication slots could not be brought into order";
             case IDENTITY -> "the data directory's identity could not be written";
             case SYNC -> "synchronous_standby_names could not be set";
+            case SHUTDOWN -> "the shutdown checkpoint did not reach the next primary";
         };
     }
 

@@ -74,6 +74,7 @@ final class Actions {
                 draft.enqueue(new Item.Restarting(index));
             }
             case Action.Checkpoint() -> draft.enqueue(new Item.Checkpointing(index));
+            case Action.ShutDown _ -> draft.enqueue(new Item.ShuttingDown(index));
             case Action.WriteIdentity(var identity) -> {
                 draft.put(index, server.with(identity));
                 draft.look(index);

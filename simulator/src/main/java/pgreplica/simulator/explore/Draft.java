@@ -299,7 +299,7 @@ final class Draft {
         items.removeIf(item -> item.value.to() == index && switch (item.value) {
             case Item.Said _, Item.PeerCame _, Item.PeerWent _, Item.Timer _, Item.Look _, Item.Sealing _ -> true;
             case Item.Flow _, Item.Promoting _, Item.Checkpointing _, Item.Restarting _, Item.Starting _,
-                    Item.Working _, Item.Recovering _ ->
+                    Item.Working _, Item.Recovering _, Item.ShuttingDown _ ->
                 false;
         });
     }

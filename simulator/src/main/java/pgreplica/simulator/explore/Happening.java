@@ -41,6 +41,7 @@ final class Happening {
                 draft.look(index);
                 draft.step(index, new Event.TaskDone(Task.CHECKPOINT, true, ""), 0);
             }
+            case Item.ShuttingDown _ -> draft.step(index, new Event.TaskDone(Task.SHUTDOWN, true, ""), 0);
             case Item.Restarting _ -> {
                 draft.stopServer(index);
                 draft.enqueue(new Item.Starting(index));
@@ -77,7 +78,7 @@ final class Happening {
             }
             case Item.Sealing(_, var term) -> Optional.of(new Event.Sealed(term, true, observed(draft, index)));
             case Item.Flow _, Item.Promoting _, Item.Checkpointing _, Item.Restarting _, Item.Starting _,
-                    Item.Working _, Item.Recovering _ ->
+                    Item.Working _, Item.Recovering _, Item.ShuttingDown _ ->
                 Optional.empty();
         };
     }

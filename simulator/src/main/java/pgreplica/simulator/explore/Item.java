@@ -29,6 +29,9 @@ sealed interface Item {
 
     record Checkpointing(int to) implements Item {}
 
+    /** The shutdown of a planned handover ends. It writes no WAL here. */
+    record ShuttingDown(int to) implements Item {}
+
     /** The server goes down to come up again. */
     record Restarting(int to) implements Item {}
 

@@ -1,0 +1,237 @@
+/*
+ * node/shutdown.c
+ *		A primary shuts down before its successor is promoted.
+ *
+ * Then the shutdown checkpoint is the last record of its timeline on every server, and
+ * nothing has to be cut off or rewound.  Postgres writes that checkpoint only when all
+ * background workers have ended, and the handover needs the leader afterwards.  So the
+ * voting loop goes on in a fork of the node worker, the "last voter".  Postgres does not
+ * know that process; the postmaster waits for it at its very end (restart/restart.c).
+ */
+#include "postgres.h"
+#include "base/compat.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "miscadmin.h"
+#include "replication/walsender.h"
+#include "replication/walsender_private.h"
+#include "storage/ipc.h"
+#include "storage/proc.h"
+#include "utils/wait_event.h"
+
+#include "base/clock.h"
+#include "base/control_file.h"
+#include "fence/sync_readers.h"
+#include "node/shutdown.h"
+#include "restart/restart.h"
+
+/* Writes pause while the checkpoint waits for a WAL sender, such as one whose subscriber confirms nothing. */
+#define SENDER_PATIENCE_MS 200
+
+/* After an archive command has ended, the archiver notes that and leaves. */
+#define ARCHIVER_LEAVES_MS 1000
+
+bool pgr_is_last_voter = false;
+
+static struct
+{
+	bool begun;
+	bool over;
+	WalSnd *sender; /* to the successor; NULL: there is none */
+	pid_t sender_pid;
+	bool told;			/* the core knows whether the successor has the checkpoint */
+	int64 stopping_ms;	/* since when the checkpointer waits for the WAL senders */
+	int64 archiving_ms; /* when an archive command was last seen to run */
+} down;
+
+typedef struct Sender
+{
+	pid_t pid; /* 0: it has ended, and "flushed" is its last word */
+	bool stops;
+	XLogRecPtr flushed;
+} Sender;
+
+static Sender
+look_at(WalSnd *sender)
+{
+	Sender seen;
+
+	SpinLockAcquire(&sender->mutex);
+	seen = (Sender){sender->pid, sender->state == WALSNDSTATE_STOPPING, sender->flush};
+	SpinLockRelease(&sender->mutex);
+	return seen;
+}
+
+void
+pgr_shutdown_begin(const char *receiver)
+{
+	down.begun = true;
+	for (int i = 0; i < max_wal_senders; i++)
+	{
+		Sender seen = look_at(&WalSndCtl->walsnds[i]);
+		const PgrSyncReader *reader = seen.pid == 0 ? NULL : pgr_sync_reader_of(seen.pid);
+
+		/* The sender of a connection that was lost may still be there. */
+		if (reader != NULL && strcmp(reader->name, receiver) == 0 &&
+			(down.sender == NULL || seen.flushed > look_at(down.sender).flushed))
+		{
+			down.sender = &WalSndCtl->walsnds[i];
+			down.sender_pid = seen.pid;
+		}
+	}
+}
+
+bool
+pgr_shutdown_has_begun(void)
+{
+	return down.begun;
+}
+
+bool
+pgr_shutdown_hands_over(void)
+{
+	return down.begun && !down.over;
+}
+
+void
+pgr_shutdown_handed_over(void)
+{
+	down.over = down.begun;
+}
+
+/* Their readers go on at the next primary. */
+static void
+end_senders(bool only_late)
+{
+	for (int i = 0; i < max_wal_senders; i++)
+	{
+		Sender seen = look_at(&WalSndCtl->walsnds[i]);
+
+		if (seen.pid != 0 && !(only_late && (seen.stops || seen.pid == down.sender_pid)))
+			(void) kill(seen.pid, SIGTERM);
+	}
+}
+
+static bool
+checkpoint_is_written(void)
+{
+	ControlFileData control;
+
+	return pgr_control_read(XLOG_CONTROL_FILE, &control) && control.state == DB_SHUTDOWNED;
+}
+
+/* A checkpoint that comes now lies past the fork, and a standby outside of the cluster could not go on from there. */
+void
+pgr_shutdown_sealed(void)
+{
+	if (down.begun && !checkpoint_is_written())
+		end_senders(false);
+}
+
+bool
+pgr_shutdown_has_news(bool *confirmed)
+{
+	Sender seen = {0};
+
+	if (!pgr_shutdown_hands_over() || down.told)
+		return false;
+	if (down.sender != NULL)
+		seen = look_at(down.sender);
+	/* In this order: a sender ends only after the checkpoint, and no WAL follows that. */
+	*confirmed = checkpoint_is_written() && seen.flushed >= GetFlushRecPtr(NULL);
+	if (*confirmed || down.sender == NULL || seen.pid != down.sender_pid)
+		down.told = true;
+	else if (seen.stops && down.stopping_ms == 0)
+		down.stopping_ms = pgr_now_ms();
+	else if (seen.stops && pgr_now_ms() - down.stopping_ms >= SENDER_PATIENCE_MS)
+		end_senders(true);
+	return down.told;
+}
+
+void
+pgr_shutdown_fork_last_voter(void)
+{
+	static const int ignored[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGALRM};
+	pid_t pid;
+
+	fflush(NULL);
+	pid = fork();
+	if (pid < 0)
+		ereport(LOG, (errmsg("pg_replica could not fork to finish the handover: %m"),
+					  errdetail("The other nodes elect the next primary.")));
+	else if (pid > 0)
+		pg_atomic_write_u32(&pgr_restart->last_voter, pid);
+	if (pid != 0)
+		proc_exit(1);
+
+	/* The worker's place in shared memory is not this process's.  It learns of a stop from pgr_restart. */
+	pgr_is_last_voter = true;
+	on_exit_reset();
+	MyProcPid = getpid();
+	MyProc = NULL;
+	pgstat_reset_wait_event_storage();
+	for (size_t i = 0; i < lengthof(ignored); i++)
+		(void) signal(ignored[i], SIG_IGN);
+}
+
+/* The archiver's process ID while it waits for archive_command, or 0. */
+static pid_t
+busy_archiver(void)
+{
+	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
+	{
+		const volatile PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
+
+		if (proc->wait_event_info == WAIT_EVENT_ARCHIVE_COMMAND)
+			return proc->pid;
+	}
+	return 0;
+}
+
+/*
+ * The cluster misses a standby while a restart lasts.  So that waits for no reader, and after a while only for the
+ * file that is being archived; the server archives the others as a standby.
+ */
+static void
+hasten_restart(void)
+{
+	int64 now = pgr_now_ms();
+	pid_t archiver = busy_archiver();
+
+	end_senders(false);
+	if (archiver != 0)
+		down.archiving_ms = now;
+	if (now - (int64) pg_atomic_read_u64(&pgr_restart->requested_ms) < PGR_FAST_LIMIT_MS)
+		return;
+	/* At SIGTERM the archiver lets its command end, and begins no other. */
+	if (archiver != 0)
+		(void) kill(archiver, SIGTERM);
+	else if (now - down.archiving_ms >= ARCHIVER_LEAVES_MS)
+		(void) pgr_restart_request(PGR_RESTART_IMMEDIATE);
+}
+
+bool
+pgr_shutdown_goes_on(void)
+{
+	if (pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGQUIT ||
+		pg_atomic_read_u32(&pgr_restart->mode) == PGR_RESTART_IMMEDIATE)
+		return false;
+	if (!down.over)
+		return true;
+	if (!pgr_restart_is_under_way() || pg_atomic_read_u32(&pgr_restart->has_ended) != 0)
+		return false;
+	hasten_restart();
+	return true;
+}
+
+void
+pgr_shutdown_end_last_voter(void)
+{
+	pg_atomic_write_u32(&pgr_restart->last_voter_left, 1);
+	/* A postmaster with process ID 1 inherits this process, and takes most other statuses for a crash. */
+	_exit(0);
+}
