@@ -34,7 +34,11 @@ record AbandonedWal(Job job) {
             job.log("pg_replica could not keep all of the rewound WAL: " + failed.getMessage());
         }
         job.disk.tried(Call.SYNC, set);
-        dropOldSets(sets);
+        try {
+            dropOldSets(sets);
+        } catch (Failed failed) {
+            job.log("pg_replica could not remove older rewound WAL: " + failed.getMessage());
+        }
     }
 
     private void copy(String wal, String set, Lsn fork, Lsn end, long segmentSize) {

@@ -7,9 +7,16 @@ import java.util.Optional;
 record Disk(Host host) {
     /** Values of errno, which are the same on every Linux. */
     static final int NO_SUCH_FILE = 2;
+    static final int NO_PERMISSION = 13;
     static final int BUSY = 16;
     static final int EXISTS = 17;
     static final int OTHER_DEVICE = 18;
+
+    /**
+     * The errors that answer a question with "no": -1, EPERM, ENOENT, ENXIO, EACCES, ENOTDIR, EISDIR, EINVAL, EFBIG,
+     * ENAMETOOLONG and ELOOP. After any other, such as EIO, the answer is not known.
+     */
+    private static final List<Integer> MEANS_NO = List.of(-1, 1, NO_SUCH_FILE, 6, NO_PERMISSION, 20, 21, 22, 27, 36, 40);
 
     private static final int TYPE_BITS = 0xF000;
     private static final int DIRECTORY = 0x4000;
@@ -41,12 +48,21 @@ record Disk(Host host) {
         return new Failed("could not " + verb + " \"" + path + "\": " + reply.first());
     }
 
+    /** What seems absent is taken to have moved already, or is replaced. So a disk that fails ends the attempt. */
+    private Host.Reply ask(Call call, String path) {
+        var reply = host.call(call, path);
+        if (!reply.isGood() && !MEANS_NO.contains(reply.error())) throw failed("examine", path, reply);
+        return reply;
+    }
+
     boolean exists(String path) {
-        return tried(Call.EXISTS, path);
+        var reply = ask(Call.EXISTS, path);
+        if (reply.error() == NO_PERMISSION) throw failed("examine", path, reply);
+        return reply.isGood();
     }
 
     Optional<Status> status(String path) {
-        var reply = host.call(Call.EXAMINE, path);
+        var reply = ask(Call.EXAMINE, path);
         return reply.isGood() ? Optional.of(status(reply)) : Optional.empty();
     }
 
@@ -69,7 +85,7 @@ record Disk(Host host) {
     }
 
     boolean isLink(String path) {
-        return tried(Call.READ_LINK, path);
+        return ask(Call.READ_LINK, path).isGood();
     }
 
     boolean isSame(String path, String other) {
@@ -78,9 +94,9 @@ record Disk(Host host) {
                 .filter(two -> two.device() == one.get().device() && two.inode() == one.get().inode()).isPresent();
     }
 
-    /** The result of READ_LINK or RESOLVE; empty if the call fails. */
+    /** The result of READ_LINK or RESOLVE; empty if there is none. */
     String target(Call call, String path) {
-        var reply = host.call(call, path);
+        var reply = ask(call, path);
         return reply.isGood() ? reply.first() : "";
     }
 
@@ -93,9 +109,9 @@ record Disk(Host host) {
         return must(Call.LIST, "read", directory);
     }
 
-    /** The result of LIST or READ; nothing if the call fails. */
+    /** The result of LIST or READ; nothing if there is no such directory or file. */
     Iterable<String> ifAny(Call call, String path) {
-        var reply = host.call(call, path);
+        var reply = ask(call, path);
         return reply.isGood() ? reply : List.of();
     }
 

@@ -6,6 +6,8 @@ import java.io.IOException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
+import java.nio.file.NotDirectoryException;
+import java.nio.file.NotLinkException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.util.ArrayList;
@@ -33,6 +35,8 @@ final class PlayedDisk {
     final Set<Path> unsynced = new TreeSet<>();
     long freeBytes = 1L << 40;
     boolean removalsCount;
+    /** After so many further questions about files, one meets an I/O error; negative: none does. */
+    int questionsBeforeError = -1;
 
     PlayedDisk(Path data) {
         this.data = data;
@@ -43,6 +47,10 @@ final class PlayedDisk {
             case Errno errno -> errno.number;
             case NoSuchFileException _ -> Disk.NO_SUCH_FILE;
             case FileAlreadyExistsException _ -> Disk.EXISTS;
+            case NotDirectoryException _ -> 20;
+            case NotLinkException _ -> 22;
+            case IOException other when other.toString().endsWith("Not a directory") -> 20;
+            case IOException other when other.toString().endsWith("Is a directory") -> 21;
             default -> 5;
         };
     }
@@ -50,6 +58,8 @@ final class PlayedDisk {
     List<String> call(Call call, String... words) throws IOException {
         if (words[0].isEmpty()) throw new Errno(Disk.NO_SUCH_FILE);
         var path = data.resolve(words[0]);
+        var questions = List.of(Call.EXISTS, Call.EXAMINE, Call.LIST, Call.READ, Call.READ_LINK, Call.RESOLVE);
+        if (questions.contains(call) && questionsBeforeError-- == 0) throw new Errno(5);
         return switch (call) {
             case EXISTS -> only(Files.exists(path, NOFOLLOW_LINKS));
             case EXAMINE -> List.of(Files.getAttribute(path, "unix:mode") + " " + Files.size(path) + " " + device(path)

@@ -46,6 +46,22 @@ class SwapTest {
         }
     }
 
+    /** An error must not pass for "there is no such file": the directory would be left behind, and then removed. */
+    @ParameterizedTest
+    @ValueSource(strings = {"rewind", "clone"})
+    void oneErrorOfTheDiskLosesNothing(String work, @TempDir Path homes) throws IOException {
+        int questions = 0;
+        do {
+            node = new PlayedNode(Files.createDirectory(homes.resolve("n" + questions)));
+            node.disk.questionsBeforeError = questions++;
+            // As the core has it: data that is half rewound is replaced by a clone.
+            if (!node.attempt(work) && node.step == Job.REWINDING) continue;
+            if (!node.failure.isEmpty()) node.succeeds(work);
+            hasTheSourcesData();
+        } while (node.disk.questionsBeforeError < 0);
+        assertThat(questions).isGreaterThan(20);
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"rewind", "clone"})
     void ownFilesStay(String work) throws IOException {
