@@ -29,7 +29,7 @@ record AbandonedWal(Job job) {
         try {
             job.disk.tried(Call.MAKE_PRIVATE_DIRECTORY, sets);
             job.disk.must(Call.MAKE_PRIVATE_DIRECTORY, "make directory", set);
-            copy(data + "/" + Layout.WAL, set, fork, end, Control.of(job.disk, data).segmentSize());
+            copy(data + "/" + Layout.WAL, set, timeline, fork, end, Control.of(job.disk, data).segmentSize());
         } catch (Failed failed) {
             job.log("pg_replica could not keep all of the rewound WAL: " + failed.getMessage());
         }
@@ -41,7 +41,7 @@ record AbandonedWal(Job job) {
         }
     }
 
-    private void copy(String wal, String set, Lsn fork, Lsn end, long segmentSize) {
+    private void copy(String wal, String set, long timeline, Lsn fork, Lsn end, long segmentSize) {
         long room = Archive.room(job.disk, set, 0);
         long bytes = 0;
         int leftOut = 0;
@@ -56,7 +56,8 @@ record AbandonedWal(Job job) {
                     continue;
                 }
                 bytes += segmentSize;
-            } else if (!Layout.isHistory(name)) {
+            } else if (!Layout.isHistory(name) || new Scan(name).hex(8) < timeline) {
+                // The history of a timeline repeats those of its ancestors.
                 continue;
             }
             try {

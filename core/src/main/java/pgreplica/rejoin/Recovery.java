@@ -28,7 +28,8 @@ final class Recovery {
         var text = new StringBuilder("shared_preload_libraries = '" + otherLibraries(job) + "'\nwal_level = logical\n"
                 + "wal_log_hints = on\nfull_page_writes = on\nwal_keep_size = " + Integer.MAX_VALUE + "\n"
                 + "min_wal_size = 2GB\nmax_wal_size = 2GB\nlogging_collector = off\nlog_destination = 'stderr'\n");
-        for (var name : List.of("dynamic_library_path", "max_replication_slots", "max_active_replication_origins")) {
+        for (var name : List.of("dynamic_library_path", "max_replication_slots", "max_active_replication_origins",
+                "recovery_init_sync_method")) {
             var value = job.setting(name);
             if (!value.isEmpty()) text.append(name + " = '" + value.replace("'", "''") + "'\n");
         }

@@ -11,6 +11,7 @@ import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import pgreplica.base.Lsn;
 
 /** What a rewind keeps, and which step it leaves in the job file when it fails. */
 class RewindTest {
@@ -33,6 +34,14 @@ class RewindTest {
         assertThat(node.home.resolve("state/unarchived").toFile().list()).containsExactly(COMMON);
         node.fails("rewind");
         assertThat(node.log).filteredOn(line -> line.contains("rewinds this node from 0/8 to 0/7")).hasSize(1);
+    }
+
+    @Test
+    void theHistoriesOfEarlierTimelinesAreNotCopied() throws IOException {
+        for (var name : List.of("0000000A", "0000000B", "0000000C")) node.disk.put("pg_wal/" + name + ".history", "");
+        new AbandonedWal(new Job(node)).keep(".", 11, new Lsn(7), new Lsn(8));
+        assertThat(node.home.resolve("state/rewound/11-0-7").toFile().list()).contains("0000000B.history",
+                "0000000C.history").doesNotContain("0000000A.history");
     }
 
     @Test
