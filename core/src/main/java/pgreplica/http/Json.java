@@ -63,12 +63,17 @@ final class Json {
             var column = table.columns().get(i);
             raw(i == 0 ? "" : ", ").text(column).raw(": ").value(column, row.get(i));
         }
+        // A reader whose numbers are doubles rounds these 19 digits, and other readers expect a number there.
+        if (table.columns().contains("system_identifier")) {
+            raw(", \"system_identifier_text\": ").value("system_identifier_text", table.value(row, "system_identifier"));
+        }
         return raw("}");
     }
 
     private Json value(String column, String value) {
         if (value.isEmpty()) return raw("null");
         if (column.equals("at")) return text(Numbers.moment(Numbers.leading(value)));
+        if (column.equals("cluster_id") || column.equals("system_identifier_text")) return text(value);
         return isNumber(value) || value.equals("true") || value.equals("false") ? raw(value) : text(value);
     }
 

@@ -190,6 +190,13 @@ class HealthPortTest {
     }
 
     @Test
+    void identifiersReachAReaderWhoseNumbersAreDoubles() {
+        tables.put("status", table("cluster_id|system_identifier", "9234567890123457|7391234567890123457"));
+        assertThat(get("/overview")).contains("{\"cluster_id\": \"9234567890123457\", \"system_identifier\": "
+                + "7391234567890123457, \"system_identifier_text\": \"7391234567890123457\"}");
+    }
+
+    @Test
     void thePageMayRunOnlyItsOwnScript() {
         assertThat(get("/ui")).contains("Content-Type: text/html; charset=utf-8\r\n",
                 "Content-Security-Policy: default-src 'none'; script-src 'nonce-c0ffee';", "connect-src 'self'")
