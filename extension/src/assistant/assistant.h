@@ -231,7 +231,6 @@ extern bool pgr_assistant_disks_are_well(char *why, size_t why_size);
 extern bool pgr_tablespaces_have_room(char *value, size_t value_size, char *why, size_t why_size);
 
 /* assistant/log_probe.c: the server log has taken no message for some seconds. */
-#define PGR_LOG_IS_BLOCKED "its server log takes no messages"
 extern bool pgr_log_is_blocked(void);
 
 /* In _PG_init: from now on no worker of pg_replica waits for the log.  Each has it take what was kept, now and then. */

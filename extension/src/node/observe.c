@@ -379,8 +379,10 @@ flags_now(const PgrObservation *out)
 		flags |= PGR_FLAG_WORK_PENDING;
 	if (!pgr_assistant_disks_are_well(why, sizeof(why)))
 		flags |= PGR_FLAG_PROBE_FAILED;
-	if (pg_atomic_read_u32(&pgr_assistant->no_sessions) != 0 || pgr_log_is_blocked())
+	if (pg_atomic_read_u32(&pgr_assistant->no_sessions) != 0)
 		flags |= PGR_FLAG_NO_SESSIONS;
+	if (pgr_log_is_blocked())
+		flags |= PGR_FLAG_LOG_BLOCKED;
 	return flags;
 }
 
@@ -426,8 +428,6 @@ pgr_observe(PgrObservation *out)
 		strlcat(out->failure, "; the disk of pg_wal is nearly full, so no more WAL is received", sizeof(out->failure));
 	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && !pgr_wal_room_for_promotion())
 		strlcpy(out->failure, "the disk of pg_wal has no room for a promotion", sizeof(out->failure));
-	if (out->failure[0] == '\0' && pgr_log_is_blocked())
-		strlcpy(out->failure, PGR_LOG_IS_BLOCKED, sizeof(out->failure));
 	if (out->failure[0] == '\0')
 		pgr_finding_get(PGR_FINDING_SESSIONS, out->failure, sizeof(out->failure));
 	out->flags = flags_now(out);

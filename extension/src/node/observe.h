@@ -34,6 +34,7 @@ typedef enum PgrPhase
 #define PGR_FLAG_WORK_PENDING 8	 /* rewind or clone unfinished */
 #define PGR_FLAG_PROBE_FAILED 16 /* a write to disk failed or hangs */
 #define PGR_FLAG_NO_SESSIONS 32	 /* the postmaster answers no new connection */
+#define PGR_FLAG_LOG_BLOCKED 64	 /* the server log takes no messages */
 
 typedef struct PgrObservedReceiver
 {

@@ -34,7 +34,8 @@ class BlockedLogTest {
             var writer = cluster.startWriter().awaitRows(20);
             blockLog(former);
             var promoted = cluster.awaitPrimaryOtherThan(former);
-            assertThat(promoted.sql(reasonOf(former)).single()).contains(AILMENT);
+            assertThat(promoted.sql("select reason from pg_replica.history() order by term desc limit 1").single())
+                    .contains(AILMENT);
 
             former.thaw();
             cluster.awaitWhole();

@@ -40,12 +40,19 @@ public record Observation(
 
     /** Conditions under which a position must not be trusted (safety rule A9), or the server is not healthy (P13). */
     public record Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff,
-            boolean workUnfinished, boolean probeFailed, boolean noNewSessions) {
+            boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
+
+        /** With a server log that takes messages. */
+        public Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff, boolean workUnfinished,
+                boolean probeFailed, boolean noNewSessions) {
+            this(backupLabel, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions, false);
+        }
 
         /** Why this server could not serve clients although it runs; empty if it could. */
         public String ailment() {
             if (probeFailed) return "its disk does not take writes";
+            if (logBlocked) return "its server log takes no messages";
             return noNewSessions ? "it lets no new session in" : "";
         }
     }

@@ -72,6 +72,8 @@ class GateTest {
         assertThat(new Flags(false, false, false, false, true, false).ailment())
                 .isEqualTo("its disk does not take writes");
         assertThat(new Flags(false, false, false, false, false, true).ailment()).isEqualTo("it lets no new session in");
+        assertThat(new Flags(false, false, false, false, false, true, true).ailment())
+                .isEqualTo("its server log takes no messages");
     }
 
     @Test
