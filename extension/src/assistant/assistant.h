@@ -188,7 +188,9 @@ extern void pgr_left_sessions_tend(void); /* left_sessions.c */
 extern void pgr_settings_tell(void);	  /* own_settings.c */
 extern void pgr_check_tend(void);		  /* check_turns.c */
 extern void pgr_check_reloaded(void);
-extern void pgr_replay_resume(void); /* paused_replay.c */
+extern void pgr_replay_resume(void);	  /* paused_replay.c */
+extern void pgr_refused_files_look(void); /* refused_files.c */
+extern void pgr_refused_files_tend(void);
 
 /* Copies the next slot in use, from *index on, and moves *index behind it; false: there is none.  May wait for a lock.
  */

@@ -430,6 +430,8 @@ pgr_observe(PgrObservation *out)
 		strlcpy(out->failure, "the disk of pg_wal has no room for a promotion", sizeof(out->failure));
 	if (out->failure[0] == '\0')
 		pgr_finding_get(PGR_FINDING_SESSIONS, out->failure, sizeof(out->failure));
+	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && pgr_sync_mode != PGR_SYNC_OFF)
+		pgr_finding_get(PGR_FINDING_RELOAD, out->failure, sizeof(out->failure));
 	out->flags = flags_now(out);
 }
 

@@ -35,6 +35,17 @@ pgr_auto_conf_read(void)
 	return head;
 }
 
+ConfigVariable *
+pgr_all_files_read(void)
+{
+	ConfigVariable *head = NULL;
+	ConfigVariable *tail = NULL;
+
+	(void) ParseConfigFile(ConfigFileName, true, NULL, 0, 0, DEBUG5, &head, &tail);
+	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, DEBUG5, &head, &tail);
+	return head;
+}
+
 static void
 append(StringInfo to, const char *name, const char *value)
 {

@@ -22,4 +22,7 @@ extern ConfigVariable *pgr_auto_conf_read(void);
 /* Writes "present", with these settings in place of those of the same name, or behind the others. */
 extern void pgr_auto_conf_write(const ConfigVariable *present, const PgrNewSetting *settings, int n);
 
+/* All lines of all configuration files, as a reload reads them.  An entry without a name stands for an error. */
+extern ConfigVariable *pgr_all_files_read(void);
+
 #endif /* PGR_AUTO_CONF_H */

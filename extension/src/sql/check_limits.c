@@ -16,6 +16,7 @@
 
 #include "assistant/assistant.h"
 #include "base/files.h"
+#include "settings/auto_conf.h"
 #include "settings/settings.h"
 #include "sql/check.h"
 
@@ -102,12 +103,9 @@ report_if_unknown(PgrReport *to, const char *name, const char *place)
 static void
 report_unknown_settings(PgrReport *to)
 {
-	ConfigVariable *head = NULL;
-	ConfigVariable *tail = NULL;
+	ConfigVariable *head = pgr_all_files_read();
 	ListCell *cell;
 
-	(void) ParseConfigFile(ConfigFileName, false, NULL, 0, 0, DEBUG5, &head, &tail);
-	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, DEBUG5, &head, &tail);
 	for (ConfigVariable *item = head; item != NULL; item = item->next)
 		if (item->filename != NULL)
 			report_if_unknown(to, item->name,

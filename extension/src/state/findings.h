@@ -19,6 +19,7 @@ typedef enum PgrFinding
 	PGR_FINDING_UPSTREAM,  /* the primary does not let this node in */
 	PGR_FINDING_SESSIONS,  /* a session ends before it has begun, and not by its client's fault */
 	PGR_FINDING_UNCHECKED, /* the check worker could not look at all that the nodes compare */
+	PGR_FINDING_RELOAD,	   /* the configuration files have a mistake with which a reload changes nothing */
 	PGR_FINDING_COUNT
 } PgrFinding;
 

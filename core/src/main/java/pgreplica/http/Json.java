@@ -65,7 +65,8 @@ final class Json {
         }
         // A reader whose numbers are doubles rounds these 19 digits, and other readers expect a number there.
         if (table.columns().contains("system_identifier")) {
-            raw(", \"system_identifier_text\": ").value("system_identifier_text", table.value(row, "system_identifier"));
+            raw(", \"system_identifier_text\": ").value("system_identifier_text",
+                    table.value(row, "system_identifier"));
         }
         return raw("}");
     }

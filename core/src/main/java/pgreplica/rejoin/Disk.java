@@ -16,7 +16,8 @@ record Disk(Host host) {
      * The errors that answer a question with "no": -1, EPERM, ENOENT, ENXIO, EACCES, ENOTDIR, EISDIR, EINVAL, EFBIG,
      * ENAMETOOLONG and ELOOP. After any other, such as EIO, the answer is not known.
      */
-    private static final List<Integer> MEANS_NO = List.of(-1, 1, NO_SUCH_FILE, 6, NO_PERMISSION, 20, 21, 22, 27, 36, 40);
+    private static final List<Integer> MEANS_NO = List.of(-1, 1, NO_SUCH_FILE, 6, NO_PERMISSION, 20, 21, 22, 27, 36,
+            40);
 
     private static final int TYPE_BITS = 0xF000;
     private static final int DIRECTORY = 0x4000;
