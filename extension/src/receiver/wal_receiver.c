@@ -43,7 +43,6 @@
 #define LOOK_FOR_ROOM_MS 100
 
 static WalReceiverFunctionsType original;
-static WalReceiverFunctionsType wrapped;
 
 /* The gate's epoch and upstream for which this process has connected. */
 static uint64 my_epoch = 0;
@@ -519,13 +518,12 @@ pgr_wal_receiver_wrap(void)
 	if (WalReceiverFunctions == NULL)
 		ereport(FATAL, (errmsg("pg_replica needs libpqwalreceiver, which did not initialize")));
 	original = *WalReceiverFunctions;
-	wrapped = original;
-	wrapped.walrcv_connect = gate_connect;
-	wrapped.walrcv_identify_system = gate_identify_system;
-	wrapped.walrcv_readtimelinehistoryfile = gate_readtimelinehistoryfile;
-	wrapped.walrcv_startstreaming = gate_startstreaming;
-	wrapped.walrcv_endstreaming = gate_endstreaming;
-	wrapped.walrcv_receive = gate_receive;
-	wrapped.walrcv_send = gate_send;
-	WalReceiverFunctions = &wrapped;
+	/* In place: a later minor release may have appended a member, which a copy of our size would lack. */
+	WalReceiverFunctions->walrcv_connect = gate_connect;
+	WalReceiverFunctions->walrcv_identify_system = gate_identify_system;
+	WalReceiverFunctions->walrcv_readtimelinehistoryfile = gate_readtimelinehistoryfile;
+	WalReceiverFunctions->walrcv_startstreaming = gate_startstreaming;
+	WalReceiverFunctions->walrcv_endstreaming = gate_endstreaming;
+	WalReceiverFunctions->walrcv_receive = gate_receive;
+	WalReceiverFunctions->walrcv_send = gate_send;
 }
