@@ -136,7 +136,9 @@ check_slots(char *why, size_t size)
 static void
 find_obstacle(PgrNextStart *next)
 {
-	if (pgr_config.valid && pgr_trial_run(next->obstacle, sizeof(next->obstacle)))
+	bool starts = pgr_config.valid && pgr_trial_run(next->obstacle, sizeof(next->obstacle));
+
+	if (starts)
 	{
 		check_needs(next->obstacle, sizeof(next->obstacle));
 		check_slots(next->obstacle, sizeof(next->obstacle));
@@ -145,7 +147,11 @@ find_obstacle(PgrNextStart *next)
 	if (next->obstacle[0] == '\0')
 		return;
 	due_ms = pgr_now_ms() + AGAIN_MS;
-	strlcat(next->obstacle, "; the server looks again every 5 seconds", sizeof(next->obstacle));
+	/* The core knows the words "would not start" (Switchover.java). */
+	strlcat(next->obstacle,
+			starts ? "; the server looks again every 5 seconds"
+				   : "; the server would not start, and looks again every 5 seconds",
+			sizeof(next->obstacle));
 	if (strcmp(next->obstacle, found.obstacle) != 0)
 		ereport(LOG,
 				(errmsg("this server would not come back from a restart as a node that works: %s", next->obstacle)));

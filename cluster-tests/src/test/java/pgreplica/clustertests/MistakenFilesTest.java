@@ -7,6 +7,7 @@ import static pgreplica.clustertests.Guarantee.P11;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
+import java.util.Locale;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -41,6 +42,32 @@ class MistakenFilesTest {
             assertThat(cluster.awaitPrimaryOtherThan(former)).isEqualTo(mended);
             mended.sql("insert into written default values");
         }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aPrimaryThatWouldNotComeBackHandsOverOnlyWhenItIsMended() throws Exception {
+        SharedCluster.use(cluster -> {
+            var former = cluster.awaitPrimary();
+            var asked = cluster.others(former).getFirst();
+            reloadWithASyntaxError(former);
+            awaitNextStart(former, "f");
+            assertThatThrownBy(() -> asked.sql("select pg_replica.failover()"))
+                    .hasMessageContaining(former + " would not come back as a standby: syntax error");
+
+            former.reconfigure(Map.of());
+            awaitNextStart(former, "t");
+            // Spelled as its host may be.
+            asked.sql("select pg_replica.switchover('" + asked.name().toUpperCase(Locale.ROOT) + "')");
+            assertThat(cluster.awaitPrimaryOtherThan(former)).isEqualTo(asked);
+        });
+    }
+
+    private static void awaitNextStart(Node node, String ok) {
+        Await.condition("the trial of the next start", Cluster.PRIMARY_LIMIT,
+                () -> node.sql("select ok from pg_replica.check() where setting = 'next start'").single().equals(ok),
+                node::describe);
     }
 
     private static void reloadWithASyntaxError(Node node) throws IOException {

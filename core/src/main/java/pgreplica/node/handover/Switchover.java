@@ -67,6 +67,10 @@ public final class Switchover {
                             : "");
         }
         if (request.isAutomatic() && turn.cluster.paused()) return "automatic failover is paused";
+        if (wouldStayDown(turn, request)) {
+            return turn.self() + " would not come back as a standby: " + turn.restarts.server(turn.self()).obstacle()
+                    + "; mend that, or stop the server, which hands over as well";
+        }
         if (request.asked() instanceof Request.Failover) {
             return SwitchoverTarget.best(turn).isPresent() ? ""
                     : "no standby can take over: none streams from the primary and may be primary"
@@ -74,6 +78,12 @@ public final class Switchover {
         }
         String obstacle = SwitchoverTarget.obstacle(turn, request.target().get());
         return obstacle.isEmpty() ? "" : request.target().get() + " cannot take over: " + obstacle;
+    }
+
+    /** A former primary restarts, with its files as they are. That is no reason to keep one that does not work. */
+    private static boolean wouldStayDown(Turn turn, Waiting request) {
+        boolean isUrgent = request.isAutomatic() || request.lossAllowed() || !turn.observed.flags().ailment().isEmpty();
+        return !isUrgent && turn.restarts.server(turn.self()).obstacle().contains("the server would not start");
     }
 
     /** The way out when nodes that may hold acknowledged commits do not come back (B7). */
