@@ -72,11 +72,11 @@ tell(int to, char letter, const char *content, size_t length)
 #define TELL(to, letter, content) tell(to, letter, content, sizeof(content) - 1)
 
 static void
-tell_failure(int to, char letter, const char *sqlstate, const char *text)
+tell_failure(int to, char letter, const char *sqlstate, const char *text, const char *file)
 {
 	char content[512];
-	int length =
-		snprintf(content, sizeof(content), "SFATAL%cVFATAL%cC%s%cM%s%cRsomething%c", 0, 0, sqlstate, 0, text, 0, 0);
+	int length = snprintf(content, sizeof(content), "SFATAL%cVFATAL%cC%s%cM%s%cF%s%cL1%cRsomething%c", 0, 0, sqlstate,
+						  0, text, 0, file != NULL ? file : "postinit.c", 0, 0, 0);
 
 	tell(to, letter, content, length + 1);
 }
@@ -105,7 +105,8 @@ typedef struct Server
 {
 	const char *sqlstate; /* of its refusal, or NULL: it lets everybody in */
 	const char *text;
-	bool silent; /* never says anything */
+	bool silent;	  /* never says anything */
+	const char *file; /* of the source code that refuses, or NULL: one of PostgreSQL */
 } Server;
 
 static void
@@ -120,15 +121,15 @@ serve(int client, const Server *server)
 	}
 	if (server->sqlstate != NULL)
 	{
-		tell_failure(client, 'E', server->sqlstate, server->text);
+		tell_failure(client, 'E', server->sqlstate, server->text, server->file);
 		_exit(0);
 	}
 	TELL(client, 'R', "\0\0\0\0");
-	tell_failure(client, 'N', "01000", "Datenbank »postgres« hat keine tatsächliche Sortierfolgenversion");
+	tell_failure(client, 'N', "01000", "Datenbank »postgres« hat keine tatsächliche Sortierfolgenversion", NULL);
 	TELL(client, 'Z', "I");
 	if (read(client, query, sizeof(query)) <= 0)
 		_exit(1);
-	tell_failure(client, 'N', "00000", "1663|t|/no/tablespace");
+	tell_failure(client, 'N', "00000", "1663|t|/no/tablespace", NULL);
 	TELL(client, 'T',
 		 "\0\2"
 		 "a\0"
@@ -194,20 +195,19 @@ knows_a_refusal_by_its_sqlstate(void)
 		Server server;
 		PgrRefusal means;
 		const char *advice;
-	} cases[] = {{{"28P01", "Passwort-Authentifizierung für Benutzer »replicator« fehlgeschlagen"},
-				  PGR_REFUSAL_DENIED,
-				  "pg_replica.passfile"},
-				 {{"28000", "kein pg_hba.conf-Eintrag für Host »h«"}, PGR_REFUSAL_DENIED, "pg_hba.conf"},
-				 {{"42501", "keine Berechtigung für Datenbank »postgres«"}, PGR_REFUSAL_DENIED, "GRANT CONNECT"},
-				 {{"53300", "tut mir leid, schon zu viele Verbindungen"}, PGR_REFUSAL_DENIED, "in use"},
-				 {{"55000", "Datenbank »postgres« akzeptiert gegenwärtig keine Verbindungen"},
-				  PGR_REFUSAL_DENIED,
-				  "ALLOW_CONNECTIONS"},
-				 {{"57P03", "das Datenbanksystem startet"}, PGR_REFUSAL_LOST, "startet"},
-				 {{"57P03", "the database system is shutting down"}, PGR_REFUSAL_LOST, "shutting down"},
-				 {{"55000", "pg_replica node \"n2\" does not admit replication connection \"pg_replica_rewind\""},
-				  PGR_REFUSAL_LOST,
-				  "n2"}};
+	} cases[] = {
+		{{"28P01", "Passwort-Authentifizierung für Benutzer »replicator« fehlgeschlagen"},
+		 PGR_REFUSAL_DENIED,
+		 "pg_replica.passfile"},
+		{{"28000", "kein pg_hba.conf-Eintrag für Host »h«"}, PGR_REFUSAL_DENIED, "pg_hba.conf"},
+		{{"42501", "keine Berechtigung für Datenbank »postgres«"}, PGR_REFUSAL_DENIED, "GRANT CONNECT"},
+		{{"53300", "tut mir leid, schon zu viele Verbindungen"}, PGR_REFUSAL_DENIED, "in use"},
+		{{"55000", "Datenbank »postgres« akzeptiert gegenwärtig keine Verbindungen"},
+		 PGR_REFUSAL_DENIED,
+		 "ALLOW_CONNECTIONS"},
+		{{"57P03", "das Datenbanksystem startet"}, PGR_REFUSAL_LOST, "startet"},
+		{{"57P03", "the database system is shutting down"}, PGR_REFUSAL_LOST, "shutting down"},
+		{{"55000", "\"n2\" does not admit \"pg_replica_rewind\"", .file = "admission.c"}, PGR_REFUSAL_LOST, "n2"}};
 
 	for (size_t i = 0; i < lengthof(cases); i++)
 	{

@@ -22,7 +22,7 @@ build_twin() {
     (
         flock 9
         key=$({
-            cat "$generated/KEY" simulator/src/main/c/twin.c extension/src/runtime/core.[ch]
+            cat "$generated/KEY" simulator/src/main/c/twin.c extension/src/runtime/*.[ch]
             echo "$compiler $*"
         } |
             sha256sum)
@@ -48,7 +48,7 @@ build_shipped_twin() {
     build
     (
         flock 9
-        [ -n "$(find "$BUILD/extension/generated.o" simulator/src/main/c/twin.c extension/src/runtime/core.[ch] \
+        [ -n "$(find "$BUILD/extension/generated.o" simulator/src/main/c/twin.c extension/src/runtime/*.[ch] \
             -newer "$BUILD/twin" 2>&1)" ] || exit 0
         link_twin gcc "$BUILD/extension/generated.o" "$BUILD/twin.new"
         mv -f "$BUILD/twin.new" "$BUILD/twin"
@@ -198,7 +198,8 @@ one_unit() {
 goldens() {
     need_java
     need_c
-    quiet_maven -pl core,codec -Dtest=GoldenTest -Dsurefire.failIfNoSpecifiedTests=false -Dpgreplica.goldens=write test
+    quiet_maven -pl core,codec -Dtest=GoldenTest,SharedNumbersTest -Dsurefire.failIfNoSpecifiedTests=false \
+        -Dpgreplica.goldens=write test
     PGR_GOLDENS='write' extension/test/run.sh
 }
 

@@ -16,6 +16,7 @@
 #include "replication/slot.h"
 #include "storage/spin.h"
 
+#include "runtime/shared_numbers.h"
 #include "settings/settings.h"
 #include "wal/comparison.h"
 
@@ -33,15 +34,6 @@ typedef enum PgrRole
 	PGR_ROLE_STOPPED,
 	PGR_ROLE_HANDOVER /* it takes writes, and is about to hand over */
 } PgrRole;
-
-/* Task numbers of TaskDone in docs/internals/border.md. */
-typedef enum PgrTask
-{
-	PGR_TASK_NONE = 0,
-	PGR_TASK_CHECKPOINT = 1,
-	PGR_TASK_SLOTS = 2,
-	PGR_TASK_SYNC = 6
-} PgrTask;
 
 typedef struct PgrSlotWish
 {

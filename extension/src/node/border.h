@@ -23,12 +23,6 @@
 #define PGR_ACTION_TEXT_SIZE 2048
 #define PGR_NAMES_MAX 32
 
-/* TaskDone numbers the assistant does not know. */
-#define PGR_TASK_PROMOTE 3
-#define PGR_TASK_RESTART 4
-#define PGR_TASK_IDENTITY 5
-#define PGR_TASK_SHUTDOWN 7
-
 /*
  * The events.  Each function begins one in the writer, with its number; what
  * did not fit shows in writer->full.
@@ -278,11 +272,15 @@ static inline void
 pgr_event_attempt_failed(PgrWriter *to, const PgrAttempt *failed)
 {
 	PgrStep step = failed->job.step;
+	PgrReached reached = step == PGR_STEP_ORDERED	  ? PGR_REACHED_NOTHING
+						 : step <= PGR_STEP_STAGED	  ? PGR_REACHED_ASIDE
+						 : step == PGR_STEP_REWINDING ? PGR_REACHED_HALF_REWOUND
+													  : PGR_REACHED_COPIED;
 
 	pgr_event_begin(to, 20);
 	pgr_put_i64(to, failed->id);
 	pgr_put_u8(to, (uint8) failed->job.work);
-	pgr_put_u8(to, step == PGR_STEP_ORDERED ? 0 : step <= PGR_STEP_STAGED ? 1 : step == PGR_STEP_REWINDING ? 2 : 3);
+	pgr_put_u8(to, (uint8) reached);
 	pgr_put_u8(to, (uint8) failed->refusal);
 	pgr_put_str(to, failed->job.source);
 	pgr_put_str(to, failed->job.standby);
@@ -351,6 +349,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 #define NODES(name) FIELD(PgrNode name[PGR_MAX_NODES]; int count, to->count = take_nodes(from, to->name))
 #define NAMES(name) FIELD(char name[PGR_NAMES_MAX][PGR_NAME_SIZE]; int count, to->count = take_names(from, to->name))
 #define WORK U8(work, 0, PGR_WORK_CLONE)
+#define MODE U8(mode, PGR_RESTART_FAST, PGR_RESTART_IMMEDIATE)
 
 /* The actions: number, name, and fields in the order of their bytes. */
 #define PGR_ACTIONS(ACTION)                                                                          \
@@ -362,7 +361,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(6, Follow, STR(upstream) U32(timeline) I64(term) STR(application_name) STR(slot))         \
 	ACTION(7, StoreLater, STR(file) BYTES(content))                                                  \
 	ACTION(8, Promote, U32(timeline))                                                                \
-	ACTION(9, Restart, U8(mode, 1, 2) WORK STR(source) STR(standby) BYTES(identity) TEXT(why))       \
+	ACTION(9, Restart, MODE WORK STR(source) STR(standby) BYTES(identity) TEXT(why))                 \
 	ACTION(10, Checkpoint, )                                                                         \
 	ACTION(11, EnsureSlots, SLOTS(slots) U32(majority))                                              \
 	ACTION(12, Publish, U8(page, 1, PGR_PUBLISHED_PAGES) TABLES(tables))                             \

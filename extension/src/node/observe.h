@@ -11,30 +11,13 @@
 
 #include "access/xlogdefs.h"
 #include "fence/sync_readers.h"
+#include "runtime/shared_numbers.h"
 #include "settings/settings.h"
 #include "state/identity.h"
 #include "restart/restart.h"
 
 #define PGR_OBSERVED_SLOTS 64
 #define PGR_OBSERVED_RECEIVERS 32
-
-typedef enum PgrPhase
-{
-	PGR_POSTGRES_DOWN = 0,
-	PGR_POSTGRES_STARTING = 1, /* not consistent yet */
-	PGR_POSTGRES_STANDBY = 2,
-	PGR_POSTGRES_PRIMARY = 3,
-	PGR_POSTGRES_STOPPING = 4,
-	PGR_POSTGRES_CRASH_RECOVERY = 5 /* of a primary, in a running postmaster */
-} PgrPhase;
-
-#define PGR_FLAG_BACKUP_LABEL 1	  /* recovery began from a backup_label */
-#define PGR_FLAG_NOT_CONSISTENT 2 /* minimum recovery point not reached */
-#define PGR_FLAG_FSYNC_OFF 4
-#define PGR_FLAG_WORK_PENDING 8	 /* rewind or clone unfinished */
-#define PGR_FLAG_PROBE_FAILED 16 /* a write to disk failed or hangs */
-#define PGR_FLAG_NO_SESSIONS 32	 /* the postmaster answers no new connection */
-#define PGR_FLAG_LOG_BLOCKED 64	 /* the server log takes no messages */
 
 typedef struct PgrObservedReceiver
 {

@@ -147,12 +147,15 @@ what_to_do(const char *sqlstate, const char *text)
 	return "see what it says";
 }
 
-/* A server that starts, stops or is no primary may be one later, or another one is. */
+/*
+ * A server that starts, stops or is no primary may be one later, or another one is.  55000 is also PostgreSQL's code
+ * for a database that allows no connections, so the error's source file tells them apart.
+ */
 static bool
 is_lost(const char *sqlstate, const char *text)
 {
 	return strncmp(sqlstate, "57P0", 4) == 0 ||
-		   (strcmp(sqlstate, "55000") == 0 && strstr(text, "pg_replica node") != NULL);
+		   (strcmp(sqlstate, "55000") == 0 && strstr(text, ", admission.c:") != NULL);
 }
 
 /* Whether libpq itself has refused the server. It has no SQLSTATE for that, but its words are English here. */

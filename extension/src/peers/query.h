@@ -8,12 +8,7 @@
 #ifndef PGR_QUERY_H
 #define PGR_QUERY_H
 
-typedef enum PgrRefusal
-{
-	PGR_REFUSAL_NONE,  /* it let us in, or was not asked */
-	PGR_REFUSAL_LOST,  /* there is no server, or it is no primary */
-	PGR_REFUSAL_DENIED /* an operator has to mend something, or clients to leave room */
-} PgrRefusal;
+#include "runtime/shared_numbers.h"
 
 typedef struct PgrQuery
 {

@@ -10,39 +10,11 @@
 #include "storage/spin.h"
 
 #include "peers/query.h"
+#include "runtime/shared_numbers.h"
 #include "settings/settings.h"
 #include "state/identity.h"
 
 #define PGR_WHY_SIZE 256
-
-typedef enum PgrWork
-{
-	PGR_WORK_NONE = 0,
-	PGR_WORK_REWIND = 1,
-	PGR_WORK_CLONE = 2
-} PgrWork;
-
-typedef enum PgrWorkPhase
-{
-	PGR_PHASE_NONE = 0,
-	PGR_PHASE_WAITING, /* for the next attempt, after a failure */
-	PGR_PHASE_SAVING,  /* settings and WAL are put aside */
-	PGR_PHASE_REWINDING,
-	PGR_PHASE_COPYING,
-	PGR_PHASE_SWAPPING,
-	PGR_PHASE_FINISHING
-} PgrWorkPhase;
-
-typedef enum PgrStep
-{
-	PGR_STEP_ORDERED = 0,	/* nothing was touched */
-	PGR_STEP_STAGING = 1,	/* rewind: the data moves into the other directory */
-	PGR_STEP_STAGED = 2,	/* rewind: it is there, and as it was */
-	PGR_STEP_REMOVING = 3,	/* clone: it is complete, the old data is removed */
-	PGR_STEP_RETURNING = 4, /* the new data moves into the data directory */
-	PGR_STEP_FINISHING = 5, /* it is there */
-	PGR_STEP_REWINDING = 6	/* between 2 and 4: pg_rewind changes it */
-} PgrStep;
 
 /* The file "work" in the state directory. */
 typedef struct PgrJob

@@ -10,6 +10,8 @@
 #include "port/atomics.h"
 #include "storage/spin.h"
 
+#include "runtime/shared_numbers.h"
+
 #define PGR_FAILURE_SIZE 512
 #define PGR_WAITING_MAX 64
 
@@ -24,13 +26,6 @@ typedef struct PgrNextStart
 	char settings[PGR_WAITING_MAX][NAMEDATALEN];
 	char obstacle[PGR_FAILURE_SIZE]; /* why the server would not come back as a node that works, or "" */
 } PgrNextStart;
-
-typedef enum PgrRestartMode
-{
-	PGR_RESTART_NONE = 0,
-	PGR_RESTART_FAST = 1,
-	PGR_RESTART_IMMEDIATE = 2
-} PgrRestartMode;
 
 typedef struct PgrRestartShared
 {

@@ -13,12 +13,7 @@
 
 #include <stdint.h>
 
-/* what the functions below answer besides a length */
-#define PGR_CORE_OK 0
-#define PGR_CORE_REPLY_TOO_LARGE (-1)
-#define PGR_CORE_INVARIANT_BROKEN (-2)
-#define PGR_CORE_STATE_CHANGED (-3)
-#define PGR_CORE_MALFORMED_EVENT (-4)
+#include "runtime/shared_numbers.h"
 
 #define PGR_CORE_MAX_EVENT (1024 * 1024)
 #define PGR_CORE_MAX_ACTIONS (1024 * 1024)

@@ -6,6 +6,7 @@
 #define PGR_CONFIG_H
 
 #include "base/compat.h"
+#include "runtime/shared_numbers.h"
 
 #define PGR_MAX_NODES 16
 #define PGR_NAME_SIZE 64
@@ -38,13 +39,6 @@ typedef struct PgrConfig
 	int self;		 /* index of this node, or -1 */
 	int listen_port; /* where to listen for other nodes */
 } PgrConfig;
-
-typedef enum PgrSyncMode
-{
-	PGR_SYNC_OFF,
-	PGR_SYNC_QUORUM,
-	PGR_SYNC_QUORUM_AVAILABLE
-} PgrSyncMode;
 
 /*
  * Filled by the postmaster before any child is forked.  Afterwards nodes come

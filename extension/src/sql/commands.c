@@ -60,8 +60,8 @@ request(const char *verb, int n_arguments, const char **arguments)
 {
 	bool hands_over = strcmp(verb, "failover") == 0 || strcmp(verb, "switchover") == 0;
 
-	return request_within(PGR_REQUEST_WITHIN_MS + (hands_over ? PGR_PREPARATION_MS : 0) + pgr_handover_patience, verb,
-						  n_arguments, arguments);
+	return request_within(PGR_REQUEST_WITHIN_MS + (hands_over ? PGR_MILLIS_PREPARATION : 0) + pgr_handover_patience,
+						  verb, n_arguments, arguments);
 }
 
 /* The node of host "PG-2" is called pg_2. */

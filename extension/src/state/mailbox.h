@@ -11,7 +11,6 @@
 
 #define PGR_MAILBOX_SLOTS 16
 #define PGR_REQUEST_WITHIN_MS Max(10000, 10 * pgr_election_timeout) /* the core answers earlier */
-#define PGR_PREPARATION_MS 15000 /* of a planned handover: Preparation.WITHIN_MILLIS */
 #define PGR_VERB_SIZE 32
 #define PGR_ARGUMENTS_MAX 8
 #define PGR_ARGUMENTS_SIZE 1024

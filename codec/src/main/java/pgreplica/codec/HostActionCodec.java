@@ -4,6 +4,7 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.InvariantViolation;
 import pgreplica.base.NodeId;
+import pgreplica.base.SharedNumbers.RestartMode;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Action.Level;
 import pgreplica.node.message.Action.Table;
@@ -168,7 +169,7 @@ public final class HostActionCodec {
 
     private static void writeRestart(ByteWriter out, Action.Restart restart) {
         out.u8(9);
-        out.u8(restart.immediate() ? 2 : 1);
+        out.u8(restart.immediate() ? RestartMode.IMMEDIATE : RestartMode.FAST);
         out.u8(HostEventCodec.workNumber(restart.work()));
         out.str(restart.source());
         out.str(restart.standby());
@@ -289,8 +290,10 @@ public final class HostActionCodec {
 
     private static boolean readImmediate(ByteReader in) {
         int mode = in.u8();
-        if (mode != 1 && mode != 2) throw new Malformed("unknown restart mode " + mode);
-        return mode == 2;
+        if (mode != RestartMode.FAST && mode != RestartMode.IMMEDIATE) {
+            throw new Malformed("unknown restart mode " + mode);
+        }
+        return mode == RestartMode.IMMEDIATE;
     }
 
     static Slot readSlot(ByteReader in) {

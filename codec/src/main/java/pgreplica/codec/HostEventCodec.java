@@ -1,7 +1,11 @@
 package pgreplica.codec;
 
-import java.util.List;
 import pgreplica.base.InvariantViolation;
+import pgreplica.base.SharedNumbers.Reached;
+import pgreplica.base.SharedNumbers.Refusal;
+import pgreplica.base.SharedNumbers.SyncMode;
+import pgreplica.base.SharedNumbers.Task;
+import pgreplica.base.SharedNumbers.Work;
 import pgreplica.node.message.Collation;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.OtherCluster;
@@ -16,10 +20,6 @@ public final class HostEventCodec {
     static final int MOST_NODES = 64;
     private static final int MOST_FILES = 1000;
     private static final int MOST_ARGUMENTS = 100;
-    private static final List<Event.Reached> REACHED = List.of(Event.Reached.NOTHING, Event.Reached.ASIDE,
-            Event.Reached.HALF_REWOUND, Event.Reached.COPIED);
-    private static final List<Event.Refusal> REFUSALS = List.of(Event.Refusal.NONE, Event.Refusal.LOST,
-            Event.Refusal.DENIED);
 
     private HostEventCodec() {}
 
@@ -64,8 +64,8 @@ public final class HostEventCodec {
             case 17 -> new Event.SlotsSeen(in.list(HostActionCodec.MOST_SLOTS, HostActionCodec::readSlot));
             case 18 -> new Event.OtherClusterSeen(readOther(in));
             case 19 -> new Event.StreamFailed(in.str());
-            case 20 -> new Event.AttemptFailed(in.i64(), workOf(in.u8()), oneOf(REACHED, in.u8()),
-                    oneOf(REFUSALS, in.u8()), in.str(), in.str(), in.number(), in.number());
+            case 20 -> new Event.AttemptFailed(in.i64(), workOf(in.u8()), reachedOf(in.u8()),
+                    refusalOf(in.u8()), in.str(), in.str(), in.number(), in.number());
             case 21 -> new Event.RoomIsShort(in.i64(), in.notNegative(), in.notNegative(), in.notNegative(),
                     in.list(HostActionCodec.MOST_SLOTS, HostEventCodec::readKept));
             case 22 -> new Event.ReplayStopped(in.notNegative(), in.str());
@@ -115,18 +115,18 @@ public final class HostEventCodec {
     private static SyncWish readSync(ByteReader in) {
         int mode = in.u8();
         return new SyncWish(switch (mode) {
-            case 0 -> SyncWish.Mode.OFF;
-            case 1 -> SyncWish.Mode.QUORUM;
-            case 2 -> SyncWish.Mode.QUORUM_AVAILABLE;
+            case SyncMode.OFF -> SyncWish.Mode.OFF;
+            case SyncMode.QUORUM -> SyncWish.Mode.QUORUM;
+            case SyncMode.QUORUM_AVAILABLE -> SyncWish.Mode.QUORUM_AVAILABLE;
             default -> throw new Malformed("unknown sync mode " + mode);
         }, in.number());
     }
 
     static void writeSync(ByteWriter out, SyncWish sync) {
         out.u8(switch (sync.mode()) {
-            case OFF -> 0;
-            case QUORUM -> 1;
-            case QUORUM_AVAILABLE -> 2;
+            case OFF -> SyncMode.OFF;
+            case QUORUM -> SyncMode.QUORUM;
+            case QUORUM_AVAILABLE -> SyncMode.QUORUM_AVAILABLE;
         });
         out.u32(sync.standbys());
     }
@@ -167,32 +167,46 @@ public final class HostEventCodec {
 
     private static Event.Task taskOf(int number) {
         return switch (number) {
-            case 1 -> Event.Task.CHECKPOINT;
-            case 2 -> Event.Task.SLOTS;
-            case 3 -> Event.Task.PROMOTE;
-            case 4 -> Event.Task.RESTART;
-            case 5 -> Event.Task.IDENTITY;
-            case 6 -> Event.Task.SYNC;
-            case 7 -> Event.Task.SHUTDOWN;
+            case Task.CHECKPOINT -> Event.Task.CHECKPOINT;
+            case Task.SLOTS -> Event.Task.SLOTS;
+            case Task.PROMOTE -> Event.Task.PROMOTE;
+            case Task.RESTART -> Event.Task.RESTART;
+            case Task.IDENTITY -> Event.Task.IDENTITY;
+            case Task.SYNC -> Event.Task.SYNC;
+            case Task.SHUTDOWN -> Event.Task.SHUTDOWN;
             default -> throw new Malformed("unknown task " + number);
         };
     }
 
     private static int taskNumber(Event.Task task) {
         return switch (task) {
-            case CHECKPOINT -> 1;
-            case SLOTS -> 2;
-            case PROMOTE -> 3;
-            case RESTART -> 4;
-            case IDENTITY -> 5;
-            case SYNC -> 6;
-            case SHUTDOWN -> 7;
+            case CHECKPOINT -> Task.CHECKPOINT;
+            case SLOTS -> Task.SLOTS;
+            case PROMOTE -> Task.PROMOTE;
+            case RESTART -> Task.RESTART;
+            case IDENTITY -> Task.IDENTITY;
+            case SYNC -> Task.SYNC;
+            case SHUTDOWN -> Task.SHUTDOWN;
         };
     }
 
-    private static <T> T oneOf(List<T> values, int number) {
-        if (number >= values.size()) throw new Malformed("unknown value " + number);
-        return values.get(number);
+    private static Event.Reached reachedOf(int number) {
+        return switch (number) {
+            case Reached.NOTHING -> Event.Reached.NOTHING;
+            case Reached.ASIDE -> Event.Reached.ASIDE;
+            case Reached.HALF_REWOUND -> Event.Reached.HALF_REWOUND;
+            case Reached.COPIED -> Event.Reached.COPIED;
+            default -> throw new Malformed("unknown value " + number);
+        };
+    }
+
+    private static Event.Refusal refusalOf(int number) {
+        return switch (number) {
+            case Refusal.NONE -> Event.Refusal.NONE;
+            case Refusal.LOST -> Event.Refusal.LOST;
+            case Refusal.DENIED -> Event.Refusal.DENIED;
+            default -> throw new Malformed("unknown value " + number);
+        };
     }
 
     private static Event.KeptWal readKept(ByteReader in) {
@@ -214,8 +228,17 @@ public final class HostEventCodec {
     private static void writeFailed(ByteWriter out, Event.AttemptFailed failed) {
         out.i64(failed.attemptId());
         out.u8(workNumber(failed.work()));
-        out.u8(REACHED.indexOf(failed.reached()));
-        out.u8(REFUSALS.indexOf(failed.refusal()));
+        out.u8(switch (failed.reached()) {
+            case NOTHING -> Reached.NOTHING;
+            case ASIDE -> Reached.ASIDE;
+            case HALF_REWOUND -> Reached.HALF_REWOUND;
+            case COPIED -> Reached.COPIED;
+        });
+        out.u8(switch (failed.refusal()) {
+            case NONE -> Refusal.NONE;
+            case LOST -> Refusal.LOST;
+            case DENIED -> Refusal.DENIED;
+        });
         out.str(failed.source());
         out.str(failed.standby());
         out.u32(failed.failures());
@@ -224,18 +247,18 @@ public final class HostEventCodec {
 
     static Event.Work workOf(int number) {
         return switch (number) {
-            case 0 -> Event.Work.NONE;
-            case 1 -> Event.Work.REWIND;
-            case 2 -> Event.Work.CLONE;
+            case Work.NONE -> Event.Work.NONE;
+            case Work.REWIND -> Event.Work.REWIND;
+            case Work.CLONE -> Event.Work.CLONE;
             default -> throw new Malformed("unknown work " + number);
         };
     }
 
     static int workNumber(Event.Work work) {
         return switch (work) {
-            case NONE -> 0;
-            case REWIND -> 1;
-            case CLONE -> 2;
+            case NONE -> Work.NONE;
+            case REWIND -> Work.REWIND;
+            case CLONE -> Work.CLONE;
         };
     }
 

@@ -1,5 +1,7 @@
 package pgreplica.codec;
 
+import pgreplica.base.SharedNumbers;
+import pgreplica.base.SharedNumbers.Flag;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.DataRecord;
@@ -87,37 +89,40 @@ final class InstanceCodec {
 
     static int phaseNumber(Phase phase) {
         return switch (phase) {
-            case DOWN -> 0;
-            case STARTING -> 1;
-            case STANDBY -> 2;
-            case PRIMARY -> 3;
-            case STOPPING -> 4;
-            case CRASH_RECOVERY -> 5;
+            case DOWN -> SharedNumbers.Phase.DOWN;
+            case STARTING -> SharedNumbers.Phase.STARTING;
+            case STANDBY -> SharedNumbers.Phase.STANDBY;
+            case PRIMARY -> SharedNumbers.Phase.PRIMARY;
+            case STOPPING -> SharedNumbers.Phase.STOPPING;
+            case CRASH_RECOVERY -> SharedNumbers.Phase.CRASH_RECOVERY;
         };
     }
 
     static Phase phaseOf(int number) {
         return switch (number) {
-            case 0 -> Phase.DOWN;
-            case 1 -> Phase.STARTING;
-            case 2 -> Phase.STANDBY;
-            case 3 -> Phase.PRIMARY;
-            case 4 -> Phase.STOPPING;
-            case 5 -> Phase.CRASH_RECOVERY;
+            case SharedNumbers.Phase.DOWN -> Phase.DOWN;
+            case SharedNumbers.Phase.STARTING -> Phase.STARTING;
+            case SharedNumbers.Phase.STANDBY -> Phase.STANDBY;
+            case SharedNumbers.Phase.PRIMARY -> Phase.PRIMARY;
+            case SharedNumbers.Phase.STOPPING -> Phase.STOPPING;
+            case SharedNumbers.Phase.CRASH_RECOVERY -> Phase.CRASH_RECOVERY;
             default -> throw new Malformed("unknown phase " + number);
         };
     }
 
     private static int flagBits(Flags flags) {
-        return (flags.backupLabel() ? 1 : 0) | (flags.minimumRecoveryPending() ? 2 : 0)
-                | (flags.fsyncOff() ? 4 : 0) | (flags.workUnfinished() ? 8 : 0) | (flags.probeFailed() ? 16 : 0)
-                | (flags.noNewSessions() ? 32 : 0) | (flags.logBlocked() ? 64 : 0);
+        return (flags.backupLabel() ? Flag.BACKUP_LABEL : 0)
+                | (flags.minimumRecoveryPending() ? Flag.NOT_CONSISTENT : 0) | (flags.fsyncOff() ? Flag.FSYNC_OFF : 0)
+                | (flags.workUnfinished() ? Flag.WORK_PENDING : 0) | (flags.probeFailed() ? Flag.PROBE_FAILED : 0)
+                | (flags.noNewSessions() ? Flag.NO_SESSIONS : 0) | (flags.logBlocked() ? Flag.LOG_BLOCKED : 0);
     }
 
     private static Flags flagsOf(int bits) {
-        if ((bits & ~127) != 0) throw new Malformed("unknown observation flags");
-        return new Flags((bits & 1) != 0, (bits & 2) != 0, (bits & 4) != 0, (bits & 8) != 0, (bits & 16) != 0,
-                (bits & 32) != 0, (bits & 64) != 0);
+        var flags = new Flags((bits & Flag.BACKUP_LABEL) != 0, (bits & Flag.NOT_CONSISTENT) != 0,
+                (bits & Flag.FSYNC_OFF) != 0, (bits & Flag.WORK_PENDING) != 0, (bits & Flag.PROBE_FAILED) != 0,
+                (bits & Flag.NO_SESSIONS) != 0, (bits & Flag.LOG_BLOCKED) != 0);
+        if (flagBits(flags) != bits) throw new Malformed("unknown observation flags");
+        return flags;
     }
 
     /** The content of the data directory's identity file; no bytes for a directory without an identity. */

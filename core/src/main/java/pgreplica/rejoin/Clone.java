@@ -5,6 +5,7 @@ import static pgreplica.rejoin.Layout.WAL;
 
 import java.util.ArrayList;
 import java.util.List;
+import pgreplica.base.SharedNumbers.Step;
 
 /**
  * Replaces this node's data by a copy of the source's. The copy is made beside the old data, which goes only when the
@@ -21,29 +22,29 @@ final class Clone {
     /** One attempt, from whatever step the job file says. */
     void attempt(Job job) {
         var tablespaces = new Tablespaces(job);
-        if (job.step() < Job.REMOVING) {
+        if (job.step() < Step.REMOVING) {
             // A rewind that failed may have left them aside.
             tablespaces.putBack(Layout.REWIND);
             makeCopy(job);
             // A rewind that began has kept what the cluster went on without.
-            if (job.step() == Job.ORDERED && job.knowsFork())
+            if (job.step() == Step.ORDERED && job.knowsFork())
                 new AbandonedWal(job).keepAll(".", job.timeline, job.fork);
             // From here on this is nobody's data (A9).
             job.disk.must(Call.REMOVE_IDENTITY, "remove", "pg_replica.identity");
             job.disk.must(Call.REMOVE_CONSENT, "remove", "the permission to replace this data");
-            job.reach(Job.REMOVING);
+            job.reach(Step.REMOVING);
         }
         job.show(Job.Phase.SWAPPING);
-        if (job.step() == Job.REMOVING) {
+        if (job.step() == Step.REMOVING) {
             // Tablespaces come first: only the links in pg_tblspc say where they are.
             tablespaces.removeOldData();
             new Swap(job.disk).removeOldData();
-            job.reach(Job.RETURNING);
+            job.reach(Step.RETURNING);
         }
-        if (job.step() == Job.RETURNING) {
+        if (job.step() == Step.RETURNING) {
             tablespaces.putBack(CLONE);
             new Swap(job.disk).moveIn(CLONE, new OwnFiles(job));
-            job.reach(Job.FINISHING);
+            job.reach(Step.FINISHING);
         }
         job.disk.removeTree(CLONE);
     }

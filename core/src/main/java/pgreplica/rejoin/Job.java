@@ -1,21 +1,13 @@
 package pgreplica.rejoin;
 
 import pgreplica.base.Lsn;
+import pgreplica.base.SharedNumbers.WorkPhase;
 
 /** The work that is ordered, where it is done, and how the cluster and the log learn how far it has come. */
 final class Job {
-    /** As the job file has them; rejoin/order.h says what each one means. */
-    static final int ORDERED = 0;
-    static final int STAGING = 1;
-    static final int STAGED = 2;
-    static final int REMOVING = 3;
-    static final int RETURNING = 4;
-    static final int FINISHING = 5;
-    static final int REWINDING = 6;
-
-    /** As {@code PgrWorkPhase} has them. */
     enum Phase {
-        SAVING(2), REWINDING(3), COPYING(4), SWAPPING(5);
+        SAVING(WorkPhase.SAVING), REWINDING(WorkPhase.REWINDING), COPYING(WorkPhase.COPYING),
+        SWAPPING(WorkPhase.SWAPPING);
 
         private final int number;
 

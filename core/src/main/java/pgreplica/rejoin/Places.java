@@ -5,6 +5,7 @@ import static pgreplica.rejoin.Layout.LINKS;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import pgreplica.base.SharedNumbers.Refusal;
 
 /**
  * Decides where the source's tablespaces come to on this node: where its data directory links them already, if it does;
@@ -119,7 +120,7 @@ final class Places {
                     3);
         } catch (Failed failed) {
             // Without tablespaces a clone needs only a replication connection, and pg_basebackup overwrites none.
-            if (!forClone || !made.isEmpty() || failed.refusal != Failed.DENIED) throw failed;
+            if (!forClone || !made.isEmpty() || failed.refusal != Refusal.DENIED) throw failed;
             job.report(failed);
             return found;
         }
@@ -131,7 +132,7 @@ final class Places {
             }
             found.add(new Place(oid, values.next()));
             if (found.size() > MOST_TABLESPACES) {
-                throw node.failed("has more than " + MOST_TABLESPACES + " tablespaces", Failed.NOT_REFUSED);
+                throw node.failed("has more than " + MOST_TABLESPACES + " tablespaces", Refusal.NONE);
             }
         }
         return found;

@@ -5,6 +5,8 @@ import static pgreplica.rejoin.Layout.REWIND;
 import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.Lsn;
+import pgreplica.base.SharedNumbers.Refusal;
+import pgreplica.base.SharedNumbers.Step;
 
 /** Rewinds this node's data to the source's history. pg_rewind works in a directory beside the node's own files. */
 final class Rewind {
@@ -42,35 +44,35 @@ final class Rewind {
     void attempt(Job job) {
         var source = new Source(job, job.source);
         var tablespaces = new Tablespaces(job);
-        if (job.step() == Job.REWINDING) throw new Failed("the rewind before was ended half-way");
-        if (job.step() == Job.ORDERED) {
+        if (job.step() == Step.REWINDING) throw new Failed("the rewind before was ended half-way");
+        if (job.step() == Step.ORDERED) {
             source.demandRewindAllowed();
             new Places(job).demandRewindAllowed(source);
             // Any failure from here on may end in a clone, which takes the WAL away.
             job.show(Job.Phase.SAVING);
             keepLostWal(job, ".", askForFork(source, ".", new Divergence()));
             job.disk.removeTree(REWIND);
-            job.reach(Job.STAGING);
+            job.reach(Step.STAGING);
         }
-        if (job.step() == Job.STAGING) {
+        if (job.step() == Step.STAGING) {
             // From here on this is nobody's data (A9).
             job.disk.must(Call.REMOVE_IDENTITY, "remove", "pg_replica.identity");
             new Swap(job.disk).moveOut(REWIND);
             tablespaces.setAside(REWIND);
-            job.reach(Job.STAGED);
+            job.reach(Step.STAGED);
         }
-        if (job.step() == Job.STAGED) {
+        if (job.step() == Step.STAGED) {
             job.show(Job.Phase.SAVING);
             Recovery.finish(job);
             rewind(source, prepare(source));
             new Archive(job).leaveToSource(REWIND);
-            job.reach(Job.RETURNING);
+            job.reach(Step.RETURNING);
         }
         job.show(Job.Phase.SWAPPING);
-        if (job.step() == Job.RETURNING) {
+        if (job.step() == Step.RETURNING) {
             tablespaces.putBack(REWIND);
             new Swap(job.disk).moveIn(REWIND, new OwnFiles(job));
-            job.reach(Job.FINISHING);
+            job.reach(Step.FINISHING);
         }
         job.disk.removeTree(REWIND);
     }
@@ -115,7 +117,7 @@ final class Rewind {
         // Also before a clone: pg_rewind finds the fork first, and then that it cannot rewind.
         keepLostWal(job, REWIND, divergence);
         // A missing privilege must not make this data look like one that cannot be rewound.
-        if (lookFailed == null || lookFailed.refusal == Failed.NOT_REFUSED) source.demandRewindAllowed();
+        if (lookFailed == null || lookFailed.refusal == Refusal.NONE) source.demandRewindAllowed();
         if (lookFailed != null) throw lookFailed;
         if (divergence.isNeedless) throw foundNothing(source);
         if (job.knowsFork()) source.awaitLeaving(job.timeline);
@@ -131,13 +133,13 @@ final class Rewind {
         var before = Control.of(job.disk, REWIND);
         var common = CommonWal.keep(job.disk, divergence.timeline, divergence.fork, before.segmentSize());
         job.show(Job.Phase.REWINDING);
-        job.reach(Job.REWINDING);
+        job.reach(Step.REWINDING);
         try {
             runPgRewind(source, common.told(), divergence);
             if (!divergence.copies) throw foundNothing(source);
         } catch (Failed failed) {
-            boolean isUntouched = failed.refusal != Failed.NOT_REFUSED || !divergence.copies;
-            if (isUntouched) job.reach(Job.STAGED);
+            boolean isUntouched = failed.refusal != Refusal.NONE || !divergence.copies;
+            if (isUntouched) job.reach(Step.STAGED);
             throw failed;
         }
         common.putBack();

@@ -1,6 +1,7 @@
 package pgreplica.rejoin;
 
 import pgreplica.base.Lsn;
+import pgreplica.base.SharedNumbers.Refusal;
 
 /**
  * The server that the data is to come from.
@@ -44,7 +45,7 @@ record Source(Job job, String name) {
     /** For a program, which adds the options for replication itself. "hasWal" is for a rewind, or empty. */
     String conninfo(Kind kind, String hasWal) {
         var reply = job.host.call(Call.CONNINFO, name, kind.database, kind.application, hasWal);
-        if (!reply.isGood()) throw failed("is not in pg_replica.nodes", Failed.NOT_REFUSED);
+        if (!reply.isGood()) throw failed("is not in pg_replica.nodes", Refusal.NONE);
         return reply.first();
     }
 
@@ -93,14 +94,14 @@ record Source(Job job, String name) {
         }
         // One that would be let in now was refused for a moment, which is no reason to do anything else.
         return new Failed(program.name + " from node \"" + name + "\" failed: " + program.lastLine,
-                program.gotNoConnection ? Failed.DENIED : Failed.NOT_REFUSED);
+                program.gotNoConnection ? Refusal.DENIED : Refusal.NONE);
     }
 
     /** pg_rewind sees that the source has left a timeline only after its first checkpoint, which takes a while. */
     void awaitLeaving(long timeline) {
         connect(Kind.SESSION);
         for (int looks = 0; checkpointTimeline() <= timeline; looks++) {
-            if (looks == CHECKPOINT_LOOKS) throw failed("has had no checkpoint since it was promoted", Failed.DENIED);
+            if (looks == CHECKPOINT_LOOKS) throw failed("has had no checkpoint since it was promoted", Refusal.DENIED);
             job.host.call(Call.SLEEP, Integer.toString(CHECKPOINT_LOOK_MILLIS));
         }
         disconnect();
@@ -126,6 +127,6 @@ record Source(Job job, String name) {
         var missing = String.join(", ", askOnce(Kind.SESSION, MISSING_PRIVILEGES, 1));
         if (missing.isEmpty()) return;
         throw new Failed("on node \"" + name + "\" GRANT EXECUTE ON FUNCTION " + missing + " TO \""
-                + job.setting("pg_replica.replication_user") + "\", in database postgres", Failed.DENIED);
+                + job.setting("pg_replica.replication_user") + "\", in database postgres", Refusal.DENIED);
     }
 }

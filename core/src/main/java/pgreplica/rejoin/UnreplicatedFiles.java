@@ -3,6 +3,7 @@ package pgreplica.rejoin;
 import static pgreplica.rejoin.Layout.CLONE;
 
 import java.util.List;
+import pgreplica.base.SharedNumbers.Refusal;
 
 /**
  * Completes a copy with the primary's files that are not replicated, such as an extension's. pg_basebackup leaves out
@@ -57,7 +58,7 @@ final class UnreplicatedFiles {
         }
         if (bytes <= MOST_BYTES) return;
         throw primary.failed("has " + bytes + " bytes in its data directory that are not replicated, "
-                + "and gives the whole copy", Failed.NOT_REFUSED);
+                + "and gives the whole copy", Refusal.NONE);
     }
 
     /** For the copy of a standby or a backup. */
@@ -75,7 +76,7 @@ final class UnreplicatedFiles {
         try {
             fetchMissing(new OwnFiles(job));
         } catch (Failed failed) {
-            if (failed.refusal != Failed.DENIED) throw failed;
+            if (failed.refusal != Refusal.DENIED) throw failed;
             job.report(failed);
             job.log("pg_replica could not see whether the data directory of node \"" + primary.name()
                     + "\" has symbolic links, which are not copied");
@@ -106,7 +107,7 @@ final class UnreplicatedFiles {
             length = written.number();
             if (!written.fits()) {
                 throw primary.failed("has \"" + path + "\", which cannot be written here: " + answer,
-                        Failed.NOT_REFUSED);
+                        Refusal.NONE);
             }
         }
     }

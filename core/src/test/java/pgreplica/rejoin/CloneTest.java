@@ -12,6 +12,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import pgreplica.base.SharedNumbers.Step;
 
 /** The old data goes only for a copy that is complete and can follow the cluster (P8). */
 class CloneTest {
@@ -23,7 +24,7 @@ class CloneTest {
     }
 
     private void hasItsOldData() throws IOException {
-        assertThat(node.step).isEqualTo(Job.ORDERED);
+        assertThat(node.step).isEqualTo(Step.ORDERED);
         for (var name : List.of("base/1/1", "global/1", "pg_wal/" + FORKED))
             assertThat(node.read(name)).isEqualTo("old");
         assertThat(node.read("pg_replica.identity")).isEqualTo("own");

@@ -10,6 +10,7 @@ import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import pgreplica.base.SharedNumbers.Refusal;
 
 /** A tablespace comes to where this node had it, or one that the source has dropped, and to no other place in use. */
 class PlacesTest {
@@ -104,7 +105,7 @@ class PlacesTest {
     void aSourceThatDoesNotTellItsTablespacesIsWaitedFor() throws IOException {
         node.refuses = "replication='database'";
         node.fails("clone");
-        assertThat(node.refusal).isEqualTo(Failed.DENIED);
+        assertThat(node.refusal).isEqualTo(Refusal.DENIED);
         nothingIsTouched();
     }
 }

@@ -14,6 +14,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import pgreplica.base.SharedNumbers.Step;
 
 /**
  * The host of node n1, with its source n2 and PostgreSQL's programs. Its files say "old", the source's "new". At each
@@ -49,7 +50,7 @@ final class PlayedNode implements Host {
     /** Each program that ran, with its arguments. */
     final List<String> ran = new ArrayList<>();
 
-    int step = Job.ORDERED;
+    int step = Step.ORDERED;
     String fork = "0/7";
     String standby = "";
     /** How the source answers a connection whose string has this text in it. */
@@ -198,7 +199,7 @@ final class PlayedNode implements Host {
             case STEP -> {
                 assertThat(disk.unsynced).as("not synced before step " + words[0]).isEmpty();
                 step = Integer.parseInt(words[0]);
-                disk.removalsCount = step == Job.REMOVING;
+                disk.removalsCount = step == Step.REMOVING;
             }
             case FAILED -> {
                 failure = words[0];

@@ -12,6 +12,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import pgreplica.base.Lsn;
+import pgreplica.base.SharedNumbers.Refusal;
+import pgreplica.base.SharedNumbers.Step;
 
 /** What a rewind keeps, and which step it leaves in the job file when it fails. */
 class RewindTest {
@@ -105,14 +107,14 @@ class RewindTest {
     void aMissingPrivilegeTouchesNothing() {
         node.answers.put("has_function_privilege", List.of("f()", "g()"));
         assertThat(node.fails("rewind")).contains("GRANT EXECUTE ON FUNCTION f(), g() TO");
-        assertThat(List.of(node.step, node.refusal)).containsExactly(Job.ORDERED, Failed.DENIED);
+        assertThat(List.of(node.step, node.refusal)).containsExactly(Step.ORDERED, Refusal.DENIED);
     }
 
     @Test
     void aSourceWithoutACheckpointIsWaitedFor() {
         node.answers.put("pg_control_checkpoint()", List.of("1"));
         assertThat(node.fails("rewind")).contains("has had no checkpoint");
-        assertThat(List.of(node.step, node.refusal)).containsExactly(Job.STAGED, Failed.DENIED);
+        assertThat(List.of(node.step, node.refusal)).containsExactly(Step.STAGED, Refusal.DENIED);
         assertThat(node.ran).isEmpty();
     }
 
@@ -120,16 +122,16 @@ class RewindTest {
     @Test
     void aProgramThatGotNoConnectionIsTriedAgain() {
         failsSaying("pg_rewind: error: connection to server at \"h\", port 1 failed: FATAL:  schon zu viele");
-        assertThat(List.of(node.step, node.refusal)).containsExactly(Job.STAGED, Failed.DENIED);
+        assertThat(List.of(node.step, node.refusal)).containsExactly(Step.STAGED, Refusal.DENIED);
         failsSaying("WARNING:  connection to server is slow", "pg_rewind: error: disk full", "pg_rewind: hint: so");
         assertThat(node.failure).endsWith("failed: pg_rewind: error: disk full");
-        assertThat(List.of(node.step, node.refusal)).containsExactly(Job.STAGED, Failed.NOT_REFUSED);
+        assertThat(List.of(node.step, node.refusal)).containsExactly(Step.STAGED, Refusal.NONE);
     }
 
     @Test
     void halfRewoundDataIsNotRewoundAgain() {
         failsSaying("pg_rewind: need to copy 1 MB", "  10/20 kB (50%) copied");
-        assertThat(node.step).isEqualTo(Job.REWINDING);
+        assertThat(node.step).isEqualTo(Step.REWINDING);
         assertThat(node.log).noneMatch(line -> line.contains("kB"));
         assertThat(node.fails("rewind")).contains("half-way");
         assertThat(node.ran).hasSize(1);
@@ -139,7 +141,7 @@ class RewindTest {
     void nothingToRewindIsAFailure() {
         node.programs.put("pg_rewind", _ -> node.output.add("pg_rewind: no rewind required"));
         assertThat(node.fails("rewind")).contains("finds nothing to rewind");
-        assertThat(node.step).isEqualTo(Job.STAGED);
+        assertThat(node.step).isEqualTo(Step.STAGED);
     }
 
     /** With less than wal_level = logical no server starts that has a logical slot. */

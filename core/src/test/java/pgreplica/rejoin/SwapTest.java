@@ -12,6 +12,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.base.SharedNumbers.Step;
 
 /** After a rewind and after a clone a data directory has what the source has, and the node's own files as they were. */
 class SwapTest {
@@ -55,7 +56,7 @@ class SwapTest {
             node = new PlayedNode(Files.createDirectory(homes.resolve("n" + questions)));
             node.disk.questionsBeforeError = questions++;
             // As the core has it: data that is half rewound is replaced by a clone.
-            if (!node.attempt(work) && node.step == Job.REWINDING) continue;
+            if (!node.attempt(work) && node.step == Step.REWINDING) continue;
             if (!node.failure.isEmpty()) node.succeeds(work);
             hasTheSourcesData();
         } while (node.disk.questionsBeforeError < 0);

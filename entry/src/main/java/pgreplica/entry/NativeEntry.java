@@ -4,6 +4,7 @@ import java.util.Arrays;
 import org.teavm.interop.Address;
 import org.teavm.interop.Export;
 import org.teavm.interop.Function;
+import pgreplica.base.SharedNumbers.Core;
 import pgreplica.codec.HttpCodec;
 import pgreplica.codec.Malformed;
 import pgreplica.codec.Session;
@@ -14,11 +15,6 @@ import pgreplica.rejoin.Helper;
  * runtime/core.c wraps these functions into those the host sees.
  */
 public final class NativeEntry {
-    static final int REPLY_TOO_LARGE = -1;
-    static final int INVARIANT_BROKEN = -2;
-    static final int STATE_CHANGED = -3;
-    static final int MALFORMED_EVENT = -4;
-
     private static final Session SESSION = new Session();
     private static final Helper HELPER = new Helper();
     private static byte[] failure = new byte[0];
@@ -56,7 +52,7 @@ public final class NativeEntry {
         abstract long call();
     }
 
-    /** Returns the length of the encoded actions or of the health port's answer, or one of the negative codes above. */
+    /** Returns the length of the encoded actions or of the health port's answer, or a negative {@link Core} code. */
     @Export(name = "pgr_java_step")
     static int step(Address event, int eventLength, Address actions, int capacity) {
         try {
@@ -64,11 +60,11 @@ public final class NativeEntry {
             return write(HttpCodec.isQuestion(bytes) ? HttpCodec.answer(bytes) : SESSION.step(bytes), actions,
                     capacity);
         } catch (Malformed malformed) {
-            return failed(MALFORMED_EVENT, malformed);
+            return failed(Core.MALFORMED_EVENT, malformed);
         } catch (Throwable broken) {
             // Uncaught, it would abort() the process, and Postgres answers an aborted
             // child by restarting every backend. Report instead; the host decides.
-            return failed(INVARIANT_BROKEN, broken);
+            return failed(Core.INVARIANT_BROKEN, broken);
         }
     }
 
@@ -78,7 +74,7 @@ public final class NativeEntry {
         try {
             return HELPER.attempt(new NativeHost(host)) ? 1 : 0;
         } catch (Throwable broken) {
-            return failed(INVARIANT_BROKEN, broken);
+            return failed(Core.INVARIANT_BROKEN, broken);
         }
     }
 
@@ -87,7 +83,7 @@ public final class NativeEntry {
         try {
             return write(SESSION.state(), out, capacity);
         } catch (Throwable broken) {
-            return failed(INVARIANT_BROKEN, broken);
+            return failed(Core.INVARIANT_BROKEN, broken);
         }
     }
 
@@ -102,11 +98,11 @@ public final class NativeEntry {
             System.gc();
             var after = SESSION.state();
             return Arrays.equals(before, after) ? 0
-                    : failed(STATE_CHANGED,
+                    : failed(Core.STATE_CHANGED,
                             new IllegalStateException("a collection changed the state: " + before.length
                                     + " bytes before, " + after.length + " after"));
         } catch (Throwable broken) {
-            return failed(INVARIANT_BROKEN, broken);
+            return failed(Core.INVARIANT_BROKEN, broken);
         }
     }
 
@@ -132,7 +128,7 @@ public final class NativeEntry {
 
     private static int write(byte[] bytes, Address to, int capacity) {
         if (bytes.length > capacity) {
-            return failed(REPLY_TOO_LARGE, new IllegalStateException(
+            return failed(Core.REPLY_TOO_LARGE, new IllegalStateException(
                     "a reply of " + bytes.length + " bytes does not fit in " + capacity));
         }
         for (int i = 0; i < bytes.length; i++) to.add(i).putByte(bytes[i]);

@@ -3,6 +3,7 @@ package pgreplica.node.handover;
 import pgreplica.base.Division;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.base.SharedNumbers;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.leader.Leading;
 import pgreplica.node.message.Action;
@@ -16,7 +17,7 @@ import pgreplica.node.state.Turn;
  */
 public final class Preparation {
     /** The handover goes on after this, ready or not. The host's PGR_PREPARATION_MS is the same. */
-    public static final long WITHIN_MILLIS = 15_000;
+    public static final long WITHIN_MILLIS = SharedNumbers.Millis.PREPARATION;
     /** During a longer checkpoint clients may have changed enough for another long one. */
     private static final long SHORT_CHECKPOINT_MILLIS = 300;
 

@@ -1,0 +1,135 @@
+package pgreplica.base;
+
+/**
+ * The numbers that the host and the core both use. The header runtime/shared_numbers.h is made from this file by
+ * {@code ./dev goldens}. Those of {@link Step} and {@link Phase} are stored or sent, and never change.
+ */
+public final class SharedNumbers {
+    private SharedNumbers() {}
+
+    /** What a function of the core returns instead of a length. */
+    public interface Core {
+        int OK = 0;
+        int REPLY_TOO_LARGE = -1;
+        int INVARIANT_BROKEN = -2;
+        int STATE_CHANGED = -3;
+        int MALFORMED_EVENT = -4;
+    }
+
+    /** The state of the server. */
+    public interface Phase {
+        int DOWN = 0;
+        /** Not consistent yet. */
+        int STARTING = 1;
+        int STANDBY = 2;
+        int PRIMARY = 3;
+        int STOPPING = 4;
+        /** Of a primary, in a running postmaster. */
+        int CRASH_RECOVERY = 5;
+    }
+
+    /** The bits of an observation's flags. */
+    public interface Flag {
+        /** Recovery began from a backup_label. */
+        int BACKUP_LABEL = 1;
+        /** The minimum recovery point is not reached. */
+        int NOT_CONSISTENT = 2;
+        int FSYNC_OFF = 4;
+        /** A rewind or clone is unfinished. */
+        int WORK_PENDING = 8;
+        /** A write to disk failed or hangs. */
+        int PROBE_FAILED = 16;
+        /** The postmaster answers no new connection. */
+        int NO_SESSIONS = 32;
+        /** The server log takes no messages. */
+        int LOG_BLOCKED = 64;
+    }
+
+    /** What the event TaskDone is about. */
+    public interface Task {
+        int NONE = 0;
+        int CHECKPOINT = 1;
+        int SLOTS = 2;
+        int PROMOTE = 3;
+        int RESTART = 4;
+        int IDENTITY = 5;
+        int SYNC = 6;
+        int SHUTDOWN = 7;
+    }
+
+    /** The values of {@code pg_replica.sync_mode}. */
+    public interface SyncMode {
+        int OFF = 0;
+        int QUORUM = 1;
+        int QUORUM_AVAILABLE = 2;
+    }
+
+    /** The shutdown mode with which a restart begins. */
+    public interface RestartMode {
+        int NONE = 0;
+        int FAST = 1;
+        int IMMEDIATE = 2;
+    }
+
+    /** What is done to the data directory before the server starts. */
+    public interface Work {
+        int NONE = 0;
+        int REWIND = 1;
+        int CLONE = 2;
+    }
+
+    /** The progress of a rewind or clone, as operators see it. */
+    public interface WorkPhase {
+        int NONE = 0;
+        /** For the next attempt, after a failure. */
+        int WAITING = 1;
+        /** Settings and WAL are put aside. */
+        int SAVING = 2;
+        int REWINDING = 3;
+        int COPYING = 4;
+        int SWAPPING = 5;
+        int FINISHING = 6;
+    }
+
+    /** The progress of a rewind or clone, as the job file has it. */
+    public interface Step {
+        /** Nothing was touched. */
+        int ORDERED = 0;
+        /** Rewind: the data moves into the other directory. */
+        int STAGING = 1;
+        /** Rewind: the data is in the other directory, and as it was. */
+        int STAGED = 2;
+        /** Clone: the copy is complete, the old data is removed. */
+        int REMOVING = 3;
+        /** The new data moves into the data directory. */
+        int RETURNING = 4;
+        /** The new data is in the data directory. */
+        int FINISHING = 5;
+        /** Between STAGED and RETURNING: pg_rewind changes the data. */
+        int REWINDING = 6;
+    }
+
+    /** What a failed rewind or clone has left of the data. */
+    public interface Reached {
+        int NOTHING = 0;
+        int ASIDE = 1;
+        int HALF_REWOUND = 2;
+        int COPIED = 3;
+    }
+
+    /** Whether another node's server was the reason for a failure. */
+    public interface Refusal {
+        /** It accepted the connection, or was not asked. */
+        int NONE = 0;
+        /** There is no server, or it is no primary. */
+        int LOST = 1;
+        /** An operator has to mend something, or clients to leave room. */
+        int DENIED = 2;
+    }
+
+    /** Timeouts of the core that the host allows for. */
+    public interface Millis {
+        /** The preparation of a planned handover. */
+        int PREPARATION = 15_000;
+    }
+}

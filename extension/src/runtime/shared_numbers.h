@@ -1,0 +1,113 @@
+/*
+ * runtime/shared_numbers.h
+ *		Made by ./dev goldens from SharedNumbers.java, which says what each number means.
+ */
+#ifndef PGR_SHARED_NUMBERS_H
+#define PGR_SHARED_NUMBERS_H
+
+typedef enum PgrCore
+{
+	PGR_CORE_MALFORMED_EVENT = -4,
+	PGR_CORE_STATE_CHANGED = -3,
+	PGR_CORE_INVARIANT_BROKEN = -2,
+	PGR_CORE_REPLY_TOO_LARGE = -1,
+	PGR_CORE_OK = 0
+} PgrCore;
+
+typedef enum PgrFlag
+{
+	PGR_FLAG_BACKUP_LABEL = 1,
+	PGR_FLAG_NOT_CONSISTENT = 2,
+	PGR_FLAG_FSYNC_OFF = 4,
+	PGR_FLAG_WORK_PENDING = 8,
+	PGR_FLAG_PROBE_FAILED = 16,
+	PGR_FLAG_NO_SESSIONS = 32,
+	PGR_FLAG_LOG_BLOCKED = 64
+} PgrFlag;
+
+typedef enum PgrMillis
+{
+	PGR_MILLIS_PREPARATION = 15000
+} PgrMillis;
+
+typedef enum PgrPhase
+{
+	PGR_POSTGRES_DOWN = 0,
+	PGR_POSTGRES_STARTING = 1,
+	PGR_POSTGRES_STANDBY = 2,
+	PGR_POSTGRES_PRIMARY = 3,
+	PGR_POSTGRES_STOPPING = 4,
+	PGR_POSTGRES_CRASH_RECOVERY = 5
+} PgrPhase;
+
+typedef enum PgrReached
+{
+	PGR_REACHED_NOTHING = 0,
+	PGR_REACHED_ASIDE = 1,
+	PGR_REACHED_HALF_REWOUND = 2,
+	PGR_REACHED_COPIED = 3
+} PgrReached;
+
+typedef enum PgrRefusal
+{
+	PGR_REFUSAL_NONE = 0,
+	PGR_REFUSAL_LOST = 1,
+	PGR_REFUSAL_DENIED = 2
+} PgrRefusal;
+
+typedef enum PgrRestartMode
+{
+	PGR_RESTART_NONE = 0,
+	PGR_RESTART_FAST = 1,
+	PGR_RESTART_IMMEDIATE = 2
+} PgrRestartMode;
+
+typedef enum PgrStep
+{
+	PGR_STEP_ORDERED = 0,
+	PGR_STEP_STAGING = 1,
+	PGR_STEP_STAGED = 2,
+	PGR_STEP_REMOVING = 3,
+	PGR_STEP_RETURNING = 4,
+	PGR_STEP_FINISHING = 5,
+	PGR_STEP_REWINDING = 6
+} PgrStep;
+
+typedef enum PgrSyncMode
+{
+	PGR_SYNC_OFF = 0,
+	PGR_SYNC_QUORUM = 1,
+	PGR_SYNC_QUORUM_AVAILABLE = 2
+} PgrSyncMode;
+
+typedef enum PgrTask
+{
+	PGR_TASK_NONE = 0,
+	PGR_TASK_CHECKPOINT = 1,
+	PGR_TASK_SLOTS = 2,
+	PGR_TASK_PROMOTE = 3,
+	PGR_TASK_RESTART = 4,
+	PGR_TASK_IDENTITY = 5,
+	PGR_TASK_SYNC = 6,
+	PGR_TASK_SHUTDOWN = 7
+} PgrTask;
+
+typedef enum PgrWork
+{
+	PGR_WORK_NONE = 0,
+	PGR_WORK_REWIND = 1,
+	PGR_WORK_CLONE = 2
+} PgrWork;
+
+typedef enum PgrWorkPhase
+{
+	PGR_PHASE_NONE = 0,
+	PGR_PHASE_WAITING = 1,
+	PGR_PHASE_SAVING = 2,
+	PGR_PHASE_REWINDING = 3,
+	PGR_PHASE_COPYING = 4,
+	PGR_PHASE_SWAPPING = 5,
+	PGR_PHASE_FINISHING = 6
+} PgrWorkPhase;
+
+#endif /* PGR_SHARED_NUMBERS_H */
