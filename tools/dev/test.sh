@@ -170,17 +170,24 @@ on_arm64() {
     fi
 }
 
-# Builds the former release for FormerReleaseTest, if this clone has its sources.
-former_release() {
-    local sources=$BUILD/former
-    if ! git cat-file -e "$FORMER_RELEASE" 2>/dev/null; then
-        say "NOT TESTED: an upgrade from $FORMER_RELEASE, which this clone does not have"
+# Builds the release of commit $1, if this clone has its sources, and names the build in the variable $2.
+build_release() {
+    local sources=$BUILD/former/$1
+    if ! git cat-file -e "$1" 2>/dev/null; then
+        say "NOT TESTED: an upgrade from $1, which this clone does not have"
         return
     fi
     mkdir -p "$sources"
-    git archive "$FORMER_RELEASE" | tar -xC "$sources"
+    git archive "$1" | tar -xC "$sources"
     "$sources/dev" build
-    export PGREPLICA_FORMER=$sources/build
+    export "$2=$sources/build"
+}
+
+# For FormerReleaseTest.
+former_release() {
+    build_release af30305 PGREPLICA_1_0_0
+    build_release 2a5edf5 PGREPLICA_1_1_0
+    build_release "$FORMER_RELEASE" PGREPLICA_FORMER
 }
 
 deb_of_all() {

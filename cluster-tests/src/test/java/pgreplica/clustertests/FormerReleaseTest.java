@@ -13,6 +13,8 @@ import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Launch;
@@ -20,21 +22,22 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.ServerCopy;
 
 /**
- * A cluster of a former release is upgraded to this one. PGREPLICA_FORMER names the directory build/ of that release.
+ * A cluster of a former release is upgraded to this one. PGREPLICA_FORMER names the directory build/ of the last
+ * release, PGREPLICA_1_0_0 and PGREPLICA_1_1_0 those of the earlier ones.
  */
 @Tag("cluster")
 @Tag("long")
 class FormerReleaseTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
-    @Test
+    @ParameterizedTest
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
     @Guards({P3, P11})
     @Timeout(300)
-    void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile() throws IOException {
-        var former = System.getenv("PGREPLICA_FORMER");
-        assumeTrue(former != null, "PGREPLICA_FORMER names no former release");
+    void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile(String variable) throws IOException {
+        var former = buildNamedBy(variable);
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").untraced().create()) {
-            cluster.install(Path.of(former));
+            cluster.install(former);
             cluster.nodes().forEach(node -> node.launchedBy(byPgCtl(node)));
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
@@ -78,15 +81,48 @@ class FormerReleaseTest {
         }
     }
 
-    /** The former release restarts a server with copies of its files, and then executes this release with them. */
+    /** The Raft log has a newer format while a standby is away, and the standby comes back with the former release. */
+    @Test
+    @Guards({P3, P11})
+    @Timeout(300)
+    void aClusterGoesBackToTheFormerReleaseNodeByNode() throws IOException {
+        var former = buildNamedBy("PGREPLICA_FORMER");
+        try (var cluster = Cluster.of(3).configInside().untraced().create()) {
+            cluster.install(ServerCopy.builtFor(cluster.node("n1").version()).orElseThrow());
+            cluster.nodes().forEach(node -> node.launchedBy(byPgCtl(node)));
+            cluster.startAll();
+            cluster.awaitWhole().prepareLedger();
+            var primary = cluster.awaitPrimary();
+            var release = release(primary, primary);
+            var writer = cluster.startWriter().awaitRows(100);
+            var first = cluster.others(primary).getFirst();
+            var second = cluster.others(primary).getLast();
+            long mark = primary.logMark();
+            first.stop();
+            primary.awaitLog("no node is promoted that lacks WAL up to", mark, LIMIT);
+
+            cluster.install(former);
+            first.start();
+            cluster.awaitWhole();
+            var restart = Recipe.in("upgrades.md", "Minor upgrades of PostgreSQL");
+            restart.getFirst().followOn(cluster, second);
+            restart.getLast().followOn(cluster, primary);
+            cluster.awaitWhole();
+            writer.awaitRows(50).stop();
+            assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
+            for (var node : cluster.nodes()) assertThat(release(node, node)).isNotEqualTo(release);
+            Checks.allNodesIdentical(cluster);
+        }
+    }
+
+    /** Release 1.1.0 restarts a server with copies of its files, and then executes this release with them. */
     @Test
     @Guards(P11)
     @Timeout(300)
     void aServerThatItRestartedWithCopiesGoesOnWithoutThem() throws IOException {
-        var former = System.getenv("PGREPLICA_FORMER");
-        assumeTrue(former != null, "PGREPLICA_FORMER names no former release");
+        var former = buildNamedBy("PGREPLICA_1_1_0");
         try (var cluster = Cluster.of(1).configInside().untraced().create()) {
-            cluster.install(Path.of(former));
+            cluster.install(former);
             cluster.startAll();
             var node = cluster.awaitPrimary();
             var whole = Files.readString(node.files().config());
@@ -102,6 +138,12 @@ class FormerReleaseTest {
             assertThat(StartsTest.commandLine(cluster.awaitPrimary())).doesNotContain("settings");
             assertThat(node.files().state()).isDirectoryNotContaining("glob:**/{in_force,libraries*,settings.conf}");
         }
+    }
+
+    private static Path buildNamedBy(String variable) {
+        var directory = System.getenv(variable);
+        assumeTrue(directory != null, variable + " names no former release");
+        return Path.of(directory);
     }
 
     private static Launch byPgCtl(Node node) {
