@@ -31,5 +31,7 @@ public enum Guarantee {
     /** The worker's failure never harms a healthy Postgres beyond losing the lease. */
     P14,
     /** A node whose collations differ from the last primary's is not promoted. */
-    P15
+    P15,
+    /** An orderly stop loses no acknowledged commit in any mode. */
+    P16
 }

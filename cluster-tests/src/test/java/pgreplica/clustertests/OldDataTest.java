@@ -2,18 +2,23 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P16;
 import static pgreplica.clustertests.Guarantee.P4;
 
+import java.io.IOException;
+import java.nio.file.Files;
 import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 
-/** After a power failure a standby with old data does not take the place of a primary that boots later. */
+/** After a power failure or a stop, a standby with old data does not take the place of a primary that starts later. */
 @Tag("cluster")
 @Tag("turn")
 @Timeout(180)
@@ -76,6 +81,29 @@ class OldDataTest {
                     cluster.awaitPrimary().sql("select reason from pg_replica.history() order by timeline desc limit 1")
                             .single())
                     .contains("the data loss is not known");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"off", "quorum"})
+    @Guards(P16)
+    void aPrimaryThatIsStoppedWhileItsStandbysAreLockedOutIsWaitedFor(String mode) throws IOException {
+        try (var cluster = Cluster.of(3).syncMode(mode).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var rules = Files.readString(primary.files().hba());
+            Files.writeString(primary.files().hba(), "host replication all all reject\n" + rules);
+            primary.sql("select pg_reload_conf()");
+            Await.condition("no standby streams", LIMIT, () -> "0".equals(primary
+                    .sql("select count(pg_terminate_backend(pid)) from pg_stat_replication").single()),
+                    primary::describe);
+            primary.sql("set synchronous_commit = local; create table orders as select generate_series(1, 100)");
+            primary.stop();
+
+            awaitRule(cluster.others(primary).getFirst(), 95);
+            Files.writeString(primary.files().hba(), rules);
+            primary.start();
+            assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
+                    .isEqualTo("100");
         }
     }
 

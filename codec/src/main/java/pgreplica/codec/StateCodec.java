@@ -66,6 +66,7 @@ final class StateCodec {
             case WAITS -> 1;
             case HANDS_OVER -> 2;
             case GOES_ON -> 3;
+            case NOTES -> 4;
         });
         out.i64(planned.stopAtMillis());
         out.str(planned.progress().stage().name());

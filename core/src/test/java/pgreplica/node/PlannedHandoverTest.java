@@ -10,8 +10,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
-import pgreplica.node.consensus.Lease;
 import pgreplica.instance.Observation;
+import pgreplica.node.consensus.Lease;
 import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.Shutdown;
 import pgreplica.node.handover.Stop;
@@ -142,7 +142,8 @@ class PlannedHandoverTest {
         begin("stop");
         drained();
         cluster.run(3100);
-        assertThat(cluster.open()).isEqualTo(N1);
+        assertThat(cluster.member("n1").state.raft().isLeader()).isTrue();
+        assertThat(cluster.open()).isEmpty();
         assertThat(goesOnStopping()).isTrue();
     }
 
@@ -151,6 +152,7 @@ class PlannedHandoverTest {
         begin("pause");
         cluster.run(100);
         begin("stop");
+        cluster.run(5);
         assertThat(goesOnStopping()).isTrue();
         assertThat(holds()).isFalse();
     }
@@ -160,6 +162,7 @@ class PlannedHandoverTest {
         for (var node : List.of("n2", "n3")) cluster.give(node, new Event.FailoverConfigured(0, 5000, -1, 0));
         cluster.run(1000);
         begin("stop");
+        cluster.run(5);
         assertThat(goesOnStopping()).isTrue();
     }
 
@@ -169,6 +172,7 @@ class PlannedHandoverTest {
     void aStopWaitsForNothingIfTheOthersAreNoMajority(int size) {
         var small = patient(size, PATIENCE_MILLIS);
         small.give("n1", new Event.HandoverSeen(PATIENCE_MILLIS, false, true));
+        small.run(5);
         assertThat(small.last("n1", Action.GoOnStopping.class)).isPresent();
     }
 

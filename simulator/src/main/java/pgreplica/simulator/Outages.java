@@ -1,6 +1,7 @@
 package pgreplica.simulator;
 
 import java.util.List;
+import pgreplica.instance.Observation.Phase;
 
 /** The primary goes away with WAL that its standbys lack, and comes back. Nobody may replace it meanwhile (B22). */
 final class Outages {
@@ -10,6 +11,7 @@ final class Outages {
     private final List<Host> others;
     private Wal.Branch branch;
     private long end;
+    private String promise = "P4";
 
     Outages(World world, Dice dice, Host primary) {
         this.world = world;
@@ -39,6 +41,25 @@ final class Outages {
         for (var host : world.hosts) world.in(dice.between(0, world.lastPrimaryWaitMillis / 2), host::boot);
     }
 
+    /** An operator stops the primary while its standbys cannot stream, and starts it much later (P16). */
+    void stopItWhileTheStandbysLag() {
+        cutStreams(true);
+        pass(dice.between(100, 2000));
+        if (primary.postgres.isOpen()) {
+            note();
+            promise = "P16";
+            int start = primary.postgres.startNumber();
+            primary.planned.stop();
+            for (long limit = world.nowMillis + 60_000; primary.postgres.startNumber() == start; pass(1)) {
+                if (world.nowMillis > limit) throw new Promises.Broken("P11: the stop of " + primary.id + " hangs");
+            }
+            while (primary.postgres.phase() == Phase.STOPPING) pass(1);
+            primary.losePower();
+            world.in(dice.between(0, 2L * world.lastPrimaryWaitMillis), primary::boot);
+        }
+        cutStreams(false);
+    }
+
     private void cutStreams(boolean cut) {
         for (var host : others) world.network.cutData(primary.index, host.index, cut);
     }
@@ -55,8 +76,8 @@ final class Outages {
     /** As {@link Promises#unwell}. */
     String unwell() {
         for (var host : world.hosts) {
-            if (host.postgres.isOpen() && !host.postgres.wal().contains(branch, end)) {
-                throw new Promises.Broken("P4: " + host.id + " with " + host.postgres.wal() + " serves, and "
+            if (end > 0 && host.postgres.isOpen() && !host.postgres.wal().contains(branch, end)) {
+                throw new Promises.Broken(promise + ": " + host.id + " with " + host.postgres.wal() + " serves, and "
                         + primary.id + " is known to have had WAL up to " + Long.toHexString(end));
             }
         }

@@ -119,10 +119,11 @@ final class Run {
     private void haveAnOutage(Dice dice) {
         var primary = world.hosts.stream().filter(host -> host.postgres.isOpen()).findFirst();
         boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
-                && world.everyHostVotes() && primary.isPresent() && world.sync.mode() == SyncWish.Mode.OFF;
+                && world.everyHostVotes() && primary.isPresent();
         if (!possible || !dice.chance(0.5)) return;
         var outages = new Outages(world, dice, primary.get());
-        if (dice.chance(0.5)) outages.loseItAfterTheStreams();
+        if (world.sync.mode() != SyncWish.Mode.OFF || dice.chance(0.4)) outages.stopItWhileTheStandbysLag();
+        else if (dice.chance(0.5)) outages.loseItAfterTheStreams();
         else outages.blackOut();
         recoverWithin(RECOVERY_MILLIS, "after an outage", outages::unwell);
     }

@@ -143,4 +143,14 @@ public final class Membership {
         String ofData = turn.observed.identity().clusterId();
         return !envelope.clusterId().isEmpty() && (ofData.isEmpty() || ofData.equals(envelope.clusterId()));
     }
+
+    /** The other members that hold data. */
+    public static List<NodeId> standbys(Turn turn) {
+        var standbys = new ArrayList<NodeId>();
+        for (var member : turn.raft.configuration().members()) {
+            var node = member.node();
+            if (!node.equals(turn.self()) && !turn.peer(node).isWitness()) standbys.add(node);
+        }
+        return standbys;
+    }
 }

@@ -70,7 +70,7 @@ public final class Primary {
         if (!Quorum.obstacle(turn).isEmpty()) return Obstacle.SYNC;
         if (!FollowedCluster.replacedBy(turn).isEmpty()) return Obstacle.REPLACED;
         if (turn.leadership.leaving().isPresent() && !turn.planned.leavesFenceOpen()) return Obstacle.HANDS_OVER;
-        if (turn.planned.progress().shutsDown()) return Obstacle.SHUTS_DOWN;
+        if (turn.planned.progress().shutsDown() || turn.planned.stopsWithoutHandover()) return Obstacle.SHUTS_DOWN;
         if (turn.now < turn.raft.othersLeaseOverAtMillis()) return Obstacle.EARLIER_LEASE;
         return turn.raft.leaseUntilMillis() <= turn.now ? Obstacle.LEASE_RAN_OUT : Obstacle.NONE;
     }

@@ -9,7 +9,8 @@ import pgreplica.node.state.Turn;
 
 /**
  * A primary that an operator tells to stop hands over first. If that succeeds, the server stays down where it would
- * otherwise restart as a standby ({@link Shutdown}). If not, it stops as the operator has asked.
+ * otherwise restart as a standby ({@link Shutdown}). If not, it stops as the operator has asked, after
+ * {@link LastPosition}.
  */
 public final class Stop {
     /**
@@ -25,9 +26,13 @@ public final class Stop {
 
     public static void advance(Turn turn) {
         if (!turn.planned.stopWaits() || turn.operation.restarting()) return;
+        if (turn.planned.stopping() == Stopping.NOTES) {
+            goOn(turn);
+            return;
+        }
         String obstacle = obstacle(turn);
         if (!obstacle.isEmpty()) {
-            goOn(turn, obstacle);
+            giveUp(turn, obstacle);
         } else if (turn.planned.stopping() == Stopping.WAITS) {
             turn.planned = turn.planned.withStop(Stopping.HANDS_OVER, turn.planned.stopAtMillis());
             if (turn.leadership.leaving().isPresent()) return;
@@ -41,6 +46,7 @@ public final class Stop {
     public static long dueMillis(Turn turn) {
         if (turn.planned.progress().prepares()) return Long.MAX_VALUE;
         if (!turn.planned.stopWaits() || turn.operation.restarting()) return Long.MAX_VALUE;
+        if (turn.planned.stopping() == Stopping.NOTES) return LastPosition.dueMillis(turn);
         return turn.planned.stopAtMillis() + turn.planned.patienceMillis() + WITHIN_MILLIS;
     }
 
@@ -52,14 +58,22 @@ public final class Stop {
         if (Shutdown.hasFailed(turn)) return "no other node has taken over";
         if (begun && isOutOfHand(turn) || turn.planned.progress().shutsDown()) return "";
         if (!Primary.servesHere(turn)) return "no primary serves here";
+        if (turn.cluster.paused() && !isRequested(turn)) return "automatic failover is paused";
         if (turn.leadership.leaving().isPresent()) {
             var target = turn.leadership.leaving().get().target();
             String obstacle = SwitchoverTarget.obstacle(turn, target);
             return obstacle.isEmpty() ? "" : target + " cannot take over: " + obstacle;
         }
         if (begun) return "it was given up";
-        if (turn.cluster.paused()) return "automatic failover is paused";
         return SwitchoverTarget.best(turn).isPresent() ? "" : "no standby can take over";
+    }
+
+    /** Whether the handover that is under way is one that an operator has requested. */
+    private static boolean isRequested(Turn turn) {
+        for (var request : turn.requests.values()) {
+            if (request.handsOver() && !request.isAutomatic()) return turn.leadership.leaving().isPresent();
+        }
+        return false;
     }
 
     /** Whether leadership is on its way to the target, or has left this node. */
@@ -68,9 +82,15 @@ public final class Stop {
                 || turn.planned.progress().shutsDown();
     }
 
-    private static void goOn(Turn turn, String why) {
+    private static void giveUp(Turn turn, String why) {
         turn.log("the server stops without waiting for a handover: " + why);
         if (turn.leadership.leaving().isPresent() && !isOutOfHand(turn)) Switchover.stay(turn, "the server stops", "");
+        turn.planned = turn.planned.withStop(Stopping.NOTES, turn.now);
+        goOn(turn);
+    }
+
+    private static void goOn(Turn turn) {
+        if (!isOutOfHand(turn) && LastPosition.advance(turn)) return;
         turn.planned = turn.planned.withStop(Stopping.GOES_ON, turn.planned.stopAtMillis());
         turn.act(new Action.GoOnStopping());
     }

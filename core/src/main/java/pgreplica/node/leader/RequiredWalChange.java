@@ -41,9 +41,15 @@ public final class RequiredWalChange {
     }
 
     /** A disk that takes no writes would not take the entry, and the node worker would end. */
-    private static void require(Turn turn, RequiredWal wal) {
-        if (!Membership.allRead(turn, Format.SECOND) || turn.observed.flags().probeFailed()) return;
-        Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.of(wal)));
+    public static boolean canRequire(Turn turn) {
+        return Membership.allRead(turn, Format.SECOND) && !turn.observed.flags().probeFailed();
+    }
+
+    /** Does nothing while another entry is not committed. */
+    public static void require(Turn turn, RequiredWal wal) {
+        if (mayPropose(turn) && canRequire(turn)) {
+            Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.of(wal)));
+        }
     }
 
     /** What the primary and all standbys that stream have; empty if the log excludes the other standbys already. */
@@ -101,10 +107,7 @@ public final class RequiredWalChange {
 
     private static List<Peer> standbys(Turn turn) {
         var standbys = new ArrayList<Peer>();
-        for (var member : turn.raft.configuration().members()) {
-            var peer = turn.peer(member.node());
-            if (!member.node().equals(turn.self()) && !peer.isWitness()) standbys.add(peer);
-        }
+        for (var node : Membership.standbys(turn)) standbys.add(turn.peer(node));
         return standbys;
     }
 }

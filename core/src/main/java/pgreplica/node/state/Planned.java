@@ -19,6 +19,8 @@ public record Planned(int patienceMillis, long holdsUntilMillis, boolean drains,
         WAITS,
         /** The stop still waits, and a handover has begun. */
         HANDS_OVER,
+        /** There is no handover. The fence is closed, and the stop waits until the end of the WAL is noted. */
+        NOTES,
         GOES_ON
     }
 
@@ -49,6 +51,10 @@ public record Planned(int patienceMillis, long holdsUntilMillis, boolean drains,
     }
 
     public boolean stopWaits() {
-        return stopping == Stopping.WAITS || stopping == Stopping.HANDS_OVER;
+        return stopping != Stopping.NO && stopping != Stopping.GOES_ON;
+    }
+
+    public boolean stopsWithoutHandover() {
+        return stopping == Stopping.NOTES || stopping == Stopping.GOES_ON;
     }
 }

@@ -1,0 +1,112 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
+
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+
+/** A primary that is stopped without a handover loses no commit (P16). */
+class LastPositionTest {
+    private static final NodeId N1 = new NodeId("n1");
+
+    private final SmallCluster cluster = SmallCluster.founded(3);
+
+    private void standbysLag() {
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = true;
+        add("n1", 1000);
+    }
+
+    private void add(String node, long bytes) {
+        cluster.member(node).end = new Lsn(cluster.member(node).end.value() + bytes);
+    }
+
+    private void pause() {
+        cluster.give("n1", request(1, "pause"));
+        cluster.run(100);
+    }
+
+    private void tellToStop(int patienceMillis) {
+        cluster.give("n1", new Event.HandoverSeen(patienceMillis, false, true));
+    }
+
+    private boolean goesOnStopping() {
+        return cluster.last("n1", Action.GoOnStopping.class).isPresent();
+    }
+
+    private void endWhenItGoesOn(long withinMillis) {
+        for (long end = cluster.now + withinMillis; !goesOnStopping() && cluster.now < end;) cluster.run(1);
+        assertThat(goesOnStopping()).isTrue();
+        cluster.kill("n1");
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = false;
+    }
+
+    @Test
+    void standbysThatLackCommitsWaitForItWhateverMaxFailoverLagAllows() {
+        for (var node : List.of("n2", "n3")) cluster.give(node, new Event.FailoverConfigured(100, 5000, 1_000_000, 0));
+        standbysLag();
+        tellToStop(0);
+        endWhenItGoesOn(7000);
+        cluster.run(60_000);
+        assertThat(cluster.open()).isEmpty();
+        cluster.start("n1");
+        cluster.run(5000);
+        assertThat(cluster.open()).contains(N1);
+    }
+
+    @Test
+    void theEndOfAPauseLosesNothingEither() {
+        pause();
+        standbysLag();
+        tellToStop(0);
+        endWhenItGoesOn(4000);
+        cluster.run(2000);
+        cluster.give("n2", request(2, "resume"));
+        cluster.run(60_000);
+        assertThat(cluster.open()).isEmpty();
+        cluster.give("n2", request(3, "failover", "allow_loss"));
+        cluster.run(3000);
+        assertThat(cluster.open()).isPresent();
+    }
+
+    @Test
+    void itStaysWhileAStandbyReceives() {
+        pause();
+        standbysLag();
+        tellToStop(0);
+        for (int i = 0; i < 10; i++) {
+            cluster.run(1000);
+            assertThat(goesOnStopping()).isFalse();
+            assertThat(cluster.open()).as("no more commits come").isEmpty();
+            add("n2", 100);
+            add("n3", 100);
+        }
+        endWhenItGoesOn(1000);
+        cluster.run(2000);
+        cluster.give("n2", request(2, "resume"));
+        cluster.run(3000);
+        assertThat(cluster.open()).isPresent();
+    }
+
+    @Test
+    void nothingIsNotedIfAllStandbysHaveIt() {
+        pause();
+        tellToStop(0);
+        endWhenItGoesOn(10);
+        cluster.run(100);
+        assertThat(cluster.member("n2").state.cluster().required()).isEmpty();
+    }
+
+    @Test
+    void aPauseEndsTheHandoverOfAStop() {
+        tellToStop(2000);
+        pause();
+        endWhenItGoesOn(10);
+        cluster.run(60_000);
+        assertThat(cluster.open()).isEmpty();
+    }
+}
