@@ -93,6 +93,8 @@ tests:
       - {series: 'pg_replica_check_problem{job="pg_replica", instance="db1", check="waiting commits"}', values: '1x60'}
       - {series: 'pg_replica_check_problem{job="pg_replica", instance="db1", check="disk of pg_wal"}', values: '1x60'}
       - {series: 'pg_replica_member_lag_bytes{job="pg_replica", instance="db1", member="db3"}', values: '2147483648x60'}
+      - {series: 'pg_replica_member_replay_lag_bytes{job="pg_replica", instance="db1", member="db2"}', values: '1000x60'}
+      - {series: 'pg_replica_member_replay_lag_bytes{job="pg_replica", instance="db1", member="db3"}', values: '3e8x60'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 2m
@@ -102,6 +104,7 @@ tests:
           - {labels: '{alertname="PgReplicaCommitsWait"}', value: 1}
           - {labels: '{alertname="PgReplicaFarBehind"}', value: 1}
           - {labels: '{alertname="PgReplicaNodeAway"}', value: 1}
+          - {labels: '{alertname="PgReplicaReplayLag"}', value: 1}
           - {labels: '{alertname="PgReplicaWalDiskFills"}', value: 1}
 
   - name: a pause that was forgotten, a problem that nobody mends, a check that hangs

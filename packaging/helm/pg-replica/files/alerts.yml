@@ -80,6 +80,17 @@ groups:
             In asynchronous mode a failover to it would lose that much. Look at its disk and at the network between it and
             the primary. See docs/troubleshooting.md#a-node-does-not-come-back
 
+      - alert: PgReplicaReplayLag
+        expr: max by (namespace, job, member) (pg_replica_member_replay_lag_bytes) > 256 * 1024 * 1024
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.member }} of {{ $labels.job }} has {{ $value | humanize1024 }}B of WAL to replay
+          description: >-
+            A failover can wait for that replay. Look for long queries on the node, and at its disk. See
+            docs/limits.md#failover-time
+
       - alert: PgReplicaFailoverPaused
         expr: max by (namespace, job) (pg_replica_paused) == 1
         for: 2h

@@ -101,7 +101,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     v -> text(v.awaitedPrimary())),
             new Rule(100, v -> v.better().isPresent() && v.lossAllowed(), Decision.HAND_OVER_TO_BETTER,
                     "another node is better",
-                    "a reachable node holds more WAL, or as much and has the higher priority",
+                    "a reachable node holds more WAL, or as much and has the higher priority or less to replay",
                     v -> text(v.better())),
             new Rule(110, v -> !v.selfObstacle().isEmpty() && v.successor().isPresent() && v.lossAllowed(),
                     Decision.HAND_OVER_TO_SUCCESSOR,

@@ -75,6 +75,8 @@ final class Metrics {
                 "Since when nothing was heard from a node.");
         ofMembers("member_lag_bytes", members, "lag_bytes", Numbers::unsigned,
                 "WAL of the primary that a node has not received.");
+        ofMembers("member_replay_lag_bytes", members, "replay_lag_bytes", Numbers::unsigned,
+                "WAL that a node has received and not replayed.");
         // Marks the nodes that need an operator if they stay as they are, like the query in docs/monitoring.md.
         begin("member_problem", "Whether a node is not as it should be.");
         for (var row : members.rows()) {

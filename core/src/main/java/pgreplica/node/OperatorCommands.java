@@ -8,6 +8,7 @@ import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.handover.Switchover;
@@ -132,6 +133,11 @@ final class OperatorCommands {
         return request.target().equals(Optional.of(turn.self())) && Primary.servesHere(turn);
     }
 
+    private static String canTakeOver(Turn turn, NodeId node) {
+        String lag = turn.peer(node).status().map(SwitchoverTarget::replayLag).orElse("");
+        return node + " can take over" + (lag.isEmpty() ? "" : "; " + lag);
+    }
+
     private static String pause(Turn turn, boolean paused) {
         if (!turn.cluster.foundingComplete()) return "the cluster is not founded completely yet";
         String obstacle = Requests.obstacleToLog(turn);
@@ -170,7 +176,7 @@ final class OperatorCommands {
                 yield Primary.takingWrites(turn).equals(node.name()) ? "node " + node + " is primary" : "";
             }
             case Request.CanTakeOver(var node) ->
-                node + (isPrimaryHere(turn, request) ? " is the primary" : " can take over");
+                isPrimaryHere(turn, request) ? node + " is the primary" : canTakeOver(turn, node);
             case Request.Restart restart -> RollingRestart.outcome(turn, restart);
             case Request.Pause(var paused) ->
                 turn.cluster.paused() != paused ? "" : "automatic failover is " + (paused ? "paused" : "on");

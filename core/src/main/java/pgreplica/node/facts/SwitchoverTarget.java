@@ -5,11 +5,15 @@ import pgreplica.base.NodeId;
 import pgreplica.cluster.Appointment;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
 
 /** Answers which standbys can take over from the primary. */
 @OnlyReads
 public final class SwitchoverTarget {
+    /** About a second of replay. */
+    private static final long SHOWN_FROM_MEGABYTES = 64;
+
     private SwitchoverTarget() {}
 
     /**
@@ -71,5 +75,12 @@ public final class SwitchoverTarget {
 
     private static boolean isNear(Turn turn, NodeStatus status) {
         return turn.observed.flushed().bytesAfter(status.flushed()) <= turn.settings.nearBytes();
+    }
+
+    /** Says how much WAL the standby has received and not replayed, if that delays a promotion; otherwise empty. */
+    public static String replayLag(NodeStatus status) {
+        long megabytes = status.flushed().bytesAfter(status.replayed()) >> 20;
+        return status.state() != State.STREAMING || megabytes < SHOWN_FROM_MEGABYTES ? ""
+                : "replay lag: it must replay " + megabytes + " MB of WAL before it can be promoted";
     }
 }

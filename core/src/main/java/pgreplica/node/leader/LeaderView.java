@@ -462,6 +462,10 @@ public final class LeaderView implements View {
         // A server whose promotion hangs would be asked again for its priority at each election.
         if (Primary.isPromotedInVain(turn, node)) return false;
         var status = turn.peer(node).status();
-        return status.isPresent() && status.get().priority() > turn.settings.priority();
+        if (status.isEmpty()) return false;
+        int priority = status.get().priority();
+        if (priority != turn.settings.priority()) return priority > turn.settings.priority();
+        // A promotion waits for the replay of all WAL.
+        return status.get().replayed().bytesAfter(turn.observed.replayed()) > turn.settings.nearBytes();
     }
 }

@@ -116,7 +116,7 @@ public final class Publisher {
         return new Action.Table("members",
                 List.of("node", "role", "state", "address", "timeline", "received_lsn", "replayed_lsn", "lag_bytes",
                         "lag_seconds", "last_heard_ms", "version", "voter", "priority", "reason",
-                        "can_take_over", "takeover_obstacle", "pending_restart"),
+                        "can_take_over", "takeover_obstacle", "pending_restart", "replay_lag_bytes"),
                 judged(turn, rows));
     }
 
@@ -131,9 +131,18 @@ public final class Publisher {
             row.add(primary ? "" : Boolean.toString(obstacle.isEmpty()));
             row.add(obstacle);
             row.add(Texts.list(turn.restarts.server(node).waiting()));
+            row.add(replayLagBytes(turn, node));
             judged.add(List.copyOf(row));
         }
         return List.copyOf(judged);
+    }
+
+    /** For the metrics; members() has the two positions. */
+    private static String replayLagBytes(Turn turn, NodeId node) {
+        if (!Membership.answers(turn, node)) return "";
+        var status = OwnStatus.of(turn, node);
+        return status.phase() != Phase.STANDBY || status.data() != DataCondition.OURS ? ""
+                : Long.toString(Math.max(0, status.flushed().bytesAfter(status.replayed())));
     }
 
     private static List<String> unlisted(NodeId node) {
@@ -166,6 +175,7 @@ public final class Publisher {
         boolean level = reachable && !end.equals(Lsn.ZERO) && (standby || Primary.isLatest(turn, node));
         String lag = behind ? Long.toString(end.bytesAfter(status.flushed())) : level ? "0" : "";
         String said = node.equals(turn.self()) ? OwnStatus.reason(turn, true) : status.reason();
+        if (said.isEmpty()) said = SwitchoverTarget.replayLag(status);
         String reason = !reachable ? silence(turn, node) : removed ? Membership.takenOut(node) : said;
         return List.of(node.name(), successor.isEmpty() ? role(status.phase()) : "",
                 !reachable ? "unreachable" : removed ? "removed" : status.state().toString(), listed.address(),
