@@ -12,7 +12,8 @@ import pgreplica.node.state.Turn;
 public final class Collations {
     private Collations() {}
 
-    public static final String REMEDY = "to have it promoted all the same set pg_replica.allow_collation_mismatch = on there"
+    public static final String REMEDY = "to have it promoted all the same set "
+            + "pg_replica.allow_collation_mismatch = on there"
             + " and reload; then REINDEX what is sorted by text";
 
     /** Why a node with these collations is not promoted, and the remedy; empty if it may be. */

@@ -17,7 +17,8 @@ public final class OwnData {
     private static final long FLOOR_SLACK_BYTES = 1024 * 1024;
 
     /** How an operator gives data up without losing it, and without the settings that lie beside it. */
-    public static final String START_ANEW = "stop its server, put its data directory aside, run initdb, copy the *.conf files"
+    public static final String START_ANEW = "stop its server, put its data directory aside, run initdb, "
+            + "copy the *.conf files"
             + " of the old data directory to the new one, and start it";
 
     private OwnData() {}
