@@ -122,6 +122,7 @@ probe() {
     next_probe[$pod]=$((SECONDS + period))
     if passes "$pod" "$what" "$timeout"; then
         failures[$pod]=0
+        : >"pods/$pod/in-service"
         report "$pod" True
     elif [ $((++failures[$pod])) -ge "$threshold" ]; then
         report "$pod" False
@@ -138,6 +139,7 @@ remove_pod() {
 stop_pod() {
     [ -n "${stopping[$1]}" ] || { signal "$1-postgres" && signal "$1-label"; } || true
     stopping[$1]=yes
+    rm -f "pods/$1/in-service"
     has_ended "$1-postgres" && has_ended "$1-label" || return 0
     remove_pod "$1" "${started[$1]}"
 }
