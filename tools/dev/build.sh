@@ -223,7 +223,7 @@ build_other_extension() {
 install() {
     build
     make_extension "$BUILD" "$PG_CONFIG" install
-    say "installed into $("$PG_CONFIG" --pkglibdir)"
+    say "installed into ${DESTDIR:-}$("$PG_CONFIG" --pkglibdir)"
 }
 
 # The source archive has no ./dev. Its README has a beginning of its own, and goes on with that of the repository from
