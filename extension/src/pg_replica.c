@@ -134,6 +134,7 @@ _PG_init(void)
 	pgr_replay_init();
 	pgr_stuck_replay_init();
 	pgr_fence_init();
+	pgr_fence_statements_init();
 	pgr_admission_init();
 
 	pgr_findings_init();
@@ -148,6 +149,7 @@ _PG_init(void)
 	pgr_other_init();
 	pgr_nodes_init();
 	pgr_assistant_init();
+	pgr_log_init();
 	pgr_wal_room_init();
 	pgr_sync_init();
 	pgr_failover_slots_init();

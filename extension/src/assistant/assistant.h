@@ -222,7 +222,7 @@ extern int pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread);
 extern bool pgr_assistant_disks_are_well(char *why, size_t why_size);
 
 /* False when the disk of a tablespace is full.  In a backend. */
-extern bool pgr_tablespaces_have_room(char *value, size_t value_size, char *why, size_t why_size);
+extern bool pgr_disk_tablespaces_have_room(char *value, size_t value_size, char *why, size_t why_size);
 
 /* assistant/log_probe.c: the server log has taken no message for some seconds. */
 extern bool pgr_log_is_blocked(void);

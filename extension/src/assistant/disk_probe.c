@@ -227,7 +227,7 @@ pgr_assistant_disks_are_well(char *why, size_t why_size)
 }
 
 bool
-pgr_tablespaces_have_room(char *value, size_t value_size, char *why, size_t why_size)
+pgr_disk_tablespaces_have_room(char *value, size_t value_size, char *why, size_t why_size)
 {
 	strlcpy(value, "full", value_size);
 	pgr_file_foreach (link, "pg_tblspc", NULL)

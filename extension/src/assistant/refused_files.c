@@ -33,7 +33,7 @@ pgr_refused_files_look(void)
 {
 	MemoryContext scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica files", ALLOCSET_SMALL_SIZES);
 	MemoryContext before = MemoryContextSwitchTo(scratch);
-	const ConfigVariable *item = pgr_all_files_read();
+	const ConfigVariable *item = pgr_conf_files_read();
 	const char *file;
 
 	while (item != NULL && !stops_a_reload(item))

@@ -22,7 +22,6 @@ pgr_assistant_init(void)
 	pgr_assistant = pgr_shared_part(sizeof(PgrAssistantShared));
 	SpinLockInit(&pgr_assistant->mutex);
 	pg_atomic_init_u32(&pgr_assistant->secrets, 1);
-	pgr_log_init();
 	pgr_process_register_worker("pg_replica assistant", "pgr_assistant_main", 1);
 }
 

@@ -125,6 +125,5 @@ pgr_fence_init(void)
 	pgr_sleepers_init();
 	pgr_fence_functions_init();
 	RegisterXactCallback(transaction_event, NULL);
-	pgr_fence_statements_init();
 	pgr_fence_subscription_init();
 }

@@ -50,6 +50,7 @@ extern PgrFenceShared *pgr_fence;
 
 /* In _PG_init. */
 extern void pgr_fence_init(void);
+extern void pgr_fence_statements_init(void);
 
 /*
  * For the node worker only.  A deadline of 0 closes; when the function
@@ -101,7 +102,6 @@ extern bool pgr_fence_function_has_written;
 
 /* Between fence/fence.c, fence/lease.c and fence/statements.c. */
 extern void pgr_lease_init(void);
-extern void pgr_fence_statements_init(void);
 
 /*
  * fence/commit.c: what standbys must have confirmed.  A commit begins before

@@ -36,7 +36,7 @@ pgr_auto_conf_read(void)
 }
 
 ConfigVariable *
-pgr_all_files_read(void)
+pgr_conf_files_read(void)
 {
 	ConfigVariable *head = NULL;
 	ConfigVariable *tail = NULL;

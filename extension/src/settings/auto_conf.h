@@ -23,6 +23,6 @@ extern ConfigVariable *pgr_auto_conf_read(void);
 extern void pgr_auto_conf_write(const ConfigVariable *present, const PgrNewSetting *settings, int n);
 
 /* All lines of all configuration files, as a reload reads them.  An entry without a name stands for an error. */
-extern ConfigVariable *pgr_all_files_read(void);
+extern ConfigVariable *pgr_conf_files_read(void);
 
 #endif /* PGR_AUTO_CONF_H */

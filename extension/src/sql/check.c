@@ -349,7 +349,7 @@ pgr_check_report_all(PgrReport *to)
 						 "max_slot_wal_keep_size to less than the disk holds.");
 		report_judgement(to, "disk of state_dir", pgr_state_disk_has_room,
 						 "Make room on the disk of pg_replica.state_dir.");
-		report_judgement(to, "disks of tablespaces", pgr_tablespaces_have_room,
+		report_judgement(to, "disks of tablespaces", pgr_disk_tablespaces_have_room,
 						 "Make room there, on all nodes: a standby with a full disk stops replaying.");
 		report_loaded_files(to);
 		report_next_start(to);

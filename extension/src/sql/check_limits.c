@@ -103,7 +103,7 @@ report_if_unknown(PgrReport *to, const char *name, const char *place)
 static void
 report_unknown_settings(PgrReport *to)
 {
-	ConfigVariable *head = pgr_all_files_read();
+	ConfigVariable *head = pgr_conf_files_read();
 	ListCell *cell;
 
 	for (ConfigVariable *item = head; item != NULL; item = item->next)
