@@ -88,7 +88,7 @@ class OldDataTest {
     @ValueSource(strings = {"off", "quorum"})
     @Guards(P16)
     void aPrimaryThatIsStoppedWhileItsStandbysAreLockedOutIsWaitedFor(String mode) throws IOException {
-        try (var cluster = Cluster.of(3).syncMode(mode).start()) {
+        try (var cluster = Cluster.of(3).syncMode(mode).set("pg_replica.allow_weaker_commit", "on").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var rules = Files.readString(primary.files().hba());
             Files.writeString(primary.files().hba(), "host replication all all reject\n" + rules);
