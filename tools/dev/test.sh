@@ -203,7 +203,7 @@ deb_of_all() {
 
 # Hours. Each stage is a command that can also be given alone.
 prove() {
-    local start=$SECONDS seed
+    local start=$SECONDS seed version
     need_java
     need_c
     rm -rf ./*/target/surefire-reports
@@ -219,6 +219,7 @@ prove() {
     stage first-command
     stage dist
     deb_of_all
+    stage major-upgrade
     stage rpm
     stage heap-fixes
     stage mutants
@@ -233,6 +234,9 @@ prove() {
     stage explore split-brain durability directed
     former_release
     stage cluster-tests
+    stage differential
+    for version in $(fetched 17); do stage differential --pg "$version"; done
+    stage differential cassert
     on_others "$SUPPORTED" --essential
     on_others "$SUPPORTED" -Dtest=RetractRoundsTest
     say "all of it took $((SECONDS - start)) s"
