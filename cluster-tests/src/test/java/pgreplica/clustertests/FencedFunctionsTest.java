@@ -70,6 +70,9 @@ class FencedFunctionsTest {
     /** They only tell where the WAL ends. Operators compare servers by it, and pg_rewind asks its source. */
     private static final String POSITIONS = "select pg_(current_wal_(flush_|insert_)?lsn|walfile_name(_offset)?)\\(.*";
 
+    /** Since 19. The first only reads, and a standby refuses the second with a warning instead of an error. */
+    private static final String NOT_COMPARABLE = "select pg_(get_multixact|clear_extended)_stats\\(.*";
+
     @Test
     @Guards({P2, P11})
     void aFencedPrimaryRefusesWhatAStandbyRefuses() throws Exception {
@@ -88,13 +91,15 @@ class FencedFunctionsTest {
 
             fence(cluster, primary);
             var onFenced = outcomes(primary, calls);
-            assertThat(calls).filteredOn(call -> !call.matches(POSITIONS))
+            assertThat(calls).filteredOn(call -> !call.matches(POSITIONS) && !call.matches(NOT_COMPARABLE))
                     .filteredOn(call -> onStandby.get(call).equals(SUCCESS) != onFenced.get(call).equals(SUCCESS))
                     .map(call -> call + ": " + onStandby.get(call) + " on a standby, " + onFenced.get(call) + " here")
                     .isEmpty();
             assertThat(onFenced).containsEntry("select nextval('numbers'::regclass)", READ_ONLY)
                     .containsEntry("select pg_current_wal_lsn()", SUCCESS).containsEntry("table sample", SUCCESS);
             assertThat(outcomes(primary, List.of("select pg_replica.last_commit()"))).containsValue(READ_ONLY);
+            if (Integer.parseInt(primary.version()) >= 19)
+                primary.sql("wait for lsn '0/1' with (mode 'primary_flush')");
         }
     }
 
