@@ -134,7 +134,8 @@ public final class Chaos implements AutoCloseable {
         var missing = missing(now, since);
         double silence = silenceAfter(struck, since);
         report.ran(run, fault, primary, now, silence, (whole - healed) / 1e6, missing.size());
-        if (!mayLose() && !missing.isEmpty()) throw new HarnessException("lost after " + fault + ": " + missing);
+        if ((!mayLose() || fault.kind().isOrderly()) && !missing.isEmpty())
+            throw new HarnessException("lost after " + fault + ": " + missing);
         return appends.size();
     }
 

@@ -6,6 +6,7 @@ import java.util.Random;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
+import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
@@ -25,6 +26,12 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         RESTART,
         /** An operator asks for another primary. */
         FAILOVER,
+        /** An operator stops the primary while no standby receives. They go on during the stop. */
+        STOP_WHILE_STANDBYS_LAG,
+        /** The same, but their streams have ended, and they go on only after the stop. */
+        STOP_WHILE_STANDBYS_HANG,
+        /** An operator stops a standby, and then the primary. */
+        STOP_WITHOUT_A_STANDBY,
         /** No standby receives; commits that wait are cancelled and terminated. */
         HOLD_COMMITS,
         /** The same, and then the primary dies. */
@@ -62,7 +69,13 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         }
 
         boolean isAboutThePrimary() {
-            return this == FAILOVER || this == HOLD_COMMITS || this == HOLD_COMMITS_AND_KILL;
+            return this == FAILOVER || this == HOLD_COMMITS || this == HOLD_COMMITS_AND_KILL
+                    || name().startsWith("STOP_");
+        }
+
+        /** Such a fault loses no acknowledged commit, in any mode. */
+        boolean isOrderly() {
+            return this == RESTART || this == FAILOVER || name().startsWith("STOP_");
         }
     }
 
@@ -105,6 +118,21 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
             }
             case RESTART -> victim.restart();
             case FAILOVER -> victim.sql("select pg_replica.failover()");
+            case STOP_WHILE_STANDBYS_LAG -> {
+                freezeReceivers(cluster, victim);
+                victim.signalPostmaster("INT");
+                pause(random.nextLong(200, 5000));
+                cluster.others(victim).forEach(Node::thaw);
+                awaitDown(victim);
+            }
+            case STOP_WHILE_STANDBYS_HANG -> {
+                freezeReceivers(cluster, victim);
+                stopWithoutSenders(victim);
+            }
+            case STOP_WITHOUT_A_STANDBY -> {
+                cluster.others(victim).getFirst().stop();
+                victim.stop();
+            }
             case HOLD_COMMITS -> hold(cluster, victim, disturber);
             case HOLD_COMMITS_AND_KILL -> {
                 hold(cluster, victim, disturber);
@@ -130,11 +158,27 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
     }
 
     private static void hold(Cluster cluster, Node primary, Disturber disturber) {
+        freezeReceivers(cluster, primary);
+        disturber.strikeAllWaiting(primary);
+    }
+
+    private static void freezeReceivers(Cluster cluster, Node primary) {
         for (var standby : cluster.others(primary)) {
             ProcessTable.signal("STOP", standby.processesTitled("walreceiver"));
         }
         pause(300);
-        disturber.strikeAllWaiting(primary);
+    }
+
+    /** The standbys do not get what is written from now on, and the stop does not wait for wal_sender_timeout. */
+    private static void stopWithoutSenders(Node primary) {
+        ProcessTable.signal("TERM", primary.processesTitled("walsender"));
+        pause(300);
+        primary.stop();
+    }
+
+    private static void awaitDown(Node node) {
+        Await.condition(node + " has stopped", Cluster.WHOLE_LIMIT, () -> node.life() == NodeStatus.Life.DOWN,
+                node::describe);
     }
 
     /** A client's, or on a standby the one that applies WAL. */
