@@ -6,7 +6,9 @@
  */
 #include "postgres.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
@@ -280,6 +282,18 @@ is_better_started_anew(void)
 	return !pgr_next_start_changes_settings() && pgr_trial_run(why, sizeof(why)) && why[0] == '\0';
 }
 
+/* A recovery would end the postmaster at its first write.  A start waits for the disk, and the node votes meanwhile. */
+static bool
+is_read_only(void)
+{
+	int fd = open(XLOG_CONTROL_FILE, O_RDWR | O_CLOEXEC);
+
+	if (fd < 0)
+		return errno == EROFS;
+	close(fd);
+	return false;
+}
+
 /* To exit with 1 is to start anew (restart/restart.c).  Only a start does the work that a job file orders. */
 void
 pgr_before_start_recovery(int code, Datum argument)
@@ -293,7 +307,7 @@ pgr_before_start_recovery(int code, Datum argument)
 	pgr_shared_reset();
 	pgr_nodes_recall();
 	(void) pgr_job_file_read(&job, &found, problem, sizeof(problem));
-	if (found || is_better_started_anew() || !pgr_restart_note_recovery())
+	if (found || is_read_only() || is_better_started_anew() || !pgr_restart_note_recovery())
 		proc_exit(1);
 	ereport(LOG, (errmsg("pg_replica starts the server again after a crash, inside the postmaster and as a standby")));
 	(void) pgr_promotion_end_forget();
