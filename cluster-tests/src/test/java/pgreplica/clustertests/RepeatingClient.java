@@ -53,8 +53,12 @@ final class RepeatingClient implements AutoCloseable {
             session.query("begin; insert into counted values (-1)", LIMIT);
             return true;
         } catch (SqlFailure failure) {
-            if (!failure.sqlState().equals("25006")) throw failure;
-            refused.incrementAndGet();
+            switch (failure.sqlState()) {
+                case "25006" -> refused.incrementAndGet();
+                // A fast shutdown says this before it closes the connection.
+                case "57P01" -> foundClosed.incrementAndGet();
+                default -> throw failure;
+            }
         } catch (IOException closed) {
             foundClosed.incrementAndGet();
         }
