@@ -225,6 +225,7 @@ pgr_event_server_waits(PgrWriter *to, int64 started_ms, const PgrNextStart *next
 	for (uint32 i = 0; i < next->n_settings; i++)
 		pgr_put_str(to, next->settings[i]);
 	pgr_put_str(to, next->obstacle);
+	pgr_put_u8(to, next->would_not_start);
 }
 
 static inline void

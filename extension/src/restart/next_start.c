@@ -147,7 +147,7 @@ find_obstacle(PgrNextStart *next)
 	if (next->obstacle[0] == '\0')
 		return;
 	due_ms = pgr_now_ms() + AGAIN_MS;
-	/* The core knows the words "would not start" (Switchover.java). */
+	next->would_not_start = !starts;
 	strlcat(next->obstacle,
 			starts ? "; the server looks again every 5 seconds"
 				   : "; the server would not start, and looks again every 5 seconds",

@@ -25,6 +25,7 @@ typedef struct PgrNextStart
 	uint32 n_settings;
 	char settings[PGR_WAITING_MAX][NAMEDATALEN];
 	char obstacle[PGR_FAILURE_SIZE]; /* why the server would not come back as a node that works, or "" */
+	bool would_not_start;			 /* the obstacle ends the start itself */
 } PgrNextStart;
 
 typedef struct PgrRestartShared

@@ -60,7 +60,7 @@ public final class HostEventCodec {
             case 13 -> new Event.FailoverConfigured(in.u32(), in.number(), in.i64(), in.number());
             case 14 -> new Event.WaitsToStart(Words.readTimeline(in), in.notNegative(), in.bool());
             case 15 -> new Event.HealthChecked(in.notNegative(), in.notNegative(), in.number());
-            case 16 -> new Event.ServerWaits(readServer(in));
+            case 16 -> new Event.ServerWaits(readServer(in), in.bool());
             case 17 -> new Event.SlotsSeen(in.list(HostActionCodec.MOST_SLOTS, HostActionCodec::readSlot));
             case 18 -> new Event.OtherClusterSeen(readOther(in));
             case 19 -> new Event.StreamFailed(in.str());
@@ -386,9 +386,10 @@ public final class HostEventCodec {
                 begin(out, 17, now);
                 out.list(slots, HostActionCodec::writeSlot);
             }
-            case Event.ServerWaits(var server) -> {
+            case Event.ServerWaits(var server, var wouldNotStart) -> {
                 begin(out, 16, now);
                 writeServer(out, server);
+                out.bool(wouldNotStart);
             }
             case Event.OtherClusterSeen(var cluster) -> {
                 begin(out, 18, now);

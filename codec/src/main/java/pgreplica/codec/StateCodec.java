@@ -51,6 +51,7 @@ final class StateCodec {
         writeHealth(out, state.health());
         out.map(state.restarts().servers(), Words::writeNode, HostEventCodec::writeServer);
         out.optional(state.restarts().round(), StateCodec::writeRound);
+        out.bool(state.restarts().wouldNotStart());
         HostEventCodec.writeOther(out, state.other().cluster());
         out.i64(state.other().seenAtMillis());
         out.i64(state.other().levelAtMillis());

@@ -96,7 +96,7 @@ public final class Node {
             case Event.RoomIsShort room -> WalRoom.isShort(turn, room);
             case Event.ReplayStopped(var waited, var why) -> StoppedReplay.told(turn, waited, why);
             case Event.SlotsSeen(var slots) -> SlotsOfOthers.tell(turn, slots);
-            case Event.ServerWaits(var server) -> PendingRestarts.learn(turn, turn.self(), server);
+            case Event.ServerWaits(var server, var wouldNotStart) -> PendingRestarts.told(turn, server, wouldNotStart);
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);
             case Event.StreamFailed(var why) -> OwnServer.streamFailed(turn, why);
             case Event.WaitsToStart(var timeline, var waited, var cannotCut) ->

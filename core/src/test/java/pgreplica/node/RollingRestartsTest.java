@@ -74,7 +74,7 @@ class RollingRestartsTest {
     @Test
     void settingsThatNoServerCanStartWithAreFoundBefore() {
         cluster.change("n3", "shared_buffers");
-        cluster.give("n2", new Event.ServerWaits(new ServerStart(1, List.of("wal_level"), "a syntax error")));
+        cluster.give("n2", new Event.ServerWaits(new ServerStart(1, List.of("wal_level"), "a syntax error"), true));
         cluster.run(1000);
         assertThat(ask("n1", "dry_run")).isEqualTo("n2 would not come back as wanted: a syntax error");
         assertThat(ask("n1")).isEqualTo("n2 would not come back as wanted: a syntax error");

@@ -458,7 +458,7 @@ final class SmallCluster {
 
     private static void tellWaiting(Member member, long started) {
         member.startedMillis = started;
-        member.inbox.add(new Event.ServerWaits(new ServerStart(started, member.waiting, "")));
+        member.inbox.add(new Event.ServerWaits(new ServerStart(started, member.waiting, ""), false));
     }
 
     /** The node's server starts anew, as after a crash, and has not come to the end of its WAL yet. */

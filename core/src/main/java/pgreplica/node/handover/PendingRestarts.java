@@ -19,6 +19,11 @@ public final class PendingRestarts {
         for (var peer : turn.peers.keySet()) tell(turn, peer);
     }
 
+    public static void told(Turn turn, ServerStart server, boolean wouldNotStart) {
+        turn.restarts = turn.restarts.withOwn(wouldNotStart);
+        learn(turn, turn.self(), server);
+    }
+
     /** Tells a node when the server here started, and which of its settings wait for a restart. */
     public static void tell(Turn turn, NodeId node) {
         var server = turn.restarts.server(turn.self());

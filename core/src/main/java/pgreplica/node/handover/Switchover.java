@@ -83,7 +83,7 @@ public final class Switchover {
     /** A former primary restarts, with its files as they are. That is no reason to keep one that does not work. */
     private static boolean wouldStayDown(Turn turn, Waiting request) {
         boolean isUrgent = request.isAutomatic() || request.lossAllowed() || !turn.observed.flags().ailment().isEmpty();
-        return !isUrgent && turn.restarts.server(turn.self()).obstacle().contains("the server would not start");
+        return !isUrgent && turn.restarts.wouldNotStart();
     }
 
     /** The way out when nodes that may hold acknowledged commits do not come back (B7). */

@@ -56,8 +56,10 @@ public sealed interface Event {
     /**
      * When the server started, and which settings wait for its next start. Told when a worker begins, and at each
      * change.
+     *
+     * @param wouldNotStart the obstacle is one that ends the start itself
      */
-    record ServerWaits(ServerStart server) implements Event {}
+    record ServerWaits(ServerStart server, boolean wouldNotStart) implements Event {}
 
     /**
      * Only in the voter child: the server here ended as a primary on this timeline, and is to start. Repeated until it

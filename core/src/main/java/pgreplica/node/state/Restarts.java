@@ -12,10 +12,11 @@ import pgreplica.node.message.ServerStart;
  * Which servers wait for a restart, and the round of restarts that an operator has asked this primary for. Only this
  * process knows of the round: it is forgotten with the primary, which leaves every server running.
  *
- * @param servers what each node has said, this one's host included
+ * @param servers       what each node has said, this one's host included
+ * @param wouldNotStart the server here would not start with its files as they are
  */
-public record Restarts(SortedMap<NodeId, ServerStart> servers, Optional<Round> round) {
-    public static final Restarts NONE = new Restarts(new TreeMap<>(), Optional.empty());
+public record Restarts(SortedMap<NodeId, ServerStart> servers, Optional<Round> round, boolean wouldNotStart) {
+    public static final Restarts NONE = new Restarts(new TreeMap<>(), Optional.empty(), false);
 
     /**
      * @param left          the servers that have not been restarted; it is the turn of the first
@@ -38,11 +39,15 @@ public record Restarts(SortedMap<NodeId, ServerStart> servers, Optional<Round> r
     }
 
     public Restarts with(NodeId node, ServerStart server) {
-        return new Restarts(FrozenMap.with(servers, node, server), round);
+        return new Restarts(FrozenMap.with(servers, node, server), round, wouldNotStart);
     }
 
     public Restarts with(Optional<Round> another) {
-        return new Restarts(servers, another);
+        return new Restarts(servers, another, wouldNotStart);
+    }
+
+    public Restarts withOwn(boolean fails) {
+        return new Restarts(servers, round, fails);
     }
 
     /** Whether the next restart of this node's server is the one that was asked for. */
