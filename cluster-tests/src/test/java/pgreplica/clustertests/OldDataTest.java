@@ -51,6 +51,10 @@ class OldDataTest {
 
     private static void losePowerWhileItIsOff(Cluster cluster, Node standby, int order) {
         var primary = cluster.awaitPrimary();
+        var isLevel = "select received_lsn >= pg_current_wal_flush_lsn() from pg_replica.members() where node = '"
+                + standby + "'";
+        Await.condition("the primary knows what " + standby + " has", LIMIT,
+                () -> "t".equals(primary.sql(isLevel).single()), primary::describe);
         standby.stop();
         long mark = primary.logMark();
         primary.sql("insert into orders values (" + order + ")");

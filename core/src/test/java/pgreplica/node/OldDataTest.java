@@ -69,6 +69,15 @@ class OldDataTest {
     }
 
     @Test
+    void aStandbyThatHadMoreThanItReportedIsExcludedByALaterEntry() {
+        cluster.kill("n3");
+        write(100, 7000);
+        var first = required().orElseThrow().end();
+        write(5000, 2000);
+        assertThat(required().orElseThrow().end().isAfter(first)).isTrue();
+    }
+
+    @Test
     void anOperatorAcceptsTheLoss() {
         loseThePrimaryLongAfterItsStreams();
         cluster.give("n3", request(7, "failover", "allow_loss"));
@@ -123,7 +132,7 @@ class OldDataTest {
     @Test
     void aStandbyThatComesBackHasToCatchUpFirst() {
         stall(true, "n2", "n3");
-        write(5000, 6000);
+        write(400L << 20, 6000);
         var first = required().orElseThrow().end();
         write(100L << 20, 1000);
         assertThat(required().orElseThrow().end()).as("few entries").isEqualTo(first);

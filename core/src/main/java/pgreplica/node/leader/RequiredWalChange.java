@@ -65,12 +65,21 @@ public final class RequiredWalChange {
             if (end.isAfter(replayed.get())) end = replayed.get();
         }
         var next = new RequiredWal(turn.self(), timeline, end, false);
-        var noted = turn.cluster.required().filter(wal -> next.end().bytesAfter(wal.end()) < RENEWED_AFTER_BYTES);
         for (var standby : standbys) {
-            boolean excluded = noted.isPresent() && !hasReached(standby, noted.get());
+            boolean excluded = turn.cluster.required().filter(noted -> excludes(noted, standby, next)).isPresent();
             if (isAbsent(turn, standby) && !hasReached(standby, next) && !excluded) return Optional.of(next);
         }
         return Optional.empty();
+    }
+
+    /**
+     * A standby may have received more than it has last reported, and so have the noted WAL. Therefore the entry is
+     * renewed each time that the distance to its reported position has doubled.
+     */
+    private static boolean excludes(RequiredWal noted, Peer standby, RequiredWal next) {
+        long lacked = noted.end().bytesAfter(standby.reached().on(noted.timeline()));
+        return !hasReached(standby, noted)
+                && next.end().bytesAfter(noted.end()) < Math.min(lacked, RENEWED_AFTER_BYTES);
     }
 
     private static boolean hasReached(Peer standby, RequiredWal wal) {
