@@ -383,6 +383,8 @@ flags_now(const PgrObservation *out)
 		flags |= PGR_FLAG_NO_SESSIONS;
 	if (pgr_log_is_blocked())
 		flags |= PGR_FLAG_LOG_BLOCKED;
+	if (pg_atomic_read_u64(&pgr_fence->weaker_commits) != 0)
+		flags |= PGR_FLAG_WEAKER_COMMITS;
 	return flags;
 }
 

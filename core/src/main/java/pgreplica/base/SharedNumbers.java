@@ -43,6 +43,8 @@ public final class SharedNumbers {
         int NO_SESSIONS = 32;
         /** The server log takes no messages. */
         int LOG_BLOCKED = 64;
+        /** A commit has skipped the quorum since the server started. */
+        int WEAKER_COMMITS = 128;
     }
 
     /** What the event TaskDone is about. */

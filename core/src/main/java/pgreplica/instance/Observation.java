@@ -38,15 +38,21 @@ public record Observation(
         DOWN, STARTING, STANDBY, PRIMARY, STOPPING, CRASH_RECOVERY
     }
 
-    /** Conditions under which a position must not be trusted (safety rule A9), or the server is not healthy (P13). */
+    /**
+     * Conditions under which a position must not be trusted (safety rule A9), or the server is not healthy (P13).
+     *
+     * @param weakerCommits since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
+     */
     public record Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff,
-            boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked) {
+            boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
+            boolean weakerCommits) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
-        /** With a server log that takes messages. */
+        /** With a server log that takes messages, and no weaker commits. */
         public Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff, boolean workUnfinished,
                 boolean probeFailed, boolean noNewSessions) {
-            this(backupLabel, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions, false);
+            this(backupLabel, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions, false,
+                    false);
         }
 
         /** Why this server could not serve clients although it runs; empty if it could. */

@@ -72,7 +72,7 @@ class GateTest {
         assertThat(new Flags(false, false, false, false, true, false).ailment())
                 .isEqualTo("its disk does not take writes");
         assertThat(new Flags(false, false, false, false, false, true).ailment()).isEqualTo("it lets no new session in");
-        assertThat(new Flags(false, false, false, false, false, true, true).ailment())
+        assertThat(new Flags(false, false, false, false, false, true, true, false).ailment())
                 .isEqualTo("its server log takes no messages");
     }
 

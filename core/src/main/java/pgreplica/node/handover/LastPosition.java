@@ -33,6 +33,8 @@ final class LastPosition {
             if (turn.now == turn.planned.stopAtMillis() || turn.observedAnew()) OwnWal.flushWal(turn);
             return turn.now < dueMillis(turn);
         }
+        // Every election meets a commit that a quorum has confirmed (P3). What still waits was never acknowledged.
+        if (turn.cluster.sync().waits() && !turn.observed.flags().weakerCommits()) return false;
         var timeline = turn.observed.timeline();
         var noted = turn.cluster.required().filter(wal -> wal.stopped() && wal.timeline().equals(timeline));
         var end = noted.map(RequiredWal::end).orElse(turn.observed.replayed());
