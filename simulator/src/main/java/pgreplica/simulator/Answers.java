@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.handover.Preparation;
 
 /**
  * Checks the answers to operators: each request is answered once, in time, and what the answer says is so (P11, P4,
@@ -32,9 +33,12 @@ final class Answers {
     private final List<Waiting> waiting = new ArrayList<>();
     private long lossAllowedMillis = -LATEST_MILLIS;
 
-    void asked(Host host, long id, boolean lossAllowed) {
+    void asked(Host host, long id, boolean lossAllowed, boolean handsOver) {
         if (lossAllowed) lossAllowedMillis = host.world.nowMillis;
-        waiting.add(new Waiting(new Question(host, host.life, id), lossAllowed));
+        var one = new Waiting(new Question(host, host.life, id), lossAllowed);
+        // The time for an answer begins after the preparation.
+        if (handsOver) one.millis = -Preparation.WITHIN_MILLIS;
+        waiting.add(one);
     }
 
     void answered(Host host, long id, boolean ok, String text) {

@@ -285,7 +285,8 @@ final class Host {
     /** An operator calls a function of the extension. */
     void ask(long request, String verb, List<String> arguments) {
         if (!isRunning()) return;
-        world.answers.asked(this, request, arguments.contains("allow_loss"));
+        boolean handsOver = verb.equals("failover") || verb.equals("switchover");
+        world.answers.asked(this, request, arguments.contains("allow_loss"), handsOver);
         give(new Event.Requested(request, RequestCodec.of(verb, arguments)));
     }
 
