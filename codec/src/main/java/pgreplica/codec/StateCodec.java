@@ -275,7 +275,7 @@ final class StateCodec {
         out.bool(request.asked() instanceof Request.Unknown unknown && unknown.lacksNode());
         out.bool(request.granted());
         out.i64(request.incarnation());
-        out.str(request.refusal());
+        out.str(request.refusal().orElse(""));
         out.i64(request.sinceMillis());
     }
 }

@@ -29,10 +29,10 @@ final class OperatorCommands {
     private OperatorCommands() {}
 
     static void ask(Turn turn, long requestId, Request asked) {
-        String refusal = obstacle(turn, asked);
+        var refusal = obstacle(turn, asked);
         var request = Waiting.of(requestId, Optional.empty(), asked, turn.now);
-        if (!refusal.isEmpty()) {
-            Requests.reply(turn, requestId, false, refusal);
+        if (refusal.isPresent()) {
+            Requests.reply(turn, requestId, false, refusal.get());
         } else if (asked instanceof Request.ForceNewCluster(var carriesOut)) {
             ForceNewCluster.ask(turn, requestId, carriesOut);
         } else if (turn.raft.isLeader()) {
@@ -47,11 +47,11 @@ final class OperatorCommands {
     }
 
     static void forwarded(Turn turn, NodeId from, long requestId, Request asked) {
-        String refusal = turn.raft.isLeader() ? obstacle(turn, asked) : doesNotLead(turn);
+        var refusal = turn.raft.isLeader() ? obstacle(turn, asked) : doesNotLead(turn);
         if (refusal.isEmpty()) {
             accept(turn, Requests.freshKey(turn), Waiting.of(requestId, Optional.of(from), asked, turn.now));
         } else {
-            turn.send(from, new PeerMessage.RequestReply(requestId, false, refusal));
+            turn.send(from, new PeerMessage.RequestReply(requestId, false, refusal.get()));
         }
     }
 
@@ -65,15 +65,17 @@ final class OperatorCommands {
         expire(turn);
     }
 
-    private static String obstacle(Turn turn, Request asked) {
+    private static Optional<String> obstacle(Turn turn, Request asked) {
         if (asked instanceof Request.Unknown(var name, var lacksNode)) {
-            return lacksNode ? name + " needs the name of a node" : "unknown request \"" + name + "\"";
+            return lacksNode ? Optional.of(name + " needs the name of a node")
+                    : Optional.of("unknown request \"" + name + "\"");
         }
-        return turn.requests.size() >= MOST ? "too many requests wait for an answer; try again" : "";
+        return turn.requests.size() >= MOST ? Optional.of("too many requests wait for an answer; try again")
+                : Optional.empty();
     }
 
-    private static String doesNotLead(Turn turn) {
-        return "node " + turn.self() + " does not lead any more; try again";
+    private static Optional<String> doesNotLead(Turn turn) {
+        return Optional.of("node " + turn.self() + " does not lead any more; try again");
     }
 
     private static void accept(Turn turn, long key, Waiting request) {
@@ -94,8 +96,8 @@ final class OperatorCommands {
             long patience = turn.settings.electionTimeoutMillis() * (concernsOther ? 4L : 1L);
             boolean waited = turn.now - request.sinceMillis() >= patience;
             var next = turn.raft.isLeader() ? begun(turn, request) : request.refused(doesNotLead(turn));
-            if (!next.refusal().isEmpty() && (waited || !turn.raft.isLeader()))
-                Requests.answer(turn, key, false, next.refusal());
+            if (next.refusal().isPresent() && (waited || !turn.raft.isLeader()))
+                Requests.answer(turn, key, false, next.refusal().get());
             else Requests.keep(turn, key, next);
         }
     }
@@ -104,19 +106,20 @@ final class OperatorCommands {
     private static Waiting begun(Turn turn, Waiting request) {
         if (FollowedCluster.isFollowed(turn) && needsPrimary(request.asked())) {
             return request
-                    .refused("this cluster follows another one and has no primary; promote_cluster() gives it one");
+                    .refused(Optional
+                            .of("this cluster follows another one and has no primary; promote_cluster() gives it one"));
         }
         return switch (request.asked()) {
             case Request.Failover _, Request.Switchover _ ->
-                request.refused(isPrimaryHere(turn, request) ? "" : Switchover.begin(turn, request));
+                request.refused(isPrimaryHere(turn, request) ? Optional.empty() : Switchover.begin(turn, request));
             case Request.CanTakeOver _ ->
-                request.refused(isPrimaryHere(turn, request) ? "" : Switchover.obstacle(turn, request));
+                request.refused(isPrimaryHere(turn, request) ? Optional.empty() : Switchover.obstacle(turn, request));
             case Request.Restart restart -> request.refused(RollingRestart.begin(turn, restart));
             case Request.Pause(var paused) -> request.refused(pause(turn, paused));
             case Request.Reinit _ -> Reinit.begun(turn, request);
             case Request.Remove removal -> request.refused(NodeRemoval.begin(turn, removal));
             case Request.ForceNewCluster _, Request.Unknown _ ->
-                request.refused("only the server that is asked can go on alone");
+                request.refused(Optional.of("only the server that is asked can go on alone"));
             case Request.FollowCluster follow ->
                 request.refused(SiteChange.beginToFollow(turn, follow, request.origin()));
             case Request.PromoteCluster promote -> request.refused(SiteChange.beginToStandAlone(turn, promote));
@@ -138,9 +141,9 @@ final class OperatorCommands {
         return node + " can take over" + (lag.isEmpty() ? "" : "; " + lag);
     }
 
-    private static String pause(Turn turn, boolean paused) {
-        if (!turn.cluster.foundingComplete()) return "the cluster is not founded completely yet";
-        String obstacle = Requests.obstacleToLog(turn);
+    private static Optional<String> pause(Turn turn, boolean paused) {
+        if (!turn.cluster.foundingComplete()) return Optional.of("the cluster is not founded completely yet");
+        var obstacle = Requests.obstacleToLog(turn);
         if (obstacle.isEmpty() && turn.cluster.paused() != paused)
             Consensus.propose(turn, new ClusterCommand.SetPaused(paused));
         return obstacle;
@@ -153,42 +156,43 @@ final class OperatorCommands {
             // A failover that allows a loss only wants a primary, so it is answered even if another node leads by now.
             boolean answers = request.asked() instanceof Request.PromoteCluster || request.granted()
                     || turn.raft.isLeader() || request.asked() instanceof Request.Failover && request.lossAllowed();
-            String outcome = answers && request.refusal().isEmpty() ? outcome(turn, request) : "";
-            if (!outcome.isEmpty()) Requests.answer(turn, key, true, outcome);
+            if (answers && request.refusal().isEmpty())
+                outcome(turn, request).ifPresent(outcome -> Requests.answer(turn, key, true, outcome));
         }
     }
 
-    private static String outcome(Turn turn, Waiting request) {
+    private static Optional<String> outcome(Turn turn, Waiting request) {
         return switch (request.asked()) {
-            case Request.ForceNewCluster _, Request.Unknown _ -> "";
+            case Request.ForceNewCluster _, Request.Unknown _ -> Optional.empty();
             case Request.Failover _ -> {
                 boolean waits = request.lossAllowed() && turn.leadership.leaving().isEmpty();
                 // A server here that has lost the leadership is no answer, though it is a primary until it restarts.
-                boolean here = turn.raft.isLeader() || Primary.name(turn).equals(turn.self().name());
-                String primary = !waits || here && !Primary.servesHere(turn) ? "" : Primary.name(turn);
-                yield primary.isEmpty() ? "" : "node " + primary + " is primary; acknowledged commits may be lost";
+                boolean here = turn.raft.isLeader() || Primary.node(turn).equals(Optional.of(turn.self()));
+                yield !waits || here && !Primary.servesHere(turn) ? Optional.empty()
+                        : Primary.node(turn)
+                                .map(node -> "node " + node + " is primary; acknowledged commits may be lost");
             }
-            case Request.Switchover(var node, _) -> {
-                if (!request.granted()) {
-                    boolean stays = isPrimaryHere(turn, request) && turn.leadership.leaving().isEmpty();
-                    yield stays ? node + " is the primary" : "";
-                }
-                yield Primary.takingWrites(turn).equals(node.name()) ? "node " + node + " is primary" : "";
-            }
+            case Request.Switchover(var node, _) -> request.granted()
+                    ? when(Primary.takingWrites(turn).equals(Optional.of(node)), "node " + node + " is primary")
+                    : when(isPrimaryHere(turn, request) && turn.leadership.leaving().isEmpty(),
+                            node + " is the primary");
             case Request.CanTakeOver(var node) ->
-                isPrimaryHere(turn, request) ? node + " is the primary" : canTakeOver(turn, node);
+                Optional.of(isPrimaryHere(turn, request) ? node + " is the primary" : canTakeOver(turn, node));
             case Request.Restart restart -> RollingRestart.outcome(turn, restart);
             case Request.Pause(var paused) ->
-                turn.cluster.paused() != paused ? "" : "automatic failover is " + (paused ? "paused" : "on");
-            case Request.Remove removal -> !NodeRemoval.isDone(turn, removal) ? ""
-                    : removal.node()
-                            + (removal.removed() ? " is not of the cluster any more" : " may join the cluster");
+                when(turn.cluster.paused() == paused, "automatic failover is " + (paused ? "paused" : "on"));
+            case Request.Remove removal -> when(NodeRemoval.isDone(turn, removal),
+                    removal.node() + (removal.removed() ? " is not of the cluster any more" : " may join the cluster"));
             case Request.FollowCluster _ ->
-                FollowedCluster.isFollowed(turn) ? "this cluster follows the other one" : "";
+                when(FollowedCluster.isFollowed(turn), "this cluster follows the other one");
             case Request.PromoteCluster _ -> SiteChange.outcomeOfPromotion(turn);
             case Request.Reinit(var node) ->
-                Reinit.hasBegun(turn, request) ? node + " takes a new copy of the data" : "";
+                when(Reinit.hasBegun(turn, request), node + " takes a new copy of the data");
         };
+    }
+
+    private static Optional<String> when(boolean reached, String outcome) {
+        return reached ? Optional.of(outcome) : Optional.empty();
     }
 
     private static void expire(Turn turn) {

@@ -36,7 +36,7 @@ class RefusalsTest {
         var turn = new Turn(cluster.member(node).state, cluster.now);
         but.accept(turn);
         OperatorCommands.ask(turn, 7, Calls.of(verb, arguments));
-        return turn.requests.get(7L).refusal();
+        return turn.requests.get(7L).refusal().orElse("");
     }
 
     // ---- the moment ----------------------------------------------------------------------------
@@ -130,7 +130,7 @@ class RefusalsTest {
         turn.cluster = new ClusterState(now.founding(), true, now.appointments(), now.sync().without(member), false,
                 new TreeSet<>(), now.following(), Optional.empty());
         OperatorCommands.ask(turn, 7, Calls.of("switchover", "n2"));
-        assertThat(turn.requests.get(7L).refusal())
+        assertThat(turn.requests.get(7L).refusal().orElseThrow())
                 .isEqualTo("n2 cannot take over: its data is not in the sync set yet");
     }
 

@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Flags;
@@ -183,10 +184,10 @@ class StatusTest {
 
     @Test
     void nobodyIsPrimaryWhenItIsNotHeard() {
-        assertThat(Primary.name(turn("n2"))).isEqualTo("n1");
+        assertThat(Primary.node(turn("n2"))).contains(new NodeId("n1"));
         cluster.kill("n1");
         cluster.run(5);
-        assertThat(Primary.name(turn("n2"))).isEmpty();
+        assertThat(Primary.node(turn("n2"))).isEmpty();
         assertThat(Primary.end(turn("n2"))).isEqualTo(new Lsn(0x1000000));
         assertThat(Primary.end(turn("n1"))).isEqualTo(new Lsn(0x1000000));
     }
@@ -200,7 +201,7 @@ class StatusTest {
         assertThat(OwnStatus.reason(n1, false)).startsWith("founding waits for node n2");
         var n3 = new Turn(young.member("n3").state, young.now);
         assertThat(OwnStatus.reason(n3, false)).isEqualTo("this node belongs to no cluster yet");
-        assertThat(Primary.name(n3)).isEmpty();
+        assertThat(Primary.node(n3)).isEmpty();
         assertThat(Primary.end(n3)).isEqualTo(Lsn.ZERO);
         assertThat(n3.cluster.latest()).isEmpty();
         assertThat(n3.observed.timeline()).isEqualTo(new Timeline(1));

@@ -1,5 +1,6 @@
 package pgreplica.node.consensus;
 
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import pgreplica.base.FrozenMap;
@@ -17,9 +18,9 @@ public final class Requests {
     private Requests() {}
 
     /** Why an operator's request cannot be written into the Raft log now; empty if it can. */
-    public static String obstacleToLog(Turn turn) {
-        if (!turn.raft.committedOwnTerm()) return "this leader has just been elected";
-        return turn.raft.mayPropose() ? "" : "leadership is being handed over";
+    public static Optional<String> obstacleToLog(Turn turn) {
+        if (!turn.raft.committedOwnTerm()) return Optional.of("this leader has just been elected");
+        return turn.raft.mayPropose() ? Optional.empty() : Optional.of("leadership is being handed over");
     }
 
     public static void keep(Turn turn, long key, Waiting request) {

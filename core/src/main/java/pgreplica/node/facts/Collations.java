@@ -1,5 +1,6 @@
 package pgreplica.node.facts;
 
+import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.node.message.Collation;
 import pgreplica.node.state.Turn;
@@ -17,26 +18,26 @@ public final class Collations {
             + " and reload; then REINDEX what is sorted by text";
 
     /** Why a node with these collations is not promoted, and the remedy; empty if it may be. */
-    public static String obstacle(Turn turn, Collation collation) {
-        String difference = difference(turn, collation);
-        return difference.isEmpty() || collation.mismatchAllowed() ? "" : difference + "; " + REMEDY;
+    public static Optional<String> obstacle(Turn turn, Collation collation) {
+        if (collation.mismatchAllowed()) return Optional.empty();
+        return difference(turn, collation).map(difference -> difference + "; " + REMEDY);
     }
 
     /** Why this node is not promoted because of its collations; empty if it may be. */
-    public static String obstacle(Turn turn) {
-        return turn.settings.witness() ? "" : obstacle(turn, turn.settings.collation());
+    public static Optional<String> obstacle(Turn turn) {
+        return turn.settings.witness() ? Optional.empty() : obstacle(turn, turn.settings.collation());
     }
 
     /** How these collations differ from the cluster's, in words; empty if they do not. */
-    public static String difference(Turn turn, Collation collation) {
+    public static Optional<String> difference(Turn turn, Collation collation) {
         var cluster = turn.cluster.collation();
-        if (cluster.isEmpty() || cluster.equals(collation.versions())) return "";
-        return "it sorts text by " + collation.versions() + ", the cluster's data is sorted by " + cluster;
+        if (cluster.isEmpty() || cluster.equals(collation.versions())) return Optional.empty();
+        return Optional.of("it sorts text by " + collation.versions() + ", the cluster's data is sorted by " + cluster);
     }
 
     public static boolean isHeldBack(Turn turn, NodeId node) {
         var status = turn.peer(node).status();
-        return status.isPresent() && !obstacle(turn, status.get().collation()).isEmpty();
+        return status.isPresent() && obstacle(turn, status.get().collation()).isPresent();
     }
 
     /** Names the nodes that only their collations keep from being primary, each with the remedy. */
@@ -45,7 +46,7 @@ public final class Collations {
         for (var report : Reports.of(turn).entrySet()) {
             if (!report.getValue().isValid() || !isHeldBack(turn, report.getKey())) continue;
             text.append("; ").append(report.getKey()).append(": ")
-                    .append(obstacle(turn, turn.peer(report.getKey()).status().get().collation()));
+                    .append(obstacle(turn, turn.peer(report.getKey()).status().get().collation()).get());
         }
         return text.toString();
     }

@@ -39,32 +39,36 @@ public final class FollowedCluster {
     }
 
     /** Why this node cannot follow the other cluster; empty if it can. */
-    public static String obstacle(Turn turn) {
+    public static Optional<String> obstacle(Turn turn) {
         var other = turn.other.cluster();
         if (!isReached(turn)) {
-            return "the other cluster " + (other.reached() ? "has not been reached for a while" : other.words());
+            return Optional
+                    .of("the other cluster " + (other.reached() ? "has not been reached for a while" : other.words()));
         }
         long followed = turn.cluster.founding().get().systemIdentifier();
         if (other.systemIdentifier() != followed) {
-            return "the cluster that pg_replica.other_cluster names has system identifier " + other.systemIdentifier()
-                    + ", and this one follows " + followed;
+            return Optional.of(
+                    "the cluster that pg_replica.other_cluster names has system identifier " + other.systemIdentifier()
+                            + ", and this one follows " + followed);
         }
         var own = turn.observed;
         boolean otherFork = other.ancestry().contradicts(own.timeline(), own.parentTimeline(), own.fork());
         boolean otherWal = other.hasOtherWal() && OwnData.condition(turn) == DataCondition.OURS;
         if (own.systemIdentifier() == followed && (otherFork || otherWal || hasForgotten(turn))) {
-            return "the other cluster " + (otherFork || otherWal ? "has another timeline " : "lacks much of timeline ")
+            return Optional.of("the other cluster "
+                    + (otherFork || otherWal ? "has another timeline " : "lacks much of timeline ")
                     + own.timeline() + ", as after a return to snapshots;"
-                    + " promote_cluster() goes on with the data here; to have it cloned, " + OwnData.START_ANEW;
+                    + " promote_cluster() goes on with the data here; to have it cloned, " + OwnData.START_ANEW);
         }
         boolean ownData = turn.observed.identity().clusterId().equals(turn.clusterId());
         return switch (OwnData.condition(turn)) {
-            case UNCLAIMED -> "it holds data that was in use before it joined the cluster; to have it cloned, "
-                    + OwnData.START_ANEW;
+            case UNCLAIMED -> Optional.of("it holds data that was in use before it joined the cluster; to have it "
+                    + "cloned, " + OwnData.START_ANEW);
             // follow_cluster() has given up this cluster's own data, and no other.
             case STRANGER ->
-                ownData ? "" : "it holds data of another cluster; to have it cloned, " + OwnData.START_ANEW;
-            default -> "";
+                ownData ? Optional.empty()
+                        : Optional.of("it holds data of another cluster; to have it cloned, " + OwnData.START_ANEW);
+            default -> Optional.empty();
         };
     }
 
@@ -89,17 +93,18 @@ public final class FollowedCluster {
      * Why what {@code pg_replica.other_cluster} names cannot be another site of this cluster; empty if it can. WAL is
      * known by the number of its timeline, so the two must not both have given one.
      */
-    public static String confusion(Turn turn) {
+    public static Optional<String> confusion(Turn turn) {
         var other = turn.other.cluster();
         if (isFollowed(turn) || !isReached(turn) || other.systemIdentifier() != turn.observed.systemIdentifier())
-            return "";
+            return Optional.empty();
         var since = other.takeover();
         for (var timeline : other.ancestry().timelines()) {
             if (since.isAfter(timeline) || turn.cluster.appointmentOf(timeline).isEmpty()) continue;
-            return "pg_replica.other_cluster names this cluster itself, or one that was founded on a copy of its data:"
-                    + " the primary " + other.words() + " has timeline " + timeline + ", which was begun here";
+            return Optional.of(
+                    "pg_replica.other_cluster names this cluster itself, or one that was founded on a copy of its data:"
+                            + " the primary " + other.words() + " has timeline " + timeline + ", which was begun here");
         }
-        return "";
+        return Optional.empty();
     }
 
     /** Names a node that still receives WAL from the other cluster after promote_cluster(): its report can change. */
@@ -124,15 +129,15 @@ public final class FollowedCluster {
      * the other cluster from the same data, to a timeline above all that this one can have used. That holds whether the
      * other cluster answers or not, until an operator decides otherwise.
      */
-    public static String replacedBy(Turn turn) {
-        if (turn.cluster.following() != Following.NO) return "";
-        if (isSought(turn)) return "the other cluster was not reached yet, and may have taken over";
+    public static Optional<String> replacedBy(Turn turn) {
+        if (turn.cluster.following() != Following.NO) return Optional.empty();
+        if (isSought(turn)) return Optional.of("the other cluster was not reached yet, and may have taken over");
         var other = turn.other.cluster();
         var own = turn.cluster.latest().map(Appointment::timeline).orElse(turn.observed.timeline());
         boolean succeeds = other.systemIdentifier() == turn.observed.systemIdentifier()
                 && other.timeline().isAfter(own);
-        return succeeds ? "the other cluster has taken over on timeline " + other.timeline()
-                + "; pg_replica.follow_cluster() makes this one follow it" : "";
+        return succeeds ? Optional.of("the other cluster has taken over on timeline " + other.timeline()
+                + "; pg_replica.follow_cluster() makes this one follow it") : Optional.empty();
     }
 
     /**
@@ -180,14 +185,14 @@ public final class FollowedCluster {
     }
 
     /** Why the other cluster's primary may still accept writes; empty if nothing says so. */
-    public static String otherPrimary(Turn turn) {
-        if (isReached(turn)) return "the other cluster has a primary, " + turn.other.cluster().words();
-        if (turn.observed.streaming()) return turn.self() + " still receives WAL from the other cluster";
+    public static Optional<String> otherPrimary(Turn turn) {
+        if (isReached(turn)) return Optional.of("the other cluster has a primary, " + turn.other.cluster().words());
+        if (turn.observed.streaming()) return Optional.of(turn.self() + " still receives WAL from the other cluster");
         for (var peer : turn.peers.entrySet()) {
             boolean receives = peer.getValue().isFresh(turn.now, turn.settings.electionTimeoutMillis())
                     && peer.getValue().status().get().streaming();
-            if (receives) return peer.getKey() + " still receives WAL from the other cluster";
+            if (receives) return Optional.of(peer.getKey() + " still receives WAL from the other cluster");
         }
-        return "";
+        return Optional.empty();
     }
 }

@@ -60,8 +60,8 @@ public final class OwnStatus {
     /** Why this node is not a healthy primary or standby; empty if it is. */
     public static String reason(Turn turn, boolean forPeople) {
         String reason = ownReason(turn, forPeople);
-        String collation = reason.isEmpty() ? Collations.obstacle(turn) : "";
-        return collation.isEmpty() ? reason : "it is not promoted: " + collation;
+        return reason.isEmpty() ? Collations.obstacle(turn).map(why -> "it is not promoted: " + why).orElse("")
+                : reason;
     }
 
     private static String ownReason(Turn turn, boolean forPeople) {
@@ -72,7 +72,8 @@ public final class OwnStatus {
         if (!turn.observed.failure().isEmpty()) return turn.observed.failure();
         if (!turn.observed.flags().ailment().isEmpty()) return turn.observed.flags().ailment();
         if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
-        if (FollowedCluster.isFollowed(turn) && !turn.settings.witness()) return FollowedCluster.obstacle(turn);
+        if (FollowedCluster.isFollowed(turn) && !turn.settings.witness())
+            return FollowedCluster.obstacle(turn).orElse("");
         // A witness that leads says why nobody is primary.
         boolean waitsForPrimary = turn.raft.isLeader() && !FollowedCluster.isFollowed(turn);
         if (turn.observed.streaming() || turn.settings.witness() && turn.isMember() && !waitsForPrimary) return "";

@@ -67,8 +67,8 @@ public final class Primary {
         var appointment = turn.cluster.latest();
         if (!Quorum.reached(turn)) return Obstacle.NOT_REACHED;
         if (appointment.isEmpty() || appointment.get().fork().isEmpty()) return Obstacle.FORK_NOT_RECORDED;
-        if (!Quorum.obstacle(turn).isEmpty()) return Obstacle.SYNC;
-        if (!FollowedCluster.replacedBy(turn).isEmpty()) return Obstacle.REPLACED;
+        if (!Quorum.isReady(turn)) return Obstacle.SYNC;
+        if (FollowedCluster.replacedBy(turn).isPresent()) return Obstacle.REPLACED;
         if (turn.leadership.leaving().isPresent() && !turn.planned.leavesFenceOpen()) return Obstacle.HANDS_OVER;
         if (turn.planned.progress().shutsDown() || turn.planned.stopsWithoutHandover()) return Obstacle.SHUTS_DOWN;
         if (turn.now < turn.raft.othersLeaseOverAtMillis()) return Obstacle.EARLIER_LEASE;
@@ -90,8 +90,9 @@ public final class Primary {
             case NOT_REACHED -> "fewer than " + turn.cluster.sync().standbys()
                     + " synchronous standbys have received where this primary took over";
             case FORK_NOT_RECORDED -> "the timeline's beginning is not recorded by a majority yet";
-            case SYNC -> Quorum.obstacle(turn);
-            case REPLACED -> FollowedCluster.replacedBy(turn);
+            case SYNC -> turn.cluster.sync().waits() ? "synchronous_standby_names is not in force yet"
+                    : "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet";
+            case REPLACED -> FollowedCluster.replacedBy(turn).get();
             case HANDS_OVER -> "the primary is handing over to " + turn.leadership.leaving().get().target();
             case SHUTS_DOWN -> "the server shuts down";
             case EARLIER_LEASE -> "an earlier primary's lease may still run";
@@ -100,26 +101,22 @@ public final class Primary {
     }
 
     /** The node that is primary as far as this one knows; empty while nobody is. */
-    public static String name(Turn turn) {
+    public static Optional<NodeId> node(Turn turn) {
         var latest = turn.cluster.latest();
-        if (latest.isEmpty()) return "";
+        if (latest.isEmpty()) return Optional.empty();
         var node = latest.get().node();
-        if (node.equals(turn.self())) return turn.observed.isPrimary() ? node.name() : "";
+        if (node.equals(turn.self())) return turn.observed.isPrimary() ? Optional.of(node) : Optional.empty();
         var peer = turn.peer(node);
         boolean there = peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())
                 && peer.status().get().phase() == Phase.PRIMARY
                 && peer.status().get().timeline().equals(latest.get().timeline());
-        return there ? node.name() : "";
+        return there ? Optional.of(node) : Optional.empty();
     }
 
     /** The node that accepts writes as far as this one knows; empty while none does. */
-    public static String takingWrites(Turn turn) {
-        String name = name(turn);
-        if (name.isEmpty()) return "";
-        var node = turn.cluster.latest().get().node();
-        boolean open = node.equals(turn.self()) ? takesWritesHere(turn)
-                : turn.peer(node).status().get().state() == State.PRIMARY;
-        return open ? name : "";
+    public static Optional<NodeId> takingWrites(Turn turn) {
+        return node(turn).filter(node -> node.equals(turn.self()) ? takesWritesHere(turn)
+                : turn.peer(node).status().get().state() == State.PRIMARY);
     }
 
     /** The node that has taken over from one whose last word was that it is primary; empty if none has. */

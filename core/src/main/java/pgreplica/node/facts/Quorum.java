@@ -29,15 +29,12 @@ public final class Quorum {
         return !turn.cluster.sync().waits() || turn.syncing.reached();
     }
 
-    /** Why this primary may not accept writes yet; empty if it may. */
-    public static String obstacle(Turn turn) {
+    /** Whether commits would wait for what {@code sync_mode} demands. Until then this primary accepts no writes. */
+    public static boolean isReady(Turn turn) {
         var sync = turn.cluster.sync();
-        if (turn.fence.untilMillis() > 0) return ""; // An open fence stays open while settings change.
-        if (!sync.waits()) {
-            boolean strict = turn.settings.sync().mode() == SyncWish.Mode.QUORUM && wanted(turn) > 0;
-            return strict ? "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet" : "";
-        }
-        return isInForce(turn, sync) || isTargetInForce(turn) ? "" : "synchronous_standby_names is not in force yet";
+        if (turn.fence.untilMillis() > 0) return true; // An open fence stays open while settings change.
+        if (!sync.waits()) return turn.settings.sync().mode() != SyncWish.Mode.QUORUM || wanted(turn) == 0;
+        return isInForce(turn, sync) || isTargetInForce(turn);
     }
 
     /** A commit may be acknowledged only when a quorum has confirmed it. */

@@ -22,7 +22,7 @@ public final class SwitchoverTarget {
     public static Optional<NodeId> best(Turn turn) {
         Optional<NodeId> heir = Optional.empty();
         for (var node : turn.peers.keySet()) {
-            if (turn.vacancy.tried().contains(node) || !obstacle(turn, node).isEmpty()) continue;
+            if (turn.vacancy.tried().contains(node) || obstacle(turn, node).isPresent()) continue;
             var status = turn.peer(node).status().get();
             boolean preferred = heir.isEmpty() || isPreferred(turn, status, turn.peer(heir.get()).status().get());
             if (preferred) heir = Optional.of(node);
@@ -31,29 +31,32 @@ public final class SwitchoverTarget {
     }
 
     /** Why the node cannot take over from the primary, as far as is known here; empty if it can. */
-    public static String obstacle(Turn turn, NodeId node) {
-        if (turn.settings.listedNode(node).isEmpty()) return "it is not in pg_replica.nodes";
-        if (FollowedCluster.isFollowed(turn)) return "the cluster follows another one";
+    public static Optional<String> obstacle(Turn turn, NodeId node) {
+        if (turn.settings.listedNode(node).isEmpty()) return Optional.of("it is not in pg_replica.nodes");
+        if (FollowedCluster.isFollowed(turn)) return Optional.of("the cluster follows another one");
         if (node.equals(turn.self())) return obstacle(turn, node, OwnStatus.status(turn));
         var peer = turn.peer(node);
         boolean reachable = peer.isFresh(turn.now, turn.settings.electionTimeoutMillis());
-        return reachable ? obstacle(turn, node, peer.status().get()) : "it is not reachable";
+        return reachable ? obstacle(turn, node, peer.status().get()) : Optional.of("it is not reachable");
     }
 
-    private static String obstacle(Turn turn, NodeId node, NodeStatus status) {
-        if (status.data() == DataCondition.WITNESS) return "it is a witness and holds no data";
+    private static Optional<String> obstacle(Turn turn, NodeId node, NodeStatus status) {
+        if (status.data() == DataCondition.WITNESS) return Optional.of("it is a witness and holds no data");
         if (status.priority() == 0) {
-            return status.reason().isEmpty() ? "its pg_replica.priority is 0: it is never primary" : status.reason();
+            return Optional.of(
+                    status.reason().isEmpty() ? "its pg_replica.priority is 0: it is never primary" : status.reason());
         }
         var primary = turn.cluster.latest().map(Appointment::timeline);
         boolean streams = status.streaming() && primary.equals(Optional.of(status.following()));
-        if (!streams) return "it does not stream from the primary; it is " + status.state();
-        if (Membership.voterOf(turn, node).isEmpty()) return "it does not vote yet";
-        if (status.report().isEmpty()) return "it has not reported what it holds";
-        if (!status.report().get().isValid()) return status.report().get().voidReason();
-        if (Reports.isOutside(turn, node, status.report().get())) return "its data is not in the sync set yet";
+        if (!streams) return Optional.of("it does not stream from the primary; it is " + status.state());
+        if (Membership.voterOf(turn, node).isEmpty()) return Optional.of("it does not vote yet");
+        if (status.report().isEmpty()) return Optional.of("it has not reported what it holds");
+        if (!status.report().get().isValid()) return Optional.of(status.report().get().voidReason());
+        if (Reports.isOutside(turn, node, status.report().get()))
+            return Optional.of("its data is not in the sync set yet");
         boolean sortsAlike = Collations.obstacle(turn, status.collation()).isEmpty();
-        return sortsAlike ? "" : "it sorts text otherwise than the primary; " + Collations.REMEDY;
+        return sortsAlike ? Optional.empty()
+                : Optional.of("it sorts text otherwise than the primary; " + Collations.REMEDY);
     }
 
     /** The target gets all WAL before it takes over, so among standbys that lag by little the priority decides. */

@@ -37,33 +37,34 @@ public final class RollingRestart {
     }
 
     /** Begins the restarts. Returns why they cannot begin now; empty if they have begun, or nothing is to be done. */
-    public static String begin(Turn turn, Request.Restart request) {
-        String obstacle = obstacle(turn, request);
+    public static Optional<String> begin(Turn turn, Request.Restart request) {
+        var obstacle = obstacle(turn, request);
         var plan = plan(turn, request);
-        if (!obstacle.isEmpty() || plan.isEmpty() || request.dryRun()) return obstacle;
+        if (obstacle.isPresent() || plan.isEmpty() || request.dryRun()) return obstacle;
         turn.log("restart on request: " + words(turn, plan));
         turn.restarts = turn.restarts.with(Optional.of(new Round(plan, turn.now, 0, 0, List.of())));
-        return "";
+        return Optional.empty();
     }
 
-    private static String obstacle(Turn turn, Request.Restart request) {
+    private static Optional<String> obstacle(Turn turn, Request.Restart request) {
         var round = turn.restarts.round();
-        if (round.isPresent()) return "servers are being restarted already; it is the turn of " + round.get().current();
-        if (!Primary.servesHere(turn)) return "no primary serves on the leader; see pg_replica.status()";
+        if (round.isPresent())
+            return Optional.of("servers are being restarted already; it is the turn of " + round.get().current());
+        if (!Primary.servesHere(turn)) return Optional.of("no primary serves on the leader; see pg_replica.status()");
         for (var node : plan(turn, request)) {
-            String obstacle = obstacle(turn, node);
-            if (!obstacle.isEmpty()) return node + " " + obstacle;
+            var obstacle = obstacle(turn, node);
+            if (obstacle.isPresent()) return Optional.of(node + " " + obstacle.get());
         }
-        return "";
+        return Optional.empty();
     }
 
     /** The answer to a dry run, or if nothing is to be done; empty while servers restart. */
-    public static String outcome(Turn turn, Request.Restart request) {
-        if (turn.restarts.round().isPresent()) return "";
+    public static Optional<String> outcome(Turn turn, Request.Restart request) {
+        if (turn.restarts.round().isPresent()) return Optional.empty();
         var plan = plan(turn, request);
-        return plan.isEmpty()
+        return Optional.of(plan.isEmpty()
                 ? "no server has settings that wait for a restart; what is new in a file is found by pg_reload_conf()"
-                : words(turn, plan);
+                : words(turn, plan));
     }
 
     /**
@@ -94,18 +95,18 @@ public final class RollingRestart {
     }
 
     /** Why the node cannot be restarted now; empty if it can. */
-    private static String obstacle(Turn turn, NodeId node) {
+    private static Optional<String> obstacle(Turn turn, NodeId node) {
         var server = turn.restarts.server(node);
-        if (!server.obstacle().isEmpty()) return "would not come back as wanted: " + server.obstacle();
+        if (!server.obstacle().isEmpty()) return Optional.of("would not come back as wanted: " + server.obstacle());
         if (node.equals(turn.self())) {
-            return SwitchoverTarget.best(turn).isPresent() ? ""
-                    : "is the primary, and no standby can take over from it";
+            return SwitchoverTarget.best(turn).isPresent() ? Optional.empty()
+                    : Optional.of("is the primary, and no standby can take over from it");
         }
-        if (!isWell(turn, node)) return "does not stream from the primary; see pg_replica.members()";
+        if (!isWell(turn, node)) return Optional.of("does not stream from the primary; see pg_replica.members()");
         if (server.equals(ServerStart.UNKNOWN))
-            return "has not said when it started; see that it runs the same release of pg_replica";
-        return Membership.isMajorityWithout(turn, node) ? ""
-                : "is needed: without it no majority of the cluster answers";
+            return Optional.of("has not said when it started; see that it runs the same release of pg_replica");
+        return Membership.isMajorityWithout(turn, node) ? Optional.empty()
+                : Optional.of("is needed: without it no majority of the cluster answers");
     }
 
     private static boolean isWell(Turn turn, NodeId node) {
@@ -127,8 +128,9 @@ public final class RollingRestart {
         } else if (round.toldMillis() > 0 && isBack(turn, round)) {
             next(turn, round);
         } else if (isOverdue(turn, round)) {
-            end(turn, false, round.current() + (round.toldMillis() == 0 ? " " + obstacle(turn, round.current())
-                    : " was told to restart and has not come back; see its log"));
+            end(turn, false,
+                    round.current() + (round.toldMillis() == 0 ? " " + obstacle(turn, round.current()).orElse("")
+                            : " was told to restart and has not come back; see its log"));
         } else if (turn.now - round.toldMillis() >= turn.settings.electionTimeoutMillis()) {
             instruct(turn, round);
         }
@@ -182,7 +184,7 @@ public final class RollingRestart {
             turn.log("restart on request: handing over to " + target.get());
             Preparation.begin(turn, target.get());
         } else if (isOverdue(turn, round)) {
-            end(turn, false, turn.self() + " " + obstacle(turn, turn.self()));
+            end(turn, false, turn.self() + " " + obstacle(turn, turn.self()).orElse(""));
         }
     }
 

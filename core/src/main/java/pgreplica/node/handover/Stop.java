@@ -1,5 +1,6 @@
 package pgreplica.node.handover;
 
+import java.util.Optional;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
@@ -30,9 +31,9 @@ public final class Stop {
             goOn(turn);
             return;
         }
-        String obstacle = obstacle(turn);
-        if (!obstacle.isEmpty()) {
-            giveUp(turn, obstacle);
+        var obstacle = obstacle(turn);
+        if (obstacle.isPresent()) {
+            giveUp(turn, obstacle.get());
         } else if (turn.planned.stopping() == Stopping.WAITS) {
             turn.planned = turn.planned.withStop(Stopping.HANDS_OVER, turn.planned.stopAtMillis());
             if (turn.leadership.leaving().isPresent()) return;
@@ -51,21 +52,19 @@ public final class Stop {
     }
 
     /** Why the stop does not wait any longer; empty if it does. The other nodes may be stopping at the same moment. */
-    private static String obstacle(Turn turn) {
-        if (turn.now >= dueMillis(turn)) return "it takes too long";
-        if (!Membership.isMajorityWithout(turn, turn.self())) return "the other nodes that answer are no majority";
+    private static Optional<String> obstacle(Turn turn) {
+        if (turn.now >= dueMillis(turn)) return Optional.of("it takes too long");
+        if (!Membership.isMajorityWithout(turn, turn.self()))
+            return Optional.of("the other nodes that answer are no majority");
         boolean begun = turn.planned.stopping() == Stopping.HANDS_OVER;
-        if (Shutdown.hasFailed(turn)) return "no other node has taken over";
-        if (begun && isOutOfHand(turn) || turn.planned.progress().shutsDown()) return "";
-        if (!Primary.servesHere(turn)) return "no primary serves here";
-        if (turn.cluster.paused() && !isRequested(turn)) return "automatic failover is paused";
-        if (turn.leadership.leaving().isPresent()) {
-            var target = turn.leadership.leaving().get().target();
-            String obstacle = SwitchoverTarget.obstacle(turn, target);
-            return obstacle.isEmpty() ? "" : target + " cannot take over: " + obstacle;
-        }
-        if (begun) return "it was given up";
-        return SwitchoverTarget.best(turn).isPresent() ? "" : "no standby can take over";
+        if (Shutdown.hasFailed(turn)) return Optional.of("no other node has taken over");
+        if (begun && isOutOfHand(turn) || turn.planned.progress().shutsDown()) return Optional.empty();
+        if (!Primary.servesHere(turn)) return Optional.of("no primary serves here");
+        if (turn.cluster.paused() && !isRequested(turn)) return Optional.of("automatic failover is paused");
+        if (turn.leadership.leaving().isPresent())
+            return Switchover.cannotTakeOver(turn, turn.leadership.leaving().get().target());
+        if (begun) return Optional.of("it was given up");
+        return SwitchoverTarget.best(turn).isPresent() ? Optional.empty() : Optional.of("no standby can take over");
     }
 
     /** Whether the handover that is under way is one that an operator has requested. */

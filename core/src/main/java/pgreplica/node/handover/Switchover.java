@@ -43,41 +43,46 @@ public final class Switchover {
     }
 
     /** Begins a handover. Returns why it cannot begin now; empty if it has begun. */
-    public static String begin(Turn turn, Waiting request) {
+    public static Optional<String> begin(Turn turn, Waiting request) {
         boolean anybody = request.asked() instanceof Request.Failover;
         if (!Primary.servesHere(turn) && anybody && request.lossAllowed()) return allowLoss(turn);
-        String obstacle = obstacle(turn, request);
-        if (!obstacle.isEmpty()) return obstacle;
+        var obstacle = obstacle(turn, request);
+        if (obstacle.isPresent()) return obstacle;
         var target = anybody ? SwitchoverTarget.best(turn) : request.target();
         turn.log(request.asked().name() + " on request: handing over to " + target.get());
         // A primary that fails its health check may not be able to end its transactions.
         if (request.isAutomatic()) Leading.leave(turn, target.get());
         else Preparation.begin(turn, target.get());
-        return "";
+        return Optional.empty();
     }
 
     /** Why a handover could not begin now; empty if it could. */
-    public static String obstacle(Turn turn, Waiting request) {
+    public static Optional<String> obstacle(Turn turn, Waiting request) {
         if (turn.leadership.leaving().isPresent())
-            return "a handover to " + turn.leadership.leaving().get().target() + " runs";
+            return Optional.of("a handover to " + turn.leadership.leaving().get().target() + " runs");
         if (!Primary.servesHere(turn)) {
-            return "no primary serves on the leader, so there is nothing to hand over; see pg_replica.status()"
-                    + (turn.cluster.paused()
-                            ? "; failover is paused, and pg_replica.resume() lets another node take over"
-                            : "");
+            return Optional
+                    .of("no primary serves on the leader, so there is nothing to hand over; see pg_replica.status()"
+                            + (turn.cluster.paused()
+                                    ? "; failover is paused, and pg_replica.resume() lets another node take over"
+                                    : ""));
         }
-        if (request.isAutomatic() && turn.cluster.paused()) return "automatic failover is paused";
+        if (request.isAutomatic() && turn.cluster.paused()) return Optional.of("automatic failover is paused");
         if (wouldStayDown(turn, request)) {
-            return turn.self() + " would not come back as a standby: " + turn.restarts.server(turn.self()).obstacle()
-                    + "; mend that, or stop the server, which hands over as well";
+            return Optional.of(
+                    turn.self() + " would not come back as a standby: " + turn.restarts.server(turn.self()).obstacle()
+                            + "; mend that, or stop the server, which hands over as well");
         }
         if (request.asked() instanceof Request.Failover) {
-            return SwitchoverTarget.best(turn).isPresent() ? ""
-                    : "no standby can take over: none streams from the primary and may be primary"
-                            + Collations.heldBack(turn);
+            return SwitchoverTarget.best(turn).isPresent() ? Optional.empty()
+                    : Optional.of("no standby can take over: none streams from the primary and may be primary"
+                            + Collations.heldBack(turn));
         }
-        String obstacle = SwitchoverTarget.obstacle(turn, request.target().get());
-        return obstacle.isEmpty() ? "" : request.target().get() + " cannot take over: " + obstacle;
+        return cannotTakeOver(turn, request.target().get());
+    }
+
+    static Optional<String> cannotTakeOver(Turn turn, NodeId target) {
+        return SwitchoverTarget.obstacle(turn, target).map(why -> target + " cannot take over: " + why);
     }
 
     /** A former primary restarts, with its files as they are. That is no reason to keep one that does not work. */
@@ -87,12 +92,12 @@ public final class Switchover {
     }
 
     /** The way out when nodes that may hold acknowledged commits do not come back (B7). */
-    private static String allowLoss(Turn turn) {
-        if (turn.leadership.rule() == 0) return "this leader has not looked at the cluster yet";
+    private static Optional<String> allowLoss(Turn turn) {
+        if (turn.leadership.rule() == 0) return Optional.of("this leader has not looked at the cluster yet");
         turn.log(Action.Level.WARNING, "an operator allows that acknowledged commits are lost; rule "
                 + turn.leadership.rule() + " stood against a promotion: " + turn.leadership.ruleText());
         Leading.allowLoss(turn, true);
-        return "";
+        return Optional.empty();
     }
 
     /**

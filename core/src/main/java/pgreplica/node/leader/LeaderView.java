@@ -57,7 +57,7 @@ public final class LeaderView implements View {
 
     @Override
     public String replacedBy() {
-        return FollowedCluster.replacedBy(turn);
+        return FollowedCluster.replacedBy(turn).orElse("");
     }
 
     @Override
@@ -410,8 +410,8 @@ public final class LeaderView implements View {
         if (turn.operation.restarting()) return "its Postgres is being restarted";
         if (!turn.observed.isPrimary() && !turn.observed.failure().isEmpty()) return turn.observed.failure();
         if (!own.isValid()) return own.voidReason();
-        String collation = Collations.obstacle(turn);
-        if (!collation.isEmpty()) return collation;
+        var collation = Collations.obstacle(turn);
+        if (collation.isPresent()) return collation.get();
         if (OldData.isOld(turn, own)) return "it lacks WAL that the last primary is known to have had";
         return Reports.isOutside(turn, turn.self(), own)
                 ? "its data is not in the sync set (" + turn.cluster.sync() + ")"

@@ -186,7 +186,7 @@ public final class Leading {
                 : view.lossBytes() == 0 ? "no WAL known of " + primary + " is given up"
                         : view.lossBytes() + " bytes of WAL known of " + primary + " are given up"
                                 + (turn.cluster.sync().waits() ? ", no acknowledged commit among them" : "");
-        String difference = Collations.difference(turn, turn.settings.collation());
+        String difference = Collations.difference(turn, turn.settings.collation()).orElse("");
         String said = turn.peer(before.get().node()).status().flatMap(status -> status.report())
                 .map(report -> report.voidReason()).orElse("");
         return "replaces " + before.get().node() + (said.isEmpty() ? "" : " (" + said + ")")

@@ -1,5 +1,6 @@
 package pgreplica.node.leader;
 
+import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.facts.Primary;
@@ -14,8 +15,8 @@ public final class Reinit {
     /** The request as it stands after a try to begin it. */
     public static Waiting begun(Turn turn, Waiting request) {
         var node = request.target().get();
-        String obstacle = obstacle(turn, node);
-        if (!obstacle.isEmpty()) return request.refused("the data of " + node + " is not replaced: " + obstacle);
+        var obstacle = obstacle(turn, node).map(why -> "the data of " + node + " is not replaced: " + why);
+        if (obstacle.isPresent()) return request.refused(obstacle);
         turn.log("reinit on request: " + node + " is to take a new copy of the data");
         return request.replacing(turn.peer(node).status().get().incarnation());
     }
@@ -37,15 +38,16 @@ public final class Reinit {
                 && status.get().incarnation() != request.incarnation();
     }
 
-    private static String obstacle(Turn turn, NodeId node) {
-        if (turn.settings.listedNode(node).isEmpty()) return "it is not in pg_replica.nodes";
+    private static Optional<String> obstacle(Turn turn, NodeId node) {
+        if (turn.settings.listedNode(node).isEmpty()) return Optional.of("it is not in pg_replica.nodes");
         if (!Primary.servesHere(turn))
-            return "no primary serves on the leader, so there is nothing to copy; see pg_replica.status()";
-        if (node.equals(turn.self())) return "it is the primary; switchover() to another node first";
+            return Optional.of("no primary serves on the leader, so there is nothing to copy; see pg_replica.status()");
+        if (node.equals(turn.self())) return Optional.of("it is the primary; switchover() to another node first");
         var peer = turn.peer(node);
-        if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())) return "it is not reachable";
+        if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())) return Optional.of("it is not reachable");
         var data = peer.status().get().data();
-        if (data != DataCondition.OURS) return "it is " + peer.status().get().state();
-        return Quorum.canSpare(turn, node) ? "" : "commits wait for it, because too few other standbys confirm them";
+        if (data != DataCondition.OURS) return Optional.of("it is " + peer.status().get().state());
+        return Quorum.canSpare(turn, node) ? Optional.empty()
+                : Optional.of("commits wait for it, because too few other standbys confirm them");
     }
 }

@@ -1,6 +1,7 @@
 package pgreplica.node.membership;
 
 import java.util.List;
+import java.util.Optional;
 import java.util.TreeSet;
 import pgreplica.base.LogPosition;
 import pgreplica.base.NodeId;
@@ -27,12 +28,12 @@ final class ClusterFounding {
     private ClusterFounding() {}
 
     static void found(Turn turn) {
-        String obstacle = obstacle(turn);
+        var obstacle = obstacle(turn);
         // Before there is a cluster there is no extension, so the log is all that an operator has.
-        if (!obstacle.isEmpty() && !obstacle.equals(turn.server.hold()))
-            turn.log("the cluster is not founded yet: " + obstacle);
-        OwnServer.hold(turn, obstacle);
-        if (!obstacle.isEmpty()) return;
+        if (obstacle.isPresent() && !obstacle.get().equals(turn.server.hold()))
+            turn.log("the cluster is not founded yet: " + obstacle.get());
+        OwnServer.hold(turn, obstacle.orElse(""));
+        if (obstacle.isPresent()) return;
 
         var primary = FoundingData.owner(turn);
         var nodes = new TreeSet<NodeId>();
@@ -64,25 +65,26 @@ final class ClusterFounding {
     }
 
     /** Why the cluster cannot be founded now, naming what to do; empty if it can. */
-    private static String obstacle(Turn turn) {
+    private static Optional<String> obstacle(Turn turn) {
         String left = OwnStatus.leftBehind(turn);
-        if (!left.isEmpty()) return left;
+        if (!left.isEmpty()) return Optional.of(left);
         for (var listed : turn.settings.listed()) {
             if (listed.node().equals(turn.self())) continue;
             var peer = turn.peer(listed.node());
             if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis() * 2L)) {
                 String oneWay = Membership.oneWay(turn, listed.node());
-                return "founding waits for node " + listed.node() + " (" + listed.address() + "): "
-                        + (oneWay.isEmpty() ? "not reachable" : oneWay);
+                return Optional.of("founding waits for node " + listed.node() + " (" + listed.address() + "): "
+                        + (oneWay.isEmpty() ? "not reachable" : oneWay));
             }
             if (!peer.clusterId().isEmpty()) {
-                return "node " + listed.node() + " belongs to cluster " + peer.clusterId()
-                        + " already; this node waits to be admitted by its leader";
+                return Optional.of("node " + listed.node() + " belongs to cluster " + peer.clusterId()
+                        + " already; this node waits to be admitted by its leader");
             }
             if (!peer.status().get().listed().equals(turn.settings.listed())) {
-                return "pg_replica.nodes differs: here " + Settings.listText(turn.settings.listed()) + ", on "
-                        + listed.node() + " "
-                        + Settings.listText(peer.status().get().listed()) + "; make them equal";
+                return Optional
+                        .of("pg_replica.nodes differs: here " + Settings.listText(turn.settings.listed()) + ", on "
+                                + listed.node() + " "
+                                + Settings.listText(peer.status().get().listed()) + "; make them equal");
             }
         }
         return FoundingData.obstacle(turn);

@@ -1,5 +1,6 @@
 package pgreplica.node.membership;
 
+import java.util.Optional;
 import java.util.TreeSet;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
@@ -32,9 +33,9 @@ public final class ForceNewCluster {
 
     /** Answers the request; true if the new cluster was founded. */
     private static boolean answer(Turn turn, long requestId, boolean carriesOut) {
-        String obstacle = obstacle(turn);
-        if (!obstacle.isEmpty()) {
-            turn.act(new Action.Reply(requestId, false, turn.self() + " does not go on alone: " + obstacle));
+        var obstacle = obstacle(turn);
+        if (obstacle.isPresent()) {
+            turn.act(new Action.Reply(requestId, false, turn.self() + " does not go on alone: " + obstacle.get()));
             return false;
         }
         String price = turn.self() + (carriesOut ? " goes on alone" : " would go on alone") + ", " + price(turn);
@@ -46,21 +47,22 @@ public final class ForceNewCluster {
         return carriesOut;
     }
 
-    private static String obstacle(Turn turn) {
-        if (!turn.isMember()) return "it belongs to no cluster";
+    private static Optional<String> obstacle(Turn turn) {
+        if (!turn.isMember()) return Optional.of("it belongs to no cluster");
         if (turn.leaderNode().isPresent())
-            return turn.leaderNode().get() + " leads the cluster, so a majority is there";
+            return Optional.of(turn.leaderNode().get() + " leads the cluster, so a majority is there");
         for (var member : turn.raft.configuration().members()) {
             var node = member.node();
             if (node.equals(turn.self())) continue;
             var peer = turn.peer(node);
             boolean heardLately = turn.now - peer.heardAtMillis() < turn.settings.electionTimeoutMillis() * 5L;
-            if (peer.connected() || heardLately) return node + " answers; stop every other server first, for good";
+            if (peer.connected() || heardLately)
+                return Optional.of(node + " answers; stop every other server first, for good");
         }
-        String other = FollowedCluster.isFollowed(turn) ? FollowedCluster.otherPrimary(turn) : "";
-        if (!other.isEmpty()) return other;
-        String data = OwnData.report(turn).voidReason();
-        return data.isEmpty() ? Collations.obstacle(turn) : data;
+        var other = FollowedCluster.otherPrimary(turn);
+        if (FollowedCluster.isFollowed(turn) && other.isPresent()) return other;
+        var report = OwnData.report(turn);
+        return report.isValid() ? Collations.obstacle(turn) : Optional.of(report.voidReason());
     }
 
     /** Says which nodes and how much WAL are given up, as far as this node can know. */

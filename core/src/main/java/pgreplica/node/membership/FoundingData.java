@@ -2,6 +2,7 @@ package pgreplica.node.membership;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataCondition;
@@ -23,23 +24,24 @@ final class FoundingData {
     private FoundingData() {}
 
     /** Why the cluster cannot begin with anybody's data yet, naming what to do; empty if it can. */
-    static String obstacle(Turn turn) {
+    static Optional<String> obstacle(Turn turn) {
         boolean onlyWitnesses = true;
         for (var listed : turn.settings.listed()) {
             var facts = OwnStatus.of(turn, listed.node());
             if (facts.data() == DataCondition.WITNESS) continue;
             onlyWitnesses = false;
-            if (facts.data() == DataCondition.STRANGER) return ofAnotherCluster(turn, listed.node());
+            if (facts.data() == DataCondition.STRANGER) return Optional.of(ofAnotherCluster(turn, listed.node()));
             boolean ready = facts.data() == DataCondition.PRISTINE
                     || facts.data() == DataCondition.UNCLAIMED && facts.endProven();
-            if (!ready) return "founding waits for node " + listed.node() + ": Postgres is " + facts.state();
+            if (!ready)
+                return Optional.of("founding waits for node " + listed.node() + ": Postgres is " + facts.state());
         }
-        if (onlyWitnesses) return "every listed node is a witness: at least one must hold data";
+        if (onlyWitnesses) return Optional.of("every listed node is a witness: at least one must hold data");
         return copiesObstacle(turn, used(turn));
     }
 
-    private static String copiesObstacle(Turn turn, List<NodeId> used) {
-        if (used.size() < 2) return "";
+    private static Optional<String> copiesObstacle(Turn turn, List<NodeId> used) {
+        if (used.size() < 2) return Optional.empty();
         var holder = furthest(turn, used);
         var differences = new StringBuilder();
         boolean open = false;
@@ -53,8 +55,8 @@ final class FoundingData {
             open |= result.isOpen();
             if (!result.contained()) differences.append(differences.isEmpty() ? "" : "; ").append(result.why());
         }
-        if (open) return "founding waits until the WAL of the nodes that hold data is compared";
-        return differences.isEmpty() ? "" : undecided(turn, used, differences.toString());
+        if (open) return Optional.of("founding waits until the WAL of the nodes that hold data is compared");
+        return differences.isEmpty() ? Optional.empty() : Optional.of(undecided(turn, used, differences.toString()));
     }
 
     private static boolean isOfOneSystem(Turn turn, NodeId one, NodeId other) {

@@ -1,5 +1,6 @@
 package pgreplica.node.membership;
 
+import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
@@ -15,12 +16,12 @@ public final class NodeRemoval {
     private NodeRemoval() {}
 
     /** Begins the request. Returns why it cannot begin now; empty if it has begun. */
-    public static String begin(Turn turn, Request.Remove request) {
+    public static Optional<String> begin(Turn turn, Request.Remove request) {
         var node = request.node();
         boolean removes = request.removed();
-        if (removes && !isKnown(turn, node)) return "there is no node \"" + node + "\"";
-        String obstacle = removes ? obstacle(turn, node) : "";
-        if (!obstacle.isEmpty()) return node + " stays in the cluster: " + obstacle;
+        if (removes && !isKnown(turn, node)) return Optional.of("there is no node \"" + node + "\"");
+        var obstacle = removes ? obstacle(turn, node) : Optional.<String>empty();
+        if (obstacle.isPresent()) return Optional.of(node + " stays in the cluster: " + obstacle.get());
         obstacle = Requests.obstacleToLog(turn);
         if (obstacle.isEmpty() && turn.cluster.removed().contains(node) != removes) {
             Consensus.propose(turn, new ClusterCommand.SetRemoved(node, removes));
@@ -43,13 +44,15 @@ public final class NodeRemoval {
                 || turn.cluster.removed().contains(node);
     }
 
-    private static String obstacle(Turn turn, NodeId node) {
-        if (!turn.cluster.foundingComplete()) return "the cluster is not founded completely yet";
-        if (node.equals(turn.self())) return "it leads; switchover() to another node first";
-        if (!Quorum.canSpare(turn, node)) return "commits wait for it, because too few other standbys confirm them";
+    private static Optional<String> obstacle(Turn turn, NodeId node) {
+        if (!turn.cluster.foundingComplete()) return Optional.of("the cluster is not founded completely yet");
+        if (node.equals(turn.self())) return Optional.of("it leads; switchover() to another node first");
+        if (!Quorum.canSpare(turn, node))
+            return Optional.of("commits wait for it, because too few other standbys confirm them");
         if (Quorum.isLostWithout(turn, node)) {
-            return "commits would wait for no standby any more; set pg_replica.sync_standbys = 1 on all nodes, or "
-                    + "sync_mode = off";
+            return Optional
+                    .of("commits would wait for no standby any more; set pg_replica.sync_standbys = 1 on all nodes, or "
+                            + "sync_mode = off");
         }
         int rest = 0;
         int answering = 0;
@@ -60,7 +63,7 @@ public final class NodeRemoval {
                     || turn.peer(voter.node()).isFresh(turn.now, turn.settings.electionTimeoutMillis());
             if (there) answering++;
         }
-        return answering > Division.quotient(rest, 2) ? ""
-                : "only " + answering + " of the " + rest + " others answer, which is no majority of them";
+        return answering > Division.quotient(rest, 2) ? Optional.empty()
+                : Optional.of("only " + answering + " of the " + rest + " others answer, which is no majority of them");
     }
 }

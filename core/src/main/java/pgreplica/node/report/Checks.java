@@ -25,7 +25,7 @@ public final class Checks {
 
     private static List<String> collations(Turn turn) {
         var collation = turn.settings.collation();
-        String difference = turn.settings.witness() ? "" : Collations.difference(turn, collation);
+        String difference = turn.settings.witness() ? "" : Collations.difference(turn, collation).orElse("");
         boolean ok = difference.isEmpty() || collation.mismatchAllowed();
         String fix = difference.isEmpty() ? ""
                 : ok ? "REINDEX what is sorted by text once it was promoted."
@@ -53,7 +53,7 @@ public final class Checks {
     }
 
     private static List<String> primary(Turn turn) {
-        String open = Primary.takingWrites(turn);
+        String open = Primary.takingWrites(turn).map(NodeId::name).orElse("");
         // The row "cluster" speaks for a node that is not in one.
         boolean outside = Membership.isBlank(turn) || turn.cluster.removed().contains(turn.self());
         if (!open.isEmpty() || outside) return row("primary", open, "", "");
@@ -69,7 +69,7 @@ public final class Checks {
     }
 
     private static List<String> otherCluster(Turn turn) {
-        String confusion = FollowedCluster.confusion(turn);
+        String confusion = FollowedCluster.confusion(turn).orElse("");
         return row("other cluster", FollowedCluster.isReached(turn) ? turn.other.cluster().words() : "", confusion,
                 confusion.isEmpty() ? ""
                         : "Name the servers of the other site only, and found that one on a fresh initdb.");

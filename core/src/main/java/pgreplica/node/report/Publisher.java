@@ -57,7 +57,7 @@ public final class Publisher {
         boolean due = turn.now >= turn.reported.publishAtMillis();
         if (!due && !changed) return;
         var facts = Optional.of(new Reported.Moving(turn.reported.status(), turn.raft.isLeader(),
-                turn.raft.leader().isPresent(), Primary.name(turn), turn.fence.why(), Quorum.mode(turn),
+                turn.raft.leader().isPresent(), primary(turn), turn.fence.why(), Quorum.mode(turn),
                 Quorum.state(turn), turn.cluster.paused()));
         if (!due && turn.reported.moving().equals(facts)) return;
         turn.reported = turn.reported.withMoving(facts, turn.now + timeout * 3);
@@ -84,7 +84,7 @@ public final class Publisher {
                         "replayed_lsn", "flushed_lsn", "fenced", "fence_reason", "state", "reason", "cluster_id",
                         "system_identifier", "version", "sync_mode", "sync_state", "paused"),
                 List.of(List.of(turn.self().name(), role(observed.phase()), raftRole(turn), turn.term().toString(),
-                        turn.leaderNode().map(NodeId::name).orElse(""), Primary.name(turn), number(observed.timeline()),
+                        turn.leaderNode().map(NodeId::name).orElse(""), primary(turn), number(observed.timeline()),
                         lsn(observed.flushed()), lsn(observed.replayed()), lsn(observed.flushed()),
                         Boolean.toString(obstacle != Primary.Obstacle.NONE), Primary.words(turn, obstacle, true),
                         OwnStatus.state(turn).toString(), OwnStatus.reason(turn, true), turn.clusterId(),
@@ -126,8 +126,8 @@ public final class Publisher {
         for (var member : members) {
             var row = new ArrayList<>(member);
             var node = new NodeId(member.getFirst());
-            boolean primary = member.getFirst().equals(Primary.name(turn));
-            String obstacle = primary ? "" : SwitchoverTarget.obstacle(turn, node);
+            boolean primary = Primary.node(turn).equals(Optional.of(node));
+            String obstacle = primary ? "" : SwitchoverTarget.obstacle(turn, node).orElse("");
             row.add(primary ? "" : Boolean.toString(obstacle.isEmpty()));
             row.add(obstacle);
             row.add(Texts.list(turn.restarts.server(node).waiting()));
@@ -276,5 +276,9 @@ public final class Publisher {
 
     private static String lsn(Lsn lsn) {
         return lsn.equals(Lsn.ZERO) ? "" : lsn.toString();
+    }
+
+    private static String primary(Turn turn) {
+        return Primary.node(turn).map(NodeId::name).orElse("");
     }
 }

@@ -353,7 +353,7 @@ public final class OwnServer {
     public static void warnOfCollation(Turn turn) {
         // A node that starts applies old appointments before it hears of a leader, and they may name old collations.
         if (turn.raft.leader().isEmpty()) return;
-        String obstacle = Collations.obstacle(turn);
+        String obstacle = Collations.obstacle(turn).orElse("");
         var told = turn.server.told();
         if (told.collation().equals(obstacle)) return;
         turn.server = turn.server.with(new Watch.Told(told.floor(), told.floorAtMillis(), told.identity(), obstacle));

@@ -1,5 +1,6 @@
 package pgreplica.node.server;
 
+import pgreplica.base.NodeId;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
@@ -69,7 +70,8 @@ public final class Rejoining {
     /** The primary. A voter child that has just started knows only of earlier ones, and keeps the source it has. */
     private static String source(Turn turn, AttemptFailed failed) {
         if (!turn.knowsWhatWasDecided()) return failed.source();
-        String primary = FollowedCluster.isFollowed(turn) ? FollowedCluster.PRIMARY.name() : Primary.name(turn);
+        String primary = FollowedCluster.isFollowed(turn) ? FollowedCluster.PRIMARY.name()
+                : Primary.node(turn).map(NodeId::name).orElse("");
         return primary.isEmpty() ? failed.source() : primary;
     }
 

@@ -25,46 +25,48 @@ public final class SiteChange {
     private SiteChange() {}
 
     /** Why this cluster cannot begin to follow the other one now; empty if it has begun. */
-    public static String beginToFollow(Turn turn, Request.FollowCluster request, Optional<NodeId> origin) {
+    public static Optional<String> beginToFollow(Turn turn, Request.FollowCluster request, Optional<NodeId> origin) {
         if (request.discards().isPresent() && !request.discards().get().equals(turn.clusterId())) {
-            return "that is not the cluster_id of this cluster. Is this the right site?";
+            return Optional.of("that is not the cluster_id of this cluster. Is this the right site?");
         }
-        if (FollowedCluster.isFollowed(turn)) return "";
+        if (FollowedCluster.isFollowed(turn)) return Optional.empty();
         var leaving = turn.leadership.leaving();
         if (leaving.isPresent()) {
             var target = leaving.get().target();
-            return target.equals(FollowedCluster.PRIMARY) ? "" : "a handover to " + target + " runs";
+            return target.equals(FollowedCluster.PRIMARY) ? Optional.empty()
+                    : Optional.of("a handover to " + target + " runs");
         }
-        String obstacle = obstacle(turn);
-        if (!obstacle.isEmpty()) return obstacle;
+        var obstacle = obstacle(turn);
+        if (obstacle.isPresent()) return obstacle;
         if (!FollowedCluster.isReached(turn)) return beginToLeave(turn);
-        String confusion = FollowedCluster.confusion(turn);
-        if (!confusion.isEmpty()) return confusion;
-        String loss = loss(turn);
-        String missing = loss.isEmpty() ? "" : missingConsent(turn, request, origin);
-        if (!missing.isEmpty()) return loss + "; " + missing;
-        turn.log("follow_cluster() on request" + (loss.isEmpty() ? "" : ": " + loss));
+        var confusion = FollowedCluster.confusion(turn);
+        if (confusion.isPresent()) return confusion;
+        var loss = loss(turn);
+        var missing = loss.flatMap(_ -> missingConsent(turn, request, origin));
+        if (missing.isPresent()) return Optional.of(loss.get() + "; " + missing.get());
+        turn.log("follow_cluster() on request" + loss.map(what -> ": " + what).orElse(""));
         var other = turn.other.cluster();
         Consensus.propose(turn, new ClusterCommand.FollowAnother(other.systemIdentifier(), other.timeline()));
-        return "";
+        return Optional.empty();
     }
 
     /**
      * The consent that the operator must give before data is lost; empty if none. The command with {@code allow_loss}
      * reads the same on both sites. So it is enough only where it cannot be meant for the other one (P8).
      */
-    private static String missingConsent(Turn turn, Request.FollowCluster request, Optional<NodeId> origin) {
-        if (request.discards().isPresent()) return "";
+    private static Optional<String> missingConsent(Turn turn, Request.FollowCluster request, Optional<NodeId> origin) {
+        if (request.discards().isPresent()) return Optional.empty();
         var other = turn.other.cluster();
-        boolean replaced = !FollowedCluster.replacedBy(turn).isEmpty()
+        boolean replaced = FollowedCluster.replacedBy(turn).isPresent()
                 && other.takeover().isAfter(turn.observed.timeline());
         boolean noTables = request.noTables();
         if (replaced || noTables && hasAllOfThePrimary(turn, origin))
-            return request.allowsLoss() ? "" : "follow_cluster" + DOES_IT_ALL_THE_SAME;
-        return (noTables ? "only the primary can tell whether there are tables here, so call the function there."
+            return request.allowsLoss() ? Optional.empty() : Optional.of("follow_cluster" + DOES_IT_ALL_THE_SAME);
+        return Optional.of((noTables
+                ? "only the primary can tell whether there are tables here, so call the function there."
                 : "there are tables here. Is this the right site?")
                 + " To delete what only this site has, call pg_replica.discard_and_follow() with the cluster_id that"
-                + " pg_replica.status() shows here";
+                + " pg_replica.status() shows here");
     }
 
     /** Whether the asked node (empty: this one) has all WAL. A witness, or a standby that lags, may lack tables. */
@@ -76,24 +78,25 @@ public final class SiteChange {
                 && !turn.observed.flushed().isAfter(status.get().replayed());
     }
 
-    private static String obstacle(Turn turn) {
-        if (!turn.cluster.foundingComplete()) return "the cluster is not founded completely yet";
+    private static Optional<String> obstacle(Turn turn) {
+        if (!turn.cluster.foundingComplete()) return Optional.of("the cluster is not founded completely yet");
         for (var voter : turn.raft.configuration().voters()) {
             var status = turn.peer(voter.node()).status();
             boolean older = status.isPresent() && !status.get().version().equals(turn.settings.version());
             if (older)
-                return voter.node() + " runs release " + status.get().version() + " of pg_replica; upgrade it first";
+                return Optional.of(
+                        voter.node() + " runs release " + status.get().version() + " of pg_replica; upgrade it first");
         }
         return Requests.obstacleToLog(turn);
     }
 
     /** Describes the data that only this cluster has; empty if the other one has all of it. */
-    private static String loss(Turn turn) {
+    private static Optional<String> loss(Turn turn) {
         var other = turn.other.cluster();
         if (other.systemIdentifier() != turn.observed.systemIdentifier()) {
-            return "all data of this cluster would be replaced: its system identifier is "
+            return Optional.of("all data of this cluster would be replaced: its system identifier is "
                     + turn.observed.systemIdentifier()
-                    + ", that of the other one " + other.systemIdentifier();
+                    + ", that of the other one " + other.systemIdentifier());
         }
         long bytes = bytesOnlyHere(turn, turn.observed.timeline(), OwnData.end(turn));
         for (var peer : turn.peers.values()) {
@@ -101,7 +104,8 @@ public final class SiteChange {
             boolean counts = status.isPresent() && status.get().data() == DataCondition.OURS;
             if (counts) bytes = Math.max(bytes, bytesOnlyHere(turn, status.get().timeline(), status.get().flushed()));
         }
-        return bytes == 0 ? "" : bytes + " bytes of WAL that the other cluster does not have would be given up";
+        return bytes == 0 ? Optional.empty()
+                : Optional.of(bytes + " bytes of WAL that the other cluster does not have would be given up");
     }
 
     /** How many bytes of this WAL the other cluster lacks, as far as the last two timelines here tell. */
@@ -120,15 +124,16 @@ public final class SiteChange {
     }
 
     /** The other cluster has no primary yet: it first gets all WAL, as the target of a switchover does. */
-    private static String beginToLeave(Turn turn) {
+    private static Optional<String> beginToLeave(Turn turn) {
         if (!Primary.servesHere(turn))
-            return "neither cluster has a primary; the other one " + turn.other.cluster().words();
+            return Optional.of("neither cluster has a primary; the other one " + turn.other.cluster().words());
         if (FollowedCluster.confirmed(turn).equals(Lsn.ZERO)) {
-            return "no server of the other cluster receives WAL from here, and it " + turn.other.cluster().words();
+            return Optional.of(
+                    "no server of the other cluster receives WAL from here, and it " + turn.other.cluster().words());
         }
         turn.log("follow_cluster() on request: the other cluster gets everything");
         Leading.leave(turn, FollowedCluster.PRIMARY);
-        return "";
+        return Optional.empty();
     }
 
     /**
@@ -154,25 +159,27 @@ public final class SiteChange {
     }
 
     /** Why this cluster cannot get a primary of its own now; empty if it is on its way, or has one. */
-    public static String beginToStandAlone(Turn turn, Request request) {
+    public static Optional<String> beginToStandAlone(Turn turn, Request request) {
         if (!FollowedCluster.isFollowed(turn)) return beginToReturn(turn, request);
-        String obstacle = Requests.obstacleToLog(turn);
-        if (!obstacle.isEmpty()) return obstacle;
-        String alive = request.allowsLoss() ? "" : FollowedCluster.otherPrimary(turn);
-        if (!alive.isEmpty())
-            return alive + "; call follow_cluster() there first; promote_cluster" + DOES_IT_ALL_THE_SAME;
+        var obstacle = Requests.obstacleToLog(turn);
+        if (obstacle.isPresent()) return obstacle;
+        var alive = FollowedCluster.otherPrimary(turn);
+        if (alive.isPresent() && !request.allowsLoss())
+            return Optional
+                    .of(alive.get() + "; call follow_cluster() there first; promote_cluster" + DOES_IT_ALL_THE_SAME);
         standAlone(turn);
-        return "";
+        return Optional.empty();
     }
 
     /** The other cluster has taken over, and this one is to have the primary again, with the data that it has. */
-    private static String beginToReturn(Turn turn, Request request) {
-        String replaced = FollowedCluster.replacedBy(turn);
+    private static Optional<String> beginToReturn(Turn turn, Request request) {
+        var replaced = FollowedCluster.replacedBy(turn);
         if (replaced.isEmpty() || FollowedCluster.isSought(turn)) return replaced;
         if (!request.allowsLoss()) {
-            return replaced + "; promote_cluster(allow_loss => true) does without what was written there";
+            return Optional
+                    .of(replaced.get() + "; promote_cluster(allow_loss => true) does without what was written there");
         }
-        String obstacle = obstacle(turn);
+        var obstacle = obstacle(turn);
         if (obstacle.isEmpty()) standAlone(turn);
         return obstacle;
     }
@@ -182,12 +189,11 @@ public final class SiteChange {
         Consensus.propose(turn, new ClusterCommand.StandAlone(FollowedCluster.highestTimeline(turn)));
     }
 
-    public static String outcomeOfPromotion(Turn turn) {
+    public static Optional<String> outcomeOfPromotion(Turn turn) {
         // The server here ends its sessions before the next primary is known.
         boolean ends = turn.cluster.following() == Following.ENDS && turn.observed.isPrimary();
-        if (ends) return "node " + turn.self() + " restarts, and the best node becomes primary";
+        if (ends) return Optional.of("node " + turn.self() + " restarts, and the best node becomes primary");
         boolean decided = turn.cluster.following() == Following.NO && FollowedCluster.replacedBy(turn).isEmpty();
-        String primary = decided ? Primary.name(turn) : "";
-        return primary.isEmpty() ? "" : "node " + primary + " is primary";
+        return decided ? Primary.node(turn).map(primary -> "node " + primary + " is primary") : Optional.empty();
     }
 }

@@ -12,17 +12,17 @@ import pgreplica.node.message.Request;
  * @param refusal     why the leader could not begin it yet; empty if it has begun, or another node leads
  */
 public record Waiting(long id, Optional<NodeId> origin, Request asked, boolean granted, long incarnation,
-        String refusal, long sinceMillis) {
+        Optional<String> refusal, long sinceMillis) {
     public static Waiting of(long id, Optional<NodeId> origin, Request asked, long nowMillis) {
-        return new Waiting(id, origin, asked, false, 0, "", nowMillis);
+        return new Waiting(id, origin, asked, false, 0, Optional.empty(), nowMillis);
     }
 
-    public Waiting refused(String why) {
+    public Waiting refused(Optional<String> why) {
         return new Waiting(id, origin, asked, granted, incarnation, why, sinceMillis);
     }
 
     public Waiting replacing(long former) {
-        return new Waiting(id, origin, asked, granted, former, "", sinceMillis);
+        return new Waiting(id, origin, asked, granted, former, Optional.empty(), sinceMillis);
     }
 
     /** A rolling restart becomes this failover request when it is the primary's turn. */
@@ -32,7 +32,7 @@ public record Waiting(long id, Optional<NodeId> origin, Request asked, boolean g
 
     /** A handover that the leader has granted becomes this request on the node whose client asked for it. */
     public Waiting awaiting(NodeId heir) {
-        return new Waiting(id, origin, new Request.Switchover(heir, false), true, 0, "", sinceMillis);
+        return new Waiting(id, origin, new Request.Switchover(heir, false), true, 0, Optional.empty(), sinceMillis);
     }
 
     /** The copy that waits here while the leader has the request. It has no options: they count only on the leader. */
