@@ -330,6 +330,11 @@ class LayoutsTest {
             last.reconfigure(Map.of("shared_preload_libraries", ""));
             recipes.get(3).followOn(cluster, last);
             assertOrdinary(last);
+            // Without pg_replica wal_keep_size is 0, so only the slots keep this WAL for the standbys.
+            for (int segment = 0; segment < 3; segment++) {
+                last.sql("create table meanwhile" + segment + " (); select pg_switch_wal()");
+                Checks.checkpoint(last);
+            }
             for (var other : cluster.others(last)) {
                 var ordinary = new HashMap<>(Map.of("shared_preload_libraries", ""));
                 for (var step : recipes.get(4).steps()) {
@@ -340,14 +345,17 @@ class LayoutsTest {
                 }
                 other.reconfigure(ordinary);
                 recipes.get(5).followOn(cluster, other);
-                assertThat(other.sql("select count(*) from pg_replication_slots").single()).as("slots that hold WAL")
-                        .isEqualTo("0");
             }
             last.sql("app", "create table after_all (i int)");
             for (var other : cluster.others(last)) {
                 Await.condition(other + " is an ordinary standby", LIMIT, () -> other.sql("app",
                         "select pg_is_in_recovery() and to_regclass('after_all') is not null").single().equals("t"),
                         other::describe);
+            }
+            for (var node : cluster.nodes()) {
+                recipes.get(6).followOn(cluster, node);
+                assertThat(node.sql("select count(*) from pg_replication_slots").single()).as("slots that hold WAL")
+                        .isEqualTo("0");
             }
         }
     }
@@ -357,8 +365,6 @@ class LayoutsTest {
             node.sql("app", "create table new" + start + " as select * from old");
             assertThat(node.sql("app", "select count(*) from new" + start).single()).isEqualTo("1000");
             assertThat(node.sql("select pg_is_in_recovery()").single()).isEqualTo("f");
-            assertThat(node.sql("select count(*) from pg_replication_slots").single()).as("slots that hold WAL")
-                    .isEqualTo("0");
             assertThat(node.sql("select count(*) from pg_namespace where nspname = 'pg_replica'").single())
                     .isEqualTo("0");
             assertThat(node.worker()).isEmpty();
