@@ -45,8 +45,10 @@ class CloneCommandTest {
             var backup = takeBackup(primary, archive);
             removeItsWal(cluster, primary);
 
-            configure(cloned,
-                    "test \"$PGREPLICA_NODE\" = " + cloned + " && cp -a " + backup + "/. \"$PGREPLICA_DIRECTORY\"");
+            var expected = cloned + " " + primary + " " + primary.spec().host() + " " + primary.spec().port();
+            configure(cloned, "test \"$PGREPLICA_NODE $PGREPLICA_PRIMARY $PGREPLICA_PRIMARY_HOST "
+                    + "$PGREPLICA_PRIMARY_PORT\" = \"" + expected + "\" && test -n \"$PGREPLICA_REASON\""
+                    + " && cp -a " + backup + "/. \"$PGREPLICA_DIRECTORY\"");
             assertThat(Checks.logOfRenewal(cluster, primary, cloned))
                     .contains("WAL files with the restore_command of the copy")
                     .doesNotContain("pg_basebackup");

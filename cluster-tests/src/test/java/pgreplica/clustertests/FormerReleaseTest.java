@@ -111,6 +111,9 @@ class FormerReleaseTest {
             writer.awaitRows(50).stop();
             assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
             for (var node : cluster.nodes()) assertThat(release(node, node)).isNotEqualTo(release);
+            Recipe.in("upgrades.md", "Downgrade pg_replica").getFirst().followOn(cluster, cluster.awaitPrimary());
+            assertThat(cluster.awaitPrimary().sql("select extversion from pg_extension where extname = 'pg_replica'")
+                    .single()).isEqualTo(release(first, first));
             Checks.allNodesIdentical(cluster);
         }
     }
