@@ -84,6 +84,27 @@ class TimelineTest {
         }
     }
 
+    /** A primary that has shut down ends exactly at the fork, and still asks for that segment from its beginning. */
+    @Test
+    @Guards({P7, P11})
+    @Timeout(300)
+    void aPrimaryThatWasStoppedBeforeTwoPromotionsComesBack() {
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "true").defaultSegments()
+                .start()) {
+            var away = cluster.awaitWhole().awaitPrimary();
+            away.stop();
+            var second = cluster.awaitPrimaryOtherThan(away);
+            var standby = cluster.others(second).stream().filter(node -> !node.equals(away)).findFirst();
+            Checks.awaitReceived(standby.orElseThrow().awaitStreaming(Cluster.WHOLE_LIMIT), second);
+            second.kill();
+            second.start();
+            cluster.awaitPrimary().sql("app", "create table later ()");
+            away.start();
+            cluster.awaitWhole();
+            Checks.allNodesIdentical(cluster);
+        }
+    }
+
     /**
      * The node that is promoted first disappears with its timeline before any other learns of that. The next primary
      * takes another number, and the first one's WAL, which is on no other node, is rewound.
