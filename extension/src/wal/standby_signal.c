@@ -26,6 +26,7 @@
 #include "access/xlog_internal.h"
 #include "catalog/pg_control.h"
 #include "common/file_perm.h"
+#include "replication/walreceiver.h"
 #include "storage/ipc.h"
 
 #include "base/control_file.h"
@@ -98,6 +99,9 @@ pgr_standby_signal_tend(void)
 {
 	static bool failed = false;
 
+	/* A copy of a primary's data has become a standby.  Base backups of a standby have the file. */
+	if (WalRcvStreaming() && pgr_standby_signal_is_of_a_primary())
+		(void) make_signal(false);
 	if (RecoveryInProgress() || pgr_file_exists(STANDBY_SIGNAL_FILE))
 		return;
 	if (!make_signal(true) && !failed)

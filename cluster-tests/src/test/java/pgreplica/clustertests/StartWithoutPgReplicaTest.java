@@ -7,8 +7,12 @@ import static pgreplica.clustertests.Guarantee.P7;
 import static pgreplica.clustertests.Guarantee.P8;
 
 import java.io.IOException;
+import java.net.StandardProtocolFamily;
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
@@ -83,6 +87,22 @@ class StartWithoutPgReplicaTest {
             Account.forServers().own(Files.createFile(signalOf(standby)));
             primary.sql("select pg_replica.add_node('" + standby + "')");
             assertRefusedUntilItHasFreshData(standby);
+        });
+    }
+
+    /** A standby that was made from a copy of a primary's data. Its base backups would lack the file. */
+    @Test
+    @Guards(P2)
+    void theFileOfAStandbyIsNoSocket() throws Exception {
+        SharedCluster.use(cluster -> {
+            var standby = cluster.others(cluster.awaitPrimary()).getFirst();
+            var socket = standby.files().data().resolve("socket");
+            try (var channel = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
+                channel.bind(UnixDomainSocketAddress.of(socket));
+            }
+            Files.move(socket, signalOf(standby), StandardCopyOption.ATOMIC_MOVE);
+            Await.condition("it is a plain file", LIMIT, () -> Files.isRegularFile(signalOf(standby)),
+                    standby::describe);
         });
     }
 
