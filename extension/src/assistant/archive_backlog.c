@@ -34,6 +34,7 @@
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/shell_command.h"
+#include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/published_tables.h"
 #include "wal/archive_status.h"
@@ -318,6 +319,7 @@ pgr_archive_backlog_tend(void)
 
 	if (pgr_shell_has_ended(&handing.shell, &status))
 		settle(status, now);
+	pg_atomic_write_u32(&pgr_restart->assistant_archives, handing.shell.pid != 0);
 	if (handing.shell.pid != 0 || now < handing.next_ms)
 		return;
 	handing.next_ms = now + LOOK_EVERY_MS;
@@ -327,8 +329,13 @@ pgr_archive_backlog_tend(void)
 		if (XLogArchiveMode == ARCHIVE_MODE_ALWAYS)
 			pgr_archive_status_numbers_are_others();
 	}
-	if (pgr_config.valid && has_command() && find_file() &&
-		pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, handing.name, handing.path) &&
-		begin_command(command))
+	if (!pgr_config.valid || !has_command() || !find_file() ||
+		!pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, handing.name, handing.path))
+		return;
+	/* Set before the other flag is read, as pgr_archiver_has_halted() does: one sees the other. */
+	pg_atomic_exchange_u32(&pgr_restart->assistant_archives, 1);
+	if (pg_atomic_read_u32(&pgr_restart->archiving_halts) == 0 && begin_command(command))
 		handing.next_ms = now;
+	else
+		pg_atomic_write_u32(&pgr_restart->assistant_archives, 0);
 }

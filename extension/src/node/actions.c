@@ -193,6 +193,9 @@ pgr_actions_restart(PgrLoop *loop)
 	if (loop->restart == PGR_RESTART_NONE ||
 		(!loop->child && pgr_now_ms() < loop->restart_by_ms && (pgr_mailbox_owes_answer() || pgr_drain_owes_answer())))
 		return;
+	if (loop->restart == PGR_RESTART_IMMEDIATE && !loop->child && !pgr_restart_server_is_stopping() &&
+		!pgr_archiver_has_halted())
+		return;
 	if (!pgr_restart_request(loop->restart))
 		answer(loop, PGR_TASK_RESTART, false, "somebody else is stopping the server");
 	loop->restart = PGR_RESTART_NONE;

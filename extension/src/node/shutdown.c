@@ -156,8 +156,12 @@ void
 pgr_shutdown_fork_last_voter(void)
 {
 	static const int ignored[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGALRM};
+	sigset_t all, before;
 	pid_t pid;
 
+	/* The postmaster signals the worker's group, too.  Since 17 Postgres's handlers end a fork that they run in. */
+	sigfillset(&all);
+	(void) sigprocmask(SIG_BLOCK, &all, &before);
 	fflush(NULL);
 	pid = fork();
 	if (pid < 0)
@@ -176,20 +180,7 @@ pgr_shutdown_fork_last_voter(void)
 	pgstat_reset_wait_event_storage();
 	for (size_t i = 0; i < lengthof(ignored); i++)
 		(void) signal(ignored[i], SIG_IGN);
-}
-
-/* The archiver's process ID while it waits for archive_command, or 0. */
-static pid_t
-busy_archiver(void)
-{
-	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
-	{
-		const volatile PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
-
-		if (proc->wait_event_info == WAIT_EVENT_ARCHIVE_COMMAND)
-			return proc->pid;
-	}
-	return 0;
+	(void) sigprocmask(SIG_SETMASK, &before, NULL);
 }
 
 /*
@@ -200,7 +191,7 @@ static void
 hasten_restart(void)
 {
 	int64 now = pgr_now_ms();
-	pid_t archiver = busy_archiver();
+	pid_t archiver = pgr_archiver_waiting_for(WAIT_EVENT_ARCHIVE_COMMAND);
 
 	end_senders(false);
 	if (archiver != 0)

@@ -39,7 +39,9 @@ typedef struct PgrRestartShared
 	pg_atomic_uint64 primary_ms;	/* when the voting loop last turned on this primary; 0: this is no primary */
 	pg_atomic_uint32 last_voter;	/* the process that finishes a handover during the shutdown (node/shutdown.c) */
 	pg_atomic_uint32 last_voter_left;
-	pg_atomic_uint32 has_ended; /* the postmaster has no child any more */
+	pg_atomic_uint32 has_ended;			 /* the postmaster has no child any more */
+	pg_atomic_uint32 archiving_halts;	 /* an immediate restart is coming: no archive_command may begin */
+	pg_atomic_uint32 assistant_archives; /* the assistant runs archive_command */
 	pg_atomic_uint64 requested_ms;
 	pg_atomic_uint32 began;			 /* this start has come as far as its first process */
 	pg_atomic_uint64 ready_ms;		 /* since when the server is open for clients; 0: not since the start or crash */
@@ -131,6 +133,14 @@ extern bool pgr_restart_watch(void);
 
 /* The postmaster calls this at its end, before it executes itself again.  It may wait. */
 extern void (*pgr_restart_before_exec)(void);
+
+/* ---- archiver.c ---- */
+
+/* The archiver's process ID while it has this wait event, or 0. */
+extern pid_t pgr_archiver_waiting_for(uint32 wait_event);
+
+/* In the node worker, before an immediate restart, until it is true: no archive_command runs, or it takes too long. */
+extern bool pgr_archiver_has_halted(void);
 
 /* ---- data_lock.c ---- */
 

@@ -3,6 +3,7 @@ package pgreplica.clustertests;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P16;
 import static pgreplica.clustertests.Guarantee.P4;
 
 import java.io.IOException;
@@ -18,6 +19,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -63,6 +66,68 @@ class OrderlyStopTest {
             archive.release();
             assertComesBackWithoutRecovery(cluster, former, mark, () -> {});
             archive.assertWhole();
+        }
+    }
+
+    /** Its immediate shutdown would kill the command, which PostgreSQL alone would not. */
+    @Test
+    @Guards(P11)
+    void aPrimaryThatWasReplacedLetsItsArchiveCommandEnd() throws IOException {
+        try (var cluster = archiving()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var archive = new SlowArchive(cluster, former);
+            cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
+            long mark = former.logMark();
+            former.freeze();
+            cluster.awaitPrimaryOtherThan(former);
+            former.thaw();
+            former.awaitLog("pg_replica restarts this server (immediate", mark, LIMIT);
+            archive.release();
+            archive.awaitWhole(former);
+        }
+    }
+
+    /** The postmaster's signal to the process group of the node worker can arrive just after the worker has forked. */
+    @Test
+    @Guards(P11)
+    @Tag("essential")
+    void signalsDoNotEndTheProcessThatFinishesASwitchover() throws Exception {
+        SharedCluster.use(cluster -> {
+            var former = cluster.awaitPrimary();
+            long mark = former.logMark();
+            var signals = new ProcessBuilder("bash", "-c", "while kill -HUP -- -$0; do :; done",
+                    former.worker().orElseThrow().toString()).redirectError(ProcessBuilder.Redirect.DISCARD).start();
+            try {
+                former.sql("select pg_replica.failover()");
+                former.awaitLog("pg_replica restarts this server", mark, Cluster.PRIMARY_LIMIT);
+            } finally {
+                signals.destroyForcibly().waitFor();
+            }
+            cluster.awaitPrimaryOtherThan(former);
+        });
+    }
+
+    /** As at a reboot without a service manager, or with systemd's KillMode=control-group. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards({P4, P11, P16})
+    @Tag("turn")
+    void sigtermToAllProcessesLosesNothing(boolean standbysLag) {
+        try (var cluster = Cluster.of(3).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            former.sql("app", "set role app; create table late (id int)");
+            if (standbysLag) cluster.others(former).forEach(standby -> standby.freezeTitled("walreceiver"));
+            former.sql("app", "insert into late select generate_series(1, 300000)");
+            ProcessTable.signal("TERM", former.processes().stream().map(ProcessTable.Entry::pid).toList());
+            // PostgreSQL's shutdown waits for a WAL sender that cannot send its last message.
+            if (standbysLag) former.awaitLog("no node is promoted that lacks WAL", 0, LIMIT);
+            cluster.others(former).forEach(Node::thaw);
+            awaitDown(former);
+            assertThat(Exec.run(former.command("pg_controldata", former.files().data().toString())))
+                    .containsPattern("state: +shut down\n");
+            former.start();
+            assertThat(cluster.awaitWhole().awaitPrimary().sql("app", "select count(*) from late").single())
+                    .isEqualTo("300000");
         }
     }
 
@@ -153,6 +218,12 @@ class OrderlyStopTest {
 
         void release() throws IOException {
             Files.createFile(directory.resolve("go"));
+        }
+
+        void awaitWhole(Node former) {
+            Await.condition("the archive has the segments", LIMIT,
+                    () -> segments.stream().allMatch(name -> directory.resolve(name).toFile().length() == bytes),
+                    former::describe);
         }
 
         void assertWhole() {
