@@ -52,10 +52,15 @@ final class Edits {
                 new Edit(files.config(), "misspells the name of pg_replica.sync_mode",
                         text -> text.replace("pg_replica.sync_mode", "pg_replica.syncmode")),
                 new Edit(files.hba(), "adds a line that is none to pg_hba.conf", text -> text + "host all\n"),
-                new Edit(files.hba(), "shuts replication out", text -> text.replaceAll("host replication.*\n", "")),
+                withoutReplication(node),
                 new Edit(files.secret(), "writes another secret", _ -> "not the secret of this cluster\n"),
                 new Edit(files.secret(), "empties the secret", _ -> ""),
                 new Edit(files.passfile(), "writes a wrong password", _ -> "*:*:*:*:wrong\n"));
+    }
+
+    static Edit withoutReplication(Node node) {
+        return new Edit(node.files().hba(), "shuts replication out",
+                text -> text.replaceAll("host replication.*\n", ""));
     }
 
     static Edit withoutLibrary(Node node) {

@@ -30,6 +30,8 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         STOP_WHILE_STANDBYS_LAG,
         /** The same, but their streams have ended, and they go on only after the stop. */
         STOP_WHILE_STANDBYS_HANG,
+        /** An operator stops the primary after its pg_hba.conf has locked the standbys out, and mends the file. */
+        STOP_WHILE_STANDBYS_ARE_LOCKED_OUT,
         /** An operator stops a standby, and then the primary. */
         STOP_WITHOUT_A_STANDBY,
         /** No standby receives; commits that wait are cancelled and terminated. */
@@ -128,6 +130,15 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
             case STOP_WHILE_STANDBYS_HANG -> {
                 freezeReceivers(cluster, victim);
                 stopWithoutSenders(victim);
+            }
+            case STOP_WHILE_STANDBYS_ARE_LOCKED_OUT -> {
+                var mend = Edits.withoutReplication(victim).make();
+                try {
+                    victim.sql("select pg_reload_conf()");
+                    stopWithoutSenders(victim);
+                } finally {
+                    mend.run();
+                }
             }
             case STOP_WITHOUT_A_STANDBY -> {
                 cluster.others(victim).getFirst().stop();
