@@ -329,6 +329,13 @@ pgr_event_handover_seen(PgrWriter *to, int patience_ms, bool drained, bool stop_
 	pgr_put_u8(to, stop_waits);
 }
 
+static inline void
+pgr_event_failover_slots_seen(PgrWriter *to, int count)
+{
+	pgr_event_begin(to, 25);
+	pgr_put_u32(to, count);
+}
+
 /* False: the state directory's files could not be read, or are too large. */
 extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
 

@@ -13,6 +13,7 @@
 #include "node/border.h"
 #include "node/loop.h"
 #include "node/shutdown.h"
+#include "receiver/failover_slots.h"
 #include "restart/restart.h"
 #include "state/findings.h"
 
@@ -58,6 +59,19 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 		return;
 	strlcpy(told, why, sizeof(told));
 	pgr_event_stream_failed(&loop->event, why);
+	pgr_loop_step(loop);
+}
+
+void
+pgr_loop_tell_failover_slots(PgrLoop *loop)
+{
+	static int told = 0;
+	int count;
+
+	if (loop->child || loop->broken || pgr_is_last_voter || (count = pgr_failover_slots_count()) == told)
+		return;
+	told = count;
+	pgr_event_failover_slots_seen(&loop->event, count);
 	pgr_loop_step(loop);
 }
 

@@ -49,6 +49,22 @@ pgr_failover_slots_init(void)
 		pgr_process_register_worker("pg_replica failover slots", "pgr_failover_slots_main", 1);
 }
 
+/* Without locks, for the voting loop: a slot that changes meanwhile is counted right the next time. */
+int
+pgr_failover_slots_count(void)
+{
+	int count = 0;
+
+	for (int i = 0; i < PGR_ALL_SLOTS; i++)
+	{
+		const volatile ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		count += slot->in_use && slot->data.failover && slot->data.persistency == RS_PERSISTENT &&
+				 slot->data.invalidated == RS_INVAL_NONE;
+	}
+	return count;
+}
+
 /* ---- the primary ---------------------------------------------------- */
 
 static XLogRecPtr
@@ -254,6 +270,12 @@ pgr_slotsync_connected(void)
 void
 pgr_failover_slots_init(void)
 {
+}
+
+int
+pgr_failover_slots_count(void)
+{
+	return 0;
 }
 
 bool

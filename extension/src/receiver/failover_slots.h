@@ -12,6 +12,9 @@
 extern void pgr_failover_slots_init(void);
 extern PGDLLEXPORT void pgr_failover_slots_main(Datum argument);
 
+/* The failover slots of this server that are persistent and valid.  Does not wait for a lock. */
+extern int pgr_failover_slots_count(void);
+
 /*
  * In the slot sync worker: the connection string for the node that this one
  * follows.  False, with why, if there is none.  And when that node answered.

@@ -7,6 +7,7 @@ import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P3;
 
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
 
@@ -114,6 +115,34 @@ class FailoverSlotsTest {
             second.sql("select pg_replica.switchover('" + first + "')");
             assertThat(cluster.awaitPrimaryOtherThan(second).sql(DATABASE, changes + " where data like '%INSERT%'")
                     .single()).isEqualTo("2");
+        }
+    }
+
+    /** The standby of the highest priority has no persistent copy, as after a clone while the reader rests. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aStopHandsOverToTheStandbyThatHasTheSlot() {
+        try (var cluster = publisher("off").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            var lacking = cluster.others(first).getFirst();
+            var having = cluster.others(first).getLast();
+            lacking.reconfigure(Map.of("sync_replication_slots", "off", "pg_replica.priority", "200"));
+            lacking.restart();
+            cluster.awaitWhole().prepareLedger();
+            first.sql(DATABASE,
+                    "select pg_create_logical_replication_slot('" + SLOT + "', 'test_decoding', failover => true)");
+            var lacks = lacking + " lacks 1 of the primary's 1 failover slots";
+            Await.condition("only " + lacking + " lacks the slot", Quorums.LIMIT, () -> {
+                first.sql(DATABASE, "select pg_log_standby_snapshot()");
+                first.sql(DATABASE, "select count(*) from pg_logical_slot_get_changes('" + SLOT + "', null, null)");
+                return first.sql("select problem from pg_replica.check() where setting = 'failover slots'").column(0)
+                        .equals(List.of(lacks));
+            }, first::describe);
+            assertThat(first.sql("select pg_replica.switchover('" + lacking + "', dry_run => true)").single())
+                    .endsWith(lacks);
+            first.stop();
+            assertThat(cluster.awaitPrimaryOtherThan(first)).isEqualTo(having);
         }
     }
 

@@ -149,6 +149,7 @@ public final class EnvelopeCodec {
         out.str(STATE_WORDS.get(STATES.indexOf(status.state())));
         out.str(status.reason());
         if (out.speaks(Format.SECOND)) Words.writeTimeline(out, status.followed());
+        if (out.speaks(Format.SECOND)) out.u32(status.failoverSlots());
     }
 
     private static NodeStatus readStatus(ByteReader in) {
@@ -156,7 +157,8 @@ public final class EnvelopeCodec {
                 conditionOf(in.u8()), Words.readTimeline(in), Words.readLsn(in), Words.readLsn(in), in.bool(),
                 in.bool(), in.bool(), Words.readTimeline(in), in.i64(), in.optional(Words::readTerm),
                 in.optional(InstanceCodec::readReport), in.u32(), HostEventCodec.readCollation(in), in.str(), in.str(),
-                stateOf(in.str()), in.str(), in.has(Format.SECOND) ? Words.readTimeline(in) : Timeline.NONE);
+                stateOf(in.str()), in.str(), in.has(Format.SECOND) ? Words.readTimeline(in) : Timeline.NONE,
+                in.has(Format.SECOND) ? in.number() : 0);
     }
 
     private static State stateOf(String word) {

@@ -71,6 +71,7 @@ public final class HostEventCodec {
             case 22 -> new Event.ReplayStopped(in.notNegative(), in.str());
             case 23 -> new Event.CommitsSeen();
             case 24 -> new Event.HandoverSeen(in.number(), in.bool(), in.bool());
+            case 25 -> new Event.FailoverSlotsSeen(in.number());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -396,6 +397,10 @@ public final class HostEventCodec {
                 writeOther(out, cluster);
             }
             case Event.CommitsSeen() -> begin(out, 23, now);
+            case Event.FailoverSlotsSeen(var count) -> {
+                begin(out, 25, now);
+                out.u32(count);
+            }
             case Event.StreamFailed(var why) -> {
                 begin(out, 19, now);
                 out.str(why);

@@ -138,7 +138,8 @@ final class OperatorCommands {
 
     private static String canTakeOver(Turn turn, NodeId node) {
         String lag = turn.peer(node).status().map(SwitchoverTarget::replayLag).orElse("");
-        return node + " can take over" + (lag.isEmpty() ? "" : "; " + lag);
+        return node + " can take over" + (lag.isEmpty() ? "" : "; " + lag)
+                + SwitchoverTarget.slotsAtStake(turn, node).map(slots -> "; " + slots).orElse("");
     }
 
     private static Optional<String> pause(Turn turn, boolean paused) {

@@ -5,10 +5,14 @@ import static pgreplica.node.Calls.request;
 
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.instance.Observation;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
 
 /** A primary that is stopped without a handover loses no commit (P16). */
 class LastPositionTest {
@@ -99,6 +103,23 @@ class LastPositionTest {
         endWhenItGoesOn(10);
         cluster.run(100);
         assertThat(cluster.member("n2").state.cluster().required()).isEmpty();
+    }
+
+    /** WAL that no quorum has confirmed holds no acknowledged commit, unless a session did not wait for the quorum. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void inQuorumModeOnlyWeakerCommitsAreNoted(boolean weaker) {
+        var quorum = new SmallCluster(3, _ -> 3, new SyncWish(SyncWish.Mode.QUORUM, 1));
+        quorum.run(8000);
+        quorum.give("n1", request(1, "pause"));
+        quorum.run(100);
+        for (var node : List.of("n2", "n3")) quorum.member(node).stalled = true;
+        var primary = quorum.member("n1");
+        primary.end = new Lsn(primary.end.value() + 1000);
+        primary.flags = new Observation.Flags(false, false, false, false, false, false, false, weaker);
+        quorum.give("n1", new Event.HandoverSeen(0, false, true));
+        quorum.run(500);
+        assertThat(quorum.member("n2").state.cluster().required().isPresent()).isEqualTo(weaker);
     }
 
     @Test

@@ -160,6 +160,25 @@ class LeaderViewTest {
         return new LeaderView(turn);
     }
 
+    /** B16. */
+    @Test
+    void theLastPrimaryDoesNotCountAsReturnedIfAnotherNodeHasMore() {
+        assertThat(outlook("n2", _ -> {}).returned()).contains(new NodeId("n1"));
+        cluster.member("n3").stalled = true;
+        cluster.member("n3").end = new Lsn(cluster.member("n3").end.value() + LAG);
+        cluster.run(1000);
+        assertThat(outlook("n2", _ -> {}).returned()).isEmpty();
+    }
+
+    /** B8: what the primary has more was written behind its closed fence. */
+    @Test
+    void aNodeThatWasToldToTakeOverPassesLeadershipOnAndNotBack() {
+        leaveBehind("n2");
+        leaveBehind("n3");
+        assertThat(outlook("n2", turn -> turn.leadership = turn.leadership.leading(cluster.now, true)).successor())
+                .contains(new NodeId("n3"));
+    }
+
     @Test
     void aNodeSaysWhyItCannotBePrimary() {
         cluster.run(1000);

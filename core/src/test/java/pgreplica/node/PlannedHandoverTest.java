@@ -94,6 +94,17 @@ class PlannedHandoverTest {
         assertThat(cluster.open()).isPresent();
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"n2", "n3"})
+    void aStopPrefersTheStandbyThatHasTheFailoverSlots(String having) {
+        for (var node : List.of("n1", "n2", "n3"))
+            cluster.give(node, new Event.FailoverSlotsSeen(node.equals("n1") || node.equals(having) ? 2 : 1));
+        cluster.run(5);
+        begin("stop");
+        cluster.run(PATIENCE_MILLIS + 500);
+        assertThat(cluster.open()).contains(new NodeId(having));
+    }
+
     @Test
     void aRequestOutlastsALongPatience() {
         var slow = patient(3, 20_000);

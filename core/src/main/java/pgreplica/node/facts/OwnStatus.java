@@ -28,7 +28,8 @@ public final class OwnStatus {
                 observed.flushed(), observed.endOfWalProven() || observed.isPrimary(), observed.streaming(),
                 observed.checkpointOnTimeline(), turn.gate.following(), turn.instance.identity().incarnation(),
                 sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
-                address(turn), state(turn), reason(turn, false), turn.server.followed());
+                address(turn), state(turn), reason(turn, false), turn.server.followed(),
+                turn.server.failoverSlots());
     }
 
     static String address(Turn turn) {

@@ -4,6 +4,7 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.Appointment;
 import pgreplica.instance.DataCondition;
+import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
@@ -59,9 +60,15 @@ public final class SwitchoverTarget {
                 : Optional.of("it sorts text otherwise than the primary; " + Collations.REMEDY);
     }
 
-    /** The target gets all WAL before it takes over, so among standbys that lag by little the priority decides. */
+    /**
+     * The target gets all WAL before it takes over, so among standbys that lag by little the priority decides. Failover
+     * slots come before it: one that the new primary lacks is dropped everywhere.
+     */
     private static boolean isPreferred(Turn turn, NodeStatus status, NodeStatus other) {
         boolean near = isNear(turn, status);
+        if (near && isNear(turn, other) && lackingSlots(turn, status) != lackingSlots(turn, other)) {
+            return lackingSlots(turn, status) < lackingSlots(turn, other);
+        }
         if (near && isNear(turn, other) && status.priority() != other.priority()) {
             return status.priority() > other.priority();
         }
@@ -85,5 +92,19 @@ public final class SwitchoverTarget {
         long megabytes = status.flushed().bytesAfter(status.replayed()) >> 20;
         return status.state() != State.STREAMING || megabytes < SHOWN_FROM_MEGABYTES ? ""
                 : "replay lag: it must replay " + megabytes + " MB of WAL before it can be promoted";
+    }
+
+    /** How many failover slots of the primary here the standby has no persistent copy of. */
+    private static int lackingSlots(Turn turn, NodeStatus status) {
+        // An older release does not say.
+        if (Format.of(status.version()) < Format.SECOND) return 0;
+        return Math.max(0, turn.server.failoverSlots() - status.failoverSlots());
+    }
+
+    /** Says how many failover slots would be lost if the node took over from the primary here; empty if none. */
+    public static Optional<String> slotsAtStake(Turn turn, NodeId node) {
+        return turn.peer(node).status().map(status -> lackingSlots(turn, status)).filter(lacking -> lacking > 0)
+                .map(lacking -> node + " lacks " + lacking + " of the primary's " + turn.server.failoverSlots()
+                        + " failover slots");
     }
 }

@@ -83,6 +83,9 @@ public sealed interface Event {
     /** Why the standby here receives nothing from the node that it was told to follow; empty: no reason is known. */
     record StreamFailed(String why) implements Event {}
 
+    /** How many logical slots with {@code failover = true} the server has; on a standby, persistent copies. */
+    record FailoverSlotsSeen(int count) implements Event {}
+
     /**
      * Only in the voter child: an attempt to rewind or clone this node has failed. Answered by {@link Action.TryAgain}.
      *

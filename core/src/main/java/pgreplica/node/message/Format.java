@@ -5,7 +5,10 @@ import java.util.List;
 /** The versions of what nodes send and store. CONTRIBUTING.md says how to add one. */
 public final class Format {
     public static final int FIRST = 1;
-    /** Release 1.3.0: the required WAL in the Raft log, and in a status the timeline that a node has followed. */
+    /**
+     * Release 1.3.0: the required WAL in the Raft log, and in a status the timeline that a node has followed and its
+     * failover slots.
+     */
     public static final int SECOND = 2;
     public static final int NEWEST = SECOND;
 

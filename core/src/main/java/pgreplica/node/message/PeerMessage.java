@@ -84,7 +84,7 @@ public sealed interface PeerMessage {
             boolean checkpointOnTimeline, Timeline following, long incarnation,
             Optional<Term> sealedTerm, Optional<WalReport> report,
             int priority, Collation collation, String version, String address, State state, String reason,
-            Timeline followed) {}
+            Timeline followed, int failoverSlots) {}
 
     /** A node's state, as {@code status()} and {@code members()} show it. */
     enum State {

@@ -9,6 +9,7 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.state.Turn;
 
@@ -19,8 +20,19 @@ public final class Checks {
 
     public static List<List<String>> rows(Turn turn) {
         String removed = Texts.list(new ArrayList<>(turn.cluster.removed()));
-        return List.of(collations(turn), cluster(turn), primary(turn), otherCluster(turn),
-                List.of("removed nodes", removed.isEmpty() ? "none" : removed, "true", "", ""));
+        var rows = new ArrayList<>(List.of(collations(turn), cluster(turn), primary(turn), otherCluster(turn),
+                List.of("removed nodes", removed.isEmpty() ? "none" : removed, "true", "", "")));
+        if (Primary.servesHere(turn) && turn.server.failoverSlots() > 0) rows.add(failoverSlots(turn));
+        return List.copyOf(rows);
+    }
+
+    private static List<String> failoverSlots(Turn turn) {
+        var lacks = new ArrayList<String>();
+        for (var node : Membership.standbys(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(lacks::add);
+        return row("failover slots", Integer.toString(turn.server.failoverSlots()), Texts.list(lacks),
+                lacks.isEmpty() ? ""
+                        : "A slot is lost if a node that lacks it becomes primary. Set sync_replication_slots and "
+                                + "hot_standby_feedback on all nodes, and let the slot's reader receive a change.");
     }
 
     private static List<String> collations(Turn turn) {

@@ -324,6 +324,10 @@ public final class OwnServer {
         turn.server = turn.server.hindered(turn.server.hold(), why);
     }
 
+    public static void failoverSlotsSeen(Turn turn, int count) {
+        turn.server = turn.server.withFailoverSlots(count);
+    }
+
     /** The leader has found all WAL of this node on its own server, so the data is kept, as a new incarnation. */
     private static void adopt(Turn turn, NodeId upstream, Ancestry ancestry) {
         turn.log("the data here is kept: " + upstream + " has all of it, up to " + OwnData.end(turn) + " on timeline "

@@ -162,6 +162,7 @@ public final class Turn {
                 || operation != before.operation() || cluster != before.cluster() || instance != before.instance()
                 || !server.hold().equals(before.server().hold())
                 || !server.streamFailure().equals(before.server().streamFailure())
+                || server.failoverSlots() != before.server().failoverSlots()
                 || !raft.term().equals(before.raft().term()) || !raft.leader().equals(before.raft().leader())
                 || leadership.rule() != before.leadership().rule()
                 || !leadership.ruleText().equals(before.leadership().ruleText())
