@@ -37,6 +37,7 @@ class BackupToolsTest {
     @Tag("long")
     void pgBackRestGoesOnWithTheNewPrimary() throws IOException {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v pgbackrest")).ok(), "no pgBackRest");
+        DifferentialTools.assumeThisMachinesServer();
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").set("min_wal_size", "32MB").create()) {
             var blocks = Recipe.blocksIn(PAGE, "pgBackRest");
             for (var node : cluster.nodes()) {

@@ -35,6 +35,7 @@ class BarmanTest {
     @Tag("long")
     void barmanGoesOnWithTheNewPrimary() throws IOException {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v barman")).ok(), "no Barman");
+        DifferentialTools.assumeThisMachinesServer();
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole().prepareLedger();
             var home = configure(cluster);

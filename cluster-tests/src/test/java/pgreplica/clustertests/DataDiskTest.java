@@ -56,11 +56,21 @@ class DataDiskTest {
     @Tag("long")
     void aTablespaceThatIsFullIsNamedAndOneThatHangsCostsThePrimaryItsPlace() throws IOException {
         try (var cluster = Cluster.of(3).set("allow_in_place_tablespaces", "on").start()) {
-            var former = cluster.awaitWhole().awaitPrimary();
-            former.sql("create tablespace fast location ''");
+            var first = cluster.awaitWhole().awaitPrimary();
+            first.sql("create tablespace fast location ''");
+            var former = cluster.others(first).getFirst();
             var place = former.files().data().resolve("pg_tblspc")
-                    .resolve(former.sql("select oid from pg_tablespace where spcname = 'fast'").single());
+                    .resolve(first.sql("select oid from pg_tablespace where spcname = 'fast'").single());
+            Await.condition(former + " has the tablespace", Cluster.PRIMARY_LIMIT, () -> Files.exists(place),
+                    former::describe);
+            // A server of another Debian sees only the mounts from before its start.
+            former.stop();
             try (var disk = FaultyDisk.under(former, place, "16M")) {
+                former.start();
+                cluster.awaitWhole();
+                Checks.switchOver(first, former);
+                cluster.awaitPrimaryOtherThan(first);
+                cluster.awaitWhole();
                 // dd ends with "no space left", as it should.
                 Exec.attempt(List.of("dd", "if=/dev/zero", "of=" + place.resolve("filler"), "bs=64k"));
                 assertThat(problems(former)).contains("pg_tblspc/" + place.getFileName() + " is full");

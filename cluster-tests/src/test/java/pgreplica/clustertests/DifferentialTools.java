@@ -114,7 +114,7 @@ class DifferentialTools {
         side.noteSuccess("pg_rewind of the primary", rewind(primary, primary.files().data(), source));
     }
 
-    private static void assumeThisMachinesServer() {
+    static void assumeThisMachinesServer() {
         assumeTrue(PgInstall.find(String.valueOf(Comparison.VERSION)).system().isEmpty(),
                 "these programs are for the server of this machine");
     }

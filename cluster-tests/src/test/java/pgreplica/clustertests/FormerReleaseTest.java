@@ -19,6 +19,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Launch;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.PgInstall;
 import pgreplica.harness.run.ServerCopy;
 
 /**
@@ -143,10 +144,14 @@ class FormerReleaseTest {
         }
     }
 
-    private static Path buildNamedBy(String variable) {
+    static Path buildNamedBy(String variable) {
         var directory = System.getenv(variable);
         assumeTrue(directory != null, variable + " names no former release");
-        return Path.of(directory);
+        var build = Path.of(directory);
+        if (PgInstall.find(String.valueOf(Comparison.VERSION)).system().isEmpty()) return build;
+        build = build.resolve(String.valueOf(Comparison.VERSION));
+        assumeTrue(Files.isDirectory(build), "there is no " + build);
+        return build;
     }
 
     private static Launch byPgCtl(Node node) {

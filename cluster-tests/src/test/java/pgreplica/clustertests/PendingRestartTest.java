@@ -19,6 +19,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
 
 /** Settings that need a restart come into force on all servers by one command. */
 @Tag("cluster")
@@ -69,14 +70,14 @@ class PendingRestartTest {
     }
 
     /** restart() refuses before anything is restarted, and names the server. */
-    private static void refusesWhatCannotStart(Cluster cluster, Node primary, Node standby) throws IOException {
+    private static void refusesWhatCannotStart(Cluster cluster, Node primary, Node standby) {
         var library = standby.files().home().resolve("library.so");
         set(standby, "set shared_preload_libraries = 'pg_replica', '" + library + "'");
         awaitPending(cluster, primary, "shared_preload_libraries", 1);
         assertThatThrownBy(() -> primary.sql("select pg_replica.restart()"))
                 .hasMessageContaining("restart was refused: " + standby).hasMessageContaining("library.so");
-        Files.copy(Path.of(standby.sql("select setting from pg_config where name = 'PKGLIBDIR'").single(),
-                "plpgsql.so"), library);
+        var libraries = standby.sql("select setting from pg_config where name = 'PKGLIBDIR'").single();
+        Exec.run(cluster.blueprint().install().inItsSystem(List.of("cp", libraries + "/plpgsql.so", "" + library)));
         Await.condition("the library is found where it was missing", LIMIT,
                 () -> dryRun(primary).equals(standby + " restarts"), cluster::describe);
 

@@ -1,11 +1,9 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P10;
 import static pgreplica.clustertests.Guarantee.P11;
 
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -67,10 +65,9 @@ class SpeedTest {
     @Guards({P10, P11})
     @Tag("long")
     void itIsNoWorseThanTheLastRelease(String mode) {
-        var former = System.getenv("PGREPLICA_FORMER");
-        assumeTrue(former != null, "PGREPLICA_FORMER names no former release");
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
         try (var ours = Cluster.of(3).syncMode(mode).untraced().start();
-                var theirs = Cluster.of(3).syncMode(mode).untraced().build(Path.of(former)).start()) {
+                var theirs = Cluster.of(3).syncMode(mode).untraced().build(former).start()) {
             for (var fault : List.of(Case.crash, Case.request)) {
                 isNoWorse(fault + ", ms", 9, 50, new FailoverBench(fault, ours, "")::runOnce,
                         new FailoverBench(fault, theirs, " of the last release")::runOnce);

@@ -34,6 +34,7 @@ class VirtualAddressTest {
         assumeTrue(Account.isRoot(), "namespaces need root");
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v arping && command -v setcap")).ok(),
                 "no arping or setcap");
+        DifferentialTools.assumeThisMachinesServer();
         // Memory that is mounted as a disk often takes no setuid programs.
         var programs = Files.createTempDirectory(Path.of("/var/tmp"), "pg_replica_role");
         try (var cluster = Cluster.of(3).namespaces().set("listen_addresses", "*").start()) {

@@ -58,7 +58,8 @@ class WalRoomTest {
                 SlowWork.awaitReason(primary, node, "replay has stopped", cluster);
                 directory(node);
                 awaitNothingWrong(cluster, primary);
-                fillsTheDiskOfATablespace(cluster, primary, node);
+                // A server of another Debian sees only the mounts from before its start.
+                if (cluster.blueprint().install().system().isEmpty()) fillsTheDiskOfATablespace(cluster, primary, node);
                 cluster.awaitWhole();
                 Checks.allNodesIdentical(cluster);
             }
