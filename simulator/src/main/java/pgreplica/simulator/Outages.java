@@ -5,6 +5,9 @@ import pgreplica.instance.Observation.Phase;
 
 /** The primary goes away with WAL that its standbys lack, and comes back. Nobody may replace it meanwhile (B22). */
 final class Outages {
+    /** The number of a request that no other fault has. */
+    private static final long PAUSE = 9_000_000;
+
     private final World world;
     private final Dice dice;
     private final Host primary;
@@ -48,16 +51,37 @@ final class Outages {
         if (primary.postgres.isOpen()) {
             note();
             promise = "P16";
-            int start = primary.postgres.startNumber();
-            primary.planned.stop();
-            for (long limit = world.nowMillis + 60_000; primary.postgres.startNumber() == start; pass(1)) {
-                if (world.nowMillis > limit) throw new Promises.Broken("P11: the stop of " + primary.id + " hangs");
-            }
-            while (primary.postgres.phase() == Phase.STOPPING) pass(1);
-            primary.losePower();
+            stop();
             world.in(dice.between(0, 2L * world.lastPrimaryWaitMillis), primary::boot);
         }
         cutStreams(false);
+    }
+
+    /** An operator pauses failover, and stops a primary that has served for longer than a promotion may take (B16). */
+    void stopItInAPause() {
+        pass(31L * primary.electionTimeoutMillis);
+        primary.ask(PAUSE, "pause", List.of());
+        pass(2000);
+        if (primary.postgres.isOpen() && primary.state().filter(state -> state.cluster().paused()).isPresent()) {
+            stop();
+            for (long until = world.nowMillis + 10_000; world.nowMillis < until; pass(10)) {
+                if (others.stream().anyMatch(host -> host.postgres.isPrimary()))
+                    throw new Promises.Broken("P16: a standby was promoted during a pause");
+            }
+            primary.boot();
+            pass(10_000);
+        }
+        for (var host : world.hosts) host.ask(PAUSE + 1, "resume", List.of());
+    }
+
+    private void stop() {
+        int start = primary.postgres.startNumber();
+        primary.planned.stop();
+        for (long limit = world.nowMillis + 60_000; primary.postgres.startNumber() == start; pass(1)) {
+            if (world.nowMillis > limit) throw new Promises.Broken("P11: the stop of " + primary.id + " hangs");
+        }
+        while (primary.postgres.phase() == Phase.STOPPING) pass(1);
+        primary.losePower();
     }
 
     private void cutStreams(boolean cut) {

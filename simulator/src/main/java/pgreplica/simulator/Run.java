@@ -122,7 +122,8 @@ final class Run {
                 && world.everyHostVotes() && primary.isPresent();
         if (!possible || !dice.chance(0.5)) return;
         var outages = new Outages(world, dice, primary.get());
-        if (world.sync.mode() != SyncWish.Mode.OFF || dice.chance(0.4)) outages.stopItWhileTheStandbysLag();
+        if (new Dice(world.seed, "pause").chance(0.2)) outages.stopItInAPause();
+        else if (world.sync.mode() != SyncWish.Mode.OFF || dice.chance(0.4)) outages.stopItWhileTheStandbysLag();
         else if (dice.chance(0.5)) outages.loseItAfterTheStreams();
         else outages.blackOut();
         recoverWithin(RECOVERY_MILLIS, "after an outage", outages::unwell);

@@ -1,8 +1,12 @@
 package pgreplica.harness.chaos;
 
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Random;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -15,6 +19,8 @@ import pgreplica.harness.run.ProcessTable;
 
 /** One thing that is done to a cluster, and how long it lasts before everything is put right again. */
 record Fault(Kind kind, List<Node> victims, long lastsMillis) {
+    /** More than 30 election timeouts. */
+    private static final long LONG_SERVICE_MILLIS = 31_000;
 
     enum Kind {
         KILL_ALL, KILL_POSTMASTER, KILL_BACKEND, KILL_WORKER,
@@ -34,6 +40,10 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         STOP_WHILE_STANDBYS_ARE_LOCKED_OUT,
         /** An operator stops a standby, and then the primary. */
         STOP_WITHOUT_A_STANDBY,
+        /** An operator stops the servers one after the other, and starts them in another order. */
+        STOP_ALL_AND_START_IN_ANY_ORDER,
+        /** An operator pauses failover, and stops a primary that has served for longer than a promotion may take. */
+        STOP_IN_A_PAUSE,
         /** No standby receives; commits that wait are cancelled and terminated. */
         HOLD_COMMITS,
         /** The same, and then the primary dies. */
@@ -144,6 +154,11 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
                 cluster.others(victim).getFirst().stop();
                 victim.stop();
             }
+            case STOP_ALL_AND_START_IN_ANY_ORDER -> {
+                inAnyOrder(cluster, random, Node::stop);
+                inAnyOrder(cluster, random, Node::start);
+            }
+            case STOP_IN_A_PAUSE -> stopInAPause(cluster, victim);
             case HOLD_COMMITS -> hold(cluster, victim, disturber);
             case HOLD_COMMITS_AND_KILL -> {
                 hold(cluster, victim, disturber);
@@ -166,6 +181,25 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
             case SET_BACK -> operator.setBack(victim);
             case SET_BACK_MAJORITY -> operator.setBackMajority();
         }
+    }
+
+    private static void inAnyOrder(Cluster cluster, Random random, Consumer<Node> act) {
+        var nodes = new ArrayList<>(cluster.nodes());
+        Collections.shuffle(nodes, random);
+        for (var node : nodes) {
+            act.accept(node);
+            pause(random.nextLong(3000));
+        }
+    }
+
+    private static void stopInAPause(Cluster cluster, Node primary) {
+        pause(LONG_SERVICE_MILLIS);
+        primary.sql("select pg_replica.pause()");
+        primary.stop();
+        Await.staysTrue("nobody is promoted in a pause", Duration.ofSeconds(3),
+                () -> cluster.others(primary).stream().noneMatch(Node::isWritable), cluster::describe);
+        primary.start();
+        cluster.awaitPrimary().sql("select pg_replica.resume()");
     }
 
     private static void hold(Cluster cluster, Node primary, Disturber disturber) {
