@@ -20,6 +20,7 @@ import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
+import pgreplica.node.facts.Reports;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.state.Leadership;
 import pgreplica.node.state.Leaving;
@@ -187,8 +188,10 @@ public final class Leading {
                         : view.lossBytes() + " bytes of WAL known of " + primary + " are given up"
                                 + (turn.cluster.sync().waits() ? ", no acknowledged commit among them" : "");
         String difference = Collations.difference(turn, turn.settings.collation()).orElse("");
-        String said = turn.peer(before.get().node()).status().flatMap(status -> status.report())
-                .map(report -> report.voidReason()).orElse("");
+        var its = Reports.of(turn).get(before.get().node());
+        String said = its != null ? its.voidReason()
+                : turn.peer(before.get().node()).status().flatMap(status -> status.report())
+                        .map(report -> report.voidReason()).orElse("");
         return "replaces " + before.get().node() + (said.isEmpty() ? "" : " (" + said + ")")
                 + ", WAL ends here at " + OwnData.end(turn) + ", " + loss
                 + (difference.isEmpty() ? "" : "; " + difference + ": REINDEX what is sorted by text");
