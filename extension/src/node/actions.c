@@ -21,6 +21,7 @@
 #include "peers/connections.h"
 #include "peers/other_cluster.h"
 #include "receiver/gate.h"
+#include "receiver/replay.h"
 #include "rejoin/order.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
@@ -329,6 +330,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_HoldWrites:
 			pgr_drain_set(action->HoldWrites.until_ms);
 			pgr_assistant_wake();
+			break;
+		case PGR_ACTION_HurryReplay:
+			pgr_replay_hurry(action->HurryReplay.until_ms);
 			break;
 		case PGR_ACTION_GoOnStopping:
 			pgr_restart_go_on_stopping();

@@ -8,6 +8,8 @@
  * end, it is not promoted, and it does not follow a new primary.  So while
  * nothing is received no query is waited for, and Postgres cancels those that
  * conflict; as soon as it streams again, what the operator wants is in force.
+ * The same holds while a planned handover waits for replay here, and while the
+ * replay lag is above pg_replica.max_replay_lag.
  *
  * Only the signal handler of this file runs in the startup process.  Postgres
  * does not use that signal; every child of the postmaster inherits the handler.
@@ -20,6 +22,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
+#include "replication/walreceiver.h"
 #include "storage/latch.h"
 #include "storage/proc.h"
 #include "storage/standby.h"
@@ -38,6 +41,9 @@ static struct
 	pg_atomic_uint32 hurries;  /* 1: no query is waited for */
 	pg_atomic_uint32 told_pid; /* the startup process that was told so, or 0 */
 } *replay = NULL;
+
+/* In the node worker. */
+static int64 hurries_until_ms = 0;
 
 /* In the startup process: a delay, and what it was before it was told to hurry. */
 typedef struct Delay
@@ -105,6 +111,31 @@ nothing_is_received(bool gate_open, bool streams)
 	return !gate_open || (since_ms != 0 && pgr_now_ms() - since_ms > pgr_election_timeout);
 }
 
+/* A failover waits for a standby that may be promoted, and for one that confirms commits. */
+static bool
+lags_too_much(void)
+{
+	return pgr_max_replay_lag >= 0 && (pgr_priority > 0 || pgr_sync_mode != PGR_SYNC_OFF) &&
+		   GetWalRcvFlushRecPtr(NULL, NULL) > GetXLogReplayRecPtr(NULL) + (uint64) pgr_max_replay_lag * 1024;
+}
+
+/* The end of the log message about canceled queries; NULL: they are waited for. */
+static const char *
+why_hurry(bool gate_open, bool streams)
+{
+	if (nothing_is_received(gate_open, streams))
+		return "until this node streams again";
+	if (pgr_now_ms() < hurries_until_ms)
+		return "because a switchover waits for this node";
+	return lags_too_much() ? "because the replay lag exceeds pg_replica.max_replay_lag" : NULL;
+}
+
+void
+pgr_replay_hurry(int64 until_ms)
+{
+	hurries_until_ms = until_ms;
+}
+
 /* The startup process is the only auxiliary process that has these wait events. */
 static bool
 waits_for_query(const PGPROC *proc)
@@ -131,10 +162,12 @@ wake_summarizer(void)
 void
 pgr_replay_tend(bool gate_open, bool streams)
 {
-	bool hurries = nothing_is_received(gate_open, streams);
+	bool replays = !pgr_is_before_start && ProcGlobal != NULL && RecoveryInProgress();
+	const char *why = replays ? why_hurry(gate_open, streams) : NULL;
+	bool hurries = why != NULL;
 	uint32 told = pg_atomic_read_u32(&replay->told_pid);
 
-	if (pgr_is_before_start || ProcGlobal == NULL || !RecoveryInProgress() || (!hurries && told == 0))
+	if (!replays || (!hurries && told == 0))
 		return;
 	if (PromoteIsTriggered())
 		wake_summarizer();
@@ -148,8 +181,7 @@ pgr_replay_tend(bool gate_open, bool streams)
 		if (pid == 0 || !(pid == told || (hurries && waits_for_query(proc))))
 			continue;
 		if (pid != told)
-			ereport(LOG, (errmsg("pg_replica lets replay cancel the queries that it conflicts with, until this node "
-								 "streams again")));
+			ereport(LOG, (errmsg("pg_replica lets replay cancel the queries that it conflicts with, %s", why)));
 		if (hurries)
 			pg_atomic_write_u32(&replay->told_pid, pid);
 		if (!hurries || pid != told || waits_for_query(proc))

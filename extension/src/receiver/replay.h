@@ -14,4 +14,7 @@ extern void pgr_replay_init(void);
 /* For the node worker, now and then, and when the gate was closed. */
 extern void pgr_replay_tend(bool gate_open, bool streams);
 
+/* For the node worker: no query is waited for until then. */
+extern void pgr_replay_hurry(int64 until_ms);
+
 #endif /* PGR_REPLAY_H */

@@ -55,6 +55,7 @@ bool pgr_allow_collation_mismatch = false;
 int pgr_election_timeout = 1000;
 int pgr_priority = 100;
 int pgr_max_failover_lag = -1;
+int pgr_max_replay_lag = -1;
 int pgr_clone_max_rate = 0;
 int pgr_crash_restart_grace = 5000;
 int pgr_last_primary_wait = 300000;
@@ -239,6 +240,8 @@ pgr_settings_define(void)
 				  "Of equally good nodes, the one with the highest priority becomes primary.");
 	define_number("pg_replica.max_failover_lag", &pgr_max_failover_lag, -1, -1, INT_MAX, PGC_SIGHUP, GUC_UNIT_KB,
 				  "Largest loss of WAL with which a node is promoted automatically; -1: no limit.");
+	define_number("pg_replica.max_replay_lag", &pgr_max_replay_lag, -1, -1, INT_MAX, PGC_SIGHUP, GUC_UNIT_KB,
+				  "Replay lag above which a standby that a failover needs cancels conflicting queries; -1: no limit.");
 	define_number("pg_replica.clone_max_rate", &pgr_clone_max_rate, 0, 0, 1024 * 1024, PGC_SIGHUP, GUC_UNIT_KB,
 				  "Largest amount per second that this node takes from another to be cloned; 0: no limit.");
 	define_number("pg_replica.handover_patience", &pgr_handover_patience, 1000, 0, 30000, PGC_SIGHUP, GUC_UNIT_MS,

@@ -65,6 +65,7 @@ extern bool pgr_allow_collation_mismatch;
 extern int pgr_election_timeout;
 extern int pgr_priority;
 extern int pgr_max_failover_lag; /* kB, -1: no limit */
+extern int pgr_max_replay_lag;	 /* the same */
 extern int pgr_clone_max_rate;	 /* kB per second, 0: no limit */
 extern int pgr_crash_restart_grace;
 extern int pgr_last_primary_wait;

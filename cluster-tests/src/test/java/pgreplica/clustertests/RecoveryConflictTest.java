@@ -6,6 +6,7 @@ import static pgreplica.clustertests.Guarantee.P3;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
@@ -62,6 +63,69 @@ class RecoveryConflictTest {
                 assertThat(report.query("select 'done'", LIMIT).single()).isEqualTo("done");
             }
         }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aSwitchoverCancelsReportsWhileThePrimaryStillTakesWrites() throws IOException, SqlFailure {
+        try (var cluster = waiting(Quorums.of(3)).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(former);
+            var reports = holdReplayUp(former, standbys);
+            writeWal(former);
+            Await.condition("members() shows the replay lag", LIMIT, () -> former
+                    .sql("select count(*) from pg_replica.members() where replay_lag_bytes > 20e6").single()
+                    .equals("2"), former::describe);
+            former.sql("postgres", "select pg_replica.switchover('" + standbys.getFirst() + "')", LIMIT);
+            cluster.awaitPrimaryOtherThan(former);
+            assertThat(former.log()).doesNotContain("takes long");
+            for (var standby : standbys) assertThat(standby.log()).contains("because a switchover waits for this node");
+            reports.forEach(Session::abandon);
+        }
+    }
+
+    /** Without synchronous commits, no failover needs a standby of priority 0. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void maxReplayLagCancelsReportsOnTheStandbysThatAFailoverNeeds() throws IOException, SqlFailure {
+        try (var cluster = waiting(Cluster.of(3)).set("pg_replica.max_replay_lag", "16MB").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var needed = cluster.others(primary).getFirst();
+            var spared = cluster.others(primary).getLast();
+            spared.sql("alter system set pg_replica.priority = 0");
+            spared.sql("select pg_reload_conf()");
+            var reports = holdReplayUp(primary, List.of(needed, spared));
+            Await.staysTrue("a small lag is allowed", Duration.ofSeconds(1), () -> conflicts(needed), needed::describe);
+            writeWal(primary);
+            needed.awaitLog("terminating connection due to conflict with recovery", 0, LIMIT);
+            assertThat(needed.log()).contains("exceeds pg_replica.max_replay_lag");
+            Await.condition(spared + " lags by more than the limit", LIMIT, () -> spared
+                    .sql("select pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > 20e6").single().equals("t"),
+                    spared::describe);
+            Await.staysTrue("replay waits", Duration.ofSeconds(1), () -> conflicts(spared), spared::describe);
+            reports.forEach(Session::abandon);
+        }
+    }
+
+    private static List<Session> holdReplayUp(Node primary, List<Node> standbys) throws IOException, SqlFailure {
+        primary.sql("app", "create table locked ()");
+        var reports = new ArrayList<Session>();
+        for (var standby : standbys) {
+            Await.condition(standby + " has the table", LIMIT, () -> standby
+                    .sql("app", "select to_regclass('locked') is not null").single().equals("t"), standby::describe);
+            reports.add(locking(standby));
+        }
+        primary.sql("app", "drop table locked");
+        for (var standby : standbys) awaitConflict(standby);
+        return reports;
+    }
+
+    /** 24 MB, more than a handover leaves to the promotion. */
+    private static void writeWal(Node primary) {
+        primary.sql("postgres", "select count(pg_logical_emit_message(true, 'filler', repeat('x', 1 << 20)))"
+                + " from generate_series(1, 24)", LIMIT);
     }
 
     private static ClusterBuilder waiting(ClusterBuilder builder) {

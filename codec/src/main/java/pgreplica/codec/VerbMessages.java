@@ -64,6 +64,7 @@ final class VerbMessages {
                 }
                 request(out, NO_ID, "slots_of_others", words);
             }
+            case PeerMessage.CatchUp() -> request(out, NO_ID, "catch_up", words);
             default -> throw new IllegalArgumentException("this message has a number of its own");
         }
     }
@@ -93,6 +94,7 @@ final class VerbMessages {
             case "appointments", "appointments_question" ->
                 new PeerMessage.Appointments(marks(words), !verb.equals("appointments"));
             case "slots_of_others" -> new PeerMessage.SlotsOfOthers(slots(words));
+            case "catch_up" -> new PeerMessage.CatchUp();
             default -> new PeerMessage.ForwardedRequest(id, RequestCodec.of(verb, words));
         };
     }

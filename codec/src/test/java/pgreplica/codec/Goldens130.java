@@ -34,7 +34,14 @@ final class Goldens130 {
                 List.of(ENTRY, new Entry(new LogPosition(new Term(7), 42), ended)));
         return List.of(new Golden("file-log-requires-wal", log, LogFile.whole(log), bytes -> LogFile.read(bytes).log()),
                 new Golden("message-status", status(), EnvelopeCodec.encode(status(), Format.SECOND),
-                        EnvelopeCodec::decode));
+                        EnvelopeCodec::decode),
+                message("catch-up", new PeerMessage.CatchUp()));
+    }
+
+    private static Golden message(String name, PeerMessage message) {
+        var envelope = Goldens100.envelope(message);
+        return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope, Format.SECOND),
+                EnvelopeCodec::decode);
     }
 
     static SnapshotImage image(Optional<RequiredWal> required) {

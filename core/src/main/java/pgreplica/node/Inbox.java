@@ -8,6 +8,7 @@ import pgreplica.node.consensus.Peers;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.handover.PendingRestarts;
+import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.leader.Leading;
 import pgreplica.node.membership.ForceNewCluster;
@@ -64,6 +65,7 @@ final class Inbox {
             case PeerMessage.RestartServer(var startedMillis) -> RollingRestart.obey(turn, from, startedMillis);
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
+            case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
         }
     }
 

@@ -52,6 +52,20 @@ class ReplayLagTest {
     }
 
     @Test
+    void aSwitchoverHasConflictsCanceledOnItsTargetOnlyAndForAsLongAsItLags() {
+        cluster.member("n2").halfRecordBytes = LAG;
+        cluster.member("n3").halfRecordBytes = LAG;
+        cluster.run(1000);
+        assertThat(cluster.last("n2", Action.HurryReplay.class)).isEmpty();
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.run(5000);
+        assertThat(cluster.last("n2", Action.HurryReplay.class).orElseThrow().untilMillis())
+                .isBetween(cluster.now + 1000, cluster.now + 2000);
+        assertThat(cluster.last("n3", Action.HurryReplay.class)).isEmpty();
+        assertThat(cluster.open()).contains(new NodeId("n1"));
+    }
+
+    @Test
     void membersAndTheDryRunShowIt() {
         lag("n2");
         assertThat(shown(1, "reason")).contains("replay lag", "300 MB");

@@ -41,6 +41,7 @@ final class Host {
     final Postgres postgres;
     final Disk disk;
     final PlannedWork planned;
+    final Load load = new Load(this);
     final DriftingClock clock;
     private final ArrayDeque<HostEvent> backlog = new ArrayDeque<>();
     /** Messages that arrived and are read when it wakes up. */
@@ -472,6 +473,7 @@ final class Host {
             case Action.ReadFiles() -> postgres.sync.readers.hangUp();
             case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
             case Action.HoldWrites hold -> planned.hold(hold);
+            case Action.HurryReplay _ -> load.hurryReplay();
             case Action.GoOnStopping() -> planned.goOnStopping();
             case Action.ShutDown(var receiver) -> planned.shutDown(receiver);
             case Action.ForUsers _ -> {}

@@ -148,6 +148,9 @@ public sealed interface Action {
      */
     record HoldWrites(long untilMillis) implements Plain {}
 
+    /** Until then replay waits for no query: those that conflict with it are canceled. */
+    record HurryReplay(long untilMillis) implements Plain {}
+
     /** The postmaster carries out the operator's stop that it has held back. */
     record GoOnStopping() implements Plain {}
 

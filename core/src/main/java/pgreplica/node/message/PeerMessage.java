@@ -55,6 +55,9 @@ public sealed interface PeerMessage {
     /** The physical slots on the sender, which is the primary, that do not belong to nodes. */
     record SlotsOfOthers(List<Slot> slots) implements PeerMessage {}
 
+    /** The leader prepares a handover that waits for the receiver's replay. Repeated for as long as it does. */
+    record CatchUp() implements PeerMessage {}
+
     sealed interface Directive {
         /** Stream from {@code upstream}: the node's WAL was found to be a prefix of this history (A1). */
         record Follow(NodeId upstream, Timeline timeline, Ancestry ancestry) implements Directive {}

@@ -137,7 +137,6 @@ public final class Publisher {
         return List.copyOf(judged);
     }
 
-    /** For the metrics; members() has the two positions. */
     private static String replayLagBytes(Turn turn, NodeId node) {
         if (!Membership.answers(turn, node)) return "";
         var status = OwnStatus.of(turn, node);

@@ -1,0 +1,30 @@
+package pgreplica.simulator;
+
+/** What clients can do to one server beside their commits. */
+final class Load {
+    private static final long REPLAYED_AFTER_MILLIS = 3000;
+
+    private final Host host;
+    private boolean reportRuns;
+
+    Load(Host host) {
+        this.host = host;
+    }
+
+    /** Replay on this standby waits for a query that has no end. */
+    void beginReport() {
+        host.world.say(host, "RUNS A REPORT that holds replay up");
+        reportRuns = true;
+        host.postgres.replayStopsAt = host.postgres.wal().completeEnd();
+    }
+
+    void hurryReplay() {
+        if (!reportRuns) return;
+        host.world.say(host, "CANCELS ITS REPORT");
+        reportRuns = false;
+        host.postgres.later(REPLAYED_AFTER_MILLIS, () -> {
+            host.world.say(host, "HAS REPLAYED everything");
+            host.postgres.replayStopsAt = Long.MAX_VALUE;
+        });
+    }
+}
