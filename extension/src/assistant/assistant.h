@@ -123,6 +123,7 @@ typedef struct PgrAssistantShared
 	pg_atomic_uint32 probe_errno_place;	 /* the one to which probe_errno belongs */
 	pg_atomic_uint64 log_waits_since_ms; /* 0: the server log takes messages */
 	pg_atomic_uint32 no_sessions;		 /* not 0: no new one gets in, and another server may do better */
+	pg_atomic_uint32 sessions_overloaded; /* not 0: the cause of that may be the load */
 	pg_atomic_uint64 health_passed_ms;	 /* when the operator's check last did, here as primary; 0: never */
 	pg_atomic_uint64 health_failing_ms;	 /* since when it fails; 0: it does not, or is not run */
 	pg_atomic_uint32 role_told;			 /* PgrRole that role_change_command was run for last */

@@ -28,6 +28,7 @@
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
+#include "base/cpu_times.h"
 #include "base/text.h"
 #include "fence/fence.h"
 #include "state/findings.h"
@@ -52,6 +53,7 @@ static struct
 	bool has_passed;  /* a trial session got in on this server */
 	uint64 passed_in; /* the last term in which one passed here as primary */
 	bool leaves;	  /* what is wrong is a reason to have another primary */
+	bool lacks;		  /* it is a lack of time, processes, files or memory */
 } session;
 
 /* False: the server has none, or its name is too long. */
@@ -172,6 +174,7 @@ what_refuses(const char *verdict)
 	{
 		session.due_ms = 0;
 		session.leaves = term != 0 && session.passed_in == term;
+		session.lacks = strncmp(sqlstate, "53", 2) == 0;
 		snprintf(text, sizeof(text), "it lets no new session in: %s", field_of(verdict, 'M'));
 		return text;
 	}
@@ -265,6 +268,8 @@ pgr_sessions_probe(void)
 {
 	static int64 asked_ms = 0;
 	static int64 wrong_since_ms = 0;
+	static long long ran_ns = 0;
+	long long ran_before_ns = ran_ns;
 	int64 now = pgr_now_ms();
 	const char *wrong;
 
@@ -272,8 +277,10 @@ pgr_sessions_probe(void)
 	if (asked_ms != 0 && now - asked_ms < ASK_EVERY_MS && wrong_since_ms == 0)
 		return;
 	asked_ms = now;
-	session.leaves = true;
+	session.leaves = session.lacks = true;
 	wrong = connect_and_ask();
+	if (wrong != NULL)
+		ran_ns = pgr_cpu_times_of(PostmasterPid).ran_ns;
 	if (wrong == NULL)
 		wrong_since_ms = 0;
 	else if (wrong_since_ms == 0)
@@ -281,5 +288,7 @@ pgr_sessions_probe(void)
 	if (wrong != NULL && now - wrong_since_ms < LASTS_MS)
 		return;
 	pgr_finding_set(PGR_FINDING_SESSIONS, wrong != NULL ? wrong : "");
+	/* A postmaster that is stopped or stuck uses no CPU time. */
+	pg_atomic_write_u32(&pgr_assistant->sessions_overloaded, wrong != NULL && session.lacks && ran_ns != ran_before_ns);
 	pg_atomic_write_u32(&pgr_assistant->no_sessions, wrong != NULL && session.leaves);
 }

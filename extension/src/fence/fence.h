@@ -34,6 +34,9 @@ typedef struct PgrFenceShared
 	/* the fence has been closed since a planned handover */
 	pg_atomic_uint32 handed_over;
 
+	/* when the node worker of this primary last stalled for lack of CPU time; 0: never */
+	pg_atomic_uint64 starved_ms;
+
 	/* ordinary users may read in a synchronous mode */
 	pg_atomic_uint32 reads;
 
@@ -69,6 +72,9 @@ extern void pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, 
 extern void pgr_fence_reset(void);
 
 extern bool pgr_fence_is_open(void);
+
+/* Whether the node worker has stalled for lack of CPU time lately.  It may then be late with the lease again. */
+extern bool pgr_fence_was_starved(void);
 
 /* Gives a lease that has run out a moment to be renewed, without serving interrupts.  True: the fence is open. */
 extern bool pgr_fence_reopens(void);

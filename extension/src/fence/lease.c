@@ -15,6 +15,7 @@
 #include "base/shared_text.h"
 #include "fence/fence.h"
 #include "fence/sleepers.h"
+#include "runtime/shared_numbers.h"
 #include "settings/settings.h"
 #include "state/shared_memory.h"
 
@@ -50,11 +51,26 @@ pgr_fence_is_open(void)
 }
 
 bool
+pgr_fence_was_starved(void)
+{
+	int64 starved_ms = (int64) pg_atomic_read_u64(&pgr_fence->starved_ms);
+
+	return starved_ms != 0 && pgr_now_ms() - starved_ms < PGR_MILLIS_OVERLOAD_REMEMBERED;
+}
+
+/* Sessions wait longer for a starved worker, as the other nodes do (Overloads.java). */
+static int64
+renewal_patience_ns(void)
+{
+	return (int64) pgr_election_timeout * 1000000 * (pgr_fence_was_starved() ? 5 : 1);
+}
+
+bool
 pgr_fence_stays_closed(void)
 {
 	uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
 
-	return deadline == 0 || (int64) deadline + (int64) pgr_election_timeout * 1000000 < pgr_now_ns();
+	return deadline == 0 || (int64) deadline + renewal_patience_ns() < pgr_now_ns();
 }
 
 void
@@ -141,7 +157,7 @@ static bool
 wait_for_renewal(bool interruptible)
 {
 	static uint32 wait_event = 0;
-	int64 patience = (int64) pgr_election_timeout * 1000000;
+	int64 patience = renewal_patience_ns();
 	/* After a long stall the lease is far past, and the worker needs a moment to renew it all the same. */
 	int64 least_wait = patience / 5;
 	int64 begin = pgr_now_ns();

@@ -315,6 +315,13 @@ pgr_event_replay_stopped(PgrWriter *to, int64 waited_ms, const char *why)
 }
 
 static inline void
+pgr_event_overloaded(PgrWriter *to, int stalled_ms)
+{
+	pgr_event_begin(to, 26);
+	pgr_put_u32(to, stalled_ms);
+}
+
+static inline void
 pgr_event_commits_seen(PgrWriter *to)
 {
 	pgr_event_begin(to, 23);
@@ -393,7 +400,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(31, HoldWrites, I64(until_ms))                                                            \
 	ACTION(32, GoOnStopping, )                                                                       \
 	ACTION(33, ShutDown, STR(receiver))                                                              \
-	ACTION(40, HurryReplay, I64(until_ms))
+	ACTION(34, HurryReplay, I64(until_ms))
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

@@ -380,7 +380,9 @@ turn(PgrLoop *loop)
 	pgr_loop_heartbeat(now);
 	refresh_addresses(loop, now);
 	pgr_connections_tick(now);
-	/* First, so that a heartbeat of this turn asks for a short promise already. */
+	/* Before any event that lets the core find a majority silent after a stall. */
+	pgr_loop_tell_overload(loop);
+	/* Early, so that a heartbeat of this turn asks for a short promise already. */
 	tell_commits(loop, now);
 	more = tell_network(loop);
 	tell_answers(loop);
@@ -402,6 +404,8 @@ turn(PgrLoop *loop)
 	tell_time(loop, pgr_now_ms());
 	/* Last, so that a vote of this turn leaves with it. */
 	tell_seal(loop, pgr_now_ms());
+	/* Again, because a primary that was replaced during a stall in this turn restarts now. */
+	pgr_loop_tell_overload(loop);
 	pgr_actions_restart(loop);
 	pgr_connections_flush_all();
 	if (loop->broken)

@@ -109,6 +109,9 @@ extern void pgr_loop_heartbeat(int64 now);
 /* node/actions.c: carries out a list in its order; on failure loop->broken. */
 extern void pgr_actions_run(PgrLoop *loop, const uint8 *actions, int32 length);
 
+/* node/loop_overload.c: at each turn. */
+extern void pgr_loop_tell_overload(PgrLoop *loop);
+
 /* node/loop_state.c: marks the loop as broken, with this problem. */
 extern void pgr_loop_fail(PgrLoop *loop, const char *problem);
 

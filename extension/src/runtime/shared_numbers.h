@@ -28,7 +28,8 @@ typedef enum PgrFlag
 
 typedef enum PgrMillis
 {
-	PGR_MILLIS_PREPARATION = 15000
+	PGR_MILLIS_PREPARATION = 15000,
+	PGR_MILLIS_OVERLOAD_REMEMBERED = 600000
 } PgrMillis;
 
 typedef enum PgrPhase

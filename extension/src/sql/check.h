@@ -38,6 +38,9 @@ extern void pgr_report_load(PgrReport *to);
 /* sql/check_limits.c: limits that are passed, and settings that nobody knows. */
 extern void pgr_report_limits(PgrReport *to);
 
+/* sql/check_cpu.c: a CPU limit that has throttled this server. */
+extern void pgr_report_cpu(PgrReport *to);
+
 /* sql/connections.c: whether the other nodes would let this one in. */
 extern void pgr_report_connections(PgrReport *to);
 

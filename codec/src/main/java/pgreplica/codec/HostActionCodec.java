@@ -147,7 +147,7 @@ public final class HostActionCodec {
                 out.i64(untilMillis);
             }
             case Action.HurryReplay(var untilMillis) -> {
-                out.u8(40);
+                out.u8(34);
                 out.i64(untilMillis);
             }
             case Action.GoOnStopping() -> out.u8(32);
@@ -283,7 +283,7 @@ public final class HostActionCodec {
             case 31 -> new Action.HoldWrites(in.i64());
             case 32 -> new Action.GoOnStopping();
             case 33 -> new Action.ShutDown(in.str());
-            case 40 -> new Action.HurryReplay(in.i64());
+            case 34 -> new Action.HurryReplay(in.i64());
             default -> throw new Malformed("unknown action " + tag);
         };
     }

@@ -72,6 +72,7 @@ public final class HostEventCodec {
             case 23 -> new Event.CommitsSeen();
             case 24 -> new Event.HandoverSeen(in.number(), in.bool(), in.bool());
             case 25 -> new Event.FailoverSlotsSeen(in.number());
+            case 26 -> new Event.Overloaded(in.number());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -408,6 +409,10 @@ public final class HostEventCodec {
             case Event.RoomIsShort room -> {
                 begin(out, 21, now);
                 writeRoom(out, room);
+            }
+            case Event.Overloaded(var stalledMillis) -> {
+                begin(out, 26, now);
+                out.u32(stalledMillis);
             }
             case Event.ReplayStopped(var waitedMillis, var why) -> {
                 begin(out, 22, now);

@@ -35,6 +35,7 @@ final class RaftStateCodec {
         out.i64(settings.heartbeatMillis());
         out.i64(settings.leaseMillis());
         out.i64(settings.promiseMillis());
+        out.i64(settings.silenceMillis());
     }
 
     private static void writeBallot(ByteWriter out, Ballot ballot) {

@@ -56,6 +56,9 @@ final class StateCodec {
         out.i64(state.other().seenAtMillis());
         out.i64(state.other().levelAtMillis());
         writePlanned(out, state.planned());
+        out.i64(state.overload().untilMillis());
+        out.bool(state.overload().elsewhere());
+        out.i64(state.overload().hereAtMillis());
     }
 
     private static void writePlanned(ByteWriter out, Planned planned) {

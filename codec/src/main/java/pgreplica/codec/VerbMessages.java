@@ -64,6 +64,8 @@ final class VerbMessages {
                 }
                 request(out, NO_ID, "slots_of_others", words);
             }
+            case PeerMessage.Overloaded(var silence, var millis) ->
+                request(out, NO_ID, "overloaded", List.of(Long.toString(silence), Long.toString(millis)));
             case PeerMessage.CatchUp() -> request(out, NO_ID, "catch_up", words);
             default -> throw new IllegalArgumentException("this message has a number of its own");
         }
@@ -94,6 +96,8 @@ final class VerbMessages {
             case "appointments", "appointments_question" ->
                 new PeerMessage.Appointments(marks(words), !verb.equals("appointments"));
             case "slots_of_others" -> new PeerMessage.SlotsOfOthers(slots(words));
+            case "overloaded" ->
+                new PeerMessage.Overloaded(Words.number(word(words, 0), 10), Words.number(word(words, 1), 10));
             case "catch_up" -> new PeerMessage.CatchUp();
             default -> new PeerMessage.ForwardedRequest(id, RequestCodec.of(verb, words));
         };

@@ -35,7 +35,8 @@ final class Goldens130 {
         return List.of(new Golden("file-log-requires-wal", log, LogFile.whole(log), bytes -> LogFile.read(bytes).log()),
                 new Golden("message-status", status(), EnvelopeCodec.encode(status(), Format.SECOND),
                         EnvelopeCodec::decode),
-                message("catch-up", new PeerMessage.CatchUp()));
+                message("catch-up", new PeerMessage.CatchUp()),
+                message("overloaded", new PeerMessage.Overloaded(5000, 600_000)));
     }
 
     private static Golden message(String name, PeerMessage message) {

@@ -133,5 +133,7 @@ public final class SharedNumbers {
     public interface Millis {
         /** The preparation of a planned handover. */
         int PREPARATION = 15_000;
+        /** How long the nodes allow for a primary that was overloaded. */
+        int OVERLOAD_REMEMBERED = 600_000;
     }
 }

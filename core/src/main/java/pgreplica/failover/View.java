@@ -31,7 +31,10 @@ public interface View {
     /** The node to take over from a primary whose synchronous standbys have been unable to stream for long (B9). */
     Optional<NodeId> relief();
 
-    /** Why this server has not been able to serve clients for a while although it runs; empty if it can. */
+    /**
+     * Why this server has not been able to serve clients for a while although it runs; empty if it can, or if it is
+     * only overloaded as another primary was before it.
+     */
     String ailment();
 
     /** The healthy standby that is to take over from the primary here, not tried yet. */

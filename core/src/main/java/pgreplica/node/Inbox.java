@@ -4,6 +4,7 @@ import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 import pgreplica.cluster.Lineage;
 import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.Peers;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.Membership;
@@ -66,6 +67,7 @@ final class Inbox {
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
+            case PeerMessage.Overloaded(var silence, var millis) -> Overloads.heard(turn, silence, millis);
         }
     }
 

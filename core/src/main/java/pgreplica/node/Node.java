@@ -5,6 +5,7 @@ import pgreplica.base.VoterId;
 import pgreplica.base.Xorshift;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Lease;
+import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.Peers;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.handover.Drain;
@@ -74,10 +75,12 @@ public final class Node {
                 SetBack.tell(turn, node);
                 Gossip.tellStatus(turn, node);
                 PendingRestarts.tell(turn, node);
+                Overloads.tell(turn, node);
                 Consensus.feed(turn, new Input.Reached(node));
             }
             case Event.PeerLost(var node, var refusedMillis) -> Consensus.lost(turn, node, refusedMillis);
             case Event.CommitsSeen() -> Consensus.commitsSeen(turn);
+            case Event.Overloaded(var stalledMillis) -> Overloads.here(turn, stalledMillis);
             case Event.Observed(var observation, var sync) -> OwnServer.observe(turn, observation, sync);
             case Event.Sealed(var term, var closed, var observation) ->
                 OwnServer.sealed(turn, term, closed, observation);
@@ -135,6 +138,7 @@ public final class Node {
         RequiredWalChange.reconcile(turn);
         Lease.openOrClose(turn);
         Drain.holdOrRelease(turn);
+        Overloads.forgetIfDue(turn);
         Consensus.compact(turn);
         OwnServer.warnOfCollation(turn);
         Gossip.broadcastStatus(turn);

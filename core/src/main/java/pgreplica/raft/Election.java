@@ -31,7 +31,8 @@ final class Election {
 
     static void onTime(Turn turn) {
         if (turn.nowMillis >= turn.state.nextDeadlineMillis()) {
-            askForPreVotes(turn);
+            if (bearsSilence(turn)) waitAnew(turn);
+            else askForPreVotes(turn);
             return;
         }
         switch (turn.state.role()) {
@@ -48,6 +49,15 @@ final class Election {
             }
             case Role.Follower _, Role.Leader _ -> {}
         }
+    }
+
+    /** Whether this follower goes on waiting for its leader although the election timeout has passed. */
+    private static boolean bearsSilence(Turn turn) {
+        var settings = turn.state.settings();
+        return settings.silenceMillis() > settings.electionTimeoutMillis()
+                && turn.state.role() instanceof Role.Follower follower && follower.leader().isPresent()
+                && !turn.state.gone().contains(follower.leader().get().node())
+                && turn.nowMillis < follower.heardAtMillis() + settings.silenceMillis();
     }
 
     static void onCampaign(Turn turn) {
@@ -149,7 +159,7 @@ final class Election {
 
     /** A leader with a longer setting speaks less often, and its promise lasts longer. */
     private static long expectedUntil(RaftState state, Role.Follower follower) {
-        return Math.max(follower.heardAtMillis() + state.settings().electionTimeoutMillis(),
+        return Math.max(follower.heardAtMillis() + state.settings().silenceMillis(),
                 state.promises().toUntilMillis(follower.leader().get().node()));
     }
 

@@ -23,10 +23,10 @@ final class Lease {
         return configuration.reachedByMajority(sent);
     }
 
-    /** Check quorum (B5): whether a majority has answered within an election timeout. */
+    /** Check quorum (B5): whether a majority has answered lately. */
     static boolean hearsMajority(Turn turn, Role.Leader leader) {
         long heardAt = Math.max(leader.sinceMillis(), majoritySentAt(turn, leader));
-        return turn.nowMillis < heardAt + turn.state.settings().electionTimeoutMillis();
+        return turn.nowMillis < heardAt + turn.state.settings().silenceMillis();
     }
 
     /** A lease only grows within a term, and never comes back once it was released (A6). */

@@ -7,13 +7,26 @@ import pgreplica.base.Division;
 /**
  * The times Raft works with. A promise outlasts the lease by the stated bound on clock rates, and a lease ends before
  * anybody else campaigns for want of heartbeats.
+ *
+ * @param silenceMillis how long a follower waits for a silent leader, and a leader for a silent majority: the election
+ *                      timeout, or more. No lease or promise depends on it
  */
-public record RaftSettings(long electionTimeoutMillis, long heartbeatMillis, long leaseMillis, long promiseMillis) {
+public record RaftSettings(long electionTimeoutMillis, long heartbeatMillis, long leaseMillis, long promiseMillis,
+        long silenceMillis) {
     public RaftSettings {
         check(heartbeatMillis > 0, "heartbeats have an interval");
         check(leaseMillis > heartbeatMillis, "a lease outlasts the interval between heartbeats");
         check(promiseMillis >= leaseMillis, "a promise lasts at least as long as the lease it protects");
         check(electionTimeoutMillis > leaseMillis, "a lease ends before others campaign for want of heartbeats");
+    }
+
+    public RaftSettings(long electionTimeoutMillis, long heartbeatMillis, long leaseMillis, long promiseMillis) {
+        this(electionTimeoutMillis, heartbeatMillis, leaseMillis, promiseMillis, electionTimeoutMillis);
+    }
+
+    RaftSettings withSilence(long millis) {
+        return new RaftSettings(electionTimeoutMillis, heartbeatMillis, leaseMillis, promiseMillis,
+                Math.max(electionTimeoutMillis, millis));
     }
 
     /**

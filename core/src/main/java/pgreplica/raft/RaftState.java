@@ -147,6 +147,11 @@ public record RaftState(
                 self, settings, ballot, log, commitIndex, role, promises, gone, preparing, nextDeadlineMillis, random);
     }
 
+    RaftState withSettings(RaftSettings settings) {
+        return new RaftState(
+                self, settings, ballot, log, commitIndex, role, promises, gone, preparing, nextDeadlineMillis, random);
+    }
+
     RaftState withLog(Log log) {
         return new RaftState(
                 self, settings, ballot, log, commitIndex, role, promises, gone, preparing, nextDeadlineMillis, random);

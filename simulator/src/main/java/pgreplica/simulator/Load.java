@@ -1,14 +1,24 @@
 package pgreplica.simulator;
 
+import pgreplica.node.message.Event;
+
 /** What clients can do to one server beside their commits. */
 final class Load {
     private static final long REPLAYED_AFTER_MILLIS = 3000;
 
     private final Host host;
     private boolean reportRuns;
+    /** The postmaster answers no new connection. */
+    boolean keepsSessionsOut;
 
     Load(Host host) {
         this.host = host;
+    }
+
+    /** The whole server gets no CPU for so long. Its host tells that before anything else. */
+    void starve(int millis) {
+        host.freeze(millis);
+        if (host.postgres.isPrimary()) host.give(new Event.Overloaded(millis));
     }
 
     /** Replay on this standby waits for a query that has no end. */

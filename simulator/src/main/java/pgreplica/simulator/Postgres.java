@@ -483,8 +483,8 @@ final class Postgres {
 
     private Observation observe() {
         // Some of the simulated clients always commit without a quorum.
-        var flags = new Flags(false, minimumRecoveryPending, false, data.unfinishedWork.isPresent(), diskFails, false,
-                false, true);
+        var flags = new Flags(false, minimumRecoveryPending, false, data.unfinishedWork.isPresent(), diskFails,
+                host.load.keepsSessionsOut, false, true);
         if (phase == Phase.DOWN) {
             return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO,
                     false, false, "",

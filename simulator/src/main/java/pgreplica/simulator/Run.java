@@ -104,6 +104,20 @@ final class Run {
         followAnother(new Dice(world.seed, "second site"));
         loseTheMajority(new Dice(world.seed, "majority"));
         beClumsy(new Dice(world.seed, "clumsy operator"));
+        overload(new Dice(world.seed, "overload"));
+    }
+
+    /** Comes last, because the nodes remember it for longer than the other stories take. */
+    private void overload(Dice dice) {
+        int timeout = world.hosts.getFirst().knownTimeoutMillis;
+        boolean possible = world.hosts.size() > 2 && world.everyHostVotes() && world.hosts.stream()
+                .allMatch(host -> host.powered && host.upgradesAtBoot == 0 && host.knownTimeoutMillis == timeout);
+        if (!possible || !dice.chance(0.4)) return;
+        var overload = new Overload(world, dice);
+        overload.follow();
+        recoverWithin(RECOVERY_MILLIS, "after an overload");
+        overload.loseThePrimary();
+        recoverWithin(RECOVERY_MILLIS, "after the loss of a primary that was overloaded");
     }
 
     private void runShort(Dice dice) {

@@ -93,6 +93,7 @@ final class Scenario {
                 host(words[1]).planned.tell();
             }
             case "stop" -> host(words[1]).planned.stop();
+            case "starve" -> host(words[1]).load.starve(Integer.parseInt(words[2]));
             case "report" -> host(words[1]).load.beginReport();
             case "bulk" -> host(words[1]).postgres.wal().write(Integer.parseInt(words[2]) << 20);
             case "health" -> host(words[1]).checkHealth(words[2].equals("passes"));

@@ -87,7 +87,9 @@ public final class LeaderView implements View {
     public String ailment() {
         // If all disks fill up at once, the heir's does as well, and the heir needs a moment to find that out.
         boolean lasts = turn.now - turn.server.ailingSinceMillis() >= turn.settings.electionTimeoutMillis() * 2L;
-        return lasts ? turn.observed.flags().ailment() : "";
+        var flags = turn.observed.flags();
+        boolean byLoad = !flags.probeFailed() && !flags.logBlocked() && turn.overload.followsThePrimary(turn.now);
+        return lasts && !byLoad ? flags.ailment() : "";
     }
 
     @Override

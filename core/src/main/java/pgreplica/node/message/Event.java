@@ -129,6 +129,14 @@ public sealed interface Event {
      */
     record HandoverSeen(int patienceMillis, boolean drained, boolean stopWaits) implements Event {}
 
+    /**
+     * The primary here cannot cope with its load. Repeated while that lasts.
+     *
+     * @param stalledMillis how long the node worker has just waited for a CPU; 0: it has not, but the postmaster works
+     *                      and lets no new session in, for lack of time, processes or memory
+     */
+    record Overloaded(int stalledMillis) implements Event {}
+
     /** What a rewind or clone has done to the data so far. */
     enum Reached {
         /** The data is as it was, and the server can start with it. */

@@ -58,6 +58,9 @@ public sealed interface PeerMessage {
     /** The leader prepares a handover that waits for the receiver's replay. Repeated for as long as it does. */
     record CatchUp() implements PeerMessage {}
 
+    /** A primary was overloaded. For {@code forMillis} more, the sender bears so long a silence of the leader. */
+    record Overloaded(long silenceMillis, long forMillis) implements PeerMessage {}
+
     sealed interface Directive {
         /** Stream from {@code upstream}: the node's WAL was found to be a prefix of this history (A1). */
         record Follow(NodeId upstream, Timeline timeline, Ancestry ancestry) implements Directive {}

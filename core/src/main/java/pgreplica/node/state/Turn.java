@@ -47,6 +47,7 @@ public final class Turn {
     public @Owner("consensus") Fence fence;
     public @Owner("consensus") SortedMap<Long, Waiting> requests;
     public @Owner("consensus") long nextRequestId;
+    public @Owner("consensus") Overload overload;
 
     public @Owner("server") InstanceRecord instance;
     public @Owner("server") Observation observed;
@@ -87,6 +88,7 @@ public final class Turn {
         fence = before.fence();
         requests = before.requests();
         nextRequestId = before.nextRequestId();
+        overload = before.overload();
         instance = before.instance();
         observed = before.observed();
         operation = before.operation();
@@ -111,7 +113,8 @@ public final class Turn {
         return new NodeStep(
                 new NodeState(settings, random, raft, cluster, applied, peers, gate, fence, requests, nextRequestId,
                         instance, observed, operation, server, sync, syncAsked, slots, questions, leadership, vacancy,
-                        syncing, instructed, other, planned, health, restarts, reported, looksOftenUntilMillis),
+                        syncing, instructed, other, planned, health, restarts, reported, looksOftenUntilMillis,
+                        overload),
                 List.copyOf(actions));
     }
 

@@ -1,0 +1,98 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import pgreplica.base.NodeId;
+import pgreplica.instance.Observation.Flags;
+import pgreplica.node.consensus.Overloads;
+import pgreplica.node.message.Event;
+
+/** Load that follows the primary moves it once at most, and a primary that is lost is still replaced (P11). */
+class OverloadTest {
+    private static final NodeId N1 = new NodeId("n1");
+    private static final Flags NO_SESSIONS = new Flags(false, false, false, false, false, true);
+
+    private final SmallCluster cluster = SmallCluster.founded(3);
+
+    private void starved(int millis) {
+        cluster.give("n1", new Event.Overloaded(millis));
+        cluster.run(100);
+    }
+
+    /** Whether n1 has lost its term after it has stood still for so long. */
+    private boolean isDeposedBy(long millis) {
+        var term = cluster.member("n1").state.raft().term();
+        cluster.member("n1").up = false;
+        cluster.run(millis);
+        cluster.member("n1").up = true;
+        cluster.run(500);
+        var raft = cluster.member("n1").state.raft();
+        return !raft.isLeader() || !raft.term().equals(term);
+    }
+
+    /** The primary lets no session in for 5 s. Returns the primary afterwards. */
+    private NodeId ail(Flags flags, boolean byLoad) {
+        var primary = cluster.open().orElseThrow().name();
+        cluster.member(primary).flags = flags;
+        for (int second = 0; second < 5 && cluster.open().equals(Optional.of(new NodeId(primary))); second++) {
+            if (byLoad) cluster.give(primary, new Event.Overloaded(0));
+            cluster.run(1000);
+        }
+        cluster.member(primary).flags = Flags.NONE;
+        cluster.run(3000);
+        return cluster.open().orElseThrow();
+    }
+
+    @Test
+    void afterAStallForLackOfCpuLongerOnesAreBorne() {
+        starved(600);
+        assertThat(isDeposedBy(4500)).isFalse();
+        assertThat(cluster.open()).contains(N1);
+        assertThat(isDeposedBy(7000)).isTrue();
+    }
+
+    @Test
+    void theSilenceThatIsBorneGrowsWithTheStallsUpToALimit() {
+        starved(3000);
+        assertThat(isDeposedBy(11_000)).isFalse();
+        starved(Integer.MAX_VALUE);
+        assertThat(isDeposedBy(32_000)).isTrue();
+    }
+
+    @Test
+    void aNodeThatRestartsIsToldAgainAndAllForgetItInTheEnd() {
+        starved(600);
+        cluster.restartWorker("n2");
+        cluster.restartWorker("n3");
+        cluster.run(2000);
+        assertThat(isDeposedBy(4500)).isFalse();
+        cluster.run(Overloads.REMEMBERED_MILLIS);
+        assertThat(isDeposedBy(2000)).isTrue();
+    }
+
+    @Test
+    void aPrimaryWhoseProcessesHaveEndedIsReplacedAtOnce() {
+        starved(600);
+        cluster.kill("n1");
+        cluster.run(1000);
+        assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
+    }
+
+    @Test
+    void aLimitOfProcessesMovesThePrimaryOnce() {
+        var second = ail(NO_SESSIONS, true);
+        assertThat(second).isNotEqualTo(N1);
+        assertThat(ail(NO_SESSIONS, true)).isEqualTo(second);
+        assertThat(cluster.member("n1").state.raft().settings().silenceMillis()).isEqualTo(1000);
+    }
+
+    @Test
+    void aStuckPostmasterOrAFailedDiskIsNoOverload() {
+        var second = ail(NO_SESSIONS, true);
+        var third = ail(NO_SESSIONS, false);
+        assertThat(third).isNotEqualTo(second);
+        assertThat(ail(new Flags(false, false, false, false, true, true), true)).isNotEqualTo(third);
+    }
+}
