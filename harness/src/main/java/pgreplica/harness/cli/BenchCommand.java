@@ -6,8 +6,13 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 
+import java.util.stream.Stream;
+import pgreplica.harness.bench.SiteBench;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Spec;
 
 import pgreplica.harness.bench.CommitBench;
 import pgreplica.harness.bench.FailoverBench;
@@ -59,14 +64,20 @@ public final class BenchCommand {
 
     @Command(name = "failover", mixinStandardHelpOptions = true, description = "From a fault to the first commit.")
     static final class Failover extends Measurement {
-        @Option(names = "--case", required = true, description = "${COMPLETION-CANDIDATES}")
-        private FailoverBench.Case fault;
+        @Option(names = "--case", required = true, split = ",", paramLabel = "CASE",
+                description = "crash, postmaster, worker, silent, freeze or request; or a list of switchover-lag, "
+                        + "crash-lag, reconnect, gone, summarizer, cpu-limit, process-limit and many-files; or site, "
+                        + "which is all of these eight")
+        private List<String> cases;
+
+        @Spec
+        private CommandSpec command;
 
         @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
         private int runs;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE",
+                description = "off, quorum or quorum_available; by default off, and for a list of cases quorum too")
         private String syncMode;
 
         @Option(names = "--beside", paramLabel = "BUILD",
@@ -75,7 +86,21 @@ public final class BenchCommand {
 
         @Override
         Report measure() {
-            return FailoverBench.run(fault, runs, syncMode, version, Optional.ofNullable(beside));
+            var other = Optional.ofNullable(beside);
+            for (var fault : FailoverBench.Case.values()) {
+                if (!cases.equals(List.of(fault.name()))) continue;
+                return FailoverBench.run(fault, runs, syncMode == null ? "off" : syncMode, version, other);
+            }
+            var all = List.of(SiteBench.Case.values());
+            var chosen = cases.equals(List.of("site")) ? all : cases.stream().map(this::siteCase).toList();
+            var modes = syncMode == null ? List.of("off", "quorum") : List.of(syncMode);
+            return new SiteBench(modes, version, other).run(chosen, runs);
+        }
+
+        private SiteBench.Case siteCase(String name) {
+            return Stream.of(SiteBench.Case.values()).filter(known -> known.toString().equals(name)).findFirst()
+                    .orElseThrow(() -> new ParameterException(command.commandLine(),
+                            "--case " + name + " is unknown, or cannot be in a list"));
         }
     }
 

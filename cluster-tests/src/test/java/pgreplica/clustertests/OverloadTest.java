@@ -1,0 +1,61 @@
+package pgreplica.clustertests;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.Guarantee.P11;
+
+import java.time.Duration;
+
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.bench.FollowingLoad;
+import pgreplica.harness.run.Cgroups;
+
+/** Every server has a limit that its clients exceed as soon as it is the primary. */
+@Tag("cluster")
+@Tag("long")
+@Timeout(300)
+class OverloadTest {
+    private static final Duration LOADED = Duration.ofSeconds(40);
+
+    @BeforeEach
+    void needCgroups() {
+        assumeTrue(Cgroups.areAvailable(), "needs the right to make cgroups");
+    }
+
+    @Test
+    @Guards(P11)
+    void aCpuLimitMovesThePrimaryOnceAtMost() {
+        try (var cluster = Cluster.of(3).start(); var load = new FollowingLoad(cluster, FollowingLoad.Limit.CPU)) {
+            assertThat(load.failoversWithin(LOADED)).as(cluster::describe).isLessThanOrEqualTo(1);
+            assertThat(load.commits()).isPositive();
+            assertThat(cluster.nodes()).allMatch(node -> node.log().contains("stalled for lack of CPU time"));
+            Await.condition("check() names the throttling", Cluster.WHOLE_LIMIT,
+                    () -> cluster.nodes().stream().anyMatch(OverloadTest::complains), cluster::describe);
+            assertThat(load.killPrimary()).isLessThan(Cluster.PRIMARY_LIMIT.toMillis());
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void aProcessLimitMovesThePrimaryOnceAtMost() {
+        try (var cluster = Cluster.of(3).start();
+                var load = new FollowingLoad(cluster, FollowingLoad.Limit.PROCESSES)) {
+            assertThat(load.failoversWithin(LOADED)).as(cluster::describe).isLessThanOrEqualTo(1);
+            assertThat(load.commits()).isPositive();
+            assertThat(cluster.nodes()).anyMatch(node -> node.log().contains("could not fork new process"));
+            assertThat(load.killPrimary()).isLessThan(Cluster.PRIMARY_LIMIT.toMillis());
+        }
+    }
+
+    private static boolean complains(Node node) {
+        return !node.sql("postgres", "select value from pg_replica.check() where setting = 'CPU limit' and not ok",
+                Cluster.WHOLE_LIMIT).values().isEmpty();
+    }
+}

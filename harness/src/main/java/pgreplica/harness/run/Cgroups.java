@@ -1,0 +1,81 @@
+package pgreplica.harness.run;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+
+import pgreplica.harness.Await;
+import pgreplica.harness.HarnessException;
+
+/** Limits for running processes, as a container has them. Closing lifts them; so does the end of this JVM. */
+public final class Cgroups implements AutoCloseable {
+    private static final Path ROOT = Path.of("/sys/fs/cgroup");
+    private static final boolean VERSION_2 = Files.exists(ROOT.resolve("cgroup.controllers"));
+
+    private final List<Path> groups = new CopyOnWriteArrayList<>();
+
+    public Cgroups() {
+        Runtime.getRuntime().addShutdownHook(new Thread(this::close));
+    }
+
+    /** Whether this user may set limits on this machine. */
+    public static boolean areAvailable() {
+        return Files.isWritable(top("cpu")) && Files.isWritable(top("pids"));
+    }
+
+    private static Path top(String controller) {
+        return VERSION_2 ? ROOT : ROOT.resolve(controller);
+    }
+
+    /** @param percent of one core, for all of the processes together */
+    public void limitCpu(List<Long> pids, int percent) {
+        limit("cpu", VERSION_2 ? "cpu.max" : "cpu.cfs_quota_us", percent * 1000, pids);
+    }
+
+    public void limitProcesses(List<Long> pids, int most) {
+        limit("pids", "pids.max", most, pids);
+    }
+
+    private void limit(String controller, String file, int value, List<Long> pids) {
+        var group = top(controller).resolve("pg_replica-" + pids.getFirst());
+        try {
+            groups.add(Files.createDirectory(group));
+            Files.writeString(group.resolve(file), String.valueOf(value));
+        } catch (IOException failure) {
+            throw new HarnessException("cannot make the cgroup " + group + ": " + failure, failure);
+        }
+        for (long pid : pids) move(String.valueOf(pid), group);
+    }
+
+    private static void move(String pid, Path group) {
+        try {
+            Files.writeString(group.resolve("cgroup.procs"), pid);
+        } catch (IOException failure) {
+            if (ProcessTable.find(Long.parseLong(pid)).isPresent()) {
+                throw new HarnessException("cannot move " + pid + " to " + group + ": " + failure, failure);
+            }
+        }
+    }
+
+    @Override
+    public synchronized void close() {
+        for (var group : groups) {
+            Await.condition(group + " is removed", Duration.ofSeconds(20), () -> isRemoved(group), () -> "");
+        }
+        groups.clear();
+    }
+
+    /** A process may fork while the others are moved out. */
+    private static boolean isRemoved(Path group) {
+        try {
+            for (var pid : Files.readAllLines(group.resolve("cgroup.procs"))) move(pid, group.getParent());
+            Files.delete(group);
+            return true;
+        } catch (IOException _) {
+            return false;
+        }
+    }
+}
