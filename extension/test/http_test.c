@@ -141,7 +141,7 @@ static void
 test_who_needs_tables(void)
 {
 	CHECK(!pgr_http_needs_tables(target_of("/primary")) && !pgr_http_needs_tables(target_of("/replica")));
-	CHECK(pgr_http_needs_tables(target_of("/replica?lag=1MB")) && pgr_http_needs_tables(target_of("/async")));
+	CHECK(!pgr_http_needs_tables(target_of("/replica?lag=1MB")) && !pgr_http_needs_tables(target_of("/async")));
 	CHECK(pgr_http_needs_tables(target_of("/metrics")));
 }
 

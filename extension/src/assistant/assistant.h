@@ -114,22 +114,22 @@ typedef struct PgrAssistantShared
 
 	/* not under the mutex */
 	pg_atomic_uint32 flush_asked;
-	pg_atomic_uint32 followed;			 /* the timeline that the WAL receiver was last about to receive */
-	pg_atomic_uint32 proc_index;		 /* of the assistant's PGPROC, plus 1 */
-	pg_atomic_uint64 probe_begun_ms;	 /* 0: none is running */
-	pg_atomic_uint64 probe_done_ms;		 /* end of the last one */
-	pg_atomic_uint32 probe_errno;		 /* of the last one; 0: it succeeded */
-	pg_atomic_uint32 probe_place;		 /* the disk that it tries: a tablespace's OID, or 0 for pg_wal */
-	pg_atomic_uint32 probe_errno_place;	 /* the one to which probe_errno belongs */
-	pg_atomic_uint64 log_waits_since_ms; /* 0: the server log takes messages */
-	pg_atomic_uint32 no_sessions;		 /* not 0: no new one gets in, and another server may do better */
+	pg_atomic_uint32 followed;			  /* the timeline that the WAL receiver was last about to receive */
+	pg_atomic_uint32 proc_index;		  /* of the assistant's PGPROC, plus 1 */
+	pg_atomic_uint64 probe_begun_ms;	  /* 0: none is running */
+	pg_atomic_uint64 probe_done_ms;		  /* end of the last one */
+	pg_atomic_uint32 probe_errno;		  /* of the last one; 0: it succeeded */
+	pg_atomic_uint32 probe_place;		  /* the disk that it tries: a tablespace's OID, or 0 for pg_wal */
+	pg_atomic_uint32 probe_errno_place;	  /* the one to which probe_errno belongs */
+	pg_atomic_uint64 log_waits_since_ms;  /* 0: the server log takes messages */
+	pg_atomic_uint32 no_sessions;		  /* not 0: no new one gets in, and another server may do better */
 	pg_atomic_uint32 sessions_overloaded; /* not 0: the cause of that may be the load */
-	pg_atomic_uint64 health_passed_ms;	 /* when the operator's check last did, here as primary; 0: never */
-	pg_atomic_uint64 health_failing_ms;	 /* since when it fails; 0: it does not, or is not run */
-	pg_atomic_uint32 role_told;			 /* PgrRole that role_change_command was run for last */
-	pg_atomic_uint32 role_status;		 /* its status, as of wait() */
-	pg_atomic_uint32 secrets;			 /* raised when the cluster's secret may be another one */
-	pg_atomic_uint32 password_of;		 /* the value of "secrets" for which the replication user's password is right */
+	pg_atomic_uint64 health_passed_ms;	  /* when the operator's check last did, here as primary; 0: never */
+	pg_atomic_uint64 health_failing_ms;	  /* since when it fails; 0: it does not, or is not run */
+	pg_atomic_uint32 role_told;			  /* PgrRole that role_change_command was run for last */
+	pg_atomic_uint32 role_status;		  /* its status, as of wait() */
+	pg_atomic_uint32 secrets;			  /* raised when the cluster's secret may be another one */
+	pg_atomic_uint32 password_of; /* the value of "secrets" for which the replication user's password is right */
 } PgrAssistantShared;
 
 extern PgrAssistantShared *pgr_assistant;

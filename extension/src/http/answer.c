@@ -133,7 +133,7 @@ pgr_http_answer(const char *request, int32 length, const PgrHttpTarget *target, 
 		put_verdict(&to, target, facts);
 		put_verdict(&to, &(PgrHttpTarget){.path = "/read-only"}, facts);
 		put_facts(&to, facts);
-		put_tables(&to, status == 0 && pgr_http_needs_tables(target) ? PGR_PUBLISHED_TABLES : 0);
+		put_tables(&to, pgr_http_needs_tables(target) ? PGR_PUBLISHED_TABLES : 0);
 		put_page(&to, strcmp(target->path, "/ui") == 0);
 		*response = (const char *) answer;
 		answered = pgr_core_guard_step(question, to.length, answer, PGR_CORE_MAX_ACTIONS, problem, sizeof(problem));

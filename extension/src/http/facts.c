@@ -63,10 +63,9 @@ look_at_fence(PgrHttpFacts *facts)
 
 /* Where the primary's WAL ended when this node last heard of it, by streaming or from the other nodes. */
 static XLogRecPtr
-end_of_primary(bool streaming, const char *primary, const PgrTable *members)
+end_of_primary(bool streaming)
 {
 	XLogRecPtr end = InvalidXLogRecPtr;
-	uint32 high, low;
 
 	if (streaming)
 	{
@@ -74,11 +73,7 @@ end_of_primary(bool streaming, const char *primary, const PgrTable *members)
 		end = WalRcv->latestWalEnd;
 		SpinLockRelease(&WalRcv->mutex);
 	}
-	for (int row = 0; primary[0] != '\0' && row < members->n_rows; row++)
-		if (strcmp(pgr_table_value(members, row, "node"), primary) == 0 &&
-			sscanf(pgr_table_value(members, row, "received_lsn"), "%X/%X", &high, &low) == 2)
-			end = Max(end, (XLogRecPtr) high << 32 | low);
-	return end;
+	return Max(end, pg_atomic_read_u64(&pgr_worker->primary_lsn));
 }
 
 /* Every standby has the primary's synchronous_standby_names, for the day when it is promoted. */
@@ -94,27 +89,23 @@ is_synchronous(const char *application_name)
 }
 
 static void
-look_at_standby(PgrHttpFacts *facts, bool with_tables)
+look_at_standby(PgrHttpFacts *facts)
 {
-	PgrTable status = {0};
-	PgrTable members = {0};
 	PgrUpstream upstream;
 	XLogRecPtr end;
 
-	if (with_tables && pgr_table_find("status", &status))
-		(void) pgr_table_find("members", &members);
 	facts->replayed_lsn = GetXLogReplayRecPtr(&facts->timeline);
 	facts->flushed_lsn = Max(facts->replayed_lsn, GetWalRcvFlushRecPtr(NULL, NULL));
 	facts->streaming = pgr_gate_is_streaming();
 	facts->synchronous = facts->streaming && pgr_gate_upstream(&upstream) && is_synchronous(upstream.application_name);
-	end = end_of_primary(facts->streaming, pgr_table_value(&status, 0, "primary"), &members);
+	end = end_of_primary(facts->streaming);
 	facts->lag_bytes = XLogRecPtrIsInvalid(end)	   ? -1
 					   : end > facts->replayed_lsn ? (int64) (end - facts->replayed_lsn)
 												   : 0;
 }
 
 void
-pgr_http_look(PgrHttpFacts *facts, bool with_tables)
+pgr_http_look(PgrHttpFacts *facts)
 {
 	int64 checked_ms = (int64) pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_FINDINGS].at_ms);
 	char why[256];
@@ -135,7 +126,7 @@ pgr_http_look(PgrHttpFacts *facts, bool with_tables)
 	pgr_finding_get(PGR_FINDING_SESSIONS, why, sizeof(why));
 	facts->takes_sessions = !facts->stopping && (!facts->recovering || HotStandbyActive()) && why[0] == '\0';
 	if (facts->recovering)
-		look_at_standby(facts, with_tables);
+		look_at_standby(facts);
 	else
 		facts->replayed_lsn = facts->flushed_lsn = GetFlushRecPtr(&facts->timeline);
 

@@ -187,7 +187,7 @@ answer(Connection *c)
 	int32 length;
 
 	pgr_http_target(c->request, &target);
-	pgr_http_look(&facts, pgr_http_needs_tables(&target));
+	pgr_http_look(&facts);
 	length = pgr_http_answer(c->request, (int32) c->length, &target, &facts, &response);
 	MemoryContextSwitchTo(before);
 	MemoryContextReset(scratch);

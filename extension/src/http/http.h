@@ -30,7 +30,7 @@ extern int pgr_http_accept(int listener);
 /* The setting has changed: nothing is listened on until the next pgr_http_listen(). */
 extern void pgr_http_listen_anew(void);
 
-/* http/facts.c: without the published tables, a standby knows less about its lag, and is not synchronous. */
-extern void pgr_http_look(PgrHttpFacts *facts, bool with_tables);
+/* http/facts.c: this server at this moment. */
+extern void pgr_http_look(PgrHttpFacts *facts);
 
 #endif /* PGR_HTTP_H */

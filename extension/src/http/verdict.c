@@ -107,11 +107,7 @@ pgr_http_target(const char *request, PgrHttpTarget *target)
 bool
 pgr_http_needs_tables(const PgrHttpTarget *target)
 {
-	int demands = demands_of(target->path);
-
-	if (demands == 0)
-		return target->path[0] == '/' && strcmp(target->path, "/ui") != 0;
-	return target->query != NULL || (demands & (STANDBY_SYNC | STANDBY_ASYNC)) != 0;
+	return demands_of(target->path) == 0 && target->path[0] == '/' && strcmp(target->path, "/ui") != 0;
 }
 
 /* "lag=10MB", or nothing: -1.  A number too large for every lag is no mistake, so it is no integer. */

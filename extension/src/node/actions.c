@@ -401,6 +401,9 @@ run(PgrLoop *loop, const PgrAction *action)
 			pgr_published_write(&pgr_published[action->Publish.page - 1], action->Publish.tables,
 								action->Publish.length);
 			break;
+		case PGR_ACTION_PrimaryIsAt:
+			pg_atomic_write_u64(&pgr_worker->primary_lsn, (uint64) action->PrimaryIsAt.position);
+			break;
 		case PGR_ACTION_Reply:
 			pgr_mailbox_answer(action->Reply.request_id, action->Reply.ok, action->Reply.text);
 			break;

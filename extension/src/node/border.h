@@ -400,7 +400,8 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(31, HoldWrites, I64(until_ms))                                                            \
 	ACTION(32, GoOnStopping, )                                                                       \
 	ACTION(33, ShutDown, STR(receiver))                                                              \
-	ACTION(34, HurryReplay, I64(until_ms))
+	ACTION(34, HurryReplay, I64(until_ms))                                                           \
+	ACTION(35, PrimaryIsAt, I64(position))
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

@@ -18,6 +18,7 @@ typedef struct PgrWorkerShared
 	pg_atomic_uint32 leave_now;	   /* SIGTERM means: leave from wherever you are */
 	pg_atomic_uint32 starts;	   /* worker starts since the postmaster started */
 	pg_atomic_uint32 failures;	   /* in quick succession, for the back-off */
+	pg_atomic_uint64 primary_lsn;  /* of the action PrimaryIsAt */
 } PgrWorkerShared;
 
 extern PgrWorkerShared *pgr_worker;

@@ -150,6 +150,10 @@ public final class HostActionCodec {
                 out.u8(34);
                 out.i64(untilMillis);
             }
+            case Action.PrimaryIsAt(var position) -> {
+                out.u8(35);
+                Words.writeLsn(out, position);
+            }
             case Action.GoOnStopping() -> out.u8(32);
             case Action.ShutDown(var receiver) -> {
                 out.u8(33);
@@ -284,6 +288,7 @@ public final class HostActionCodec {
             case 32 -> new Action.GoOnStopping();
             case 33 -> new Action.ShutDown(in.str());
             case 34 -> new Action.HurryReplay(in.i64());
+            case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
             default -> throw new Malformed("unknown action " + tag);
         };
     }

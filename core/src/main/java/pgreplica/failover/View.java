@@ -6,7 +6,7 @@ import pgreplica.base.NodeId;
 /** The facts from which a leader decides whether to promote a node, and which one. */
 public interface View {
     /** Nodes of the founding list that are not voters yet, in words; empty if none. */
-    String missingFounders();
+    Optional<String> missingFounders();
 
     /** An entry of this term is committed, so everything that was ever committed is known here. */
     boolean ownTermCommitted();
@@ -17,10 +17,10 @@ public interface View {
     /**
      * Why this cluster must have no primary although it follows none: the other one has taken over. Otherwise empty.
      */
-    String replacedBy();
+    Optional<String> replacedBy();
 
     /** A node that still receives WAL from the cluster that is no longer followed; empty if none does. */
-    String stillReceiving();
+    Optional<NodeId> stillReceiving();
 
     /** The node that leadership is on its way to. */
     Optional<NodeId> handingOverTo();
@@ -35,7 +35,7 @@ public interface View {
      * Why this server has not been able to serve clients for a while although it runs; empty if it can, or if it is
      * only overloaded as another primary was before it.
      */
-    String ailment();
+    Optional<String> ailment();
 
     /** The healthy standby that is to take over from the primary here, not tried yet. */
     Optional<NodeId> heir();
@@ -52,7 +52,7 @@ public interface View {
     /**
      * Names a connected node that has not reported in this term, as long as the leader waits for it; otherwise empty.
      */
-    String awaitedReports();
+    Optional<String> awaitedReports();
 
     /** The last primary is coming back by itself and its grace is not used up. */
     Optional<NodeId> recoveringPrimary();
@@ -70,13 +70,13 @@ public interface View {
     int reportsMissing();
 
     /** Names the nodes that are not promoted because their data is known to be old; empty if there is none. */
-    String oldData();
+    Optional<String> oldData();
 
     /** The last primary, while it is waited for because nobody knows how much the other nodes lack. */
     Optional<NodeId> awaitedPrimary();
 
     /** Why this node may not become primary itself; empty if it may. */
-    String selfObstacle();
+    Optional<String> selfObstacle();
 
     /** A node not tried yet whose WAL reaches further, or as far and whose priority is higher. */
     Optional<NodeId> better();

@@ -1,6 +1,7 @@
 package pgreplica.instance;
 
 import java.util.List;
+import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 
@@ -32,7 +33,6 @@ public record Observation(
         List<Receiver> receivers,
         Lsn oldest,
         String failure) {
-
     /** Where the server is in its life. */
     public enum Phase {
         DOWN, STARTING, STANDBY, PRIMARY, STOPPING, CRASH_RECOVERY
@@ -55,11 +55,15 @@ public record Observation(
                     false);
         }
 
+        public boolean ails() {
+            return probeFailed || logBlocked || noNewSessions;
+        }
+
         /** Why this server could not serve clients although it runs; empty if it could. */
-        public String ailment() {
-            if (probeFailed) return "its disk does not take writes";
-            if (logBlocked) return "its server log takes no messages";
-            return noNewSessions ? "it lets no new session in" : "";
+        public Optional<String> ailment() {
+            if (probeFailed) return Optional.of("its disk does not take writes");
+            if (logBlocked) return Optional.of("its server log takes no messages");
+            return noNewSessions ? Optional.of("it lets no new session in") : Optional.empty();
         }
     }
 
@@ -76,6 +80,10 @@ public record Observation(
                 upstream,
                 parentTimeline, fork, checkpointOnTimeline, pristine, flags, written, slots, receivers, oldest,
                 failure);
+    }
+
+    public boolean fails() {
+        return !failure.isEmpty();
     }
 
     public boolean isPrimary() {

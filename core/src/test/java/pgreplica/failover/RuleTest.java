@@ -18,31 +18,31 @@ class RuleTest {
 
     /** A leader that has everything it needs to appoint itself; each test takes one thing away. */
     private static final class Given {
-        String missingFounders = "";
+        Optional<String> missingFounders = Optional.empty();
         boolean ownTermCommitted = true;
         boolean followsAnotherCluster;
-        String replacedBy = "";
-        String stillReceiving = "";
+        Optional<String> replacedBy = Optional.empty();
+        Optional<NodeId> stillReceiving = Optional.empty();
         Optional<NodeId> handingOverTo = Optional.empty();
         Optional<NodeId> relief = Optional.empty();
         boolean servesHere;
-        String ailment = "";
+        Optional<String> ailment = Optional.empty();
         Optional<NodeId> heir = Optional.empty();
         boolean outdatedPrimaryHere;
         boolean promoting;
         boolean promotionOverdue;
-        String awaitedReports = "";
+        Optional<String> awaitedReports = Optional.empty();
         Optional<NodeId> recoveringPrimary = Optional.empty();
         boolean paused;
         boolean standsIn;
         Optional<NodeId> returned = Optional.empty();
         int reportsMissing;
-        String selfObstacle = "";
+        Optional<String> selfObstacle = Optional.empty();
         Optional<NodeId> better = Optional.empty();
         Optional<NodeId> successor = Optional.empty();
         boolean ahead;
         boolean lossAllowed = true;
-        String oldData = "";
+        Optional<String> oldData = Optional.empty();
         Optional<NodeId> awaitedPrimary = Optional.empty();
 
         int decidingRule() {
@@ -57,14 +57,14 @@ class RuleTest {
         }
     }
 
-    private record Facts(String missingFounders, boolean ownTermCommitted, boolean followsAnotherCluster,
-            String replacedBy, String stillReceiving, Optional<NodeId> handingOverTo,
-            Optional<NodeId> relief, boolean servesHere, String ailment, Optional<NodeId> heir,
+    private record Facts(Optional<String> missingFounders, boolean ownTermCommitted, boolean followsAnotherCluster,
+            Optional<String> replacedBy, Optional<NodeId> stillReceiving, Optional<NodeId> handingOverTo,
+            Optional<NodeId> relief, boolean servesHere, Optional<String> ailment, Optional<NodeId> heir,
             boolean outdatedPrimaryHere, boolean promoting, boolean promotionOverdue,
-            String awaitedReports, Optional<NodeId> recoveringPrimary, boolean paused,
+            Optional<String> awaitedReports, Optional<NodeId> recoveringPrimary, boolean paused,
             boolean standsIn, Optional<NodeId> returned, int reportsMissing,
-            String selfObstacle, Optional<NodeId> better, Optional<NodeId> successor,
-            boolean ahead, String heldBack, long lossBytes, boolean lossAllowed, String oldData,
+            Optional<String> selfObstacle, Optional<NodeId> better, Optional<NodeId> successor,
+            boolean ahead, String heldBack, long lossBytes, boolean lossAllowed, Optional<String> oldData,
             Optional<NodeId> awaitedPrimary) implements View {}
 
     /** An operator searches the manual for the words that the leader has logged. */
@@ -110,7 +110,7 @@ class RuleTest {
     void anUnhealthyPrimaryGoesOnServingWithoutAHealthyStandby() {
         var given = new Given();
         given.servesHere = true;
-        given.ailment = "its disk does not take writes";
+        given.ailment = Optional.of("its disk does not take writes");
         assertThat(given.decidingRule()).isEqualTo(30);
     }
 
@@ -143,30 +143,30 @@ class RuleTest {
     private static List<Given> situations() {
         var all = new java.util.ArrayList<Given>();
         for (int i = 0; i < 25; i++) all.add(new Given());
-        all.get(23).oldData = "n2 has less";
-        all.get(23).selfObstacle = "it lacks WAL";
+        all.get(23).oldData = Optional.of("n2 has less");
+        all.get(23).selfObstacle = Optional.of("it lacks WAL");
         all.get(24).awaitedPrimary = Optional.of(OTHER);
         all.get(0).ownTermCommitted = false;
-        all.get(1).missingFounders = "n3";
+        all.get(1).missingFounders = Optional.of("n3");
         all.get(2).servesHere = true;
         all.get(3).outdatedPrimaryHere = true;
         all.get(4).promoting = true;
         all.get(4).promotionOverdue = true;
         all.get(4).successor = Optional.of(OTHER);
         all.get(5).promoting = true;
-        all.get(6).awaitedReports = "no report from n3 yet";
+        all.get(6).awaitedReports = Optional.of("no report from n3 yet");
         all.get(7).recoveringPrimary = Optional.of(OTHER);
         all.get(8).reportsMissing = 1;
         all.get(9).better = Optional.of(OTHER);
-        all.get(10).selfObstacle = "Postgres is starting";
+        all.get(10).selfObstacle = Optional.of("Postgres is starting");
         all.get(10).successor = Optional.of(OTHER);
-        all.get(11).selfObstacle = "Postgres is starting";
+        all.get(11).selfObstacle = Optional.of("Postgres is starting");
         all.get(12).lossAllowed = false;
         all.get(14).handingOverTo = Optional.of(OTHER);
         all.get(15).servesHere = true;
         all.get(15).relief = Optional.of(OTHER);
         all.get(16).servesHere = true;
-        all.get(16).ailment = "its disk does not take writes";
+        all.get(16).ailment = Optional.of("its disk does not take writes");
         all.get(16).heir = Optional.of(OTHER);
         all.get(17).reportsMissing = 1;
         all.get(17).ahead = true;
@@ -175,8 +175,8 @@ class RuleTest {
         all.get(19).standsIn = true;
         all.get(19).returned = Optional.of(OTHER);
         all.get(20).followsAnotherCluster = true;
-        all.get(21).stillReceiving = "n3";
-        all.get(22).replacedBy = "the other cluster has taken over";
+        all.get(21).stillReceiving = Optional.of(OTHER);
+        all.get(22).replacedBy = Optional.of("the other cluster has taken over");
         return all;
     }
 }

@@ -70,10 +70,10 @@ class GateTest {
     void onlyWhatKeepsClientsFromWorkAilsAServer() {
         assertThat(new Flags(true, true, true, true, false, false).ailment()).isEmpty();
         assertThat(new Flags(false, false, false, false, true, false).ailment())
-                .isEqualTo("its disk does not take writes");
-        assertThat(new Flags(false, false, false, false, false, true).ailment()).isEqualTo("it lets no new session in");
+                .contains("its disk does not take writes");
+        assertThat(new Flags(false, false, false, false, false, true).ailment()).contains("it lets no new session in");
         assertThat(new Flags(false, false, false, false, false, true, true, false).ailment())
-                .isEqualTo("its server log takes no messages");
+                .contains("its server log takes no messages");
     }
 
     @Test

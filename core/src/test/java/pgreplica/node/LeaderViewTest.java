@@ -185,14 +185,14 @@ class LeaderViewTest {
         assertThat(outlook("n2", turn -> {}).selfObstacle()).isEmpty();
         assertThat(outlook("n2", turn -> turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now))
                 .selfObstacle())
-                .isEqualTo("its Postgres is being restarted");
+                .contains("its Postgres is being restarted");
         assertThat(outlook("n2", turn -> {
             var had = turn.settings;
             turn.settings = new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), had.priority(),
                     had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.lastPrimaryWaitMillis(), had.sync(),
                     had.witness(), had.version(),
                     had.collation(), true, 0);
-        }).selfObstacle()).isEqualTo("Postgres is down here for a rewind or clone");
+        }).selfObstacle()).contains("Postgres is down here for a rewind or clone");
     }
 
     /** The timeline that a promotion leaves is known to all, also if nobody could record it in time (P7). */

@@ -304,7 +304,7 @@ final class Promises {
                 && judged.add(last.position());
         if (!proposes) return;
         var ailment = state.observed().flags().ailment();
-        if (!ailment.isEmpty()) throw new Broken("P13: " + host.id + " appoints itself although " + ailment);
+        if (ailment.isPresent()) throw new Broken("P13: " + host.id + " appoints itself although " + ailment.get());
         if (state.settings().priority() == 0) throw new Broken("P4: " + host.id + " appoints itself, with priority 0");
         if (!mayOpen(host.collation())) {
             throw new Broken("P15: " + host.id + " with " + host.collation + " appoints itself, the last primary had "

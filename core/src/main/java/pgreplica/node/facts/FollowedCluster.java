@@ -107,17 +107,17 @@ public final class FollowedCluster {
         return Optional.empty();
     }
 
-    /** Names a node that still receives WAL from the other cluster after promote_cluster(): its report can change. */
-    public static String receiver(Turn turn) {
-        if (turn.cluster.following() != Following.ENDS) return "";
-        if (!turn.gate.isSealedIn(turn.term()) || turn.gate.upstream().isPresent()) return turn.self().name();
+    /** A node that still receives WAL from the other cluster after promote_cluster(): its report can change. */
+    public static Optional<NodeId> receiver(Turn turn) {
+        if (turn.cluster.following() != Following.ENDS) return Optional.empty();
+        if (!turn.gate.isSealedIn(turn.term()) || turn.gate.upstream().isPresent()) return Optional.of(turn.self());
         for (var voter : turn.raft.configuration().voters()) {
             var peer = turn.peer(voter.node());
             boolean reports = !voter.node().equals(turn.self()) && peer.isFresh(turn.now, turn.settings.livelyMillis())
                     && peer.status().get().data() != DataCondition.WITNESS;
-            if (reports && !isSealed(turn, peer.status().get())) return voter.node().name();
+            if (reports && !isSealed(turn, peer.status().get())) return Optional.of(voter.node());
         }
-        return "";
+        return Optional.empty();
     }
 
     private static boolean isSealed(Turn turn, NodeStatus status) {

@@ -43,16 +43,16 @@ public final class Membership {
     }
 
     /** The founding nodes that do not vote yet, in words; empty if all do. */
-    public static String missingFounders(Turn turn) {
+    public static Optional<String> missingFounders(Turn turn) {
         var founding = turn.cluster.founding();
-        if (founding.isEmpty()) return "this node belongs to no cluster yet";
+        if (founding.isEmpty()) return Optional.of("this node belongs to no cluster yet");
         var missing = new StringBuilder();
         for (var node : founding.get().nodes()) {
             if (voterOf(turn, node).isPresent()) continue;
             if (!missing.isEmpty()) missing.append(", ");
             missing.append(node);
         }
-        return missing.toString();
+        return missing.isEmpty() ? Optional.empty() : Optional.of(missing.toString());
     }
 
     /** Whether the node is this one, or was heard lately and can be reached. */

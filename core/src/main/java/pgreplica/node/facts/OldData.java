@@ -28,15 +28,16 @@ public final class OldData {
     }
 
     /** Names the nodes that have good but old data, and what they lack; empty if there is none. */
-    public static String words(Turn turn) {
+    public static Optional<String> words(Turn turn) {
         var old = new ArrayList<NodeId>();
         for (var report : reports(turn).entrySet()) {
             if (report.getValue().isValid() && isOld(turn, report.getValue())) old.add(report.getKey());
         }
-        if (old.isEmpty()) return "";
+        if (old.isEmpty()) return Optional.empty();
         var required = turn.cluster.required().get();
-        return required.primary() + " had WAL up to " + required.end() + " on timeline " + required.timeline() + ", "
-                + Texts.list(old) + (old.size() == 1 ? " has" : " have") + " less";
+        return Optional.of(
+                required.primary() + " had WAL up to " + required.end() + " on timeline " + required.timeline() + ", "
+                        + Texts.list(old) + (old.size() == 1 ? " has" : " have") + " less");
     }
 
     /**

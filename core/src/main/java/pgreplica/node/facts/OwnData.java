@@ -88,7 +88,7 @@ public final class OwnData {
      * counts all the same, and nodes of every release know what priority 0 means.
      */
     static int priority(Turn turn) {
-        return turn.observed.failure().isEmpty() ? turn.settings.priority() : 0;
+        return turn.observed.fails() ? 0 : turn.settings.priority();
     }
 
     public static WalReport report(Turn turn) {
@@ -133,7 +133,7 @@ public final class OwnData {
         };
         if (!byData.isEmpty()) return byData;
         if (observed.flags().fsyncOff()) return "fsync is off, so its WAL may not be on disk";
-        if (!observed.flags().ailment().isEmpty()) return observed.flags().ailment();
+        if (observed.flags().ails()) return observed.flags().ailment().get();
         if (observed.flags().minimumRecoveryPending()) return "it has not reached its minimum recovery point";
         if (!observed.isPrimary() && !turn.server.endSeen()) return "the end of its WAL is not proven yet";
         return belowFloor(turn)

@@ -70,8 +70,8 @@ public final class OwnStatus {
         if (!turn.operation.progress().isEmpty()) return turn.operation.progress();
         if (!turn.server.hold().isEmpty()) return turn.server.hold();
         // A failure comes before its consequences: it explains why this node is no primary any more, or never will be.
-        if (!turn.observed.failure().isEmpty()) return turn.observed.failure();
-        if (!turn.observed.flags().ailment().isEmpty()) return turn.observed.flags().ailment();
+        if (turn.observed.fails()) return turn.observed.failure();
+        if (turn.observed.flags().ails()) return turn.observed.flags().ailment().get();
         if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
         if (FollowedCluster.isFollowed(turn) && !turn.settings.witness())
             return FollowedCluster.obstacle(turn).orElse("");
@@ -125,7 +125,7 @@ public final class OwnStatus {
         long patience = turn.settings.electionTimeoutMillis() * (turn.operation.isPromotion() ? 5L : 60L);
         long asked = turn.operation.sinceMillis();
         long since = isPromotionWanted(turn) ? Math.max(asked, turn.operation.movedMillis()) : asked;
-        return turn.now - since > patience || turn.operation.isPromotion() && !turn.observed.failure().isEmpty();
+        return turn.now - since > patience || turn.operation.isPromotion() && turn.observed.fails();
     }
 
     /** Whether the promotion under way belongs to the latest appointment. */

@@ -95,7 +95,7 @@ public final class Preparation {
 
     /** A server that ails may never end a checkpoint. It hands over without one, and ends afterwards. */
     private static boolean ails(Turn turn) {
-        return !turn.observed.flags().ailment().isEmpty();
+        return turn.observed.flags().ails();
     }
 
     /**

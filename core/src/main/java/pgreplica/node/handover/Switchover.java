@@ -87,7 +87,7 @@ public final class Switchover {
 
     /** A former primary restarts, with its files as they are. That is no reason to keep one that does not work. */
     private static boolean wouldStayDown(Turn turn, Waiting request) {
-        boolean isUrgent = request.isAutomatic() || request.lossAllowed() || !turn.observed.flags().ailment().isEmpty();
+        boolean isUrgent = request.isAutomatic() || request.lossAllowed() || turn.observed.flags().ails();
         return !isUrgent && turn.restarts.wouldNotStart();
     }
 

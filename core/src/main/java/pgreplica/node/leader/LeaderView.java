@@ -41,8 +41,9 @@ public final class LeaderView implements View {
     }
 
     @Override
-    public String missingFounders() {
-        return turn.cluster.foundingComplete() ? "" : founders(turn);
+    public Optional<String> missingFounders() {
+        return turn.cluster.foundingComplete() ? Optional.empty()
+                : Optional.of(Membership.missingFounders(turn).orElse("the end of the founding is not committed"));
     }
 
     @Override
@@ -56,12 +57,12 @@ public final class LeaderView implements View {
     }
 
     @Override
-    public String replacedBy() {
-        return FollowedCluster.replacedBy(turn).orElse("");
+    public Optional<String> replacedBy() {
+        return FollowedCluster.replacedBy(turn);
     }
 
     @Override
-    public String stillReceiving() {
+    public Optional<NodeId> stillReceiving() {
         return FollowedCluster.receiver(turn);
     }
 
@@ -84,12 +85,12 @@ public final class LeaderView implements View {
     }
 
     @Override
-    public String ailment() {
+    public Optional<String> ailment() {
         // If all disks fill up at once, the heir's does as well, and the heir needs a moment to find that out.
         boolean lasts = turn.now - turn.server.ailingSinceMillis() >= turn.settings.electionTimeoutMillis() * 2L;
         var flags = turn.observed.flags();
         boolean byLoad = !flags.probeFailed() && !flags.logBlocked() && turn.overload.followsThePrimary(turn.now);
-        return lasts && !byLoad ? flags.ailment() : "";
+        return lasts && !byLoad ? flags.ailment() : Optional.empty();
     }
 
     @Override
@@ -119,11 +120,11 @@ public final class LeaderView implements View {
         if (turn.observed.phase() == Phase.STOPPING) return false;
         long since = Math.max(turn.leadership.sinceMillis(), turn.operation.movedMillis());
         return isAppointedHere(turn)
-                && (!turn.observed.failure().isEmpty() || turn.now - since > promotionPatience(turn));
+                && (turn.observed.fails() || turn.now - since > promotionPatience(turn));
     }
 
     @Override
-    public String awaitedReports() {
+    public Optional<String> awaitedReports() {
         return awaited(turn, Reports.of(turn));
     }
 
@@ -146,7 +147,7 @@ public final class LeaderView implements View {
         var last = turn.cluster.latest();
         if (!turn.cluster.paused() || turn.leadership.lossAllowed() || last.isEmpty()) return false;
         if (!last.get().node().equals(turn.self())) return !turn.leadership.toldToLead();
-        return !selfObstacle().isEmpty() || ahead();
+        return selfObstacle().isPresent() || ahead();
     }
 
     @Override
@@ -188,7 +189,7 @@ public final class LeaderView implements View {
     }
 
     @Override
-    public String selfObstacle() {
+    public Optional<String> selfObstacle() {
         return selfObstacle(turn, OwnData.report(turn));
     }
 
@@ -221,8 +222,8 @@ public final class LeaderView implements View {
     }
 
     @Override
-    public String oldData() {
-        return turn.cluster.required().isEmpty() ? "" : OldData.words(turn);
+    public Optional<String> oldData() {
+        return turn.cluster.required().isEmpty() ? Optional.empty() : OldData.words(turn);
     }
 
     /** With synchronous standbys, rule 90 has found every acknowledged commit. The leader before may have waited. */
@@ -296,11 +297,6 @@ public final class LeaderView implements View {
                 || Primary.lastKnownEndOf(turn, primary.get()).isAfter(Lsn.ZERO);
     }
 
-    private static String founders(Turn turn) {
-        String missing = Membership.missingFounders(turn);
-        return missing.isEmpty() ? "the end of the founding is not committed" : missing;
-    }
-
     /**
      * Twice as long as the primary before lasted: if all primaries lack standbys, they take turns more and more slowly.
      */
@@ -325,18 +321,18 @@ public final class LeaderView implements View {
         return turn.settings.electionTimeoutMillis() * 30L;
     }
 
-    private static String awaited(Turn turn, SortedMap<NodeId, WalReport> reports) {
-        if (turn.now - turn.leadership.sinceMillis() >= turn.settings.reportPatienceMillis()) return "";
+    private static Optional<String> awaited(Turn turn, SortedMap<NodeId, WalReport> reports) {
+        if (turn.now - turn.leadership.sinceMillis() >= turn.settings.reportPatienceMillis()) return Optional.empty();
         for (var voter : turn.raft.configuration().voters()) {
             var node = voter.node();
             if (node.equals(turn.self())) continue;
             // A frozen node's connections stay up; one that has been silent is not worth waiting for.
             boolean alive = turn.peer(node).isFresh(turn.now, turn.settings.livelyMillis());
             boolean pending = alive && !reports.containsKey(node);
-            if (pending) return "no report from " + node + " yet";
+            if (pending) return Optional.of("no report from " + node + " yet");
         }
-        if (!turn.gate.isSealedIn(turn.term())) return "this node is not sealed yet";
-        return "";
+        if (!turn.gate.isSealedIn(turn.term())) return Optional.of("this node is not sealed yet");
+        return Optional.empty();
     }
 
     /** The last primary, while its Postgres is coming back and its node answers; counted once per vacancy (B10). */
@@ -406,18 +402,18 @@ public final class LeaderView implements View {
         return last.node().equals(former.node()) && turn.wallClockMillis() - last.atMillis() < CRASHES_APART_MILLIS;
     }
 
-    private static String selfObstacle(Turn turn, WalReport own) {
-        if (turn.settings.beforeStart()) return "Postgres is down here for a rewind or clone";
-        if (turn.settings.priority() == 0) return "its priority is 0: it is never primary";
-        if (turn.operation.restarting()) return "its Postgres is being restarted";
-        if (!turn.observed.isPrimary() && !turn.observed.failure().isEmpty()) return turn.observed.failure();
-        if (!own.isValid()) return own.voidReason();
+    private static Optional<String> selfObstacle(Turn turn, WalReport own) {
+        if (turn.settings.beforeStart()) return Optional.of("Postgres is down here for a rewind or clone");
+        if (turn.settings.priority() == 0) return Optional.of("its priority is 0: it is never primary");
+        if (turn.operation.restarting()) return Optional.of("its Postgres is being restarted");
+        if (!turn.observed.isPrimary() && turn.observed.fails()) return Optional.of(turn.observed.failure());
+        if (!own.isValid()) return Optional.of(own.voidReason());
         var collation = Collations.obstacle(turn);
-        if (collation.isPresent()) return collation.get();
-        if (OldData.isOld(turn, own)) return "it lacks WAL that the last primary is known to have had";
+        if (collation.isPresent()) return collation;
+        if (OldData.isOld(turn, own)) return Optional.of("it lacks WAL that the last primary is known to have had");
         return Reports.isOutside(turn, turn.self(), own)
-                ? "its data is not in the sync set (" + turn.cluster.sync() + ")"
-                : "";
+                ? Optional.of("its data is not in the sync set (" + turn.cluster.sync() + ")")
+                : Optional.empty();
     }
 
     private static boolean mayLead(Turn turn, NodeId node, WalReport report) {

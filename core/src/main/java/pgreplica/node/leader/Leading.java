@@ -204,7 +204,7 @@ public final class Leading {
                 && latest.get().term().equals(turn.term());
         boolean free = turn.operation.equals(PendingOperation.NONE)
                 || turn.operation.isPromotion() && OwnStatus.isOperationOverdue(turn);
-        boolean ready = turn.observed.isStandby() && free && turn.observed.failure().isEmpty();
+        boolean ready = turn.observed.isStandby() && free && !turn.observed.fails();
         if (mine && ready) OwnServer.promote(turn, latest.get().timeline());
     }
 }

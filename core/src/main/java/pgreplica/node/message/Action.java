@@ -107,6 +107,9 @@ public sealed interface Action {
     /** Replaces all tables of one page. */
     record Publish(Page page, List<Table> tables) implements ForUsers {}
 
+    /** Where the primary's WAL ended when this node last heard of it; {@link Lsn#ZERO} without a primary. */
+    record PrimaryIsAt(Lsn position) implements ForUsers {}
+
     record Reply(long requestId, boolean ok, String text) implements Plain {}
 
     record Log(Level level, String text) implements Plain {}

@@ -62,6 +62,8 @@ public final class Publisher {
         if (!due && turn.reported.moving().equals(facts)) return;
         turn.reported = turn.reported.withMoving(facts, turn.now + timeout * 3);
         turn.act(new Action.Publish(Action.Page.MOVING, List.of(status(turn), members(turn))));
+        turn.act(new Action.PrimaryIsAt(
+                Primary.node(turn).map(node -> OwnStatus.of(turn, node).flushed()).orElse(Lsn.ZERO)));
     }
 
     private static void publishSettled(Turn turn) {

@@ -43,7 +43,7 @@ public final class OwnServer {
         Peers.noteConfirmed(turn, before);
         long ailingSince = turn.server.ailingSinceMillis() == 0 ? turn.now : turn.server.ailingSinceMillis();
         turn.server = turn.server.observed(observation.endOfWalProven() || observation.isPrimary(),
-                observation.flags().ailment().isEmpty() ? 0 : ailingSince);
+                observation.flags().ails() ? ailingSince : 0);
         boolean getsOn = turn.operation.isPromotion() && observation.replayed().isAfter(before.replayed());
         if (getsOn) turn.operation = turn.operation.movedAt(turn.now);
         if (turn.operation.isPromotion() && observation.isPrimary()) {

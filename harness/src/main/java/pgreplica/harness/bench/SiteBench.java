@@ -18,7 +18,9 @@ public final class SiteBench {
     private static final int FIRST_WITH_SUMMARIZER = 17;
 
     /** Cases that follow each other and have the same setup share their clusters. */
-    private enum Setup { SHARED, SUMMARIZER, FILES, NEW_FOR_EACH_RUN }
+    private enum Setup {
+        SHARED, SUMMARIZER, FILES, NEW_FOR_EACH_RUN
+    }
 
     /** On the command line in lower case, with hyphens. */
     public enum Case {
