@@ -20,6 +20,7 @@
 #include "storage/latch.h"
 
 #include "base/clock.h"
+#include "fence/fence.h"
 #include "node/worker.h"
 #include "settings/settings.h"
 
@@ -28,6 +29,7 @@
 #define REPEAT_MS 5000
 #define CONFIRM_MS 50
 #define IDLE_MS 60000
+#define STARVED_PERIODS 10
 
 typedef struct Watch
 {
@@ -106,7 +108,8 @@ look(Watch *watch, int64 begun)
 		memset(watch, 0, sizeof(*watch));
 	watch->pid = pid;
 	watch->heartbeat_ms = heartbeat;
-	escalate(watch, now, period);
+	/* A worker that lacks CPU time is slow, not stuck.  If it were ended, the others would elect at once. */
+	escalate(watch, now, pgr_fence_was_starved() ? STARVED_PERIODS * period : period);
 	return watch->thawed_ms == 0 ? CONFIRM_MS : period / 2;
 }
 
