@@ -56,3 +56,109 @@ EXCEPTION WHEN dependent_objects_still_exist THEN
 END
 $upgrade$;
 COMMENT ON FUNCTION pg_replica.members() IS 'all nodes of the cluster as this node sees them';
+
+-- For set(), which has every node call it. It refuses all roles but superusers and the replication user.
+CREATE FUNCTION pg_replica.apply_setting(name text, node text DEFAULT '')
+RETURNS text
+LANGUAGE C VOLATILE STRICT PARALLEL UNSAFE SECURITY DEFINER
+SET search_path = pg_catalog, pg_temp
+AS 'MODULE_PATHNAME', 'pgr_sql_apply_setting';
+COMMENT ON FUNCTION pg_replica.apply_setting(text, text) IS
+    'has a node apply the shared settings now, and says what has become of this one there';
+GRANT EXECUTE ON FUNCTION pg_replica.apply_setting(text, text) TO PUBLIC;
+
+-- A procedure that commits can have no SET clause, so each of its transactions sets the search path.
+CREATE PROCEDURE pg_replica.set(name text, value text, node text DEFAULT NULL)
+LANGUAGE plpgsql
+AS $$
+#variable_conflict use_variable
+DECLARE
+    other pg_catalog.text;
+    answer pg_catalog.text;
+    member pg_catalog.record;
+BEGIN
+    -- Files cannot be rolled back. In a transaction block this fails, before any is written.
+    COMMIT;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    name := lower(btrim(name));
+    node := translate(lower(coalesce(node, '')), '-', '_');
+    IF NOT current_setting('is_superuser')::boolean THEN
+        RAISE insufficient_privilege USING MESSAGE = 'must be superuser to call set()';
+    ELSIF current_database() <> 'postgres' THEN
+        RAISE object_not_in_prerequisite_state USING
+            MESSAGE = 'set() must be called in the database "postgres", to which the nodes connect';
+    ELSIF current_setting('in_hot_standby')::boolean THEN
+        RAISE read_only_sql_transaction USING MESSAGE = 'set() must be called on the primary';
+    ELSIF name IS NULL OR name COLLATE "C" !~ '^[a-z_][a-z0-9_]*([.][a-z_][a-z0-9_]*)?$' THEN
+        RAISE invalid_parameter_value USING MESSAGE = format('%L is not the name of a setting', name);
+    ELSIF name <> 'pg_hba.conf' AND value ~ E'[\r\n]' OR octet_length(value) > 500000 THEN
+        RAISE invalid_parameter_value USING MESSAGE = 'a value must be one line, and rules must fit into 500 kB';
+    ELSIF node <> '' AND value IS NOT NULL
+        AND node NOT IN (SELECT m.node FROM pg_replica.members() m WHERE m.state <> 'witness') THEN
+        RAISE undefined_object USING MESSAGE = format('there is no node "%s" that holds data', node);
+    END IF;
+    FOR member IN SELECT * FROM pg_replica.members() m WHERE m.version ~ '^1[.][012][.]' AND m.state <> 'witness' LOOP
+        RAISE object_not_in_prerequisite_state USING
+            MESSAGE = format('%s runs pg_replica %s, which cannot apply shared settings', member.node, member.version),
+            HINT = 'Upgrade all nodes first.';
+    END LOOP;
+
+    -- The first call makes the table: in other databases it would be a part of each publication FOR ALL TABLES.
+    IF to_regclass('pg_replica.settings') IS NULL THEN
+        -- Whoever can write a row can run programs, so pg_write_all_data and default privileges must not count.
+        CREATE TABLE pg_replica.settings (name text, node text, value text NOT NULL, PRIMARY KEY (name, node),
+            CONSTRAINT only_superusers_write CHECK (current_setting('is_superuser')::boolean));
+        ALTER TABLE pg_replica.settings ENABLE ROW LEVEL SECURITY;
+        FOR other IN SELECT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END
+            FROM pg_class c, aclexplode(c.relacl) WHERE c.oid = to_regclass('pg_replica.settings') AND grantee <> relowner
+        LOOP
+            EXECUTE 'REVOKE ALL ON pg_replica.settings FROM ' || other;
+        END LOOP;
+        ALTER EXTENSION pg_replica ADD TABLE pg_replica.settings;
+    END IF;
+    COMMIT;
+
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    LOCK pg_replica.settings IN EXCLUSIVE MODE;
+    DELETE FROM pg_replica.settings s WHERE s.name = name AND s.node = node;
+    INSERT INTO pg_replica.settings SELECT name, node, value WHERE value IS NOT NULL;
+    answer := pg_replica.apply_setting(name);
+    IF answer LIKE 'refused%' AND node IN ('', current_setting('pg_replica.node_name')) THEN
+        ROLLBACK;
+        SET LOCAL search_path = pg_catalog, pg_temp;
+        PERFORM pg_replica.apply_setting(''); -- check() would go on showing the refusal
+        RAISE invalid_parameter_value USING
+            MESSAGE = format('%s: %s', current_setting('pg_replica.node_name'), answer), DETAIL = 'Nothing has changed.';
+    END IF;
+    COMMIT;
+
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    FOR member IN SELECT * FROM pg_replica.members() m
+        WHERE node IN ('', m.node) AND m.state NOT IN ('removed', 'unlisted') ORDER BY m.node
+    LOOP
+        answer := CASE
+            WHEN member.state = 'witness' THEN 'a witness keeps its own settings'
+            WHEN member.state IN ('primary', 'streaming') THEN pg_replica.apply_setting(name, member.node)
+            ELSE format('will apply it later; its state is "%s"', member.state) END;
+        -- restart() knows what members() shows, and may be the next statement.
+        FOR i IN 1..100 LOOP
+            EXIT WHEN answer NOT LIKE 'waits%' OR EXISTS (SELECT FROM pg_replica.members() m
+                WHERE m.node = member.node AND name = ANY (regexp_split_to_array(lower(m.pending_restart), '[, ]+')));
+            PERFORM pg_sleep(0.1);
+        END LOOP;
+        IF node = '' AND EXISTS (SELECT FROM pg_replica.settings s WHERE s.name = name AND s.node = member.node) THEN
+            answer := 'keeps the value that was set for this node';
+        END IF;
+        IF answer ~ '^(refused|overridden|will)' THEN
+            RAISE WARNING '%: %', member.node, answer;
+        ELSE
+            RAISE NOTICE '%: %', member.node, answer;
+        END IF;
+    END LOOP;
+END
+$$;
+COMMENT ON PROCEDURE pg_replica.set(text, text, text) IS
+    'changes a setting, or the shared rules of pg_hba.conf, on all nodes or on one; NULL takes the value back';
+REVOKE ALL ON PROCEDURE pg_replica.set(text, text, text) FROM PUBLIC;

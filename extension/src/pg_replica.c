@@ -33,6 +33,7 @@
 #include "restart/trial.h"
 #include "settings/settings.h"
 #include "sql/configuration.h"
+#include "sql/shared_settings.h"
 #include "state/facts.h"
 #include "state/findings.h"
 #include "state/mailbox.h"
@@ -105,6 +106,7 @@ _PG_init(void)
 	if (!process_shared_preload_libraries_in_progress)
 		return;
 
+	pgr_shared_settings_init();
 	pgr_settings_define();
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
 		pgr_standby_signal_lift();

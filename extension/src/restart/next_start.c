@@ -14,6 +14,7 @@
 #include "utils/guc.h"
 
 #include "base/clock.h"
+#include "restart/next_start.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
 #include "settings/raised.h"
@@ -43,6 +44,15 @@ pgr_next_start_init(void)
 		raised[i].source = pgr_find_setting(raised[i].name)->source;
 }
 
+static GucSource
+source_of(const struct config_generic *setting)
+{
+	for (int i = 0; i < lengthof(raised); i++)
+		if (strcmp(raised[i].name, setting->name) == 0)
+			return raised[i].source;
+	return setting->source;
+}
+
 /*
  * Postgres's mark pending_restart is wrong in three cases.  It is set where a file
  * differs from the command line, which wins at the next start, too.  It stays when a
@@ -53,13 +63,10 @@ static bool
 is_waiting(const struct config_generic *setting)
 {
 	bool marked = (setting->status & GUC_PENDING_RESTART) != 0;
-	GucSource source = setting->source;
+	GucSource source = source_of(setting);
 
 	if (setting->context != PGC_POSTMASTER)
 		return false;
-	for (int i = 0; i < lengthof(raised); i++)
-		if (strcmp(raised[i].name, setting->name) == 0)
-			source = raised[i].source;
 	if (source == PGC_S_ARGV)
 		return false;
 	if ((setting->status & GUC_IS_IN_FILE) != 0)
@@ -86,6 +93,20 @@ pgr_next_start_changes_settings(void)
 
 	find_waiting(&next);
 	return next.n_settings > 0;
+}
+
+const char *
+pgr_next_start_state_of(const char *name)
+{
+	int count;
+	struct config_generic **all = pgr_all_settings(&count);
+
+	for (int i = 0; i < count; i++)
+		if (pg_strcasecmp(all[i]->name, name) == 0 && (all[i]->flags & GUC_CUSTOM_PLACEHOLDER) == 0)
+			return source_of(all[i]) == PGC_S_ARGV ? "overridden by the command line or by pg_replica"
+				   : is_waiting(all[i])			   ? "waits for pg_replica.restart()"
+												   : "in effect";
+	return "written, but no loaded library defines it";
 }
 
 /* Every start is a standby's, and a standby starts with no less than its data was written with. */

@@ -29,11 +29,12 @@
 #define LIMIT_MS 10000
 
 /* trial_checks.c compares these settings with the values of the running server. */
-static const char *const told[] = {"data_directory",	   "port",
-								   "listen_addresses",	   "shared_memory_size",
-								   "pg_replica.nodes",	   "pg_replica.node_name",
-								   "pg_replica.state_dir", "pg_replica.listen_addresses",
-								   "pg_replica.port"};
+static const char *const told[] = {"data_directory",		  "port",
+								   "listen_addresses",		  "shared_memory_size",
+								   "pg_replica.nodes",		  "pg_replica.node_name",
+								   "pg_replica.state_dir",	  "pg_replica.listen_addresses",
+								   "pg_replica.port",		  "session_preload_libraries",
+								   "local_preload_libraries", "dynamic_library_path"};
 
 typedef struct Output
 {
@@ -119,20 +120,26 @@ make_stand_in(const char *directory)
 	return true;
 }
 
+static List *
+settings_of_trial(const char *directory)
+{
+	List *settings = list_make4(psprintf("data_directory=%s", directory), "log_destination=stderr",
+								"log_error_verbosity=terse", "lc_messages=C");
+
+	for (int i = 0; i < lengthof(told); i++)
+		settings =
+			lappend(settings, psprintf(PGR_TRIAL_PREFIX "%s=%s", told[i], GetConfigOption(told[i], false, false)));
+	return settings;
+}
+
 /* A state directory that is full or read-only says nothing about the next start. */
 static bool
 load_libraries(Output *output)
 {
 	char *directory = psprintf("%s/trial", pgr_state_dir);
-	List *settings = list_make4(psprintf("data_directory=%s", directory), "log_destination=stderr",
-								"log_error_verbosity=terse", "lc_messages=C");
-	bool loaded;
+	bool loaded = !make_stand_in(directory) || run("shared_memory_size", settings_of_trial(directory), output) ||
+				  strstr(output->text, "postmaster.pid") != NULL;
 
-	for (int i = 0; i < lengthof(told); i++)
-		settings =
-			lappend(settings, psprintf(PGR_TRIAL_PREFIX "%s=%s", told[i], GetConfigOption(told[i], false, false)));
-	loaded = !make_stand_in(directory) || run("shared_memory_size", settings, output) ||
-			 strstr(output->text, "postmaster.pid") != NULL;
 	(void) pgr_file_tree_remove(directory);
 	return loaded;
 }
@@ -191,4 +198,28 @@ pgr_trial_run(char *why, size_t size)
 	MemoryContextSwitchTo(before);
 	MemoryContextDelete(scratch);
 	return keeps_vote;
+}
+
+char *
+pgr_trial_of_files(const char *parent, const char *auto_conf, const char *hba)
+{
+	char *directory = psprintf("%s/trial_of_files", parent);
+	/* Beside the real one, because it can name other files by relative paths. */
+	char *hba_path = psprintf("%s.trial", HbaFileName);
+	List *settings = lappend(settings_of_trial(directory), PGR_TRIAL_OF_FILES "=on");
+	Output output = {palloc0(PGR_FAILURE_SIZE), PGR_FAILURE_SIZE};
+
+	if (hba != NULL)
+		settings = lappend(settings, psprintf("hba_file=%s", hba_path));
+	if (hba != NULL && !pgr_file_write(hba_path, hba, strlen(hba)))
+		snprintf(output.text, output.size, "could not write file \"%s\": %m", hba_path);
+	/* The new file takes the place of the link. */
+	else if (!make_stand_in(directory) ||
+			 !pgr_file_write(psprintf("%s/" PG_AUTOCONF_FILENAME, directory), auto_conf, strlen(auto_conf)))
+		snprintf(output.text, output.size, "could not write in directory \"%s\": %m", directory);
+	else if (run("shared_memory_size", settings, &output) && !output.has_verdict)
+		strlcpy(output.text, "shared_preload_libraries lacks pg_replica", output.size);
+	(void) unlink(hba_path);
+	(void) pgr_file_tree_remove(directory);
+	return output.text[0] != '\0' ? output.text : NULL;
 }

@@ -179,17 +179,40 @@ check_directories(void)
 		conclude(KEEPS_VOTE, psprintf("log_directory: no log can be written in \"%s\": %m", Log_directory));
 }
 
+static bool
+is_trial_of_files(void)
+{
+	return GetConfigOption(PGR_TRIAL_OF_FILES, true, false) != NULL;
+}
+
+/* PostgreSQL has just logged the cause.  For files that nobody can look at, that message stays the last one. */
+static void
+conclude_after_log(const char *verdict)
+{
+	if (is_trial_of_files())
+		_exit(LOSES_VOTE);
+	conclude(KEEPS_VOTE, verdict);
+}
+
+/* A start does not load them, but no session begins without them. */
+static void
+check_session_libraries(void)
+{
+	if (is_trial_of_files() &&
+		(changes("session_preload_libraries") || changes("local_preload_libraries") || changes("dynamic_library_path")))
+		process_session_preload_libraries();
+}
+
 static void
 check_files(void)
 {
 	EnableSSL = uses_ssl;
 	if (!load_hba())
-		conclude(KEEPS_VOTE, psprintf("hba_file: \"%s\" cannot be loaded, see pg_hba_file_rules", HbaFileName));
+		conclude_after_log(psprintf("hba_file: \"%s\" cannot be loaded, see pg_hba_file_rules", HbaFileName));
 	/* A command that asks a person for the key's passphrase is run only by a real start. */
 	if (EnableSSL && (ssl_passphrase_command[0] == '\0' || ssl_passphrase_command_supports_reload) &&
 		secure_initialize(false) != 0)
-		conclude(KEEPS_VOTE,
-				 "ssl_cert_file, ssl_key_file or another setting for TLS cannot be used; a reload logs why");
+		conclude_after_log("ssl_cert_file, ssl_key_file or another setting for TLS cannot be used; a reload logs why");
 }
 
 static long
@@ -246,6 +269,7 @@ check_at_exit(int code, Datum argument)
 	check_addresses("pg_replica.listen_addresses", 0, self);
 	check_directories();
 	check_files();
+	check_session_libraries();
 	if (huge_pages == HUGE_PAGES_ON)
 		check_huge_pages();
 	else

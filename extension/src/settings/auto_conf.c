@@ -10,6 +10,7 @@
 
 #include "lib/stringinfo.h"
 #include "storage/fd.h"
+#include "storage/lwlock.h"
 
 #include "settings/auto_conf.h"
 
@@ -58,14 +59,15 @@ append(StringInfo to, const char *name, const char *value)
 }
 
 static void
-replace_file(const StringInfo content)
+replace_file(const char *content)
 {
+	ssize_t length = strlen(content);
 	int fd = BasicOpenFile(TEMPORARY_FILE, O_CREAT | O_RDWR | O_TRUNC);
 
 	if (fd < 0)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not open file \"%s\": %m", TEMPORARY_FILE)));
 	errno = 0;
-	if (write(fd, content->data, content->len) != content->len || pg_fsync(fd) != 0)
+	if (write(fd, content, length) != length || pg_fsync(fd) != 0)
 	{
 		int saved = errno != 0 ? errno : ENOSPC;
 
@@ -86,8 +88,8 @@ is_among(const char *name, const PgrNewSetting *settings, int n)
 	return false;
 }
 
-void
-pgr_auto_conf_write(const ConfigVariable *present, const PgrNewSetting *settings, int n)
+char *
+pgr_auto_conf_text(const ConfigVariable *present, const PgrNewSetting *settings, int n)
 {
 	StringInfoData content;
 
@@ -98,7 +100,35 @@ pgr_auto_conf_write(const ConfigVariable *present, const PgrNewSetting *settings
 		if (!is_among(item->name, settings, n))
 			append(&content, item->name, item->value);
 	for (int i = 0; i < n; i++)
-		append(&content, settings[i].name, settings[i].value);
-	replace_file(&content);
-	pfree(content.data);
+		if (settings[i].value != NULL)
+			append(&content, settings[i].name, settings[i].value);
+	return content.data;
+}
+
+void
+pgr_auto_conf_write(const ConfigVariable *present, const PgrNewSetting *settings, int n)
+{
+	char *content = pgr_auto_conf_text(present, settings, n);
+
+	replace_file(content);
+	pfree(content);
+}
+
+void
+pgr_auto_conf_change(const PgrNewSetting *settings, int n)
+{
+	LWLockAcquire(AutoFileLock, LW_EXCLUSIVE);
+	pgr_auto_conf_write(pgr_auto_conf_read(), settings, n);
+	LWLockRelease(AutoFileLock);
+}
+
+char *
+pgr_conf_value(const ConfigVariable *lines, const char *name)
+{
+	char *value = NULL;
+
+	for (; lines != NULL; lines = lines->next)
+		if (lines->name != NULL && pg_strcasecmp(lines->name, name) == 0)
+			value = lines->value;
+	return value;
 }

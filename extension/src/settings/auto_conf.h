@@ -13,7 +13,7 @@
 typedef struct PgrNewSetting
 {
 	const char *name;
-	const char *value;
+	const char *value; /* NULL: no line */
 } PgrNewSetting;
 
 /* The caller holds AutoFileLock from reading to writing.  Both raise errors. */
@@ -21,6 +21,15 @@ extern ConfigVariable *pgr_auto_conf_read(void);
 
 /* Writes "present", with these settings in place of those of the same name, or behind the others. */
 extern void pgr_auto_conf_write(const ConfigVariable *present, const PgrNewSetting *settings, int n);
+
+/* What that would write, palloc'd. */
+extern char *pgr_auto_conf_text(const ConfigVariable *present, const PgrNewSetting *settings, int n);
+
+/* Takes the lock, reads and writes. */
+extern void pgr_auto_conf_change(const PgrNewSetting *settings, int n);
+
+/* The value of the last line with this name, or NULL. */
+extern char *pgr_conf_value(const ConfigVariable *lines, const char *name);
 
 /* All lines of all configuration files, as a reload reads them.  An entry without a name stands for an error. */
 extern ConfigVariable *pgr_conf_files_read(void);

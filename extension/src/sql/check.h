@@ -47,6 +47,9 @@ extern void pgr_report_connections(PgrReport *to);
 /* Opens a session on a node.  It and its queries give up after the limit, or when check() is cancelled. */
 extern bool pgr_check_connect(PgrQuery *query, int node, int limit_ms);
 
+/* Whether a node accepts both kinds of connection from this one.  If not, "query" says why. */
+extern bool pgr_connections_are_accepted(PgrQuery *query, int node);
+
 /* sql/held_rows.c: what VACUUM on this primary keeps for a standby. */
 extern void pgr_report_held_rows(PgrReport *to);
 

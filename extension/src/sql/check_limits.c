@@ -19,6 +19,7 @@
 #include "settings/auto_conf.h"
 #include "settings/settings.h"
 #include "sql/check.h"
+#include "sql/shared_settings.h"
 
 /* As in Places.java. */
 #define MOST_TABLESPACES 100
@@ -119,6 +120,7 @@ void
 pgr_report_limits(PgrReport *to)
 {
 	report_unknown_settings(to);
+	pgr_report_shared_settings(to);
 	report_uncopied_slots(to);
 	report_tablespaces(to);
 	report_build(to);

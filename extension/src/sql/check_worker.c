@@ -1,7 +1,7 @@
 /*
  * sql/check_worker.c
  *		check() without anybody who asks: a worker of its own leaves what it finds
- *		in shared memory, for the health port.
+ *		in shared memory, for the health port.  Then it applies the shared settings.
  */
 #include "postgres.h"
 
@@ -11,6 +11,7 @@
 #include "settings/settings.h"
 #include "sql/check.h"
 #include "sql/differences.h"
+#include "sql/shared_settings.h"
 #include "state/published_tables.h"
 
 extern PGDLLEXPORT void pgr_check_main(Datum argument);
@@ -51,5 +52,9 @@ pgr_check_main(Datum argument)
 		repeat_others(&table, &before);
 	pgr_check_report_all(&to);
 	pgr_table_publish(&table, &pgr_published[PGR_PUBLISHED_FINDINGS]);
+	pgr_session_transaction_end();
+
+	pgr_session_transaction_begin();
+	pgr_shared_settings_apply(NULL);
 	pgr_session_transaction_end();
 }

@@ -73,6 +73,16 @@ try_replication(PgrQuery *query, int node)
 		query->refusal = PGR_REFUSAL_LOST;
 }
 
+bool
+pgr_connections_are_accepted(PgrQuery *query, int node)
+{
+	if (!pgr_check_connect(query, node, LIMIT_MS))
+		return false;
+	pgr_query_close(query);
+	try_replication(query, node);
+	return query->refusal != PGR_REFUSAL_DENIED;
+}
+
 /* Returns what that server says of itself; NULL: nothing. */
 static char *
 report_connection(PgrReport *to, const char *name, int node)

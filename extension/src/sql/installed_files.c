@@ -5,7 +5,6 @@
  */
 #include "postgres.h"
 
-#include <limits.h>
 #include <pwd.h>
 #include <signal.h>
 #include <sys/stat.h>
@@ -16,7 +15,6 @@
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
-#include "storage/lwlock.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 
@@ -24,6 +22,7 @@
 #include "base/own_session.h"
 #include "node/worker.h"
 #include "receiver/gate.h"
+#include "settings/hba_file.h"
 #include "sql/installation.h"
 
 #define LIBRARIES "shared_preload_libraries"
@@ -325,32 +324,6 @@ write_secret_text(const char *path, const char *text)
 	explicit_bzero(line, strlen(line));
 }
 
-/*
- * write_hba
- *		The first line that fits decides, so ours comes first.  It is about one
- *		role, which nobody else uses.  Owner and mode stay.
- */
-static bool
-write_hba(const char *line)
-{
-	char path[PATH_MAX]; /* realpath() demands it */
-	struct stat status;
-	size_t length;
-	char *present;
-	StringInfoData content;
-	bool done;
-
-	if (realpath(HbaFileName, path) == NULL || stat(path, &status) != 0 || access(path, W_OK) != 0 ||
-		(present = pgr_file_read(path, TEXT_LIMIT, &length)) == NULL)
-		return false;
-	initStringInfo(&content);
-	appendStringInfo(&content, "%s\n%s\n", HBA_COMMENT, line);
-	appendBinaryStringInfo(&content, present, length);
-	free(present);
-	done = pgr_file_write(path, content.data, content.len);
-	return done && chmod(path, status.st_mode & 07777) == 0;
-}
-
 static bool
 may_alter_system(void)
 {
@@ -358,14 +331,6 @@ may_alter_system(void)
 	const char *allowed = GetConfigOption("allow_alter_system", true, false);
 
 	return allowed == NULL || strcmp(allowed, "on") == 0;
-}
-
-static void
-write_settings(const PgrInstallation *it)
-{
-	LWLockAcquire(AutoFileLock, LW_EXCLUSIVE);
-	pgr_auto_conf_write(pgr_auto_conf_read(), it->settings, it->n_settings);
-	LWLockRelease(AutoFileLock);
 }
 
 void
@@ -376,10 +341,11 @@ pgr_install_write(PgrInstallation *it, StringInfo by_hand)
 		write_secret_text(it->secret_file, it->secret);
 	if (it->passfile_is_new)
 		write_secret_text(it->passfile, password_line(it));
-	if (it->hba_line != NULL && !write_hba(it->hba_line))
+	/* The first line that fits decides, so ours comes first.  It is about one role, which nobody else uses. */
+	if (it->hba_line != NULL && !pgr_hba_write(psprintf("%s\n%s\n%s", HBA_COMMENT, it->hba_line, pgr_hba_read())))
 		describe_hba_line(it, by_hand);
 	if (it->n_settings > 0 && may_alter_system())
-		write_settings(it);
+		pgr_auto_conf_change(it->settings, it->n_settings);
 	else if (it->n_settings > 0)
 		describe_settings(it, by_hand);
 	(void) kill(PostmasterPid, SIGHUP);

@@ -65,6 +65,7 @@ class FencedFunctionsTest {
     private static final List<String> OTHERS = List.of("select of_an_extension('numbers')", "listen news",
             "notify news", "lock sample", "lock sample in row exclusive mode", "table sample",
             "select from sample for share", "explain select nextval('numbers')",
+            "select pg_replica.apply_setting('jit')",
             "do $$ declare n int; begin n := nextval('numbers'); end $$");
 
     /** They only tell where the WAL ends. Operators compare servers by it, and pg_rewind asks its source. */
@@ -88,6 +89,7 @@ class FencedFunctionsTest {
             calls.removeIf(call -> call.contains("create_logical_replication_slot"));
             calls.addAll(OTHERS);
             var onStandby = outcomes(standby, calls);
+            assertThat(refusalOfSet(standby)).isEqualTo(READ_ONLY);
 
             fence(cluster, primary);
             var onFenced = outcomes(primary, calls);
@@ -98,6 +100,7 @@ class FencedFunctionsTest {
             assertThat(onFenced).containsEntry("select nextval('numbers'::regclass)", READ_ONLY)
                     .containsEntry("select pg_current_wal_lsn()", SUCCESS).containsEntry("table sample", SUCCESS);
             assertThat(outcomes(primary, List.of("select pg_replica.last_commit()"))).containsValue(READ_ONLY);
+            assertThat(refusalOfSet(primary)).isEqualTo(READ_ONLY);
             if (Integer.parseInt(primary.version()) >= 19)
                 primary.sql("wait for lsn '0/1' with (mode 'primary_flush')");
         }
@@ -121,6 +124,13 @@ class FencedFunctionsTest {
             for (var refusal : List.of(number.join(), refusal(pooled, "insert into sample values (2)")))
                 assertThat(refusal).returns(READ_ONLY, SqlFailure::sqlState).returns(true, SqlFailure::isFatal);
             assertThat(refusal(manager, "commit prepared 'order'")).returns("08006", SqlFailure::sqlState);
+        }
+    }
+
+    /** It commits, so it cannot run in a transaction block as the others do. */
+    private static String refusalOfSet(Node node) throws IOException, SqlFailure {
+        try (var session = open(node)) {
+            return refusal(session, "call pg_replica.set('jit', 'off')").sqlState();
         }
     }
 

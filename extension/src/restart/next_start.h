@@ -1,0 +1,11 @@
+/*
+ * restart/next_start.h
+ *		What sessions ask about the next start of this server.
+ */
+#ifndef PGR_NEXT_START_H
+#define PGR_NEXT_START_H
+
+/* Whether the value that the files have for a setting is in effect, in the words of pg_replica.set(). */
+extern const char *pgr_next_start_state_of(const char *name);
+
+#endif /* PGR_NEXT_START_H */

@@ -1,0 +1,120 @@
+/*
+ * settings/hba_file.c
+ *		pg_hba.conf as text, and the block of shared rules in it.
+ *
+ * The first matching rule decides.  The block comes after the rules that admit the
+ * replication user, and has no rule for Unix-domain sockets.  So it cannot lock out the
+ * nodes or a local administrator.
+ */
+#include "postgres.h"
+
+#include <limits.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "lib/stringinfo.h"
+#include "utils/guc.h"
+
+#include "base/files.h"
+#include "base/own_session.h"
+#include "settings/hba_file.h"
+#include "settings/settings.h"
+
+#define SIZE_LIMIT (1024 * 1024)
+#define BLOCK_MARK "# pg_replica.set() "
+#define BLOCK_BEGIN BLOCK_MARK "overwrites the following rules, from table "
+#define BLOCK_END BLOCK_MARK "ends here"
+
+/* The last line that names the user, if such lines admit both kinds of its connections and none is in another file. */
+#define LAST_LINE_OF_NODES                                                                                 \
+	"SELECT max(line_number) FROM pg_hba_file_rules r WHERE type LIKE 'host%' AND auth_method <> 'reject'" \
+	" AND $1 = ANY (user_name) HAVING bool_or('replication' = ANY (database))"                             \
+	" AND bool_or(database && '{all," PGR_DATABASE "}')"                                                   \
+	" AND bool_and((to_jsonb(r) ->> 'file_name' = current_setting('hba_file')) IS NOT FALSE)"
+
+char *
+pgr_hba_read(void)
+{
+	size_t length;
+	char *content = pgr_file_read(HbaFileName, SIZE_LIMIT, &length);
+	char *text;
+
+	if (content == NULL)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", HbaFileName)));
+	text = psprintf("%s%s", content, length > 0 && content[length - 1] == '\n' ? "" : "\n");
+	free(content);
+	return text;
+}
+
+bool
+pgr_hba_write(const char *text)
+{
+	char path[PATH_MAX]; /* realpath() demands it */
+	struct stat status;
+
+	return realpath(HbaFileName, path) != NULL && stat(path, &status) == 0 && access(path, W_OK) == 0 &&
+		   pgr_file_write(path, text, strlen(text)) && chmod(path, status.st_mode & 07777) == 0;
+}
+
+int
+pgr_hba_line_length(const char *text)
+{
+	const char *at = text;
+
+	for (bool continues = false; *at != '\0' && (*at != '\n' || continues); at++)
+		continues = *at == '\\' || (continues && *at == '\r');
+	return at - text + (*at == '\n');
+}
+
+bool
+pgr_hba_has_block(const char *text, Oid table)
+{
+	const char *begin = strstr(text, BLOCK_BEGIN);
+
+	return begin != NULL && atooid(begin + strlen(BLOCK_BEGIN)) == table;
+}
+
+static char *
+block_of(Oid table, const char *rules)
+{
+	char *lines = psprintf("%s\n", strncmp(rules, "\xEF\xBB\xBF", 3) == 0 ? rules + 3 : rules);
+
+	for (const char *line = lines; *line != '\0'; line += pgr_hba_line_length(line))
+	{
+		const char *word = line + strspn(line, " \t\r");
+
+		if ((*word != '#' && *word != '\n' && strncmp(word, "host", 4) != 0) || strstr(line, BLOCK_MARK) == word)
+			ereport(ERROR, (errmsg("only rules that begin with \"host\" can be shared, not \"%.*s\"",
+								   (int) strcspn(word, "\r\n"), word)));
+	}
+	/* The empty line ends a rule whose last character is a backslash. */
+	return psprintf(BLOCK_BEGIN "%u\n%s\n" BLOCK_END "\n", table, lines);
+}
+
+/* Where the replication user is not admitted by name, any rule may be the one that admits it. */
+static const char *
+place_of_new_block(const char *text)
+{
+	char *last = pgr_session_value(LAST_LINE_OF_NODES, pgr_replication_user);
+
+	if (last == NULL)
+		return text + strlen(text);
+	for (int line = atoi(last); line > 1 && strchr(text, '\n') != NULL; line--)
+		text = strchr(text, '\n') + 1;
+	return text + pgr_hba_line_length(text);
+}
+
+char *
+pgr_hba_with_block(const char *text, Oid table, const char *rules)
+{
+	const char *begin = strstr(text, BLOCK_BEGIN);
+	const char *end = begin == NULL ? NULL : strstr(begin, BLOCK_END);
+
+	if (begin == NULL)
+		begin = end = place_of_new_block(text);
+	else if (end == NULL)
+		ereport(ERROR, (errmsg("the line \"%s\" is missing in \"%s\"", BLOCK_END, HbaFileName)));
+	else
+		end += pgr_hba_line_length(end);
+	return psprintf("%.*s%s%s", (int) (begin - text), text, rules == NULL ? "" : block_of(table, rules), end);
+}

@@ -1,0 +1,26 @@
+/*
+ * settings/hba_file.h
+ *		pg_hba.conf as text.
+ */
+#ifndef PGR_HBA_FILE_H
+#define PGR_HBA_FILE_H
+
+/* Palloc'd, and ends with a newline.  Raises an error if the file cannot be read. */
+extern char *pgr_hba_read(void);
+
+/* Replaces the file, and keeps its mode and a symbolic link to it.  False, with errno set: it cannot be written. */
+extern bool pgr_hba_write(const char *text);
+
+/* The length of the rule or comment at "text", with its continuation lines and its newline. */
+extern int pgr_hba_line_length(const char *text);
+
+/* Whether the file has a block of shared rules that came from this table. */
+extern bool pgr_hba_has_block(const char *text, Oid table);
+
+/*
+ * The file's text with these shared rules, or without any if "rules" is NULL.  Raises an error for a rule that may not
+ * be shared.  Needs a transaction.
+ */
+extern char *pgr_hba_with_block(const char *text, Oid table, const char *rules);
+
+#endif /* PGR_HBA_FILE_H */

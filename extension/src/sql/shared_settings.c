@@ -1,0 +1,403 @@
+/*
+ * sql/shared_settings.c
+ *		Each node writes the rows of the table pg_replica.settings into its own files.
+ *
+ * WAL replicates the table.  A node tests each change with a trial of its next start
+ * before it writes it, and undoes it if the nodes cannot log in afterwards.
+ */
+#include "postgres.h"
+
+#include <signal.h>
+
+#include "base/compat.h"
+
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "catalog/objectaccess.h"
+#include "catalog/pg_parameter_acl.h"
+#include "catalog/pg_type.h"
+#include "commands/dbcommands.h"
+#include "executor/spi.h"
+#include "miscadmin.h"
+#include "storage/lock.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/formatting.h"
+#include "utils/lsyscache.h"
+#include "utils/resowner.h"
+
+#include "base/own_session.h"
+#include "base/text.h"
+#include "node/worker.h"
+#include "restart/next_start.h"
+#include "restart/trial.h"
+#include "settings/hba_file.h"
+#include "settings/raised.h"
+#include "sql/installation.h"
+#include "sql/shared_settings.h"
+#include "state/facts.h"
+#include "state/node_table.h"
+#include "state/published_tables.h"
+
+#define HBA "pg_hba.conf"
+
+/*
+ * A line of postgresql.auto.conf: the OID of the table, then the names of the lines that came from it, each followed
+ * by a space.  Such a line is removed with its row.  Lines from a table that was dropped stay.
+ */
+#define WRITTEN "pg_replica_shared.names"
+
+/* $2 are the names that were written here.  One without a row gets the value NULL. */
+#define ROWS                                                                                                 \
+	"SELECT DISTINCT ON (name) name, value FROM (SELECT name, node, value FROM pg_replica.settings"          \
+	" WHERE node IN ('', $1) UNION ALL SELECT string_to_table($2, ' '), NULL, NULL) wanted WHERE name <> ''" \
+	" ORDER BY name, node DESC NULLS LAST"
+
+#define NEVER_SHARED                                                                                       \
+	"SELECT 'yes' WHERE $1 ~ '^(port|data_directory|(config|hba|ident|external_pid)_file|unix_socket_.*"   \
+	"|(dynamic_)?shared_memory_type|io_method|allow_alter_system|synchronous_standby_names|pg_replica_.*"  \
+	"|pg_replica[.](node_name|nodes|port|listen_addresses|state_dir|secret_file|passfile|replication_user" \
+	"|conninfo_options|witness|other_cluster|sync_generation|share_settings))$'"
+
+/* The trial runs without the data, so it sees no slots. */
+#define SLOT_IN_THE_WAY                                                                 \
+	"SELECT min(slot_name::text) FROM pg_replication_slots WHERE slot_type = 'logical'" \
+	" AND lower($1) <> 'logical' AND current_setting('server_version_num')::int < 190000"
+
+#define LOCKS_OUT "the nodes could not log in with it: "
+#define ASK_LIMIT_MS 30000
+
+PG_FUNCTION_INFO_V1(pgr_sql_apply_setting);
+
+typedef struct Change
+{
+	Oid table;
+	char *name;
+	char *value;   /* NULL: it is not shared any more */
+	char *refusal; /* NULL: the files have it */
+} Change;
+
+static bool shares_settings = true;
+static object_access_hook_type_str previous_object_access = NULL;
+
+bool
+pgr_setting_is_never_shared(const char *name)
+{
+	return pgr_session_value(NEVER_SHARED, name) != NULL;
+}
+
+void
+pgr_setting_validate(const char *name, const char *value)
+{
+	(void) set_config_option(name, value, PGC_POSTMASTER, PGC_S_TEST, GUC_ACTION_SET, false, ERROR, false);
+	if ((GetConfigOptionFlags(name, true) & GUC_DISALLOW_IN_FILE) != 0)
+		ereport(ERROR, (errmsg("parameter \"%s\" cannot be set in a file", name)));
+}
+
+char *
+pgr_setting_attempt(void (*function)(void *), void *argument)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ResourceOwner owner = CurrentResourceOwner;
+	ErrorData *volatile error = NULL;
+
+	BeginInternalSubTransaction(NULL);
+	MemoryContextSwitchTo(context);
+	PG_TRY();
+	{
+		function(argument);
+		ReleaseCurrentSubTransaction();
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		RollbackAndReleaseCurrentSubTransaction();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	CurrentResourceOwner = owner;
+	if (error != NULL && error->sqlerrcode == ERRCODE_QUERY_CANCELED)
+		ReThrowError(error);
+	return error == NULL		 ? NULL
+		   : error->hint == NULL ? error->message
+								 : psprintf("%s. %s", error->message, error->hint);
+}
+
+/* " work_mem jit " */
+static char *
+names_written(Oid table)
+{
+	char *written = pgr_conf_value(pgr_auto_conf_read(), WRITTEN);
+
+	return written != NULL && atooid(written) == table && strchr(written, ' ') != NULL ? strchr(written, ' ') : " ";
+}
+
+/* With "hba" NULL the two settings are written. */
+static void
+write_and_reload(const PgrNewSetting *settings, const char *hba)
+{
+	if (hba == NULL)
+		pgr_auto_conf_change(settings, 2);
+	else if (!pgr_hba_write(hba))
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", HbaFileName)));
+	/* The postmaster reloads before it accepts another connection. */
+	(void) kill(PostmasterPid, SIGHUP);
+}
+
+static void
+try_and_write(const PgrNewSetting *settings, const char *hba)
+{
+	ConfigVariable *present = pgr_auto_conf_read();
+	PgrNewSetting former[] = {{settings[0].name, pgr_conf_value(present, settings[0].name)},
+							  {WRITTEN, pgr_conf_value(present, WRITTEN)}};
+	char *former_hba = hba == NULL ? NULL : pgr_hba_read();
+	char *obstacle = pgr_trial_of_files(pgr_state_dir, pgr_auto_conf_text(present, settings, hba == NULL ? 2 : 0), hba);
+	PgrQuery query;
+	bool let_in;
+
+	if (obstacle != NULL)
+		ereport(ERROR, (errmsg("%s", obstacle)));
+	let_in = pgr_connections_are_accepted(&query, pgr_config.self);
+	if (!let_in && strncmp(settings[0].name, "ssl", 3) == 0)
+		ereport(ERROR, (errmsg("TLS cannot be tested, because this server %s", query.problem)));
+	CHECK_FOR_INTERRUPTS();
+	write_and_reload(settings, hba);
+	if (!let_in || pgr_connections_are_accepted(&query, pgr_config.self))
+		return;
+	write_and_reload(former, former_hba);
+	ereport(ERROR, (errmsg(LOCKS_OUT "this server %s", query.problem)));
+}
+
+static void
+check_setting(const Change *change)
+{
+	const char *allowed = GetConfigOption("allow_alter_system", true, false); /* since 17 */
+	char *slot;
+
+	if (pgr_setting_is_never_shared(change->name))
+		ereport(ERROR, (errmsg("this setting cannot be shared; set it on each node")));
+	if (allowed != NULL && strcmp(allowed, "on") != 0)
+		ereport(ERROR, (errmsg("allow_alter_system is off")));
+	if (change->value != NULL)
+		pgr_setting_validate(change->name, change->value);
+	if (strcmp(change->name, "wal_level") == 0 &&
+		(slot = pgr_session_value(SLOT_IN_THE_WAY, change->value != NULL ? change->value : "")) != NULL)
+		ereport(ERROR, (errmsg("logical replication slot \"%s\" has to be dropped first", slot)));
+	if (strcmp(change->name, "max_replication_slots") == 0 &&
+		atoi(pgr_session_value("SELECT count(*) FROM pg_replication_slots", NULL)) >
+			atoi(change->value != NULL ? change->value : "0") + pgr_raised_on_top(change->name))
+		ereport(ERROR, (errmsg("this server has more replication slots than that")));
+}
+
+static void
+take(void *argument)
+{
+	Change *change = argument;
+	char *names = names_written(change->table);
+	char *listed = strstr(names, psprintf(" %s ", change->name));
+	char *present = pgr_conf_value(pgr_auto_conf_read(), change->name);
+	char *hba = NULL;
+
+	if (strcmp(change->name, HBA) == 0)
+	{
+		present = pgr_hba_read();
+		hba = pgr_hba_with_block(present, change->table, change->value);
+		if (strcmp(hba, present) == 0)
+			return;
+	}
+	else if (listed != NULL && present != NULL && change->value != NULL && strcmp(present, change->value) == 0)
+		return;
+	else
+		check_setting(change);
+	if (!shares_settings)
+		ereport(ERROR, (errmsg("pg_replica.share_settings is off")));
+	if (listed != NULL)
+		names = psprintf("%.*s%s", (int) (listed - names), names, listed + 1 + strlen(change->name));
+	names = change->value == NULL ? psprintf("%u%s", change->table, names)
+								  : psprintf("%u%s%s ", change->table, names, change->name);
+	try_and_write((PgrNewSetting[]){{change->name, change->value}, {WRITTEN, names}}, hba);
+	ereport(LOG, (errmsg("pg_replica has applied the shared setting \"%s\"", change->name)));
+}
+
+static List *
+changes_wanted(Oid table)
+{
+	char *written = psprintf("%s%s", names_written(table), pgr_hba_has_block(pgr_hba_read(), table) ? HBA : "");
+	List *changes = NIL;
+
+	/* Not "read_only": the snapshot must be newer than the lock. */
+	(void) SPI_execute_with_args(ROWS, 2, (Oid[]){TEXTOID, TEXTOID},
+								 (Datum[]){CStringGetTextDatum(pgr_node_name), CStringGetTextDatum(written)}, NULL,
+								 false, 0);
+	for (uint64 row = 0; row < SPI_processed; row++)
+	{
+		Change *change = palloc(sizeof(Change));
+
+		*change = (Change){table, SPI_getvalue(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 1),
+						   SPI_getvalue(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 2), "not tried"};
+		changes = lappend(changes, change);
+	}
+	return changes;
+}
+
+/* The name of the published fact that this value has locked the nodes out. */
+static char *
+lockout_of(const Change *change)
+{
+	const char *value = change->value != NULL ? change->value : "";
+
+	return psprintf("%s %08x", change->name, pgr_text_checksum(value, strlen(value)));
+}
+
+/* Publishes a fact for each shared name: why it was refused here, or an empty one. */
+static void
+publish(List *changes)
+{
+	StringInfoData facts;
+	ListCell *cell;
+
+	initStringInfo(&facts);
+	foreach (cell, changes)
+	{
+		Change *change = lfirst(cell);
+
+		if (change->value != NULL || change->refusal != NULL)
+			pgr_fact_add(&facts, change->name, change->refusal != NULL ? change->refusal : "");
+		if (change->refusal != NULL && strncmp(change->refusal, LOCKS_OUT, strlen(LOCKS_OUT)) == 0)
+			pgr_fact_add(&facts, lockout_of(change), change->refusal);
+	}
+	pgr_facts_publish(PGR_PUBLISHED_SHARED, &facts);
+}
+
+void
+pgr_shared_settings_apply(const char *asked_for)
+{
+	Oid table = get_relname_relid("settings", get_namespace_oid("pg_replica", true));
+	List *changes;
+	char *published;
+	ListCell *cell;
+	LOCKTAG tag;
+
+	/* One process at a time, until its commit.  SQL can take advisory locks only with 1 or 2 in the last field. */
+	SET_LOCKTAG_ADVISORY(tag, MyDatabaseId, 0, 0, 0x5052);
+	(void) LockAcquire(&tag, ExclusiveLock, false, false);
+	changes = OidIsValid(table) ? changes_wanted(table) : NIL;
+	published = pgr_facts_published(PGR_PUBLISHED_SHARED);
+	/* One change may need another, as "ssl" needs its key.  So the refused ones are repeated while others succeed. */
+	for (int left = list_length(changes), before = left + 1; left > 0 && left < before;)
+	{
+		before = left;
+		foreach (cell, changes)
+		{
+			Change *change = lfirst(cell);
+			bool is_asked_for = asked_for != NULL && strcmp(asked_for, change->name) == 0;
+			char *lockout = pgr_fact_find(published, lockout_of(change));
+
+			if (change->refusal == NULL || strncmp(change->refusal, LOCKS_OUT, strlen(LOCKS_OUT)) == 0)
+				continue;
+			change->refusal = lockout != NULL && !is_asked_for ? lockout : pgr_setting_attempt(take, change);
+			left -= change->refusal == NULL;
+		}
+	}
+	publish(changes);
+}
+
+static void
+take_answer(char *const *values, void *argument)
+{
+	*(char **) argument = pstrdup(values[0]);
+}
+
+static char *
+ask_node(const char *name, const char *node)
+{
+	char *position = pgr_session_value("SELECT pg_replica.last_commit()", NULL);
+	char *answer = NULL;
+	PgrQuery query;
+
+	if (pgr_check_connect(&query, pgr_node_number(node), ASK_LIMIT_MS) &&
+		pgr_query_ask(&query, psprintf("CALL pg_replica.wait_for('%s')", position), NULL, NULL))
+		(void) pgr_query_ask(&query, psprintf("SELECT pg_replica.apply_setting(%s)", quote_literal_cstr(name)),
+							 take_answer, &answer);
+	pgr_query_close(&query);
+	CHECK_FOR_INTERRUPTS();
+	return answer != NULL ? answer : psprintf("will apply it later; it %s", query.problem);
+}
+
+static const char *
+apply_here(const char *name)
+{
+	char *refusal;
+
+	pgr_shared_settings_apply(name);
+	refusal = pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), name);
+	if (refusal != NULL && refusal[0] != '\0')
+		return psprintf("refused: %s", refusal);
+	/* Reading the view marks the settings that need a restart, in this process. */
+	(void) pgr_session_value("SELECT count(*) FROM pg_file_settings", NULL);
+	return strcmp(name, HBA) == 0 ? "in effect" : pgr_next_start_state_of(name);
+}
+
+/* apply_setting(name, node): runs with its owner's rights, and every role has EXECUTE. */
+Datum
+pgr_sql_apply_setting(PG_FUNCTION_ARGS)
+{
+	char *name = text_to_cstring(PG_GETARG_TEXT_PP(0));
+	char *node = text_to_cstring(PG_GETARG_TEXT_PP(1));
+	bool is_here = node[0] == '\0' || strcmp(node, pgr_node_name) == 0;
+	const char *answer;
+	Datum result;
+
+	if (!superuser_arg(GetOuterUserId()) && GetOuterUserId() != get_role_oid(pgr_replication_user, true))
+		ereport(ERROR, (errcode(ERRCODE_INSUFFICIENT_PRIVILEGE), errmsg("must be superuser to call apply_setting()")));
+	if (pgr_worker == NULL || strcmp(get_database_name(MyDatabaseId), PGR_DATABASE) != 0)
+		REFUSE(errmsg("settings are shared in the database \"" PGR_DATABASE "\" of a node"));
+	SPI_connect();
+	answer = is_here ? apply_here(name) : ask_node(name, node);
+	result = SPI_datumTransfer(CStringGetTextDatum(answer), false, -1);
+	SPI_finish();
+	return result;
+}
+
+/* A refusal can quote the value, so only a superuser's session sees it. */
+void
+pgr_report_shared_settings(PgrReport *to)
+{
+	char *rest = pgr_facts_published(PGR_PUBLISHED_SHARED);
+
+	for (char *refusal; (refusal = strsep(&rest, "\n")) != NULL && *refusal != '\0';)
+	{
+		char *name = strsep(&refusal, "\t");
+
+		if (*refusal != '\0' && strchr(name, ' ') == NULL)
+			pgr_check_report(to, "shared settings", name, false,
+							 psprintf("this node has refused the shared value: %s",
+									  to->table == NULL && superuser() ? refusal : "a superuser's check() says why"),
+							 "Remove the cause, or give this node another value with pg_replica.set().");
+	}
+}
+
+/* PostgreSQL calls this before ALTER SYSTEM writes the file. */
+static void
+refuse_alter_system(ObjectAccessType access, Oid class_id, const char *name, int kind, void *argument)
+{
+	if (class_id == ParameterAclRelationId && kind == ACL_ALTER_SYSTEM && name != NULL && shares_settings &&
+		pgr_published != NULL &&
+		pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), asc_tolower(name, strlen(name))) != NULL)
+		REFUSE(errmsg("parameter \"%s\" is shared between the nodes", name),
+			   errhint("Use CALL pg_replica.set() on the primary. For a repair without a primary, turn "
+					   "pg_replica.share_settings off here."));
+	if (previous_object_access != NULL)
+		previous_object_access(access, class_id, name, kind, argument);
+}
+
+void
+pgr_shared_settings_init(void)
+{
+	DefineCustomBoolVariable("pg_replica.share_settings", "This node applies what pg_replica.set() shares.", NULL,
+							 &shares_settings, true, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	previous_object_access = object_access_hook_str;
+	object_access_hook_str = refuse_alter_system;
+}

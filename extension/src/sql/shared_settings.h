@@ -1,0 +1,31 @@
+/*
+ * sql/shared_settings.h
+ *		Settings and rules of pg_hba.conf that pg_replica.set() shares between the nodes.
+ */
+#ifndef PGR_SHARED_SETTINGS_H
+#define PGR_SHARED_SETTINGS_H
+
+#include "sql/check.h"
+
+/* In _PG_init, before the prefix of pg_replica's settings is reserved. */
+extern void pgr_shared_settings_init(void);
+
+/*
+ * In a transaction in the nodes' database: brings this node's files in line with the table.  A value that locked the
+ * nodes out is tried again only if its name is "asked_for", which may be NULL.
+ */
+extern void pgr_shared_settings_apply(const char *asked_for);
+
+/* The rows of check() for what this node has refused. */
+extern void pgr_report_shared_settings(PgrReport *to);
+
+/* Whether a setting identifies one server, or cannot be tested before a start.  The name is in lower case. */
+extern bool pgr_setting_is_never_shared(const char *name);
+
+/* Raises an error if this server knows the setting and would not accept the value in a file. */
+extern void pgr_setting_validate(const char *name, const char *value);
+
+/* Runs the function in a subtransaction.  Returns the message of its error, or NULL. */
+extern char *pgr_setting_attempt(void (*function)(void *), void *argument);
+
+#endif /* PGR_SHARED_SETTINGS_H */
