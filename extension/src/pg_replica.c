@@ -33,6 +33,7 @@
 #include "restart/trial.h"
 #include "settings/settings.h"
 #include "sql/configuration.h"
+#include "sql/own_files.h"
 #include "sql/shared_settings.h"
 #include "state/facts.h"
 #include "state/findings.h"
@@ -144,6 +145,7 @@ _PG_init(void)
 	pgr_mailbox_init();
 	pgr_published_init();
 	pgr_facts_init();
+	pgr_own_files_init();
 	pgr_worker_init();
 	pgr_worker_register();
 	pgr_auth_init();

@@ -17,6 +17,7 @@
 #include "restart/next_start.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
+#include "settings/auto_conf.h"
 #include "settings/raised.h"
 #include "settings/settings.h"
 #include "state/wake.h"
@@ -30,6 +31,7 @@ static struct
 {
 	const char *name;
 	GucSource source;
+	int number;
 } raised[] = {
 	{"wal_level"},		 {"max_wal_senders"},			{"max_replication_slots"},	  {"max_worker_processes"},
 	{"max_connections"}, {"max_prepared_transactions"}, {"max_locks_per_transaction"}};
@@ -41,7 +43,23 @@ void
 pgr_next_start_init(void)
 {
 	for (int i = 0; i < lengthof(raised); i++)
+	{
 		raised[i].source = pgr_find_setting(raised[i].name)->source;
+		raised[i].number = atoi(GetConfigOption(raised[i].name, false, false));
+	}
+}
+
+int
+pgr_next_start_number(const char *name)
+{
+	char *text = pgr_conf_value(pgr_conf_files_read(), name);
+	int number;
+
+	for (int i = 0; i < lengthof(raised); i++)
+		if (strcmp(raised[i].name, name) == 0 && raised[i].source == PGC_S_ARGV)
+			return raised[i].number;
+	return text != NULL && parse_int(text, &number, 0, NULL) ? number
+															 : PgrSettingAs(int, pgr_find_setting(name))->boot_val;
 }
 
 static GucSource
@@ -125,8 +143,8 @@ check_needs(char *why, size_t size)
 
 		if (is_waiting(pgr_find_setting(name)) && pgr_trial_setting(name, value, sizeof(value)) && atoi(value) < least)
 			snprintf(why, size,
-					 "%s = %s has no effect, because the data was written with %d; the manual of pg_replica says how "
-					 "to lower it",
+					 "%s = %s has no effect, because the data was written with %d; to lower it, give all nodes the "
+					 "same value and call restart() on the primary",
 					 name, value, least);
 	}
 }

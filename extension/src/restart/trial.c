@@ -14,6 +14,7 @@
 
 #include "access/xlog_internal.h"
 #include "miscadmin.h"
+#include "postmaster/postmaster.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/varlena.h"
@@ -64,7 +65,15 @@ take_line(const char *line, Output *output)
 static bool
 run(const char *name, List *settings, Output *output)
 {
-	char *const *given = pgr_restart_arguments();
+	/* A server that has called join() has not kept its arguments. */
+	char *usual[] = {"postgres",
+					 "-D",
+					 DataDir,
+					 psprintf("--config_file=%s", ConfigFileName),
+					 psprintf("--hba_file=%s", HbaFileName),
+					 psprintf("--port=%d", PostPortNumber),
+					 NULL};
+	char *const *given = pgr_restart_arguments() != NULL ? pgr_restart_arguments() : usual;
 	PgrProgram program;
 	char **words;
 	int n = 0;
@@ -127,8 +136,9 @@ settings_of_trial(const char *directory)
 								"log_error_verbosity=terse", "lc_messages=C");
 
 	for (int i = 0; i < lengthof(told); i++)
-		settings =
-			lappend(settings, psprintf(PGR_TRIAL_PREFIX "%s=%s", told[i], GetConfigOption(told[i], false, false)));
+		if (pgr_restart_arguments() != NULL || !pgr_setting_is_meant_for_us(told[i]))
+			settings =
+				lappend(settings, psprintf(PGR_TRIAL_PREFIX "%s=%s", told[i], GetConfigOption(told[i], false, false)));
 	return settings;
 }
 

@@ -56,7 +56,7 @@ running(const char *name)
 static bool
 changes(const char *name)
 {
-	return strcmp(next(name), running(name)) != 0;
+	return running(name) != NULL && strcmp(next(name), running(name)) != 0;
 }
 
 static List *
@@ -264,7 +264,9 @@ check_at_exit(int code, Datum argument)
 		return;
 	check_node();
 	self = &pgr_config.nodes[pgr_config.self];
-	check_ports(self);
+	/* A server that has called join() is no node yet. */
+	if (running("pg_replica.nodes") != NULL)
+		check_ports(self);
 	check_addresses("listen_addresses", changes("port") ? PostPortNumber : 0, self);
 	check_addresses("pg_replica.listen_addresses", 0, self);
 	check_directories();

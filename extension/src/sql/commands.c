@@ -18,6 +18,7 @@
 #include "node/worker.h"
 #include "settings/settings.h"
 #include "sql/check.h"
+#include "sql/lowering.h"
 #include "sql/user_tables.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
@@ -156,10 +157,18 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 {
 	const char *options[2];
 	int n = 0;
+	PgrLowering lowering;
+	bool lowers = pgr_lowering_is_wanted(&lowering);
 
+	if (lowers && is_true(fcinfo, 0))
+		PG_RETURN_TEXT_P(cstring_to_text(
+			psprintf("all nodes restart, the primary last, to lower %s; whether they would start is tested then",
+					 lowering.words)));
+	if (lowers)
+		pgr_lowering_prepare(&lowering);
 	if (is_true(fcinfo, 0))
 		options[n++] = "dry_run";
-	if (is_true(fcinfo, 1))
+	if (is_true(fcinfo, 1) || lowers)
 		options[n++] = "all";
 	return request_within(RESTARTS_WITHIN_MS, "restart", n, options);
 }

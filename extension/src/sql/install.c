@@ -414,6 +414,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 	bool write = flag_argument(fcinfo, 7);
 	bool keeps_data;
 	char *until = "";
+	char *copied = "";
 	StringInfoData by_hand;
 	char *next;
 
@@ -447,8 +448,12 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 		pgr_install_describe(it, &by_hand);
 	else
 	{
+		/* Whoever has written the node's settings by hand also looks after the rest. */
+		bool copies = !pgr_install_is_complete(it) && !keeps_data && pgr_install_may_alter_system();
+
 		if (!pgr_install_is_complete(it))
 			pgr_install_write(it, &by_hand);
+		copied = pgr_copied_files_take(it, copies);
 		if (!it->witness)
 			until = permit(keeps_data && !flag_argument(fcinfo, 2));
 		pgr_reception_begin(it, false);
@@ -460,12 +465,12 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 			   "replaced.";
 	else
 		next = psprintf(
-			"This server, %s, %s%s.\n\n%s%s %s", it->config.nodes[it->config.self].name,
+			"This server, %s, %s%s.\n\n%s%s%s %s", it->config.nodes[it->config.self].name,
 			it->witness	 ? "votes, and holds no data"
 			: keeps_data ? "is a standby, and keeps its data if the cluster has all of it"
 						 : "takes a copy of the cluster's data in place of its own if it restarts before ",
 			it->witness || keeps_data ? "" : psprintf("%s.\nWhat is written here until then is lost, too", until),
-			pgr_install_access(it),
+			pgr_install_access(it), copied,
 			it->cluster_runs ? "The cluster runs already. Restart this server alone,"
 							 : "When all servers of the list are this far, restart them, the one that founds the "
 							   "cluster last; this one",

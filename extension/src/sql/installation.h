@@ -47,6 +47,7 @@ typedef struct PgrInstallation
 
 	/* sql/running_cluster.c: nodes that run without one may have founded no cluster yet */
 	bool has_primary;
+	char *files; /* of a node that runs (sql/own_files.h), or NULL */
 
 	/* what differs from what is there */
 	PgrNewSetting settings[PGR_INSTALLED_SETTINGS];
@@ -71,6 +72,12 @@ extern int pgr_install_reach(PgrInstallation *it, bool prove_secret);
 
 /* sql/running_cluster.c: what a server with the cluster's data says of itself. */
 extern void pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifier);
+
+/* sql/copied_files.c: paragraphs about what was copied of "files", and what differs still; may be empty. */
+extern char *pgr_copied_files_take(const PgrInstallation *it, bool write);
+
+/* False where allow_alter_system says that another program writes the configuration. */
+extern bool pgr_install_may_alter_system(void);
 
 /* sql/reception.c: from now to the restart this server answers those who join; the founder demands its own list. */
 extern void pgr_reception_begin(const PgrInstallation *it, bool founds);

@@ -324,8 +324,8 @@ write_secret_text(const char *path, const char *text)
 	explicit_bzero(line, strlen(line));
 }
 
-static bool
-may_alter_system(void)
+bool
+pgr_install_may_alter_system(void)
 {
 	/* since 17 */
 	const char *allowed = GetConfigOption("allow_alter_system", true, false);
@@ -344,7 +344,7 @@ pgr_install_write(PgrInstallation *it, StringInfo by_hand)
 	/* The first line that fits decides, so ours comes first.  It is about one role, which nobody else uses. */
 	if (it->hba_line != NULL && !pgr_hba_write(psprintf("%s\n%s\n%s", HBA_COMMENT, it->hba_line, pgr_hba_read())))
 		describe_hba_line(it, by_hand);
-	if (it->n_settings > 0 && may_alter_system())
+	if (it->n_settings > 0 && pgr_install_may_alter_system())
 		pgr_auto_conf_change(it->settings, it->n_settings);
 	else if (it->n_settings > 0)
 		describe_settings(it, by_hand);

@@ -18,6 +18,7 @@
 #include "peers/conninfo.h"
 #include "peers/query.h"
 #include "sql/installation.h"
+#include "sql/own_files.h"
 #include "state/facts.h"
 
 #define APPLICATION "pg_replica join"
@@ -36,6 +37,7 @@ typedef struct Facts
 	bool is_primary;
 	bool has_removed_this; /* remove_node() was called with the name of the server that asks */
 	int other_nodes;	   /* 0: a release that does not say it */
+	char *files;
 } Facts;
 
 static bool
@@ -73,6 +75,8 @@ ask(const PgrInstallation *it, int node, Facts *facts, char *problem, size_t siz
 	{
 		if (pgr_query_ask(&query, FACTS, take_facts, facts) && facts->version == 0)
 			strlcpy(query.problem, "is a witness", sizeof(query.problem));
+		if (facts->version != 0)
+			facts->files = pgr_own_files_ask(&query);
 		pgr_query_close(&query);
 	}
 	explicit_bzero(conninfo, sizeof(conninfo));
@@ -158,6 +162,7 @@ pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifi
 	it->cluster_runs = facts.is_primary || !it->one_waits;
 	if (facts.version == 0)
 		return;
+	it->files = it->cluster_runs ? facts.files : NULL;
 	*major = facts.version / 10000;
 	*system_identifier = facts.system_identifier;
 }

@@ -41,18 +41,13 @@
 
 #define HBA "pg_hba.conf"
 
-/*
- * A line of postgresql.auto.conf: the OID of the table, then the names of the lines that came from it, each followed
- * by a space.  Such a line is removed with its row.  Lines from a table that was dropped stay.
- */
-#define WRITTEN "pg_replica_shared.names"
-
 /* $2 are the names that were written here.  One without a row gets the value NULL. */
 #define ROWS                                                                                                 \
 	"SELECT DISTINCT ON (name) name, value FROM (SELECT name, node, value FROM pg_replica.settings"          \
 	" WHERE node IN ('', $1) UNION ALL SELECT string_to_table($2, ' '), NULL, NULL) wanted WHERE name <> ''" \
 	" ORDER BY name, node DESC NULLS LAST"
 
+/* They identify one server, or cannot be tested before a start. */
 #define NEVER_SHARED                                                                                       \
 	"SELECT 'yes' WHERE $1 ~ '^(port|data_directory|(config|hba|ident|external_pid)_file|unix_socket_.*"   \
 	"|(dynamic_)?shared_memory_type|io_method|allow_alter_system|synchronous_standby_names|pg_replica_.*"  \
@@ -79,20 +74,6 @@ typedef struct Change
 
 static bool shares_settings = true;
 static object_access_hook_type_str previous_object_access = NULL;
-
-bool
-pgr_setting_is_never_shared(const char *name)
-{
-	return pgr_session_value(NEVER_SHARED, name) != NULL;
-}
-
-void
-pgr_setting_validate(const char *name, const char *value)
-{
-	(void) set_config_option(name, value, PGC_POSTMASTER, PGC_S_TEST, GUC_ACTION_SET, false, ERROR, false);
-	if ((GetConfigOptionFlags(name, true) & GUC_DISALLOW_IN_FILE) != 0)
-		ereport(ERROR, (errmsg("parameter \"%s\" cannot be set in a file", name)));
-}
 
 char *
 pgr_setting_attempt(void (*function)(void *), void *argument)
@@ -129,7 +110,7 @@ pgr_setting_attempt(void (*function)(void *), void *argument)
 static char *
 names_written(Oid table)
 {
-	char *written = pgr_conf_value(pgr_auto_conf_read(), WRITTEN);
+	char *written = pgr_conf_value(pgr_auto_conf_read(), PGR_SHARED_NAMES);
 
 	return written != NULL && atooid(written) == table && strchr(written, ' ') != NULL ? strchr(written, ' ') : " ";
 }
@@ -151,7 +132,7 @@ try_and_write(const PgrNewSetting *settings, const char *hba)
 {
 	ConfigVariable *present = pgr_auto_conf_read();
 	PgrNewSetting former[] = {{settings[0].name, pgr_conf_value(present, settings[0].name)},
-							  {WRITTEN, pgr_conf_value(present, WRITTEN)}};
+							  {PGR_SHARED_NAMES, pgr_conf_value(present, PGR_SHARED_NAMES)}};
 	char *former_hba = hba == NULL ? NULL : pgr_hba_read();
 	char *obstacle = pgr_trial_of_files(pgr_state_dir, pgr_auto_conf_text(present, settings, hba == NULL ? 2 : 0), hba);
 	PgrQuery query;
@@ -173,15 +154,16 @@ try_and_write(const PgrNewSetting *settings, const char *hba)
 static void
 check_setting(const Change *change)
 {
-	const char *allowed = GetConfigOption("allow_alter_system", true, false); /* since 17 */
 	char *slot;
 
-	if (pgr_setting_is_never_shared(change->name))
+	if (pgr_session_value(NEVER_SHARED, change->name) != NULL ||
+		(GetConfigOptionFlags(change->name, true) & GUC_DISALLOW_IN_FILE) != 0)
 		ereport(ERROR, (errmsg("this setting cannot be shared; set it on each node")));
-	if (allowed != NULL && strcmp(allowed, "on") != 0)
+	if (!pgr_install_may_alter_system())
 		ereport(ERROR, (errmsg("allow_alter_system is off")));
 	if (change->value != NULL)
-		pgr_setting_validate(change->name, change->value);
+		(void) set_config_option(change->name, change->value, PGC_POSTMASTER, PGC_S_TEST, GUC_ACTION_SET, false, ERROR,
+								 false);
 	if (strcmp(change->name, "wal_level") == 0 &&
 		(slot = pgr_session_value(SLOT_IN_THE_WAY, change->value != NULL ? change->value : "")) != NULL)
 		ereport(ERROR, (errmsg("logical replication slot \"%s\" has to be dropped first", slot)));
@@ -217,7 +199,7 @@ take(void *argument)
 		names = psprintf("%.*s%s", (int) (listed - names), names, listed + 1 + strlen(change->name));
 	names = change->value == NULL ? psprintf("%u%s", change->table, names)
 								  : psprintf("%u%s%s ", change->table, names, change->name);
-	try_and_write((PgrNewSetting[]){{change->name, change->value}, {WRITTEN, names}}, hba);
+	try_and_write((PgrNewSetting[]){{change->name, change->value}, {PGR_SHARED_NAMES, names}}, hba);
 	ereport(LOG, (errmsg("pg_replica has applied the shared setting \"%s\"", change->name)));
 }
 

@@ -7,6 +7,12 @@
 
 #include "sql/check.h"
 
+/*
+ * A line of postgresql.auto.conf: the OID of the table, then the names of the lines that came from it, each followed
+ * by a space.  Such a line is removed with its row.  Lines from a table that was dropped stay.
+ */
+#define PGR_SHARED_NAMES "pg_replica_shared.names"
+
 /* In _PG_init, before the prefix of pg_replica's settings is reserved. */
 extern void pgr_shared_settings_init(void);
 
@@ -18,12 +24,6 @@ extern void pgr_shared_settings_apply(const char *asked_for);
 
 /* The rows of check() for what this node has refused. */
 extern void pgr_report_shared_settings(PgrReport *to);
-
-/* Whether a setting identifies one server, or cannot be tested before a start.  The name is in lower case. */
-extern bool pgr_setting_is_never_shared(const char *name);
-
-/* Raises an error if this server knows the setting and would not accept the value in a file. */
-extern void pgr_setting_validate(const char *name, const char *value);
 
 /* Runs the function in a subtransaction.  Returns the message of its error, or NULL. */
 extern char *pgr_setting_attempt(void (*function)(void *), void *argument);

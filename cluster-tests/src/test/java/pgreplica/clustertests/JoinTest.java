@@ -248,7 +248,7 @@ class JoinTest {
     }
 
     /** The call of join() in an answer, without its last parenthesis. */
-    private static String joinIn(String answer) {
+    static String joinIn(String answer) {
         return answer.replaceAll("(?s).*pg_replica\\.(join\\(.*?)\\)\".*", "$1");
     }
 
@@ -277,7 +277,7 @@ class JoinTest {
     }
 
     /** Creates servers that have the extension's files, and do not load it. */
-    private static Cluster ordinaryServers(int count) {
+    static Cluster ordinaryServers(int count) {
         var cluster = Cluster.of(count).plain().set("shared_preload_libraries", "pg_replica").create();
         for (var node : cluster.nodes()) node.reconfigure(Map.of("shared_preload_libraries", ""));
         return cluster;
@@ -298,7 +298,7 @@ class JoinTest {
                 "sslmode=verify-ca sslrootcert=" + certificate + " sslcert=" + certificate + " sslkey=" + key));
     }
 
-    private static String listOf(List<Node> nodes) {
+    static String listOf(List<Node> nodes) {
         return nodes.stream().map(node -> node.spec().listed()).collect(Collectors.joining(", "));
     }
 
@@ -306,7 +306,7 @@ class JoinTest {
         return Path.of(node.files().data() + ".pg_replica");
     }
 
-    private static String install(Node node, String call) {
+    static String install(Node node, String call) {
         if (node.sql("select from pg_extension where extname = 'pg_replica'").values().isEmpty()) {
             node.sql("create extension pg_replica");
         }
@@ -317,7 +317,7 @@ class JoinTest {
      * The primary counts as one of the nodes that stream: on a busy machine that may be another one than the founder by
      * now.
      */
-    private static void awaitStates(Cluster cluster, String states) {
+    static void awaitStates(Cluster cluster, String states) {
         var founder = cluster.node("n1");
         Await.condition("the cluster has " + states, Cluster.WHOLE_LIMIT, () -> {
             try {
