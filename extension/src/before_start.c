@@ -29,6 +29,7 @@
 #include "settings/settings.h"
 #include "start_children.h"
 #include "state/node_table.h"
+#include "state/own_directory.h"
 #include "state/shared_memory.h"
 #include "state/state_directory.h"
 #include "wal/fork_segment.h"
@@ -213,6 +214,13 @@ pause_after_failures(void)
 	pgr_children_vote(pgr_now_ms() + pause_ms, NULL);
 }
 
+static void
+note_stop(int code, Datum argument)
+{
+	if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
+		pgr_own_directory_note(true);
+}
+
 void
 pgr_before_start_run(void)
 {
@@ -224,6 +232,11 @@ pgr_before_start_run(void)
 	pgr_restart_before_exec = await_startable;
 	pgr_shared_remember();
 	pgr_data_lock();
+	if (pgr_config.original != NULL)
+	{
+		assert_standby();
+		return;
+	}
 	if (pgr_former_release_arguments && by_operator)
 		pgr_restart_exec_anew();
 	/* A mistaken setting must not make a directory. */
@@ -247,10 +260,13 @@ pgr_before_start_run(void)
 			ereport(FATAL, (errmsg("the state directory \"%s\" belongs to node \"%s\", and this is node \"%s\"",
 								   pgr_state_dir, job.node, pgr_node_name),
 							errhint("Give each node a state directory of its own.")));
+		pgr_own_directory_note(false);
 		do_work(&job);
 	}
-	if (by_operator)
+	if (!pgr_own_directory_recognize() && by_operator)
 		refuse_data_written_alone();
+	pgr_own_directory_note(false);
+	on_proc_exit(note_stop, 0);
 	/* Postgres has read its arguments and pg_control already, so a change of either needs a new start. */
 	if (pgr_promotion_end_forget() || pgr_former_release_arguments)
 		start_anew();

@@ -14,6 +14,7 @@
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
 #include "base/command_line.h"
+#include "base/process.h"
 #include "before_start.h"
 #include "fence/fence.h"
 #include "fence/sync_readers.h"
@@ -126,6 +127,8 @@ _PG_init(void)
 		return;
 	}
 
+	/* The workers of a copy would use the node's state directory, ports and commands. */
+	pgr_process_wants_no_workers = pgr_config.original != NULL;
 	pgr_collation_look();
 	pgr_restart_init();
 	pgr_order_init();

@@ -14,6 +14,7 @@
 #include "base/process.h"
 
 bool pgr_is_before_start = false;
+bool pgr_process_wants_no_workers = false;
 
 /*
  * pgr_process_describe_worker
@@ -46,6 +47,8 @@ pgr_process_register_worker(const char *name, const char *function, int restart_
 {
 	BackgroundWorker worker;
 
+	if (pgr_process_wants_no_workers)
+		return;
 	pgr_process_describe_worker(&worker, name, function);
 	worker.bgw_restart_time = restart_time;
 	if (!IsUnderPostmaster)

@@ -15,6 +15,9 @@
  */
 extern bool pgr_is_before_start;
 
+/* While it is true, pgr_process_register_worker() does nothing. */
+extern bool pgr_process_wants_no_workers;
+
 /* Fills in the fields that all workers of this library have in common. */
 struct BackgroundWorker;
 extern void pgr_process_describe_worker(struct BackgroundWorker *worker, const char *name, const char *function);

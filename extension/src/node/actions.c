@@ -29,6 +29,7 @@
 #include "state/identity.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
+#include "state/own_directory.h"
 #include "state/state_directory.h"
 #include "wal/timeline_history.h"
 
@@ -252,6 +253,7 @@ write_identity(PgrLoop *loop, const PgrWriteIdentityAction *action)
 
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
 	done = pgr_identity_write(action->content, action->length, error, sizeof(error));
+	pgr_own_directory_note(false);
 	pg_atomic_write_u32(&pgr_worker->storing, 0);
 	answer(loop, PGR_TASK_IDENTITY, done, error);
 	pgr_observe_forget_identity();

@@ -100,5 +100,6 @@ pgr_loop_prepare(PgrLoop *loop, PgrLoopGoesOn goes_on)
 	pgr_trace_begin(loop->child);
 	pgr_addresses_recall();
 	pgr_connections_init(start_number);
+	pgr_twins_init();
 	return true;
 }

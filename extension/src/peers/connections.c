@@ -68,6 +68,7 @@ forget_refusal(int node)
 		return;
 	pgr_finding_set(PGR_FINDING_SECRET, "");
 	pgr_finding_set(PGR_FINDING_VERSION, "");
+	pgr_finding_set(PGR_FINDING_IS_TWIN, "");
 	refusing_node = -1;
 }
 
@@ -187,6 +188,7 @@ pgr_connections_tick(int64 now)
 {
 	pgr_listen_tick(now);
 	pgr_probe_tick(now);
+	pgr_twins_tick(now);
 	for (int i = 0; i < pgr_connections_used; i++)
 	{
 		PgrConnection *c = &pgr_connections[i];
@@ -282,8 +284,8 @@ on_readable(PgrConnection *c, int64 now)
 	if (!pgr_handshake_advance(c, &problem))
 	{
 		complain(c, now, problem);
-		if (c->outgoing && c->version == PGR_NET_NO_VERSION)
-			note_refusal(c->node, PGR_FINDING_VERSION,
+		if (c->outgoing && (c->version == PGR_NET_NO_VERSION || c->is_twin))
+			note_refusal(c->node, c->is_twin ? PGR_FINDING_IS_TWIN : PGR_FINDING_VERSION,
 						 pgr_sprintf("node \"%s\": %s", pgr_config.nodes[c->node].name, problem));
 		lose(c, now);
 		return;
@@ -375,6 +377,7 @@ take_frame(PgrConnection *c, PgrNetEvent *event)
 			event->kind = PGR_NET_MESSAGE;
 			strlcpy(event->name, pgr_handshake_name(c), sizeof(event->name));
 			c->sequence++;
+			c->heard_ms = pgr_now_ms();
 			frame_in_use = c;
 			c->in_lent = size;
 			return true;

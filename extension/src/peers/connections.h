@@ -36,6 +36,9 @@ typedef struct PgrNetEvent
 /* start_number: of this voting process, told to the other nodes. */
 extern void pgr_connections_init(int64 start_number);
 
+/* From now on a second server with the name of a node that answers is refused. */
+extern void pgr_twins_init(void);
+
 /* Where a node can be reached, numeric, best first. */
 extern void pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n);
 

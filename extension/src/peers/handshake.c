@@ -30,9 +30,11 @@
 PgrNetVersions pgr_handshake_versions = {.oldest = 1, .newest = 1};
 bool pgr_handshake_welcomes_others = false;
 uint32 pgr_handshake_list = 0;
+bool (*pgr_handshake_is_twin)(const PgrConnection *caller) = NULL;
 
 #define LABEL_DIALLER "pg_replica dialler 1"
 #define LABEL_LISTENER "pg_replica listener 1"
+#define LABEL_TWIN "pg_replica twin 1" /* in place of the listener's proof: the dialler is refused */
 #define LABEL_SESSION "pg_replica session 1"
 
 /* offsets in the hello */
@@ -285,6 +287,13 @@ on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 		*problem = "it does not know the secret";
 		return false;
 	}
+	if (pgr_handshake_is_twin != NULL && pgr_handshake_is_twin(c))
+	{
+		if (make_proof(c, LABEL_TWIN, expected))
+			(void) pgr_buffer_queue(c, expected, PGR_MAC_SIZE);
+		*problem = "it has the name of a node that is at another address";
+		return false;
+	}
 	if (!make_proof(c, LABEL_LISTENER, expected) || !make_proof(c, LABEL_SESSION, c->key) ||
 		!pgr_buffer_queue(c, expected, PGR_MAC_SIZE))
 	{
@@ -313,7 +322,8 @@ on_proof_of_listener(PgrConnection *c, const uint8 *proof, const char **problem)
 	if (!make_proof(c, LABEL_LISTENER, expected) || !make_proof(c, LABEL_SESSION, c->key) ||
 		!pgr_auth_equal(proof, expected, PGR_MAC_SIZE))
 	{
-		*problem = "it does not know the secret";
+		c->is_twin = make_proof(c, LABEL_TWIN, expected) && pgr_auth_equal(proof, expected, PGR_MAC_SIZE);
+		*problem = c->is_twin ? "it knows another server with the name of this node" : "it does not know the secret";
 		return false;
 	}
 	c->state = PGR_CONNECTION_ESTABLISHED;

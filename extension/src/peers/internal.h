@@ -50,8 +50,10 @@ typedef struct PgrConnection
 	int node;	/* -1: a stranger, or on no list */
 	int64 since_ms;
 	int64 deadline_ms; /* of the handshake */
+	int64 heard_ms;	   /* its last frame */
 	PgrAddress remote;
 	int version;		/* of what follows the challenge */
+	bool is_twin;		/* the listener hears this node from another address */
 	bool former_secret; /* both prove themselves with the one that is being replaced */
 	uint8 transcript[PGR_NET_TRANSCRIPT_SIZE];
 	uint8 key[PGR_MAC_SIZE];
@@ -114,6 +116,7 @@ extern void pgr_buffer_read(PgrConnection *c);
 extern PgrNetVersions pgr_handshake_versions;
 extern bool pgr_handshake_welcomes_others;
 extern uint32 pgr_handshake_list; /* of join() and found() alone: which list of servers was asked for */
+extern bool (*pgr_handshake_is_twin)(const PgrConnection *caller); /* NULL: nobody is */
 extern bool pgr_handshake_begin(PgrConnection *c);
 
 /* False: "problem" says why the connection must be closed. */
@@ -121,6 +124,9 @@ extern bool pgr_handshake_advance(PgrConnection *c, const char **problem);
 
 /* As the node that has called us names itself. */
 extern const char *pgr_handshake_name(const PgrConnection *c);
+
+/* peers/twins.c */
+extern void pgr_twins_tick(int64 now);
 
 /* peers/listen.c */
 extern void pgr_listen_tick(int64 now);

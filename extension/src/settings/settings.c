@@ -418,6 +418,10 @@ pgr_settings_force(void)
 	force(&changes, "recovery_min_apply_delay", "0");
 	force(&changes, "promote_trigger_file", "");
 
+	/* With "always" a copy would write to the archive of the cluster. */
+	if (pgr_config.original != NULL)
+		force(&changes, "archive_mode", "off");
+
 	force(&changes, "restart_after_crash", "on");
 	force(&changes, "hot_standby", "on");
 	force(&changes, "wal_log_hints", "on");

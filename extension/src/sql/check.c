@@ -62,6 +62,10 @@ static const struct
 	{PGR_FINDING_UPSTREAM, "pg_replica.replication_user",
 	 "Mend what it names. The other rows, here and on that node, may say how."},
 	{PGR_FINDING_VERSION, "protocol", "Install the same release of pg_replica on all nodes, one after the other."},
+	{PGR_FINDING_TWIN, "copy of a node",
+	 "Stop the copy. If it is to replace the node, stop both, and start it after ten seconds."},
+	{PGR_FINDING_IS_TWIN, "pg_replica.node_name",
+	 "If this server is a copy, stop it, or give it a secret and pg_replica.nodes of its own."},
 	{PGR_FINDING_SESSIONS, "new sessions",
 	 "Mend what it names, and restart the server if that is not enough. A postmaster that does not answer may be "
 	 "stopped, or the machine can start no processes."},

@@ -23,6 +23,7 @@
 #include "node/sync_setting.h"
 #include "peers/auth.h"
 #include "sql/configuration.h"
+#include "state/own_directory.h"
 
 static struct
 {
@@ -323,6 +324,11 @@ examine(PgrConfig *config, PgrProblem *out, int max)
 {
 	PgrProblems problems = {.out = out, .n = 0, .max = max};
 
+	if (pgr_config.original != NULL)
+		pgr_problem_add(&problems, true, "pg_replica.state_dir", pgr_state_dir,
+						"To look at the copy, do nothing. If it is to replace the node's data, stop both servers, "
+						"rename the other directory, and start this server on the node's port.",
+						"it belongs to data directory \"%s\", so this one is a copy", pgr_config.original);
 	pgr_problems_add_rejected(&problems);
 	pgr_nodes_configure(&problems, config);
 	pgr_configuration_check_files(&problems);
@@ -362,6 +368,7 @@ pgr_configuration_load(void)
 
 	/* before pgr_settings_force() takes them away */
 	note_overridden();
+	pgr_config.original = pgr_own_directory_of_original();
 	problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
 	n = examine(&pgr_config, problems, PGR_MAX_PROBLEMS);
 	pgr_config.valid = n == 0 || !problems[0].fatal;

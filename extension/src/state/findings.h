@@ -20,6 +20,8 @@ typedef enum PgrFinding
 	PGR_FINDING_SESSIONS,  /* a session ends before it has begun, and not by its client's fault */
 	PGR_FINDING_UNCHECKED, /* the check worker could not look at all that the nodes compare */
 	PGR_FINDING_RELOAD,	   /* the configuration files have a mistake with which a reload changes nothing */
+	PGR_FINDING_TWIN,	   /* a copy of another node calls */
+	PGR_FINDING_IS_TWIN,   /* another node takes this server for such a copy */
 	PGR_FINDING_COUNT
 } PgrFinding;
 

@@ -20,6 +20,7 @@
 
 #define FORMAT 1
 #define IDENTITY_LIMIT 8192
+#define CONTENT "\ncontent "
 
 static bool
 binding(char *out, size_t size)
@@ -48,13 +49,13 @@ is_bound_here(const char *text)
 	return strncmp(lines, expected, strlen(expected) - strlen("content ")) == 0;
 }
 
-size_t
-pgr_identity_read(uint8 *out, size_t capacity)
+static size_t
+read_content(uint8 *out, size_t capacity, bool only_if_bound)
 {
 	char expected[256];
-	size_t prefix, length;
+	size_t length;
 	char *text = pgr_file_read(PGR_IDENTITY_FILE, IDENTITY_LIMIT, &length);
-	char *end;
+	char *begin, *end;
 	unsigned int crc;
 	int content = 0;
 
@@ -65,16 +66,31 @@ pgr_identity_read(uint8 *out, size_t capacity)
 		ereport(FATAL, (errmsg("the file \"%s/%s\" has format %d, this release of pg_replica reads %d", DataDir,
 							   PGR_IDENTITY_FILE, pgr_text_format_of(text, "identity"), FORMAT),
 						errhint("A newer release of pg_replica wrote it; install that release again.")));
-	end = strstr(text, "\nchecksum ");
+	begin = strstr(text, CONTENT);
+	end = begin == NULL ? NULL : strstr(begin, "\nchecksum ");
 	if (end != NULL && binding(expected, sizeof(expected)) && sscanf(end, "\nchecksum %8x\n", &crc) == 1 &&
 		crc == pgr_text_checksum(text, end - text))
 	{
-		prefix = strlen(expected);
-		if ((size_t) (end - text) >= prefix && memcmp(text, expected, prefix) == 0)
-			content = pgr_text_from_hex(text + prefix, end - text - prefix, out, capacity);
+		size_t compared = only_if_bound ? strlen(expected) : (size_t) (strstr(expected, "\ndirectory ") + 1 - expected);
+
+		begin += strlen(CONTENT);
+		if (strncmp(text, expected, compared) == 0)
+			content = pgr_text_from_hex(begin, end - begin, out, capacity);
 	}
 	free(text);
 	return content > 0 ? content : 0;
+}
+
+size_t
+pgr_identity_read(uint8 *out, size_t capacity)
+{
+	return read_content(out, capacity, true);
+}
+
+size_t
+pgr_identity_read_unbound(uint8 *out, size_t capacity)
+{
+	return read_content(out, capacity, false);
 }
 
 bool

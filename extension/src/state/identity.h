@@ -19,6 +19,9 @@
  */
 extern size_t pgr_identity_read(uint8 *out, size_t capacity);
 
+/* The same, but the file may be bound to another directory of this node. */
+extern size_t pgr_identity_read_unbound(uint8 *out, size_t capacity);
+
 /* Durable when it returns true; otherwise *error says why. */
 extern bool pgr_identity_write(const uint8 *content, size_t length, char *error, size_t error_size);
 

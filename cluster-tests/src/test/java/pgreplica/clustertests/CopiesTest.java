@@ -1,0 +1,181 @@
+package pgreplica.clustertests;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.Guarantee.P1;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P3;
+import static pgreplica.clustertests.Guarantee.P8;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+
+/** A copy of a node does no harm, and data that was moved goes on. */
+@Tag("cluster")
+@Timeout(300)
+class CopiesTest {
+    private static final String PROBLEMS = "select coalesce(string_agg(problem, '; '), '') from pg_replica.check()"
+            + " where not ok";
+    private static final String CLONES = "clones this node";
+
+    @Test
+    @Guards({P3, P11})
+    @Tag("turn")
+    void dataThatWasMovedAfterACleanStopGoesOnAndWhatItLeftBehindDoesNot() throws IOException {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("app", "create table kept as select 1 as i");
+            cluster.others(primary).forEach(Node::stop);
+            primary.stop();
+            var marks = cluster.nodes().stream().map(Node::logMark).toList();
+            for (var node : cluster.nodes()) {
+                Files.move(node.files().data(), leftBehind(node));
+                asServer("cp", "-r", leftBehind(node).toString(), node.files().data().toString());
+            }
+            cluster.startAll();
+            primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("app", "insert into kept values (2)");
+            for (int i = 0; i < marks.size(); i++) {
+                assertThat(cluster.nodes().get(i).logSince(marks.get(i))).contains("moved after a clean stop")
+                        .doesNotContain(CLONES);
+            }
+
+            var standby = cluster.others(primary).getFirst();
+            standby.stop();
+            Files.move(standby.files().data(), standby.files().home().resolve("newer"));
+            Files.move(leftBehind(standby), standby.files().data());
+            long mark = standby.logMark();
+            standby.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            assertThat(standby.logSince(mark)).contains("may be older than the node's own", CLONES);
+            assertThat(standby.sql("app", "select sum(i) from kept").single()).isEqualTo("3");
+        }
+    }
+
+    @Test
+    @Guards({P8, P11})
+    @Tag("turn")
+    void aBackupThatIsStartedBesideItsNodeTakesNoPart() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var node = cluster.awaitWhole().awaitPrimary();
+            node.sql("app", "create table kept as select 1 as i");
+            try (var copy = new Copy(cluster, node, 1, List.of())) {
+                Exec.run(node.command("pg_basebackup", "--pgdata=" + copy.data(), "--checkpoint=fast", "--no-sync",
+                        "--host=" + node.files().socket(), "--port=" + node.spec().port(),
+                        "--username=" + node.superuser("postgres").user()));
+                copy.start();
+                node.sql("app", "insert into kept values (2)");
+                assertThat(copy.sql("postgres", PROBLEMS)).contains(node.files().data() + "\", so this one is a copy");
+
+                node.stop();
+                cluster.awaitPrimaryOtherThan(node);
+                long mark = node.logMark();
+                node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                assertThat(node.logSince(mark)).doesNotContain(CLONES);
+                assertThat(copy.sql("app", "select sum(i), pg_is_in_recovery() from kept")).isEqualTo("1|t");
+            }
+        }
+    }
+
+    /** The copy runs in the network namespace of another node, and so calls from that node's address. */
+    @Test
+    @Guards({P1, P11})
+    @Tag("turn")
+    void aCopyOfAMachineDoesNotDisplaceItsNode() throws IOException {
+        try (var cluster = Cluster.of(3).namespaces().start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var node = cluster.others(primary).getFirst();
+            var neighbour = cluster.others(primary).getLast();
+            var term = primary.sql("select term from pg_replica.status()").single();
+            try (var copy = new Copy(cluster, node, node.spec().port(),
+                    cluster.blueprint().network().prefix(neighbour.spec().number()))) {
+                node.stop();
+                asServer("cp", "-a", node.files().data().toString(), node.files().state().toString(),
+                        copy.home.toString());
+                node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                copy.start("-c pg_replica.state_dir=" + copy.home.resolve("state"));
+                var named = "the node is at " + node.spec().host() + ", and a copy at " + neighbour.spec().host();
+                for (var other : cluster.others(node)) {
+                    Await.condition("check() of " + other + " names the copy", Cluster.PRIMARY_LIMIT,
+                            () -> other.sql(PROBLEMS).single().contains(named), other::describe);
+                }
+                assertThat(copy.sql("postgres", PROBLEMS)).contains("another server with the name of this node");
+
+                node.stop();
+                Await.staysTrue("the copy stays out while its node is down", Duration.ofSeconds(4),
+                        () -> copy.sql("postgres", "select leader is null from pg_replica.status()").equals("t")
+                                && primary.sql("select count(*) from pg_stat_replication").single().equals("1")
+                                && primary.sql(PROBLEMS).single().contains("is refused"),
+                        cluster::describe);
+                assertThat(copy.log()).doesNotContain("following " + primary);
+                node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            }
+            Await.condition("check() forgets the copy", Cluster.PRIMARY_LIMIT,
+                    () -> !primary.sql(PROBLEMS).single().contains("is refused"), primary::describe);
+            assertThat(primary.sql("select term from pg_replica.status()").single()).isEqualTo(term);
+        }
+    }
+
+    private static Path leftBehind(Node node) {
+        return node.files().home().resolve("former");
+    }
+
+    private static void asServer(String... command) {
+        Exec.run(Account.forServers().command(List.of(command)));
+    }
+
+    /** A second server with a node's settings. It takes clients on a socket of its own only. */
+    private static final class Copy implements AutoCloseable {
+        final Path home;
+        private final Node node;
+        private final int port;
+        private final List<String> network;
+
+        Copy(Cluster cluster, Node node, int port, List<String> network) throws IOException {
+            home = Files.createDirectory(cluster.blueprint().home().resolve("copy"));
+            Account.forServers().own(home);
+            this.node = node;
+            this.port = port;
+            this.network = network;
+        }
+
+        Path data() {
+            return home.resolve("data");
+        }
+
+        void start(String... more) {
+            var command = new ArrayList<>(network);
+            command.addAll(node.command("pg_ctl", "start", "-D", data().toString(), "-l", home + "/log", "-o",
+                    "-c config_file=" + node.files().config() + " -c data_directory=" + data() + " -c port=" + port
+                            + " -c listen_addresses= -c pg_replica.trace_file= -k " + home + " "
+                            + String.join(" ", more)));
+            assertThat(Exec.attempt(command).ok()).as(this::log).isTrue();
+        }
+
+        String sql(String database, String sql) {
+            return Exec.run(node.command("psql", "-XAt", "-h", home.toString(), "-p", String.valueOf(port), "-U",
+                    node.superuser(database).user(), "-d", database, "-c", sql)).strip();
+        }
+
+        String log() {
+            return Exec.attempt(List.of("cat", home + "/log")).output();
+        }
+
+        @Override
+        public void close() {
+            Exec.attempt(node.command("pg_ctl", "stop", "-D", data().toString(), "-m", "immediate"));
+        }
+    }
+}

@@ -1,0 +1,155 @@
+/*
+ * state/own_directory.c
+ *		The state directory's note of the data directory that it belongs to.
+ *
+ * The identity file is bound to its directory's inode, because a copy may be older than what the node has
+ * acknowledged (rule A9).  But a copy is the node's data, moved, if it has the control file of the last clean stop and
+ * the node has not run since.  Every release raises the start number before it votes or receives WAL.
+ */
+#include "postgres.h"
+
+#include <sys/stat.h>
+
+#include "access/xlog_internal.h"
+#include "miscadmin.h"
+#include "postmaster/postmaster.h"
+
+#include "base/control_file.h"
+#include "base/files.h"
+#include "base/text.h"
+#include "settings/settings.h"
+#include "state/identity.h"
+#include "state/own_directory.h"
+#include "state/state_directory.h"
+
+#define HEAD "pg_replica data directory 1\n"
+#define NOT_STOPPED "no"
+
+typedef struct Note
+{
+	char node[PGR_NAME_SIZE];
+	int port;
+	unsigned long long inode;
+	unsigned int identity; /* checksum of the identity's content; 0: none */
+	char stop[64];		   /* start number and checksum of the control file, or NOT_STOPPED */
+	char path[MAXPGPATH];
+} Note;
+
+static char *
+read_state_file(const char *name)
+{
+	return pgr_file_read(pgr_sprintf("%s/%s", pgr_state_dir, name), 2 * MAXPGPATH, NULL);
+}
+
+static bool
+read_note(Note *note)
+{
+	char *text = read_state_file(PGR_STORE_DATA_DIRECTORY);
+	bool found = text != NULL &&
+				 sscanf(text, HEAD "node %63s port %d inode %llu identity %x stopped %63s path %1023[^\n]", note->node,
+						&note->port, &note->inode, &note->identity, note->stop, note->path) == 6;
+
+	free(text);
+	return found;
+}
+
+static Note
+describe_present(bool has_stopped)
+{
+	Note note = {.port = PostPortNumber, .stop = NOT_STOPPED};
+	uint8 identity[PGR_IDENTITY_MAX];
+	size_t length = pgr_identity_read_unbound(identity, sizeof(identity));
+	char *start = has_stopped ? read_state_file(PGR_STORE_START_NUMBER) : NULL;
+	ControlFileData control;
+	struct stat status;
+
+	strlcpy(note.node, pgr_node_name, sizeof(note.node));
+	strlcpy(note.path, DataDir, sizeof(note.path));
+	note.inode = stat(".", &status) == 0 ? status.st_ino : 0;
+	note.identity = length > 0 ? pgr_text_checksum((char *) identity, length) : 0;
+	if (start != NULL && pgr_control_read(XLOG_CONTROL_FILE, &control) &&
+		(control.state == DB_SHUTDOWNED || control.state == DB_SHUTDOWNED_IN_RECOVERY))
+		snprintf(note.stop, sizeof(note.stop), "%lld/%08x", atoll(start), control.crc);
+	free(start);
+	return note;
+}
+
+static bool
+has_identity(void)
+{
+	uint8 identity[PGR_IDENTITY_MAX];
+
+	return pgr_identity_read(identity, sizeof(identity)) > 0;
+}
+
+static bool
+is_this_directory(const char *path)
+{
+	struct stat here, there;
+
+	return stat(".", &here) == 0 && stat(path, &there) == 0 && here.st_dev == there.st_dev &&
+		   here.st_ino == there.st_ino;
+}
+
+/* A directory that is started on the node's port while the node is stopped is meant to take its place. */
+const char *
+pgr_own_directory_of_original(void)
+{
+	static Note note;
+
+	if (!pgr_file_exists(PGR_IDENTITY_FILE) || !read_note(&note) || is_this_directory(note.path))
+		return NULL;
+	/* A rewind or clone puts PG_VERSION aside for a while. */
+	if (!pgr_file_exists(pgr_sprintf("%s/PG_VERSION", note.path)) &&
+		!pgr_file_exists(pgr_sprintf("%s/" PGR_STORE_WORK, pgr_state_dir)))
+		return NULL;
+	return note.port != PostPortNumber || pgr_file_exists(pgr_sprintf("%s/postmaster.pid", note.path)) ? note.path
+																									   : NULL;
+}
+
+bool
+pgr_own_directory_recognize(void)
+{
+	Note present = describe_present(true);
+	Note note;
+	uint8 identity[PGR_IDENTITY_MAX];
+	char error[512];
+	bool is_unchanged;
+
+	if (!read_note(&note) || note.identity == 0 || note.identity != present.identity)
+		return false;
+	is_unchanged = strcmp(note.stop, NOT_STOPPED) != 0 && strcmp(note.stop, present.stop) == 0;
+	if (is_unchanged && !has_identity())
+	{
+		if (!pgr_identity_write(identity, pgr_identity_read_unbound(identity, sizeof(identity)), error, sizeof(error)))
+			ereport(FATAL, (errmsg("pg_replica cannot go on with data that was moved: %s", error)));
+		ereport(LOG, (errmsg("pg_replica goes on with this node's data, which was moved after a clean stop")));
+	}
+	else if (!is_unchanged && note.inode != present.inode)
+	{
+		/* It may be the directory that the data was moved from, whose identity file still fits. */
+		if (has_identity() && !pgr_identity_remove())
+			ereport(FATAL, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", PGR_IDENTITY_FILE)));
+		ereport(LOG, (errmsg("pg_replica found a copy of this node's data, which may be older than the node's own"),
+					  errdetail("It was not copied after the node's last clean stop. It is replaced by a clone when "
+								"another node is primary.")));
+	}
+	return is_unchanged;
+}
+
+void
+pgr_own_directory_note(bool has_stopped)
+{
+	Note note = describe_present(has_stopped);
+	char *before = read_state_file(PGR_STORE_DATA_DIRECTORY);
+	char text[2 * MAXPGPATH];
+	char problem[512];
+	int length = snprintf(text, sizeof(text), HEAD "node %s\nport %d\ninode %llu\nidentity %08x\nstopped %s\npath %s\n",
+						  note.node, note.port, note.inode, note.identity, note.stop, note.path);
+	/* Other data becomes the node's when a rewind or clone begins. */
+	bool is_own = has_identity() || pgr_file_exists(pgr_sprintf("%s/" PGR_STORE_WORK, pgr_state_dir));
+
+	if (is_own && (before == NULL || strcmp(before, text) != 0))
+		(void) pgr_state_directory_replace(PGR_STORE_DATA_DIRECTORY, text, length, problem, sizeof(problem));
+	free(before);
+}

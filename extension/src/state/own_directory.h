@@ -1,0 +1,23 @@
+/*
+ * state/own_directory.h
+ *		The state directory's note of the data directory that it belongs to.
+ */
+#ifndef PGR_OWN_DIRECTORY_H
+#define PGR_OWN_DIRECTORY_H
+
+/*
+ * If this data directory is a copy that was started beside the node's own: the path of that one; otherwise NULL.
+ * Writes nothing, and needs no open state directory.
+ */
+extern const char *pgr_own_directory_of_original(void);
+
+/*
+ * Before a start.  Data that was moved after a clean stop keeps its identity, and the directory that it was moved
+ * from loses it.  True if the data is as that stop left it.
+ */
+extern bool pgr_own_directory_recognize(void);
+
+/* Notes that this is the node's data directory.  A failure is ignored: a later move then costs a clone. */
+extern void pgr_own_directory_note(bool has_stopped);
+
+#endif /* PGR_OWN_DIRECTORY_H */
