@@ -162,3 +162,11 @@ $$;
 COMMENT ON PROCEDURE pg_replica.set(text, text, text) IS
     'changes a setting, or the shared rules of pg_hba.conf, on all nodes or on one; NULL takes the value back';
 REVOKE ALL ON PROCEDURE pg_replica.set(text, text, text) FROM PUBLIC;
+
+CREATE FUNCTION pg_replica.adopt(consent text DEFAULT NULL)
+RETURNS text
+LANGUAGE C VOLATILE PARALLEL UNSAFE
+AS 'MODULE_PATHNAME', 'pgr_sql_adopt';
+COMMENT ON FUNCTION pg_replica.adopt(text) IS
+    'makes the restored or copied data of this server the cluster''s; says what would be given up, and with the consent that it shows does it';
+REVOKE ALL ON FUNCTION pg_replica.adopt(text) FROM PUBLIC;

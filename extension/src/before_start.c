@@ -30,6 +30,7 @@
 #include "start_children.h"
 #include "state/node_table.h"
 #include "state/own_directory.h"
+#include "state/restored.h"
 #include "state/shared_memory.h"
 #include "state/state_directory.h"
 #include "wal/fork_segment.h"
@@ -157,7 +158,8 @@ assert_standby(void)
 	ControlFileData control;
 	int removed, completed;
 
-	pgr_label_look();
+	if (!pgr_config.restored)
+		pgr_label_look();
 	if (!pgr_standby_signal_ensure(pgr_file_exists(PGR_IDENTITY_FILE)))
 		ereport(FATAL,
 				(errcode_for_file_access(), errmsg("pg_replica could not create file \"%s\": %m", STANDBY_SIGNAL_FILE),
@@ -232,6 +234,7 @@ pgr_before_start_run(void)
 	pgr_restart_before_exec = await_startable;
 	pgr_shared_remember();
 	pgr_data_lock();
+	pgr_restored_prepare();
 	if (pgr_config.original != NULL)
 	{
 		assert_standby();
@@ -261,6 +264,7 @@ pgr_before_start_run(void)
 								   pgr_state_dir, job.node, pgr_node_name),
 							errhint("Give each node a state directory of its own.")));
 		pgr_own_directory_note(false);
+		pgr_restored_forget();
 		do_work(&job);
 	}
 	if (!pgr_own_directory_recognize() && by_operator)
@@ -323,7 +327,8 @@ pgr_before_start_recovery(int code, Datum argument)
 	pgr_shared_reset();
 	pgr_nodes_recall();
 	(void) pgr_job_file_read(&job, &found, problem, sizeof(problem));
-	if (found || is_read_only() || is_better_started_anew() || !pgr_restart_note_recovery())
+	/* The recovery settings of restored data would stay in force inside the postmaster. */
+	if (found || pgr_config.restored || is_read_only() || is_better_started_anew() || !pgr_restart_note_recovery())
 		proc_exit(1);
 	ereport(LOG, (errmsg("pg_replica starts the server again after a crash, inside the postmaster and as a standby")));
 	(void) pgr_promotion_end_forget();

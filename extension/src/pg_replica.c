@@ -7,6 +7,7 @@
 
 #include "base/compat.h"
 
+#include "access/xlog.h"
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
@@ -14,6 +15,7 @@
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
 #include "base/command_line.h"
+#include "base/files.h"
 #include "base/process.h"
 #include "before_start.h"
 #include "fence/fence.h"
@@ -27,9 +29,11 @@
 #include "receiver/failover_slots.h"
 #include "receiver/first_segment.h"
 #include "receiver/gate.h"
+#include "receiver/recovery_target.h"
 #include "receiver/replay.h"
 #include "receiver/stuck_replay.h"
 #include "rejoin/order.h"
+#include "rejoin/work.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
 #include "settings/settings.h"
@@ -41,6 +45,7 @@
 #include "state/mailbox.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
+#include "state/restored.h"
 #include "state/wake.h"
 #include "wal/standby_signal.h"
 #include "wal/timeline_history.h"
@@ -118,6 +123,7 @@ _PG_init(void)
 		return;
 
 	pgr_trial_begin();
+	pgr_restored_look(pgr_file_exists(BACKUP_LABEL_FILE) && !pgr_label_is_accepted(BACKUP_LABEL_FILE));
 	pgr_configuration_load();
 	if (!pgr_config.configured)
 		return;
@@ -139,6 +145,7 @@ _PG_init(void)
 	pgr_first_segment_init();
 	pgr_replay_init();
 	pgr_stuck_replay_init();
+	pgr_recovery_target_init();
 	pgr_fence_init();
 	pgr_fence_statements_init();
 	pgr_admission_init();

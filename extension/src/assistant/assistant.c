@@ -35,6 +35,7 @@
 #include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/machine_crash.h"
+#include "state/restored.h"
 #include "state/wake.h"
 #include "wal/standby_signal.h"
 #include "wal/wal_position.h"
@@ -283,6 +284,7 @@ static const struct
 	{pgr_check_tend, .after_reload = pgr_check_reloaded},
 	{pgr_archive_backlog_tend},
 	{pgr_replay_resume},
+	{pgr_restored_tend},
 	{tend_next_start, .at_start = pgr_next_start_look, .after_reload = pgr_next_start_look},
 	{pgr_wal_room_tend},
 	{tend_guarded_timeline},

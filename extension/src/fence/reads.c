@@ -16,6 +16,7 @@
 
 #include "access/parallel.h"
 #include "access/transam.h"
+#include "access/xlog.h"
 #include "catalog/namespace.h"
 #include "miscadmin.h"
 #include "storage/lmgr.h"
@@ -37,6 +38,8 @@ pgr_reads_allow(bool allowed)
 PGR_HOT bool
 pgr_reads_are_allowed(void)
 {
+	if (unlikely(pgr_config.restored) && RecoveryInProgress())
+		return false;
 	return pgr_sync_mode == PGR_SYNC_OFF || pg_atomic_read_u32(&pgr_fence->reads) != 0;
 }
 
@@ -68,8 +71,10 @@ require(void)
 		return;
 	ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
 					errmsg("cannot read here yet: the cluster has not confirmed what this node holds"),
-					errdetail("This node has just started or is being promoted, and pg_replica.sync_mode promises that "
-							  "nobody sees a commit that can still be lost."),
+					pgr_config.restored && RecoveryInProgress()
+						? errdetail("This node holds a restored backup, which only a superuser can read.")
+						: errdetail("This node has just started or is being promoted, and pg_replica.sync_mode "
+									"promises that nobody sees a commit that can still be lost."),
 					errhint("Try again, or use another node; pg_replica.status() says what this one waits for.")));
 }
 

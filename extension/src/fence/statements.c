@@ -27,6 +27,7 @@
 #include "base/hot.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
+#include "settings/settings.h"
 #include "fence/former_signature.h"
 
 static ExecutorStart_hook_type previous_executor_start PGR_HOT_DATA = NULL;
@@ -272,6 +273,12 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 			 errdetail(
 				 "A promotion that the cluster did not decide would be a second primary with a timeline of its own."),
 			 errhint("Use pg_replica.failover().")));
+
+	if (access == OAT_FUNCTION_EXECUTE && object_id == F_PG_WAL_REPLAY_RESUME && pgr_config.restored)
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+						errmsg("pg_wal_replay_resume() cannot be used on restored data of a pg_replica cluster"),
+						errdetail("At the recovery target it would promote this server."),
+						errhint("Use pg_replica.adopt().")));
 
 	if (access == OAT_FUNCTION_EXECUTE && pgr_fence_function_writes(object_id) && !only_explains &&
 		!IsParallelWorker() && !RecoveryInProgress())

@@ -9,6 +9,7 @@
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
+#include "base/text.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
 #include "node/border.h"
@@ -30,6 +31,7 @@
 #include "state/mailbox.h"
 #include "state/node_table.h"
 #include "state/own_directory.h"
+#include "state/restored.h"
 #include "state/state_directory.h"
 #include "wal/timeline_history.h"
 
@@ -234,7 +236,10 @@ promote(PgrLoop *loop, const PgrPromoteAction *action)
 
 	pgr_other_follow(false);
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
-	ordered = pgr_promote(action->timeline, loop->seen.end_of_wal_proven, &anew, error, sizeof(error));
+	if (pgr_config.restored && !pgr_restored_note_promotion(action->timeline))
+		ordered = pgr_fail(error, sizeof(error), "could not write to the data directory: %s", strerror(errno));
+	else
+		ordered = pgr_promote(action->timeline, loop->seen.end_of_wal_proven, &anew, error, sizeof(error));
 	pg_atomic_write_u32(&pgr_worker->storing, 0);
 	if (anew)
 	{

@@ -37,6 +37,7 @@
 #include "node/shutdown.h"
 #include "peers/other_cluster.h"
 #include "receiver/gate.h"
+#include "receiver/recovery_target.h"
 #include "receiver/room.h"
 #include "rejoin/order.h"
 #include "restart/restart.h"
@@ -185,6 +186,8 @@ look_at_standby(PgrObservation *out)
 	out->end_of_wal_proven =
 		waits && !XLogRecPtrIsInvalid(out->replayed_lsn) &&
 		(received <= out->replayed_lsn || !pgr_wal_record_follows(out->replayed_lsn, received, received_on));
+	if (pgr_recovery_target_is_set())
+		out->end_of_wal_proven = pgr_recovery_target_is_reached();
 	/* A backup without its checkpoint would wait for WAL for ever.  A clone replaces such data. */
 	if (pg_atomic_read_u32(&pgr_work->lacks_checkpoint) != 0)
 		out->end_of_wal_proven = true;
@@ -386,6 +389,8 @@ flags_now(const PgrObservation *out)
 		flags |= PGR_FLAG_LOG_BLOCKED;
 	if (pg_atomic_read_u64(&pgr_fence->weaker_commits) != 0)
 		flags |= PGR_FLAG_WEAKER_COMMITS;
+	if (pgr_config.restored && (pgr_is_before_start || RecoveryInProgress()))
+		flags |= PGR_FLAG_RESTORED;
 	return flags;
 }
 

@@ -28,6 +28,7 @@
 #include "base/files.h"
 #include "base/text.h"
 #include "node/promote.h"
+#include "settings/settings.h"
 #include "wal/fork_segment.h"
 #include "wal/timeline_history.h"
 
@@ -136,7 +137,8 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	pgr_promotion_withdraw();
 	if (!number_is_free(timeline, error, error_size))
 		return false;
-	lost = lost_timeline(current, replayed, timeline);
+	/* Restored data has the histories of the timelines that it gives up. */
+	lost = pgr_config.restored ? 0 : lost_timeline(current, replayed, timeline);
 	if (lost != 0)
 	{
 		*anew = all_replayed && pgr_strange_histories_remove(current, NULL, 0) > 0;

@@ -118,6 +118,7 @@ pgr_label_look(void)
 		ereport(FATAL, (errmsg("pg_replica cannot start a server that has to recover from an archive"),
 						errdetail(complete ? "File \"%s\" asks for it." : "The WAL that \"%s\" names is missing.",
 								  complete ? RECOVERY_SIGNAL_FILE : BACKUP_LABEL_FILE),
-						errhint("Let it recover without pg_replica first: see \"Restore from a backup or to a point in "
-								"time\" in the manual of pg_replica.")));
+						errhint("Set restore_command, and create file \"%s\": see \"Point-in-time recovery\" in the "
+								"manual of pg_replica.",
+								RECOVERY_SIGNAL_FILE)));
 }

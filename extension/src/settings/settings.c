@@ -366,6 +366,21 @@ force_for_failover_slots(StringInfo changes)
 	force(changes, "synchronized_standby_slots", PGR_CONFIRMED_SLOT);
 }
 
+/* The operator's settings stay in force when they are taken out of the files after the promotion. */
+static void
+force_for_restored_data(StringInfo changes)
+{
+	static const char *const kept[] = {
+		"recovery_target",	   "recovery_target_lsn",		"recovery_target_name",	   "recovery_target_time",
+		"recovery_target_xid", "recovery_target_inclusive", "recovery_target_timeline"};
+
+	for (int i = 0; i < lengthof(kept); i++)
+		if (GetConfigOption(kept[i], false, false)[0] != '\0')
+			force(changes, kept[i], pstrdup(GetConfigOption(kept[i], false, false)));
+	force(changes, "recovery_target_action", "pause");
+	force(changes, "primary_conninfo", "");
+}
+
 /* So many megabytes, but no more than a part of the disk of pg_wal. */
 static void
 keep_wal_by_default(const char *name, uint64 megabytes, int part)
@@ -407,14 +422,19 @@ pgr_settings_force(void)
 		force(&changes, "primary_slot_name", "");
 	}
 	force(&changes, "wal_receiver_create_temp_slot", "off");
-	force(&changes, "wal_retrieve_retry_interval", "100");
-	force_if_set(&changes, "recovery_target");
-	force_if_set(&changes, "recovery_target_lsn");
-	force_if_set(&changes, "recovery_target_name");
-	force_if_set(&changes, "recovery_target_time");
-	force_if_set(&changes, "recovery_target_xid");
-	force(&changes, "recovery_target_timeline", "latest");
-	force(&changes, "restore_command", "");
+	if (pgr_config.restored)
+		force_for_restored_data(&changes);
+	else
+	{
+		force(&changes, "wal_retrieve_retry_interval", "100");
+		force_if_set(&changes, "recovery_target");
+		force_if_set(&changes, "recovery_target_lsn");
+		force_if_set(&changes, "recovery_target_name");
+		force_if_set(&changes, "recovery_target_time");
+		force_if_set(&changes, "recovery_target_xid");
+		force(&changes, "recovery_target_timeline", "latest");
+		force(&changes, "restore_command", "");
+	}
 	force(&changes, "recovery_min_apply_delay", "0");
 	force(&changes, "promote_trigger_file", "");
 

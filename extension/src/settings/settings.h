@@ -34,6 +34,7 @@ typedef struct PgrConfig
 	bool configured;   /* node_name or nodes is set */
 	bool valid;		   /* and at start nothing was wrong with it */
 	char mistake[400]; /* otherwise the first thing that was */
+	bool restored; /* the server was started on a backup that recovers from the archive */
 	const char *original; /* the node's data directory, if this one is a copy beside it; or NULL */
 	int n_nodes;
 	PgrNode nodes[PGR_MAX_NODES];

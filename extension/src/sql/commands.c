@@ -17,6 +17,7 @@
 #include "fence/fence.h"
 #include "node/worker.h"
 #include "settings/settings.h"
+#include "sql/archived_timelines.h"
 #include "sql/check.h"
 #include "sql/lowering.h"
 #include "sql/user_tables.h"
@@ -34,6 +35,7 @@ PG_FUNCTION_INFO_V1(pgr_sql_reinit);
 PG_FUNCTION_INFO_V1(pgr_sql_remove_node);
 PG_FUNCTION_INFO_V1(pgr_sql_add_node);
 PG_FUNCTION_INFO_V1(pgr_sql_force_new_cluster);
+PG_FUNCTION_INFO_V1(pgr_sql_adopt);
 PG_FUNCTION_INFO_V1(pgr_sql_follow_cluster);
 PG_FUNCTION_INFO_V1(pgr_sql_discard_and_follow);
 PG_FUNCTION_INFO_V1(pgr_sql_promote_cluster);
@@ -222,4 +224,18 @@ Datum
 pgr_sql_force_new_cluster(PG_FUNCTION_ARGS)
 {
 	return request("force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"carry_out"});
+}
+
+Datum
+pgr_sql_adopt(PG_FUNCTION_ARGS)
+{
+	const char *consent = PG_ARGISNULL(0) ? "" : text_to_cstring(PG_GETARG_TEXT_PP(0));
+	const char *options[2];
+
+	if (!pg_is_ascii(consent) || strlen(consent) > 2 * PGR_NAME_SIZE)
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+						errmsg("this is no consent as pg_replica.adopt() shows it")));
+	options[0] = psprintf("archived=%u", pgr_archived_timelines_fetch());
+	options[1] = psprintf("consent=%s", consent);
+	return request("adopt", PG_ARGISNULL(0) ? 1 : 2, options);
 }

@@ -236,13 +236,13 @@ check_server(PgrProblems *problems)
 	if (!enableFsync)
 		pgr_problem_add(problems, false, "fsync", "off", "Set fsync to on.",
 						"without it, what this node reports to have may be gone after a crash, so it is not counted");
-	if (overridden.restore_command[0] != '\0')
+	if (overridden.restore_command[0] != '\0' && !pgr_config.restored)
 		pgr_problem_add(problems, false, "restore_command", overridden.restore_command,
 						"Remove it; a node gets WAL from the primary only.",
 						"it is not used: an archive can hold WAL of an abandoned timeline");
-	if (overridden.recovery_target[0] != '\0')
+	if (overridden.recovery_target[0] != '\0' && !pgr_config.restored)
 		pgr_problem_add(problems, false, "recovery_target", overridden.recovery_target,
-						"Remove it; restore to a point in time before the server joins a cluster.",
+						"Remove it; it counts only for a base backup that is started with recovery.signal.",
 						"it is not used: a node follows its primary to the latest WAL");
 	if (strcmp(overridden.apply_delay, "0") != 0)
 		pgr_problem_add(problems, false, "recovery_min_apply_delay", overridden.apply_delay,

@@ -97,7 +97,7 @@ pgr_own_directory_of_original(void)
 {
 	static Note note;
 
-	if (!pgr_file_exists(PGR_IDENTITY_FILE) || !read_note(&note) || is_this_directory(note.path))
+	if (!(pgr_file_exists(PGR_IDENTITY_FILE) || pgr_config.restored) || !read_note(&note) || is_this_directory(note.path))
 		return NULL;
 	/* A rewind or clone puts PG_VERSION aside for a while. */
 	if (!pgr_file_exists(pgr_sprintf("%s/PG_VERSION", note.path)) &&
@@ -105,6 +105,14 @@ pgr_own_directory_of_original(void)
 		return NULL;
 	return note.port != PostPortNumber || pgr_file_exists(pgr_sprintf("%s/postmaster.pid", note.path)) ? note.path
 																									   : NULL;
+}
+
+const char *
+pgr_own_directory_node(void)
+{
+	static Note note;
+
+	return read_note(&note) && is_this_directory(note.path) ? note.node : NULL;
 }
 
 bool
@@ -132,7 +140,8 @@ pgr_own_directory_recognize(void)
 			ereport(FATAL, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", PGR_IDENTITY_FILE)));
 		ereport(LOG, (errmsg("pg_replica found a copy of this node's data, which may be older than the node's own"),
 					  errdetail("It was not copied after the node's last clean stop. It is replaced by a clone when "
-								"another node is primary.")));
+								"another node is primary."),
+					  errhint("If all nodes have such data, call pg_replica.adopt() where it is newest.")));
 	}
 	return is_unchanged;
 }

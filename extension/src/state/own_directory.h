@@ -11,6 +11,9 @@
  */
 extern const char *pgr_own_directory_of_original(void);
 
+/* The name of the node whose data belongs at the path of this data directory, or NULL.  Writes nothing either. */
+extern const char *pgr_own_directory_node(void);
+
 /*
  * Before a start.  Data that was moved after a clean stop keeps its identity, and the directory that it was moved
  * from loses it.  True if the data is as that stop left it.

@@ -40,15 +40,9 @@ class BackupToolsTest {
         DifferentialTools.assumeThisMachinesServer();
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").set("min_wal_size", "32MB").create()) {
             var blocks = Recipe.blocksIn(PAGE, "pgBackRest");
-            for (var node : cluster.nodes()) {
-                configure(cluster, node, blocks.getFirst());
-                node.reconfigure(settings(node, blocks.get(1)));
-            }
-            cluster.startAll();
-            cluster.awaitWhole().prepareLedger();
-            var first = cluster.awaitPrimary();
+            var first = startWithPgBackRest(cluster);
+            cluster.prepareLedger();
             var writer = cluster.startWriter().awaitRows(50);
-            Recipe.in(PAGE, "pgBackRest").get(2).with(PROGRAM, program(first)).followOn(cluster, first);
             backUp(cluster);
             assertThat(backups(first)).isEqualTo(1);
 
@@ -80,12 +74,25 @@ class BackupToolsTest {
         }
     }
 
+    /** Starts the nodes with the page's settings, makes the stanza, and returns the primary. */
+    static Node startWithPgBackRest(Cluster cluster) throws IOException {
+        var blocks = Recipe.blocksIn(PAGE, "pgBackRest");
+        for (var node : cluster.nodes()) {
+            configure(cluster, node, blocks.getFirst());
+            node.reconfigure(settings(node, blocks.get(1)));
+        }
+        cluster.startAll();
+        var primary = cluster.awaitWhole().awaitPrimary();
+        Recipe.in(PAGE, "pgBackRest").get(2).with(PROGRAM, program(primary)).followOn(cluster, primary);
+        return primary;
+    }
+
     private static Path file(Node node) {
         return node.files().home().resolve("pgbackrest.conf");
     }
 
     /** All nodes are on one machine, so each has a file of its own. */
-    private static String program(Node node) {
+    static String program(Node node) {
         return PROGRAM + "--config=" + file(node) + " ";
     }
 
@@ -112,7 +119,7 @@ class BackupToolsTest {
     }
 
     /** Cron's line, on every server. */
-    private static void backUp(Cluster cluster) throws IOException {
+    static void backUp(Cluster cluster) throws IOException {
         for (var node : cluster.nodes()) cron(node).followOn(cluster, node);
     }
 

@@ -28,7 +28,7 @@ class PrivilegesTest {
             "url()");
     private static final List<String> ACTING = List.of("failover()", "switchover('n1')", "pause()", "resume()",
             "reinit('n1')", "remove_node('n1')", "add_node('n1')", "force_new_cluster()", "restart()",
-            "follow_cluster()", "discard_and_follow('')", "promote_cluster()");
+            "follow_cluster()", "discard_and_follow('')", "promote_cluster()", "adopt()");
 
     @Test
     @Guards(P12)

@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -21,8 +22,8 @@ import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
 /**
- * A table was dropped. The recipe of docs/backup.md brings the cluster back to the moment before, from a base backup
- * and the archive.
+ * A table was dropped. The recipe of the manual of release 1.2.0 brings the cluster back to the moment before, from a
+ * base backup and the archive, without {@code adopt()}.
  */
 @Tag("cluster")
 @Timeout(300)
@@ -61,12 +62,16 @@ class RestoreTest {
             for (var other : cluster.others(first)) Recipe.freshData(cluster, other);
             Files.move(first.files().data(), first.files().home().resolve("data.aside"));
             Files.move(backup, first.files().data());
-            var recipes = Recipe.in("backup.md", "Point-in-time recovery");
-            recipes.getFirst().followOn(cluster, first);
-            recipes.get(1).with("/archive/", archive + "/").with("2026-01-31 12:00:00+00", moment)
-                    .with("0x00000007", "0x" + newest).followOn(cluster, first);
+            new Recipe(List.of(step("cp -p \"$PGDATA.aside\"/*.conf \"$PGDATA\""),
+                    step("cd \"$PGDATA\" && rm -f pg_replica.identity standby.signal && touch recovery.signal"),
+                    step("pg_ctl start -o \"-c shared_preload_libraries= -c synchronous_standby_names= "
+                            + "-c listen_addresses= -c hot_standby=off -c restore_command='cp " + archive + "/%f %p' "
+                            + "-c recovery_target_time='" + moment + "' -c recovery_target_timeline=0x" + newest
+                            + " -c recovery_target_action=promote\""),
+                    new Recipe.Step("psql -Atc 'SELECT pg_is_in_recovery()'", Optional.of("f"))))
+                    .followOn(cluster, first);
             assertThat(writer.acknowledgedButMissingFrom(first)).isEmpty();
-            recipes.getLast().followOn(cluster, first);
+            new Recipe(List.of(step("pg_ctl stop"))).followOn(cluster, first);
             cluster.startAll();
 
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(first);
@@ -77,6 +82,10 @@ class RestoreTest {
             cluster.startWriter().awaitRows(50).stop();
             Checks.allNodesIdentical(cluster);
         }
+    }
+
+    private static Recipe.Step step(String command) {
+        return new Recipe.Step(command, Optional.empty());
     }
 
     private static Path baseBackup(Cluster cluster, Node source) {

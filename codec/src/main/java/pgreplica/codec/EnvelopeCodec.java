@@ -131,7 +131,9 @@ public final class EnvelopeCodec {
         out.str(NodeListText.of(status.listed()));
         out.u8(InstanceCodec.phaseNumber(status.phase()));
         out.i64(status.systemIdentifier());
-        out.u8(conditionNumber(status.data()));
+        // Older releases leave the data of a stranger alone, too.
+        boolean known = status.data() != DataCondition.RESTORED || out.speaks(Format.SECOND);
+        out.u8(conditionNumber(known ? status.data() : DataCondition.STRANGER));
         Words.writeTimeline(out, status.timeline());
         Words.writeLsn(out, status.replayed());
         Words.writeLsn(out, status.flushed());
@@ -177,6 +179,7 @@ public final class EnvelopeCodec {
             case WORKING -> 6;
             case WITNESS -> 7;
             case REMOVED -> 8;
+            case RESTORED -> 9;
         };
     }
 
@@ -191,6 +194,7 @@ public final class EnvelopeCodec {
             case 6 -> DataCondition.WORKING;
             case 7 -> DataCondition.WITNESS;
             case 8 -> DataCondition.REMOVED;
+            case 9 -> DataCondition.RESTORED;
             default -> throw new Malformed("unknown data condition " + number);
         };
     }

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
 import pgreplica.node.message.Request;
 
 /** An operator's request as a verb and a list of words: so the host gives it, and so it travels to the leader. */
@@ -11,6 +12,8 @@ public final class RequestCodec {
     static final int MOST_WORDS = 100;
     private static final String ALLOW_LOSS = "allow_loss";
     private static final String DISCARD = "discard=";
+    private static final String CONSENT = "consent=";
+    private static final String ARCHIVED = "archived=";
 
     private RequestCodec() {}
 
@@ -22,7 +25,9 @@ public final class RequestCodec {
             case "pause", "resume" -> new Request.Pause(verb.equals("pause"));
             case "force_new_cluster" -> new Request.ForceNewCluster(words.contains("carry_out"));
             case "follow_cluster" ->
-                new Request.FollowCluster(words.contains(ALLOW_LOSS), words.contains("no_tables"), discarded(words));
+                new Request.FollowCluster(words.contains(ALLOW_LOSS), words.contains("no_tables"),
+                        valueOf(DISCARD, words));
+            case "adopt" -> new Request.Adopt(valueOf(CONSENT, words), archived(words));
             case "promote_cluster" -> new Request.PromoteCluster(words.contains(ALLOW_LOSS));
             case "switchover", "can_take_over", "reinit", "remove_node", "add_node" -> aboutNode(verb, words);
             default -> new Request.Unknown(verb, false);
@@ -41,9 +46,16 @@ public final class RequestCodec {
         };
     }
 
-    private static Optional<String> discarded(List<String> words) {
+    private static Timeline archived(List<String> words) {
+        String digits = valueOf(ARCHIVED, words).orElse("");
+        boolean isNumber = !digits.isEmpty() && digits.length() < 10;
+        for (int i = 0; i < digits.length(); i++) isNumber &= digits.charAt(i) >= '0' && digits.charAt(i) <= '9';
+        return isNumber ? new Timeline(Integer.parseInt(digits)) : Timeline.NONE;
+    }
+
+    private static Optional<String> valueOf(String name, List<String> words) {
         for (var word : words) {
-            if (word.startsWith(DISCARD)) return Optional.of(word.substring(DISCARD.length()));
+            if (word.startsWith(name)) return Optional.of(word.substring(name.length()));
         }
         return Optional.empty();
     }
@@ -79,6 +91,11 @@ public final class RequestCodec {
                 if (noTables) words.add("no_tables");
                 if (discards.isPresent()) words.add(DISCARD + discards.get());
                 yield "follow_cluster";
+            }
+            case Request.Adopt(var consent, var archived) -> {
+                if (consent.isPresent()) words.add(CONSENT + consent.get());
+                words.add(ARCHIVED + archived.number());
+                yield "adopt";
             }
             case Request.PromoteCluster _ -> "promote_cluster";
             case Request.Unknown(var name, _) -> name;

@@ -45,6 +45,8 @@ public final class SharedNumbers {
         int LOG_BLOCKED = 64;
         /** A commit has skipped the quorum since the server started. */
         int WEAKER_COMMITS = 128;
+        /** The server recovers a restored backup from the archive. */
+        int RESTORED = 256;
     }
 
     /** What the event TaskDone is about. */

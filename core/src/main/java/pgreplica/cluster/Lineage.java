@@ -6,12 +6,23 @@ package pgreplica.cluster;
  */
 public final class Lineage {
     private static final String MARK = "+";
+    /** No hexadecimal number begins like this. */
+    private static final String ADOPTED = MARK + "r";
 
     private Lineage() {}
 
     /** @param chance a random text that tells two survivors apart if both force a new cluster */
     public static String successor(String clusterId, String chance) {
         return clusterId + MARK + chance;
+    }
+
+    /** The id of a successor that {@code adopt()} founds together with the other nodes (B23). */
+    public static String adopter(String clusterId, String chance) {
+        return clusterId + ADOPTED + chance;
+    }
+
+    public static boolean isAdoptedBy(String clusterId, String other) {
+        return other.startsWith(clusterId + ADOPTED);
     }
 
     public static boolean isGivenUpFor(String clusterId, String other) {

@@ -22,5 +22,7 @@ public enum DataCondition {
     /** This node only votes: its data directory does not belong to the cluster. */
     WITNESS,
     /** An operator took this node out of the cluster, which leaves its data alone. */
-    REMOVED
+    REMOVED,
+    /** A backup that was restored with a recovery from the archive: it stays as it is until an operator decides. */
+    RESTORED
 }

@@ -42,17 +42,18 @@ public record Observation(
      * Conditions under which a position must not be trusted (safety rule A9), or the server is not healthy (P13).
      *
      * @param weakerCommits since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
+     * @param restored      the server recovers from an archive, as an operator has asked it to
      */
     public record Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
-            boolean weakerCommits) {
+            boolean weakerCommits, boolean restored) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** With a server log that takes messages, and no weaker commits. */
         public Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff, boolean workUnfinished,
                 boolean probeFailed, boolean noNewSessions) {
             this(backupLabel, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions, false,
-                    false);
+                    false, false);
         }
 
         public boolean ails() {

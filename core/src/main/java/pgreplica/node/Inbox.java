@@ -12,7 +12,7 @@ import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.leader.Leading;
-import pgreplica.node.membership.ForceNewCluster;
+import pgreplica.node.membership.Adoption;
 import pgreplica.node.membership.NodeList;
 import pgreplica.node.membership.SetBack;
 import pgreplica.node.message.Envelope;
@@ -34,7 +34,7 @@ final class Inbox {
         if (!envelope.from().node().equals(from) || from.equals(turn.self())) return;
         if (envelope.message() instanceof PeerMessage.Status(var status)) NodeList.learn(turn, envelope, status);
         if (turn.settings.listedNode(from).isEmpty()) return;
-        if (Lineage.isGivenUpFor(turn.clusterId(), envelope.clusterId())) ForceNewCluster.giveWay(turn, from);
+        if (Lineage.isGivenUpFor(turn.clusterId(), envelope.clusterId())) Adoption.giveWay(turn, envelope);
         if (isOfAnybody(envelope.message()) || Membership.isOfMyCluster(turn, envelope)) passOn(turn, from, envelope);
     }
 

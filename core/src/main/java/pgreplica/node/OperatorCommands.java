@@ -13,6 +13,7 @@ import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Reinit;
+import pgreplica.node.membership.Adoption;
 import pgreplica.node.membership.ForceNewCluster;
 import pgreplica.node.membership.NodeRemoval;
 import pgreplica.node.message.PeerMessage;
@@ -35,6 +36,8 @@ final class OperatorCommands {
             Requests.reply(turn, requestId, false, refusal.get());
         } else if (asked instanceof Request.ForceNewCluster(var carriesOut)) {
             ForceNewCluster.ask(turn, requestId, carriesOut);
+        } else if (asked instanceof Request.Adopt adopt) {
+            Adoption.ask(turn, requestId, adopt);
         } else if (turn.raft.isLeader()) {
             accept(turn, requestId, request);
         } else if (turn.leaderNode().isEmpty()) {
@@ -118,7 +121,7 @@ final class OperatorCommands {
             case Request.Pause(var paused) -> request.refused(pause(turn, paused));
             case Request.Reinit _ -> Reinit.begun(turn, request);
             case Request.Remove removal -> request.refused(NodeRemoval.begin(turn, removal));
-            case Request.ForceNewCluster _, Request.Unknown _ ->
+            case Request.ForceNewCluster _, Request.Adopt _, Request.Unknown _ ->
                 request.refused(Optional.of("only the server that is asked can go on alone"));
             case Request.FollowCluster follow ->
                 request.refused(SiteChange.beginToFollow(turn, follow, request.origin()));
@@ -164,7 +167,7 @@ final class OperatorCommands {
 
     private static Optional<String> outcome(Turn turn, Waiting request) {
         return switch (request.asked()) {
-            case Request.ForceNewCluster _, Request.Unknown _ -> Optional.empty();
+            case Request.ForceNewCluster _, Request.Adopt _, Request.Unknown _ -> Optional.empty();
             case Request.Failover _ -> {
                 boolean waits = request.lossAllowed() && turn.leadership.leaving().isEmpty();
                 // A server here that has lost the leadership is no answer, though it is a primary until it restarts.

@@ -72,7 +72,7 @@ class GateTest {
         assertThat(new Flags(false, false, false, false, true, false).ailment())
                 .contains("its disk does not take writes");
         assertThat(new Flags(false, false, false, false, false, true).ailment()).contains("it lets no new session in");
-        assertThat(new Flags(false, false, false, false, false, true, true, false).ailment())
+        assertThat(new Flags(false, false, false, false, false, true, true, false, false).ailment())
                 .contains("its server log takes no messages");
     }
 

@@ -10,6 +10,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Lineage;
+import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.facts.OwnData;
@@ -74,6 +75,25 @@ class ForceNewClusterTest {
         assertThat(ask("n3", "carry_out").text()).contains("answers");
         cluster.run(4000);
         assertThat(ask("n3", "carry_out").ok()).isTrue();
+    }
+
+    @Test
+    void nodesThatLostVoteAndDataAreNoObstacleAndAreCloned() {
+        loseTheOthers();
+        cluster.forget("n1");
+        cluster.forget("n2");
+        cluster.run(2000);
+        assertThat(ask("n3", "carry_out").text()).as("its data may be newer").contains("n1 answers");
+        for (var name : List.of("n1", "n2")) {
+            cluster.member(name).identity = DataIdentity.NONE;
+            cluster.member(name).pristine = true;
+            cluster.member(name).systemIdentifier = 1;
+        }
+        cluster.run(2000);
+        assertThat(ask("n3", "carry_out").ok()).isTrue();
+        cluster.run(8000);
+        assertThat(cluster.open()).contains(N3);
+        assertThat(cluster.member("n1").upstream).contains(N3);
     }
 
     @Test

@@ -32,6 +32,8 @@ final class Answers {
 
     private final List<Waiting> waiting = new ArrayList<>();
     private long lossAllowedMillis = -LATEST_MILLIS;
+    /** The text of the last answer. */
+    String last = "";
 
     void asked(Host host, long id, boolean lossAllowed, boolean handsOver) {
         if (lossAllowed) lossAllowedMillis = host.world.nowMillis;
@@ -47,6 +49,7 @@ final class Answers {
                 .orElseThrow(() -> new Promises.Broken(
                         "P11: " + host.id + " answers request " + id + ", which nobody waits for: " + text));
         waiting.remove(answered);
+        last = text;
         // Passed on by another node the answer may come late, when this one is primary again.
         boolean handsOver = host.state().map(state -> state.raft().handover().isPresent()).orElse(false);
         boolean handedOver = ok && handsOver && text.startsWith(HANDED);

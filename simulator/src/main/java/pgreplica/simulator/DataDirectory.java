@@ -16,6 +16,8 @@ final class DataDirectory {
     boolean standby;
     /** pg_control says that a primary ran here, and was not shut down. */
     boolean inProduction;
+    /** The server recovers from an archive, until it is promoted or cloned. */
+    boolean restored;
     Wal wal;
     DataIdentity identity = DataIdentity.NONE;
     Optional<Action.Restart> unfinishedWork = Optional.empty();
@@ -44,9 +46,15 @@ final class DataDirectory {
     void setTo(DataDirectory other) {
         becomeCopyOf(other, other.identity);
         standby = other.standby;
+        restored = other.restored;
         inProduction = other.inProduction;
         unfinishedWork = other.unfinishedWork;
         slots = other.slots;
+    }
+
+    void restoreFrom(DataDirectory backup) {
+        becomeCopyOf(backup, DataIdentity.NONE);
+        restored = true;
     }
 
     void becomeCopyOf(DataDirectory source, DataIdentity as) {
@@ -54,6 +62,7 @@ final class DataDirectory {
         systemIdentifier = source.systemIdentifier;
         pristine = source.pristine;
         inProduction = false;
+        restored = false;
         checkpointBranch = source.checkpointBranch;
         identity = as;
         unfinishedWork = Optional.empty();

@@ -375,6 +375,7 @@ final class Postgres {
         data.inProduction = true;
         phase = Phase.PRIMARY;
         world.promises.promoted(host, branch);
+        data.restored = false;
         observer.lookForAwaited();
     }
 
@@ -484,7 +485,7 @@ final class Postgres {
     private Observation observe() {
         // Some of the simulated clients always commit without a quorum.
         var flags = new Flags(false, minimumRecoveryPending, false, data.unfinishedWork.isPresent(), diskFails,
-                host.load.keepsSessionsOut, false, true);
+                host.load.keepsSessionsOut, false, true, data.restored);
         if (phase == Phase.DOWN) {
             return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO,
                     false, false, "",

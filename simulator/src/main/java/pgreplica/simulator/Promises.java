@@ -12,6 +12,8 @@ import pgreplica.base.Term;
 import pgreplica.base.VoterId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.Following;
+import pgreplica.cluster.Founding;
+import pgreplica.cluster.Lineage;
 import pgreplica.cluster.SyncSet;
 import pgreplica.codec.EnvelopeCodec;
 import pgreplica.codec.HostAction;
@@ -57,6 +59,8 @@ final class Promises {
     private final List<Commit> acknowledged = new ArrayList<>();
     private final List<Commit> promised = new ArrayList<>();
     private final List<Commit> unpromised = new ArrayList<>();
+    /** The clusters whose data adopt() has given up. Their nodes go on until they hear of it. */
+    private final TreeSet<String> givenUp = new TreeSet<>();
     private long logLines;
     private String sortedBy = "";
     /** An operator gave up what only lost nodes may hold, until the next primary serves. */
@@ -79,6 +83,7 @@ final class Promises {
         var state = host.state().get();
         var raft = state.raft();
         host.waitsByLog = state.cluster().sync().waits();
+        if (isGivenUp(state)) return;
         if (raft.isLeader()) {
             followTheMode(host, state);
             appoints(host, state);
@@ -107,6 +112,14 @@ final class Promises {
         checkedUpTo.clear();
         judged.clear();
         waived.clear();
+    }
+
+    /** Notes an adoption when its node has it on disk, and says whether this node is of the cluster before one. */
+    private boolean isGivenUp(NodeState state) {
+        String id = state.cluster().founding().map(Founding::clusterId).orElse("");
+        String former = id.substring(0, Math.max(0, id.lastIndexOf('+')));
+        if (!former.isEmpty() && Lineage.isAdoptedBy(former, id) && givenUp.add(former)) foundedAnew();
+        return givenUp.contains(id);
     }
 
     /** P9: a message before the first write of a step may only say what was on disk before the step. */
@@ -336,6 +349,10 @@ final class Promises {
     /** P5. */
     void promoted(Host host, Wal.Branch branch) {
         promotions++;
+        if (host.postgres.data().restored) {
+            lossAllowed = true;
+            lossAllowedMillis = world.nowMillis;
+        }
         world.say(host, "IS PRIMARY on timeline " + branch.timeline());
         var before = timelines.putIfAbsent(branch.timeline(), host.id);
         if (before != null) {
@@ -354,6 +371,7 @@ final class Promises {
             throw new Broken("P6: " + host.id + " of term " + state.raft().term() + " follows by order of term "
                     + follow.term());
         }
+        if (isGivenUp(state)) return;
         if (follow.upstream().equals(OtherSite.PRIMARY)) {
             boolean knows = state.raft().leader().isPresent() && state.cluster().following() == Following.YES;
             if (!knows) throw new Broken("P6: " + host.id + " follows another cluster without its leader's word");

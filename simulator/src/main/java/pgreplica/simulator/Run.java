@@ -104,7 +104,22 @@ final class Run {
         followAnother(new Dice(world.seed, "second site"));
         loseTheMajority(new Dice(world.seed, "majority"));
         beClumsy(new Dice(world.seed, "clumsy operator"));
+        restoreABackup(new Dice(world.seed, "restore"));
         overload(new Dice(world.seed, "overload"));
+    }
+
+    /** Where the others can go on without the restored node. */
+    private void restoreABackup(Dice dice) {
+        var restored = world.hosts.get(dice.below(world.hosts.size()));
+        boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
+                && world.hosts.stream().filter(host -> !host.witness).count() > 2 && world.other.isEmpty()
+                && world.everyHostVotes() && !restored.witness && world.sync.standbys() == 0;
+        if (!possible || !dice.chance(0.3)) return;
+        var drill = new RestoreDrill(world, dice, restored);
+        drill.goOn();
+        recoverWithin(RECOVERY_MILLIS, "after a backup");
+        drill.restore();
+        recoverWithin(RECOVERY_MILLIS, "after a restore", drill::unwell);
     }
 
     /** Comes last, because the nodes remember it for longer than the other stories take. */

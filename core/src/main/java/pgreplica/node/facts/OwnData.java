@@ -28,6 +28,8 @@ public final class OwnData {
         if (turn.cluster.removed().contains(turn.self())) return DataCondition.REMOVED;
         if (turn.settings.witness()) return DataCondition.WITNESS;
         if (turn.instance.working() || observed.flags().workUnfinished()) return DataCondition.WORKING;
+        // The host takes the identity from restored data, and only adopt() gives it another one.
+        if (observed.flags().restored() && observed.identity().equals(DataIdentity.NONE)) return DataCondition.RESTORED;
         if (!turn.server.seen() || !isReadable(turn)) return DataCondition.UNKNOWN;
 
         var founding = turn.cluster.founding();
@@ -127,6 +129,8 @@ public final class OwnData {
             case STRANGER -> "it holds data of another cluster";
             case UNCLAIMED -> turn.isMember() ? "it holds data that was in use before it joined the cluster"
                     : "it belongs to no cluster yet";
+            case RESTORED -> "it holds restored data; pg_replica.adopt() there makes that the cluster's, and "
+                    + "pg_replica.reinit() gives it up";
             case WORKING -> "a rewind or clone is not complete";
             case WITNESS -> "it is a witness: it votes and holds no data";
             case REMOVED -> "it was taken out of the cluster; pg_replica.add_node() takes it back";

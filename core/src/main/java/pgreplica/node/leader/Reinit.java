@@ -3,6 +3,7 @@ package pgreplica.node.leader;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.instance.DataCondition;
+import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.state.Turn;
@@ -46,6 +47,10 @@ public final class Reinit {
         var peer = turn.peer(node);
         if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())) return Optional.of("it is not reachable");
         var data = peer.status().get().data();
+        if (data == DataCondition.RESTORED) {
+            return peer.status().get().incarnation() != 0 ? Optional.empty()
+                    : Optional.of("it has never had the cluster's data; " + OwnData.START_ANEW);
+        }
         if (data != DataCondition.OURS) return Optional.of("it is " + peer.status().get().state());
         return Quorum.canSpare(turn, node) ? Optional.empty()
                 : Optional.of("commits wait for it, because too few other standbys confirm them");

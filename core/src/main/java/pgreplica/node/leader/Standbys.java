@@ -94,9 +94,10 @@ public final class Standbys {
                     : new Directive.Clone(turn.self(), timeline, ancestry, "its data directory is fresh");
             case UNEXPLAINED -> new Directive.Clone(turn.self(), timeline, ancestry,
                     "its data is not known to be on the cluster's history");
-            case OURS -> Reinit.isAskedFor(turn, peer.voter().get().node(), status.incarnation())
+            case OURS, RESTORED -> Reinit.isAskedFor(turn, peer.voter().get().node(), status.incarnation())
                     ? new Directive.Clone(turn.self(), timeline, ancestry, "an operator wants a new copy")
-                    : judgePosition(turn, peer, status, ancestry);
+                    : status.data() == DataCondition.RESTORED ? new Directive.Hold("")
+                            : judgePosition(turn, peer, status, ancestry);
         };
     }
 

@@ -90,7 +90,7 @@ final class ClusterFounding {
         return FoundingData.obstacle(turn);
     }
 
-    private static String clusterId(Turn turn) {
+    static String clusterId(Turn turn) {
         var id = new StringBuilder();
         for (int i = 0; i < 16; i++) id.append(Integer.toHexString(turn.drawnBelow(16)));
         return id.toString();

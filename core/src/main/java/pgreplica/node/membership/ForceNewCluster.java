@@ -8,6 +8,7 @@ import pgreplica.base.VoterId;
 import pgreplica.cluster.ClusterState;
 import pgreplica.cluster.Founding;
 import pgreplica.cluster.Lineage;
+import pgreplica.instance.DataCondition;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Lease;
 import pgreplica.node.consensus.OwnWal;
@@ -53,16 +54,27 @@ public final class ForceNewCluster {
             return Optional.of(turn.leaderNode().get() + " leads the cluster, so a majority is there");
         for (var member : turn.raft.configuration().members()) {
             var node = member.node();
-            if (node.equals(turn.self())) continue;
-            var peer = turn.peer(node);
-            boolean heardLately = turn.now - peer.heardAtMillis() < turn.settings.electionTimeoutMillis() * 5L;
-            if (peer.connected() || heardLately)
-                return Optional.of(node + " answers; stop every other server first, for good");
+            if (node.equals(turn.self()) || hasLostEverything(turn, member)) continue;
+            if (!isSilent(turn, node)) return Optional.of(node + " answers; stop every other server first, for good");
         }
         var other = FollowedCluster.otherPrimary(turn);
         if (FollowedCluster.isFollowed(turn) && other.isPresent()) return other;
         var report = OwnData.report(turn);
         return report.isValid() ? Collations.obstacle(turn) : Optional.of(report.voidReason());
+    }
+
+    static boolean isSilent(Turn turn, NodeId node) {
+        var peer = turn.peer(node);
+        boolean heardLately = turn.now - peer.heardAtMillis() < turn.settings.electionTimeoutMillis() * 5L;
+        return !(peer.connected() || heardLately);
+    }
+
+    /** Whether the server that answers for this member has neither its vote nor any data, as after a new volume. */
+    static boolean hasLostEverything(Turn turn, VoterId member) {
+        var peer = turn.peer(member.node());
+        boolean isAnother = peer.voter().isPresent() && !peer.voter().get().equals(member)
+                && peer.clusterId().isEmpty();
+        return isAnother && (peer.isWitness() || peer.status().get().data() == DataCondition.PRISTINE);
     }
 
     /** Says which nodes and how much WAL are given up, as far as this node can know. */
@@ -106,7 +118,7 @@ public final class ForceNewCluster {
      * Another node has forced a new cluster without this one. This node takes no writes, streams nothing and votes no
      * more until the new cluster admits it. Its data stays as it is, for an operator who misses something.
      */
-    public static void giveWay(Turn turn, NodeId survivor) {
+    static void giveWay(Turn turn, NodeId survivor) {
         forgetLog(turn, OwnStatus.leftBehindBy(survivor));
     }
 

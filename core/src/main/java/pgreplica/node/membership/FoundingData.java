@@ -31,6 +31,10 @@ final class FoundingData {
             if (facts.data() == DataCondition.WITNESS) continue;
             onlyWitnesses = false;
             if (facts.data() == DataCondition.STRANGER) return Optional.of(ofAnotherCluster(turn, listed.node()));
+            if (facts.data() == DataCondition.RESTORED) {
+                return Optional.of(listed.node() + " holds restored data; pg_replica.adopt() there founds a cluster"
+                        + " with it");
+            }
             boolean ready = facts.data() == DataCondition.PRISTINE
                     || facts.data() == DataCondition.UNCLAIMED && facts.endProven();
             if (!ready)

@@ -2,6 +2,7 @@ package pgreplica.node.message;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
 
 /** What an operator asks for with an SQL function, and the options of the call. */
 public sealed interface Request {
@@ -36,6 +37,13 @@ public sealed interface Request {
 
     /** This server shall go on without the others. Unless it is carried out, the operator is told what would happen. */
     record ForceNewCluster(boolean carriesOut) implements Request {}
+
+    /**
+     * The data of this server shall be the cluster's. Without a consent, the operator is told what would happen.
+     *
+     * @param archived the highest timeline that the WAL archive of restored data knows
+     */
+    record Adopt(Optional<String> consent, Timeline archived) implements Request {}
 
     /**
      * Another cluster shall have the primary, and this one follow it.
@@ -75,6 +83,7 @@ public sealed interface Request {
             case Reinit _ -> "reinit";
             case Remove(_, var removed) -> removed ? "remove_node" : "add_node";
             case ForceNewCluster _ -> "force_new_cluster";
+            case Adopt _ -> "adopt";
             case FollowCluster _ -> "follow_cluster";
             case PromoteCluster _ -> "promote_cluster";
             case Unknown unknown -> unknown.name();

@@ -265,7 +265,7 @@ public final class OwnServer {
             }
             case Directive.Clone(var source, var timeline, var ancestry, var why) -> {
                 boolean allowed = switch (OwnData.condition(turn)) {
-                    case OURS, PRISTINE, UNEXPLAINED -> true;
+                    case OURS, PRISTINE, UNEXPLAINED, RESTORED -> true;
                     case STRANGER, UNCLAIMED, UNKNOWN, WORKING, WITNESS, REMOVED -> false;
                 };
                 if (!allowed) return;

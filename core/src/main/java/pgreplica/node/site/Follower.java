@@ -50,7 +50,7 @@ public final class Follower {
             case UNEXPLAINED ->
                 replace(turn, Event.Work.CLONE, "its data is not known to be on the other cluster's history");
             case OURS -> judgePosition(turn);
-            case UNKNOWN, UNCLAIMED, WORKING, WITNESS, REMOVED -> {}
+            case UNKNOWN, UNCLAIMED, WORKING, WITNESS, REMOVED, RESTORED -> {}
         }
     }
 

@@ -1,0 +1,179 @@
+package pgreplica.node.membership;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.TreeSet;
+import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.Founding;
+import pgreplica.cluster.Lineage;
+import pgreplica.instance.DataCondition;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.Texts;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Format;
+import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.Request;
+import pgreplica.node.server.GivenUpData;
+import pgreplica.node.server.OwnServer;
+import pgreplica.node.state.Turn;
+
+/**
+ * An operator makes data that was restored or copied the cluster's ({@code adopt()}, B23). This node founds a successor
+ * of its cluster with that data. The other voters are founding nodes of it, so nobody is promoted before each of them
+ * has left the former cluster. If none of them answers, this node goes on alone, as in {@link ForceNewCluster}.
+ */
+public final class Adoption {
+    private Adoption() {}
+
+    public static void ask(Turn turn, long requestId, Request.Adopt asked) {
+        Consensus.decideByWholeLog(turn, knowing -> answer(knowing, requestId, asked));
+    }
+
+    /** Answers the request; true if the new cluster was founded. */
+    private static boolean answer(Turn turn, long requestId, Request.Adopt asked) {
+        var followers = followers(turn);
+        var obstacle = dataObstacle(turn).or(() -> clusterObstacle(turn, followers));
+        String consent = consent(turn, followers);
+        if (obstacle.isEmpty() && asked.consent().isPresent() && !asked.consent().get().equals(consent)) {
+            obstacle = Optional.of("this consent is not for the data and the nodes as they are now; "
+                    + "pg_replica.adopt() without an argument shows the one that is");
+        }
+        if (obstacle.isPresent()) {
+            turn.act(new Action.Reply(requestId, false, "the data of " + turn.self() + " is not adopted: "
+                    + obstacle.get()));
+            return false;
+        }
+        String price = " the data of " + turn.self() + ", with WAL up to " + OwnData.end(turn) + " on timeline "
+                + turn.observed.timeline() + "; " + price(turn, followers);
+        if (asked.consent().isEmpty()) {
+            turn.act(new Action.Reply(requestId, true,
+                    "the cluster would adopt" + price + "; to do so: SELECT pg_replica.adopt('" + consent + "')"));
+            return false;
+        }
+        turn.log("the cluster adopts" + price);
+        begin(turn, followers, asked.archived());
+        turn.act(new Action.Reply(requestId, true, "the cluster adopts" + price));
+        return true;
+    }
+
+    /** The other voters that answer as nodes of this cluster. */
+    private static List<NodeId> followers(Turn turn) {
+        var nodes = new ArrayList<NodeId>();
+        for (var voter : turn.raft.configuration().voters()) {
+            var node = voter.node();
+            boolean ofMine = turn.peer(node).clusterId().equals(turn.clusterId());
+            if (!node.equals(turn.self()) && Membership.answers(turn, node) && ofMine) nodes.add(node);
+        }
+        return nodes;
+    }
+
+    /** A text that fits only this data at this position, in this cluster, with these nodes following. */
+    private static String consent(Turn turn, List<NodeId> followers) {
+        String facts = turn.clusterId() + " " + turn.observed.systemIdentifier() + " " + turn.observed.timeline() + " "
+                + OwnData.end(turn) + " " + Texts.list(followers);
+        return turn.self() + "-" + Integer.toHexString(facts.hashCode());
+    }
+
+    private static boolean isAdoptable(DataCondition data) {
+        return data == DataCondition.RESTORED || data == DataCondition.UNEXPLAINED;
+    }
+
+    private static Optional<String> dataObstacle(Turn turn) {
+        var data = OwnData.condition(turn);
+        var seen = turn.observed;
+        // A founding that waits for a node which is lost can be repeated without that node.
+        boolean again = data == DataCondition.OURS && !turn.cluster.foundingComplete();
+        if (data == DataCondition.OURS && !again) return Optional.of("it is the cluster's data already");
+        if (!isAdoptable(data) && !again) return Optional.of(OwnData.report(turn).voidReason());
+        if (seen.fails()) return Optional.of(seen.failure());
+        if (!seen.isStandby() || !seen.endOfWalProven() || turn.operation.restarting()) {
+            return Optional.of("its recovery has not reached its target or the end of its WAL; it is at "
+                    + seen.replayed() + " on timeline " + seen.timeline());
+        }
+        if (turn.isMember() && seen.systemIdentifier() != turn.cluster.founding().get().systemIdentifier())
+            return Optional.of("it has another system identifier than this cluster");
+        if (turn.settings.priority() == 0) return Optional.of("its priority is 0: it is never primary");
+        if (seen.flags().fsyncOff()) return Optional.of("fsync is off");
+        return seen.flags().ailment().or(() -> Collations.obstacle(turn));
+    }
+
+    private static Optional<String> clusterObstacle(Turn turn, List<NodeId> followers) {
+        if (FollowedCluster.isFollowed(turn)) return Optional.of("this cluster follows another one");
+        for (var listed : turn.settings.listed()) {
+            var peer = turn.peer(listed.node());
+            if (!turn.isMember() && !peer.clusterId().isEmpty() && !ForceNewCluster.isSilent(turn, listed.node()))
+                return Optional.of(listed.node() + " belongs to a cluster, which has not admitted this node yet");
+        }
+        for (var voter : turn.raft.configuration().voters()) {
+            var node = voter.node();
+            var peer = turn.peer(node);
+            if (node.equals(turn.self()) || ForceNewCluster.hasLostEverything(turn, voter)) continue;
+            if (!followers.contains(node)) {
+                if (followers.isEmpty() && ForceNewCluster.isSilent(turn, node)) continue;
+                return Optional.of(node + " does not answer, and could go on with the former data; start it, take it "
+                        + "out with remove_node(), or stop all other nodes for good");
+            }
+            if (peer.format() < Format.SECOND) return Optional.of(node + " runs an older release of pg_replica");
+            var data = peer.status().get().data();
+            if (data == DataCondition.WORKING || data == DataCondition.UNKNOWN)
+                return Optional.of(node + " is " + peer.status().get().state() + "; try again");
+        }
+        // Otherwise there may be voters that this node has not heard of.
+        return followers.isEmpty() || turn.knowsWhatWasDecided() ? Optional.empty()
+                : Optional.of(Membership.whyNoLeader(turn) + "; try again, or stop all other nodes for good");
+    }
+
+    private static String price(Turn turn, List<NodeId> followers) {
+        var replaced = new StringBuilder();
+        for (var node : followers) {
+            var status = turn.peer(node).status().get();
+            if (status.data() == DataCondition.WITNESS) continue;
+            replaced.append(replaced.isEmpty() ? "" : ", and of ").append(node).append(", with WAL up to ")
+                    .append(status.flushed()).append(" on timeline ").append(status.timeline());
+        }
+        return replaced.isEmpty() ? "no other node with data answers, and none that does later takes writes again"
+                : "clones replace the data of " + replaced;
+    }
+
+    private static void begin(Turn turn, List<NodeId> followers, Timeline archived) {
+        String chance = Integer.toHexString(turn.drawn());
+        String id = !turn.isMember() ? ClusterFounding.clusterId(turn)
+                : followers.isEmpty() ? Lineage.successor(turn.clusterId(), chance)
+                        : Lineage.adopter(turn.clusterId(), chance);
+        var nodes = new TreeSet<>(followers);
+        nodes.add(turn.self());
+        var highest = FollowedCluster.highestTimeline(turn);
+        var unseen = new Timeline(archived.number() + OtherCluster.UNSEEN_TIMELINES);
+        // Positions that this node has reported were those of other data (A9).
+        OwnServer.disownData(turn);
+        ClusterFounding.foundAlone(turn, new Founding(id, turn.observed.systemIdentifier(), turn.self(),
+                turn.observed.timeline(), unseen.isAfter(highest) ? unseen : highest, nodes));
+    }
+
+    /**
+     * The sender is of a cluster for which this one was given up. The data here goes only if this node last heard the
+     * sender with data to adopt: a copy of the cluster in which somebody has called adopt() must not overwrite it (P8).
+     */
+    public static void giveWay(Turn turn, Envelope envelope) {
+        var from = envelope.from().node();
+        var before = turn.peer(from).status();
+        boolean follows = Lineage.isAdoptedBy(turn.clusterId(), envelope.clusterId()) && before.isPresent()
+                && isAdoptable(before.get().data()) && !turn.cluster.removed().contains(turn.self());
+        if (!follows) {
+            ForceNewCluster.giveWay(turn, from);
+            return;
+        }
+        String why = "the cluster adopts the data of " + from + ", and the data here is given up";
+        GivenUpData.release(turn);
+        ForceNewCluster.forgetLog(turn, why);
+        // A clean shutdown puts the rest of the WAL into the archive, so the former data can still be restored.
+        if (turn.observed.isPrimary() && !turn.operation.restarting()) OwnServer.restart(turn, false, why);
+    }
+}

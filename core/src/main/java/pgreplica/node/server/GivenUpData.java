@@ -1,0 +1,17 @@
+package pgreplica.node.server;
+
+import pgreplica.instance.DataIdentity;
+import pgreplica.node.message.Action;
+import pgreplica.node.state.Turn;
+
+/** An operator has given this cluster's data up for that of another node. */
+public final class GivenUpData {
+    private GivenUpData() {}
+
+    /** Without its identity the data is unexplained, in any cluster, and is cloned. Another cluster's data keeps its own. */
+    public static void release(Turn turn) {
+        if (!turn.observed.identity().clusterId().equals(turn.clusterId())) return;
+        turn.act(new Action.WriteIdentity(DataIdentity.NONE));
+        turn.observed = turn.observed.with(DataIdentity.NONE);
+    }
+}

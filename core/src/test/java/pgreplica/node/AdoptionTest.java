@@ -1,0 +1,204 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
+
+import java.util.Optional;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
+import pgreplica.instance.DataIdentity;
+import pgreplica.instance.Observation;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Envelope;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
+
+/** {@code adopt()}: data that was restored or copied becomes the cluster's (B23). */
+class AdoptionTest {
+    private static final NodeId N1 = new NodeId("n1");
+    private static final NodeId N3 = new NodeId("n3");
+    private static final Lsn TARGET = new Lsn(0x1000000);
+    private static final Observation.Flags RESTORED = new Observation.Flags(false, false, false, false, false, false,
+            false, false, true);
+
+    private SmallCluster cluster;
+
+    @BeforeEach
+    void found() {
+        cluster = SmallCluster.founded(3);
+        cluster.member("n1").end = new Lsn(0x9000000);
+        cluster.run(2000);
+    }
+
+    private void restore() {
+        var n3 = cluster.member("n3");
+        n3.flags = RESTORED;
+        n3.identity = DataIdentity.NONE;
+        n3.end = TARGET;
+        cluster.start("n3");
+        cluster.run(3000);
+    }
+
+    private Action.Reply ask(Optional<String> consent, int archived) {
+        cluster.done.clear();
+        cluster.give("n3", new Event.Requested(7, new Request.Adopt(consent, new Timeline(archived))));
+        cluster.run(5);
+        return cluster.last("n3", Action.Reply.class).orElseThrow();
+    }
+
+    private Action.Reply dryRun() {
+        return ask(Optional.empty(), 2);
+    }
+
+    private Optional<String> consent() {
+        var reply = dryRun();
+        assertThat(reply.ok()).as(reply.text()).isTrue();
+        return Optional.of(reply.text().replaceAll(".*adopt\\('(.*)'\\)", "$1"));
+    }
+
+    private void assertAdopted(int timeline) {
+        cluster.run(8000);
+        assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N3);
+        assertThat(cluster.member("n3").timeline).isEqualTo(new Timeline(timeline));
+    }
+
+    @Test
+    void restoredDataHoldsStillWhileTheOthersGoOn() {
+        restore();
+        assertThat(dryRun().text()).startsWith("the cluster would adopt the data of n3, with WAL up to 0/1000000 on "
+                + "timeline 2; clones replace the data of n1, with WAL up to 0/9000000 on timeline 2, and of n2, with");
+        cluster.run(20_000);
+        assertThat(cluster.open()).contains(N1);
+        assertThat(cluster.member("n3").end).isEqualTo(TARGET);
+        assertThat(cluster.member("n3").upstream).isEmpty();
+    }
+
+    @Test
+    void theOthersFollowAndTheFormerPrimaryStopsCleanly() {
+        restore();
+        assertThat(ask(consent(), 2).ok()).isTrue();
+        assertAdopted(14);
+        assertThat(cluster.last("n1", Action.Restart.class, restart -> restart.work() == Event.Work.NONE))
+                .map(Action.Restart::immediate).contains(false);
+        for (var name : new String[] {"n1", "n2"}) {
+            assertThat(cluster.member(name).upstream).contains(N3);
+            assertThat(cluster.member(name).end).isEqualTo(TARGET);
+        }
+    }
+
+    @Test
+    void noTimelineOfTheArchiveIsUsedAgain() {
+        restore();
+        ask(consent(), 30);
+        assertAdopted(41);
+    }
+
+    @Test
+    void nobodyIsPromotedWhileTheFormerPrimaryHasNotHeardOfIt() {
+        restore();
+        var consent = consent();
+        cluster.loses = (from, sent) -> from.equals(N3);
+        ask(consent, 2);
+        cluster.run(10_000);
+        assertThat(cluster.open()).contains(N1);
+        cluster.loses = (from, sent) -> false;
+        assertAdopted(14);
+    }
+
+    @Test
+    void aConsentFitsOnePositionOnly() {
+        restore();
+        var consent = consent();
+        cluster.member("n3").end = new Lsn(0x2000000);
+        cluster.run(100);
+        assertThat(ask(consent, 2).text()).contains("this consent is not for the data");
+        assertThat(ask(Optional.of("true"), 2).ok()).isFalse();
+        cluster.run(5000);
+        assertThat(cluster.open()).contains(N1);
+    }
+
+    @Test
+    void aRecoveryThatIsUnderWayIsNotAdopted() {
+        cluster.member("n3").endProven = false;
+        restore();
+        assertThat(dryRun().text()).contains("its recovery has not reached its target");
+    }
+
+    @Test
+    void theClustersOwnDataIsNotAdopted() {
+        assertThat(dryRun()).isEqualTo(
+                new Action.Reply(7, false, "the data of n3 is not adopted: it is the cluster's data already"));
+    }
+
+    @Test
+    void allOthersAnswerOrNone() {
+        restore();
+        var withFollowers = consent();
+        cluster.kill("n1");
+        cluster.run(6000);
+        assertThat(dryRun().text()).contains("n1 does not answer");
+        cluster.kill("n2");
+        cluster.run(6000);
+        assertThat(ask(withFollowers, 2).ok()).isFalse();
+        assertThat(ask(consent(), 2).text()).contains("no other node with data answers");
+        assertAdopted(15);
+        cluster.start("n1");
+        cluster.start("n2");
+        cluster.run(20_000);
+        assertThat(cluster.open()).contains(N3);
+        assertThat(cluster.member("n1").end).as("for whoever misses something").isEqualTo(new Lsn(0x9000000));
+    }
+
+    /** P8: as when a copy of the whole cluster has adopted a backup, and then reaches the original. */
+    @Test
+    void aNodeThatDidNotSeeTheRestoredDataKeepsItsOwn() {
+        var n1 = cluster.member("n1").state;
+        var status = n1.peers().get(N3).status().orElseThrow();
+        cluster.give("n1", new Event.MessageReceived(N3, new Envelope(n1.cluster().founding().orElseThrow().clusterId()
+                + "+r1", cluster.member("n3").state.raft().self(), n1.raft().self(), new PeerMessage.Status(status))));
+        cluster.run(100);
+        assertThat(cluster.log).anyMatch(line -> line.contains("n3 went on without this node"));
+        assertThat(cluster.member("n1").identity).isNotEqualTo(DataIdentity.NONE);
+    }
+
+    @Test
+    void dataThatWasCopiedOnAllNodesComesBackByOneCall() {
+        for (var name : new String[] {"n1", "n2", "n3"}) {
+            cluster.member(name).identity = DataIdentity.NONE;
+            cluster.start(name);
+        }
+        cluster.run(8000);
+        assertThat(cluster.open()).isEmpty();
+        ask(consent(), 0);
+        assertAdopted(14);
+        assertThat(cluster.member("n1").upstream).contains(N3);
+    }
+
+    @Test
+    void aLostClusterIsFoundedWithABackupOnlyByAnOperator() {
+        cluster = new SmallCluster(3);
+        cluster.member("n1").pristine = true;
+        cluster.member("n3").pristine = false;
+        cluster.member("n3").flags = RESTORED;
+        cluster.start("n3");
+        cluster.run(8000);
+        assertThat(cluster.log).anyMatch(line -> line.contains("n3 holds restored data; pg_replica.adopt() there"));
+        assertThat(cluster.open()).isEmpty();
+        ask(consent(), 5);
+        assertAdopted(16);
+        assertThat(cluster.member("n1").upstream).contains(N3);
+    }
+
+    @Test
+    void reinitGivesRestoredDataUp() {
+        restore();
+        cluster.give("n3", request(8, "reinit", "n3"));
+        cluster.run(3000);
+        assertThat(cluster.member("n3").end).isEqualTo(new Lsn(0x9000000));
+        assertThat(cluster.open()).contains(N1);
+    }
+}

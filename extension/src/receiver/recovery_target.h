@@ -1,0 +1,15 @@
+/*
+ * receiver/recovery_target.h
+ *		The end of the recovery of a restored backup.
+ */
+#ifndef PGR_RECOVERY_TARGET_H
+#define PGR_RECOVERY_TARGET_H
+
+/* In _PG_init, after every other hook of the server log. */
+extern void pgr_recovery_target_init(void);
+
+/* Whether restored data has a recovery target, and whether its recovery has paused there. */
+extern bool pgr_recovery_target_is_set(void);
+extern bool pgr_recovery_target_is_reached(void);
+
+#endif /* PGR_RECOVERY_TARGET_H */
