@@ -58,8 +58,7 @@ $upgrade$;
 COMMENT ON FUNCTION pg_replica.members() IS 'all nodes of the cluster as this node sees them';
 
 -- For set(), which has every node call it. It refuses all roles but superusers and the replication user.
-CREATE FUNCTION pg_replica.apply_setting(name text, node text DEFAULT '')
-RETURNS text
+CREATE FUNCTION pg_replica.apply_setting(name text, node text DEFAULT '', OUT outcome text, OUT cause text)
 LANGUAGE C VOLATILE STRICT PARALLEL UNSAFE SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp
 AS 'MODULE_PATHNAME', 'pgr_sql_apply_setting';
@@ -74,7 +73,8 @@ AS $$
 #variable_conflict use_variable
 DECLARE
     other pg_catalog.text;
-    answer pg_catalog.text;
+    outcome pg_catalog.text;
+    cause pg_catalog.text;
     member pg_catalog.record;
 BEGIN
     -- Files cannot be rolled back. In a transaction block this fails, before any is written.
@@ -123,13 +123,14 @@ BEGIN
     LOCK pg_replica.settings IN EXCLUSIVE MODE;
     DELETE FROM pg_replica.settings s WHERE s.name = name AND s.node = node;
     INSERT INTO pg_replica.settings SELECT name, node, value WHERE value IS NOT NULL;
-    answer := pg_replica.apply_setting(name);
-    IF answer LIKE 'refused%' AND node IN ('', current_setting('pg_replica.node_name')) THEN
+    SELECT * INTO outcome, cause FROM pg_replica.apply_setting(name);
+    IF outcome = 'refused' AND node IN ('', current_setting('pg_replica.node_name')) THEN
         ROLLBACK;
         SET LOCAL search_path = pg_catalog, pg_temp;
         PERFORM pg_replica.apply_setting(''); -- check() would go on showing the refusal
         RAISE invalid_parameter_value USING
-            MESSAGE = format('%s: %s', current_setting('pg_replica.node_name'), answer), DETAIL = 'Nothing has changed.';
+            MESSAGE = format('%s: refused: %s', current_setting('pg_replica.node_name'), cause),
+            DETAIL = 'Nothing has changed.';
     END IF;
     COMMIT;
 
@@ -138,23 +139,28 @@ BEGIN
     FOR member IN SELECT * FROM pg_replica.members() m
         WHERE node IN ('', m.node) AND m.state NOT IN ('removed', 'unlisted') ORDER BY m.node
     LOOP
-        answer := CASE
-            WHEN member.state = 'witness' THEN 'a witness keeps its own settings'
-            WHEN member.state IN ('primary', 'streaming') THEN pg_replica.apply_setting(name, member.node)
-            ELSE format('will apply it later; its state is "%s"', member.state) END;
+        IF member.state = 'witness' THEN
+            SELECT 'keeps its own settings', 'it is a witness' INTO outcome, cause;
+        ELSIF member.state <> 'unreachable' THEN
+            SELECT * INTO outcome, cause FROM pg_replica.apply_setting(name, member.node);
+        ELSE
+            SELECT 'will apply it later', 'it is unreachable' INTO outcome, cause;
+        END IF;
         -- restart() knows what members() shows, and may be the next statement.
         FOR i IN 1..100 LOOP
-            EXIT WHEN answer NOT LIKE 'waits%' OR EXISTS (SELECT FROM pg_replica.members() m
+            EXIT WHEN outcome <> 'waits for pg_replica.restart()' OR EXISTS (SELECT FROM pg_replica.members() m
                 WHERE m.node = member.node AND name = ANY (regexp_split_to_array(lower(m.pending_restart), '[, ]+')));
             PERFORM pg_sleep(0.1);
         END LOOP;
         IF node = '' AND EXISTS (SELECT FROM pg_replica.settings s WHERE s.name = name AND s.node = member.node) THEN
-            answer := 'keeps the value that was set for this node';
+            SELECT 'keeps the value that was set for this node', '' INTO outcome, cause;
+        ELSIF outcome = 'overridden' THEN
+            cause := 'by the command line or by pg_replica';
         END IF;
-        IF answer ~ '^(refused|overridden|will)' THEN
-            RAISE WARNING '%: %', member.node, answer;
+        IF outcome IN ('refused', 'overridden', 'will apply it later') THEN
+            RAISE WARNING '%', concat_ws(': ', member.node, outcome, cause);
         ELSE
-            RAISE NOTICE '%: %', member.node, answer;
+            RAISE NOTICE '%', concat_ws(': ', member.node, outcome, nullif(cause, ''));
         END IF;
     END LOOP;
 END
@@ -170,3 +176,12 @@ AS 'MODULE_PATHNAME', 'pgr_sql_adopt';
 COMMENT ON FUNCTION pg_replica.adopt(text) IS
     'makes the restored or copied data of this server the cluster''s; says what would be given up, and with the consent that it shows does it';
 REVOKE ALL ON FUNCTION pg_replica.adopt(text) FROM PUBLIC;
+
+-- A function of its own, so that a grant on reinit(text) does not allow it.
+CREATE FUNCTION pg_replica.reinit(node text, in_place boolean)
+RETURNS text
+LANGUAGE C VOLATILE PARALLEL UNSAFE
+AS 'MODULE_PATHNAME', 'pgr_sql_reinit';
+COMMENT ON FUNCTION pg_replica.reinit(text, boolean) IS
+    'has a standby take a new copy of the data; in place, it removes its old data first';
+REVOKE ALL ON FUNCTION pg_replica.reinit(text, boolean) FROM PUBLIC;

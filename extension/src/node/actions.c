@@ -163,8 +163,8 @@ restart(PgrLoop *loop, const PgrRestartAction *action)
 		bool ordered;
 
 		pg_atomic_write_u32(&pgr_worker->storing, 1);
-		ordered = pgr_order_give((PgrWork) action->work, action->source, action->standby, action->identity,
-								 action->length, action->why, error, sizeof(error));
+		ordered = pgr_order_give((PgrWork) action->work, (PgrMethod) action->method, action->source, action->standby,
+								 action->identity, action->length, action->why, error, sizeof(error));
 		pg_atomic_write_u32(&pgr_worker->storing, 0);
 		if (!ordered)
 		{

@@ -315,6 +315,13 @@ pgr_event_replay_stopped(PgrWriter *to, int64 waited_ms, const char *why)
 }
 
 static inline void
+pgr_event_zone_configured(PgrWriter *to, const char *zone)
+{
+	pgr_event_begin(to, 27);
+	pgr_put_str(to, zone);
+}
+
+static inline void
 pgr_event_overloaded(PgrWriter *to, int stalled_ms)
 {
 	pgr_event_begin(to, 26);
@@ -364,6 +371,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 #define NODES(name) FIELD(PgrNode name[PGR_MAX_NODES]; int count, to->count = take_nodes(from, to->name))
 #define NAMES(name) FIELD(char name[PGR_NAMES_MAX][PGR_NAME_SIZE]; int count, to->count = take_names(from, to->name))
 #define WORK U8(work, 0, PGR_WORK_CLONE)
+#define METHOD U8(method, 0, PGR_METHOD_ARCHIVE_FIRST)
 #define MODE U8(mode, PGR_RESTART_FAST, PGR_RESTART_IMMEDIATE)
 
 /* The actions: number, name, and fields in the order of their bytes. */
@@ -376,7 +384,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(6, Follow, STR(upstream) U32(timeline) I64(term) STR(application_name) STR(slot))         \
 	ACTION(7, StoreLater, STR(file) BYTES(content))                                                  \
 	ACTION(8, Promote, U32(timeline))                                                                \
-	ACTION(9, Restart, MODE WORK STR(source) STR(standby) BYTES(identity) TEXT(why))                 \
+	ACTION(9, Restart, MODE WORK STR(source) STR(standby) BYTES(identity) TEXT(why) METHOD)          \
 	ACTION(10, Checkpoint, )                                                                         \
 	ACTION(11, EnsureSlots, SLOTS(slots) U32(majority))                                              \
 	ACTION(12, Publish, U8(page, 1, PGR_PUBLISHED_PAGES) TABLES(tables))                             \

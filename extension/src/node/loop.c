@@ -394,6 +394,7 @@ turn(PgrLoop *loop)
 	pgr_loop_tell_next_start(loop);
 	pgr_loop_tell_other_cluster(loop);
 	pgr_loop_tell_stream_failure(loop);
+	pgr_loop_tell_zone(loop);
 	pgr_loop_tell_failover_slots(loop);
 	tell_observation(loop, now);
 	pgr_loop_tell_slots(loop, now);

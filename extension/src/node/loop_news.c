@@ -63,6 +63,18 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 }
 
 void
+pgr_loop_tell_zone(PgrLoop *loop)
+{
+	static char told[NAMEDATALEN] = "";
+
+	if (loop->broken || strcmp(told, pgr_zone) == 0)
+		return;
+	strlcpy(told, pgr_zone, sizeof(told));
+	pgr_event_zone_configured(&loop->event, told);
+	pgr_loop_step(loop);
+}
+
+void
 pgr_loop_tell_failover_slots(PgrLoop *loop)
 {
 	static int told = 0;

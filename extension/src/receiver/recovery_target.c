@@ -39,7 +39,8 @@ on_message(ErrorData *message)
 		return;
 	if (strcmp(message->message_id, "pausing at the end of recovery") == 0)
 		pause_at_target();
-	/* Where it cannot take queries, PostgreSQL promotes itself at the target, on a timeline that the cluster may use. */
+	/* Where it cannot take queries, PostgreSQL promotes itself at the target, on a timeline that the cluster may use.
+	 */
 	if (strcmp(message->message_id, "selected new timeline ID: %u") == 0 && !PromoteIsTriggered())
 		ereport(FATAL, (errmsg("the recovery could not pause at its target"),
 						errhint("Restore the backup again, with a later target.")));

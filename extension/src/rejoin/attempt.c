@@ -55,8 +55,8 @@ carry_out(char **word, StringInfo reply)
 		return REPLY("%s", attempt.task) && REPLY("%s", job->source) && REPLY("%s", job->standby) &&
 			   REPLY("%s", job->why) && REPLY("%s", job->node) && REPLY("%s", DataDir) && REPLY("%s", pgr_state_dir) &&
 			   REPLY(TABLESPACE_VERSION_DIRECTORY) &&
-			   REPLY("%d %u %X/%X %X/%X", job->step, job->timeline, LSN_FORMAT_ARGS(job->fork),
-					 LSN_FORMAT_ARGS(attempt.end));
+			   REPLY("%d %u %X/%X %X/%X %d", job->step, job->timeline, LSN_FORMAT_ARGS(job->fork),
+					 LSN_FORMAT_ARGS(attempt.end), job->method);
 	if (IS("STEP"))
 		pgr_job_file_step(job, atoi(word[1]));
 	else if (IS("PHASE"))

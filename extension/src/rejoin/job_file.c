@@ -46,7 +46,7 @@ parse_fork(const char *text, PgrJob *job)
 static bool
 parse(const char *text, PgrJob *job)
 {
-	char work[16], step[16], failures[16];
+	char work[16], step[16], failures[16], method[16];
 	char identity[2 * PGR_IDENTITY_MAX + 1];
 	int length;
 
@@ -63,6 +63,9 @@ parse(const char *text, PgrJob *job)
 	(void) line_value(text, "why", job->why, sizeof(job->why));
 	/* Releases before 1.1 know nothing of it, and take the copy from the source. */
 	(void) line_value(text, "standby", job->standby, sizeof(job->standby));
+	/* Releases before 1.3 know nothing of it, and clone beside what is left of the old data. */
+	if (line_value(text, "method", method, sizeof(method)))
+		job->method = atoi(method);
 	if (line_value(text, "identity", identity, sizeof(identity)))
 	{
 		length = pgr_text_from_hex(identity, strlen(identity), job->identity, sizeof(job->identity));
@@ -104,6 +107,7 @@ pgr_job_file_write(const PgrJob *job, char *problem, size_t size)
 	char identity[2 * PGR_IDENTITY_MAX + 1];
 	char why[PGR_WHY_SIZE];
 	char fork[64] = "";
+	char method[32] = "";
 	char standby[PGR_NAME_SIZE + 16] = "";
 	int length;
 
@@ -116,11 +120,13 @@ pgr_job_file_write(const PgrJob *job, char *problem, size_t size)
 		snprintf(fork, sizeof(fork), "fork %u %X/%X\n", job->timeline, LSN_FORMAT_ARGS(job->fork));
 	if (job->standby[0] != '\0')
 		snprintf(standby, sizeof(standby), "standby %s\n", job->standby);
-	length =
-		snprintf(text, sizeof(text),
-				 "pg_replica work %d\nnode %s\nwork %d\nstep %d\nsource %s\nfailures %u\n"
-				 "identity %s\nwhy %s\n%s%send\n",
-				 FORMAT, job->node, job->work, job->step, job->source, job->failures, identity, why, fork, standby);
+	if (job->method != PGR_METHOD_BESIDE)
+		snprintf(method, sizeof(method), "method %d\n", job->method);
+	length = snprintf(text, sizeof(text),
+					  "pg_replica work %d\nnode %s\nwork %d\nstep %d\nsource %s\nfailures %u\n"
+					  "identity %s\nwhy %s\n%s%s%send\n",
+					  FORMAT, job->node, job->work, job->step, job->source, job->failures, identity, why, fork, standby,
+					  method);
 	return pgr_state_directory_replace(PGR_STORE_WORK, text, length, problem, size);
 }
 

@@ -98,8 +98,8 @@ pgr_order_attempt(void)
 }
 
 bool
-pgr_order_give(PgrWork work, const char *source, const char *standby, const uint8 *identity, size_t identity_length,
-			   const char *why, char *error, size_t error_size)
+pgr_order_give(PgrWork work, PgrMethod method, const char *source, const char *standby, const uint8 *identity,
+			   size_t identity_length, const char *why, char *error, size_t error_size)
 {
 	PgrJob job = new_job(work, source, identity, identity_length, why);
 
@@ -111,6 +111,7 @@ pgr_order_give(PgrWork work, const char *source, const char *standby, const uint
 	if (pgr_is_before_start)
 		return pgr_fail(error, error_size, "the server is down, and the job file belongs to the helper");
 	strlcpy(job.standby, standby, sizeof(job.standby));
+	job.method = method;
 	if (!pgr_job_file_write(&job, error, error_size))
 		return false;
 	pending = work;

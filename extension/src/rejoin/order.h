@@ -21,6 +21,7 @@ typedef struct PgrJob
 {
 	char node[PGR_NAME_SIZE]; /* whose work this is */
 	PgrWork work;
+	PgrMethod method; /* of a clone */
 	PgrStep step;
 	char source[PGR_NAME_SIZE];	 /* the primary */
 	char standby[PGR_NAME_SIZE]; /* from which a clone takes its copy, or empty */
@@ -84,8 +85,9 @@ extern void pgr_order_init(void);
  * source is the primary, and a clone first asks the standby, if one is named.
  * False, with a text, if the job file could not be written.
  */
-extern bool pgr_order_give(PgrWork work, const char *source, const char *standby, const uint8 *identity,
-						   size_t identity_length, const char *why, char *error, size_t error_size);
+extern bool pgr_order_give(PgrWork work, PgrMethod method, const char *source, const char *standby,
+						   const uint8 *identity, size_t identity_length, const char *why, char *error,
+						   size_t error_size);
 
 /* Is work ordered and not complete?  Each process reads the state directory once, then remembers. */
 extern PgrWork pgr_order_pending(void);

@@ -121,10 +121,10 @@ pgr_next_start_state_of(const char *name)
 
 	for (int i = 0; i < count; i++)
 		if (pg_strcasecmp(all[i]->name, name) == 0 && (all[i]->flags & GUC_CUSTOM_PLACEHOLDER) == 0)
-			return source_of(all[i]) == PGC_S_ARGV ? "overridden by the command line or by pg_replica"
+			return source_of(all[i]) == PGC_S_ARGV ? "overridden"
 				   : is_waiting(all[i])			   ? "waits for pg_replica.restart()"
 												   : "in effect";
-	return "written, but no loaded library defines it";
+	return "not defined by any loaded library";
 }
 
 /* Every start is a standby's, and a standby starts with no less than its data was written with. */

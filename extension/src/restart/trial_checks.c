@@ -206,6 +206,9 @@ check_session_libraries(void)
 static void
 check_files(void)
 {
+	/* "postgres -C" has turned off the messages that name the cause. */
+	if (is_trial_of_files())
+		SetConfigOption("log_min_messages", "log", PGC_SUSET, PGC_S_OVERRIDE);
 	EnableSSL = uses_ssl;
 	if (!load_hba())
 		conclude_after_log(psprintf("hba_file: \"%s\" cannot be loaded, see pg_hba_file_rules", HbaFileName));

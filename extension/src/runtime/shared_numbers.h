@@ -27,6 +27,13 @@ typedef enum PgrFlag
 	PGR_FLAG_RESTORED = 256
 } PgrFlag;
 
+typedef enum PgrMethod
+{
+	PGR_METHOD_BESIDE = 0,
+	PGR_METHOD_IN_PLACE = 1,
+	PGR_METHOD_ARCHIVE_FIRST = 2
+} PgrMethod;
+
 typedef enum PgrMillis
 {
 	PGR_MILLIS_PREPARATION = 15000,

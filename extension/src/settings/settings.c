@@ -62,6 +62,7 @@ int pgr_last_primary_wait = 300000;
 bool pgr_allow_other_replication = true;
 char *pgr_http_listen_at = "";
 char *pgr_expected_differences = "";
+char *pgr_zone = "";
 char *pgr_health_check_command = "";
 int pgr_health_check_grace = 10000;
 int pgr_handover_patience = 1000;
@@ -224,6 +225,8 @@ pgr_settings_define(void)
 	DefineCustomStringVariable("pg_replica.expected_differences",
 							   "Where the nodes differ on purpose: names that check() gives to differences.", NULL,
 							   &pgr_expected_differences, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomStringVariable("pg_replica.zone", "The availability zone, rack or hypervisor of this node.", NULL,
+							   &pgr_zone, "", PGC_SIGHUP, GUC_IS_NAME, NULL, NULL, NULL);
 	define_text("pg_replica.secret_file", &pgr_secret_file, "", 0,
 				"File with the secret that all nodes of the cluster share.");
 	define_text("pg_replica.state_dir", &pgr_state_dir, "", 0,
@@ -370,9 +373,9 @@ force_for_failover_slots(StringInfo changes)
 static void
 force_for_restored_data(StringInfo changes)
 {
-	static const char *const kept[] = {
-		"recovery_target",	   "recovery_target_lsn",		"recovery_target_name",	   "recovery_target_time",
-		"recovery_target_xid", "recovery_target_inclusive", "recovery_target_timeline"};
+	static const char *const kept[] = {"recovery_target",		  "recovery_target_lsn", "recovery_target_name",
+									   "recovery_target_time",	  "recovery_target_xid", "recovery_target_inclusive",
+									   "recovery_target_timeline"};
 
 	for (int i = 0; i < lengthof(kept); i++)
 		if (GetConfigOption(kept[i], false, false)[0] != '\0')

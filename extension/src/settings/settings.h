@@ -31,10 +31,10 @@ typedef struct PgrNode
 
 typedef struct PgrConfig
 {
-	bool configured;   /* node_name or nodes is set */
-	bool valid;		   /* and at start nothing was wrong with it */
-	char mistake[400]; /* otherwise the first thing that was */
-	bool restored; /* the server was started on a backup that recovers from the archive */
+	bool configured;	  /* node_name or nodes is set */
+	bool valid;			  /* and at start nothing was wrong with it */
+	char mistake[400];	  /* otherwise the first thing that was */
+	bool restored;		  /* the server was started on a backup that recovers from the archive */
 	const char *original; /* the node's data directory, if this one is a copy beside it; or NULL */
 	int n_nodes;
 	PgrNode nodes[PGR_MAX_NODES];
@@ -73,6 +73,7 @@ extern int pgr_crash_restart_grace;
 extern int pgr_last_primary_wait;
 extern bool pgr_allow_other_replication;
 extern char *pgr_expected_differences;
+extern char *pgr_zone;				   /* shorter than NAMEDATALEN */
 extern char *pgr_http_listen_at;	   /* empty: nowhere */
 extern char *pgr_health_check_command; /* empty: none */
 extern int pgr_health_check_grace;

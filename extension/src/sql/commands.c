@@ -194,7 +194,8 @@ pgr_sql_resume(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_reinit(PG_FUNCTION_ARGS)
 {
-	return request("reinit", 1, (const char *[]){node_named(fcinfo, 0)});
+	return request("reinit", PG_NARGS() > 1 && is_true(fcinfo, 1) ? 2 : 1,
+				   (const char *[]){node_named(fcinfo, 0), "in_place"});
 }
 
 /* Any valid name goes on to the core, which also knows nodes that are on no list any more. */

@@ -17,6 +17,7 @@
 #include "access/xlog_internal.h"
 #include "catalog/pg_control.h"
 #include "miscadmin.h"
+#include "utils/memutils.h"
 
 #include "fence/sync_readers.h"
 #include "http/http.h"
@@ -27,7 +28,7 @@
 
 static struct
 {
-	char restore_command[192];
+	char *restore_command;
 	char recovery_target[192];
 	char apply_delay[32];
 	PgrNeed need; /* a setting below it, if there is one */
@@ -61,7 +62,7 @@ note_overridden(void)
 	const char *value = GetConfigOption("restore_command", true, false);
 
 	note_what_is_too_little();
-	strlcpy(overridden.restore_command, value ? value : "", sizeof(overridden.restore_command));
+	overridden.restore_command = MemoryContextStrdup(TopMemoryContext, value ? value : "");
 	strlcpy(overridden.apply_delay, GetConfigOption("recovery_min_apply_delay", false, false),
 			sizeof(overridden.apply_delay));
 	for (int i = 0; i < lengthof(targets); i++)
@@ -236,10 +237,6 @@ check_server(PgrProblems *problems)
 	if (!enableFsync)
 		pgr_problem_add(problems, false, "fsync", "off", "Set fsync to on.",
 						"without it, what this node reports to have may be gone after a crash, so it is not counted");
-	if (overridden.restore_command[0] != '\0' && !pgr_config.restored)
-		pgr_problem_add(problems, false, "restore_command", overridden.restore_command,
-						"Remove it; a node gets WAL from the primary only.",
-						"it is not used: an archive can hold WAL of an abandoned timeline");
 	if (overridden.recovery_target[0] != '\0' && !pgr_config.restored)
 		pgr_problem_add(problems, false, "recovery_target", overridden.recovery_target,
 						"Remove it; it counts only for a base backup that is started with recovery.signal.",
@@ -410,4 +407,10 @@ pgr_configuration_problems(PgrProblem *out, int max)
 		return problems.n;
 	}
 	return examine(&scratch, out, max);
+}
+
+const char *
+pgr_configuration_restore_command(void)
+{
+	return overridden.restore_command;
 }

@@ -37,6 +37,14 @@
 /* A node that would not start tries again every 5 seconds. */
 #define LIMIT_MS 20000
 
+#define HAS_REPLAYED "SELECT WHERE pg_catalog.pg_lsn_ge(pg_catalog.pg_last_wal_replay_lsn(), '%X/%X')"
+
+static void
+note_row(char *const *values, void *argument)
+{
+	*(bool *) argument = true;
+}
+
 /* Asks each other node that holds data.  Returns false if one does not answer, or has not replayed up to "lsn". */
 static bool
 others_agree(const PgrLowering *lowering, XLogRecPtr lsn)
@@ -49,16 +57,18 @@ others_agree(const PgrLowering *lowering, XLogRecPtr lsn)
 	{
 		int node = pgr_node_number(pgr_table_value(&members, row, "node"));
 		char *state = pgr_table_value(&members, row, "state");
-		uint32 high = 0, low = 0;
+		bool has_replayed = false;
 		char *files = "";
 		PgrQuery query;
 
-		if (node == pgr_config.self || strstr("witness removed unlisted", state) != NULL)
+		if (node == pgr_config.self || strcmp(state, "witness") == 0 || strcmp(state, "removed") == 0 ||
+			strcmp(state, "unlisted") == 0)
 			continue;
-		(void) sscanf(pgr_table_value(&members, row, "replayed_lsn"), "%X/%X", &high, &low);
-		if (((uint64) high << 32 | low) >= lsn && pgr_check_connect(&query, node, LIMIT_MS))
+		if (pgr_check_connect(&query, node, LIMIT_MS))
 		{
-			files = pgr_own_files_ask(&query);
+			if (pgr_query_ask(&query, psprintf(HAS_REPLAYED, LSN_FORMAT_ARGS(lsn)), note_row, &has_replayed) &&
+				has_replayed)
+				files = pgr_own_files_ask(&query);
 			pgr_query_close(&query);
 		}
 		for (int i = 0; i < PGR_NEEDS; i++)

@@ -12,12 +12,14 @@
 #include "base/compat.h"
 
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "catalog/namespace.h"
 #include "catalog/objectaccess.h"
 #include "catalog/pg_parameter_acl.h"
 #include "catalog/pg_type.h"
 #include "commands/dbcommands.h"
 #include "executor/spi.h"
+#include "funcapi.h"
 #include "miscadmin.h"
 #include "storage/lock.h"
 #include "utils/acl.h"
@@ -59,7 +61,6 @@
 	"SELECT min(slot_name::text) FROM pg_replication_slots WHERE slot_type = 'logical'" \
 	" AND lower($1) <> 'logical' AND current_setting('server_version_num')::int < 190000"
 
-#define LOCKS_OUT "the nodes could not log in with it: "
 #define ASK_LIMIT_MS 30000
 
 PG_FUNCTION_INFO_V1(pgr_sql_apply_setting);
@@ -68,8 +69,9 @@ typedef struct Change
 {
 	Oid table;
 	char *name;
-	char *value;   /* NULL: it is not shared any more */
-	char *refusal; /* NULL: the files have it */
+	char *value;	/* NULL: it is not shared any more */
+	char *refusal;	/* NULL: the files have it */
+	bool locks_out; /* the nodes could not log in with it */
 } Change;
 
 static bool shares_settings = true;
@@ -128,7 +130,7 @@ write_and_reload(const PgrNewSetting *settings, const char *hba)
 }
 
 static void
-try_and_write(const PgrNewSetting *settings, const char *hba)
+try_and_write(Change *change, const PgrNewSetting *settings, const char *hba)
 {
 	ConfigVariable *present = pgr_auto_conf_read();
 	PgrNewSetting former[] = {{settings[0].name, pgr_conf_value(present, settings[0].name)},
@@ -148,7 +150,8 @@ try_and_write(const PgrNewSetting *settings, const char *hba)
 	if (!let_in || pgr_connections_are_accepted(&query, pgr_config.self))
 		return;
 	write_and_reload(former, former_hba);
-	ereport(ERROR, (errmsg(LOCKS_OUT "this server %s", query.problem)));
+	change->locks_out = true;
+	ereport(ERROR, (errmsg("the nodes could not log in with it: this server %s", query.problem)));
 }
 
 static void
@@ -199,7 +202,7 @@ take(void *argument)
 		names = psprintf("%.*s%s", (int) (listed - names), names, listed + 1 + strlen(change->name));
 	names = change->value == NULL ? psprintf("%u%s", change->table, names)
 								  : psprintf("%u%s%s ", change->table, names, change->name);
-	try_and_write((PgrNewSetting[]){{change->name, change->value}, {PGR_SHARED_NAMES, names}}, hba);
+	try_and_write(change, (PgrNewSetting[]){{change->name, change->value}, {PGR_SHARED_NAMES, names}}, hba);
 	ereport(LOG, (errmsg("pg_replica has applied the shared setting \"%s\"", change->name)));
 }
 
@@ -247,7 +250,7 @@ publish(List *changes)
 
 		if (change->value != NULL || change->refusal != NULL)
 			pgr_fact_add(&facts, change->name, change->refusal != NULL ? change->refusal : "");
-		if (change->refusal != NULL && strncmp(change->refusal, LOCKS_OUT, strlen(LOCKS_OUT)) == 0)
+		if (change->locks_out)
 			pgr_fact_add(&facts, lockout_of(change), change->refusal);
 	}
 	pgr_facts_publish(PGR_PUBLISHED_SHARED, &facts);
@@ -265,7 +268,8 @@ pgr_shared_settings_apply(const char *asked_for)
 	/* One process at a time, until its commit.  SQL can take advisory locks only with 1 or 2 in the last field. */
 	SET_LOCKTAG_ADVISORY(tag, MyDatabaseId, 0, 0, 0x5052);
 	(void) LockAcquire(&tag, ExclusiveLock, false, false);
-	changes = OidIsValid(table) ? changes_wanted(table) : NIL;
+	/* The rows of a restored backup are not the cluster's. */
+	changes = OidIsValid(table) && !(pgr_config.restored && RecoveryInProgress()) ? changes_wanted(table) : NIL;
 	published = pgr_facts_published(PGR_PUBLISHED_SHARED);
 	/* One change may need another, as "ssl" needs its key.  So the refused ones are repeated while others succeed. */
 	for (int left = list_length(changes), before = left + 1; left > 0 && left < before;)
@@ -277,9 +281,10 @@ pgr_shared_settings_apply(const char *asked_for)
 			bool is_asked_for = asked_for != NULL && strcmp(asked_for, change->name) == 0;
 			char *lockout = pgr_fact_find(published, lockout_of(change));
 
-			if (change->refusal == NULL || strncmp(change->refusal, LOCKS_OUT, strlen(LOCKS_OUT)) == 0)
+			if (change->refusal == NULL || change->locks_out)
 				continue;
-			change->refusal = lockout != NULL && !is_asked_for ? lockout : pgr_setting_attempt(take, change);
+			change->locks_out = lockout != NULL && !is_asked_for;
+			change->refusal = change->locks_out ? lockout : pgr_setting_attempt(take, change);
 			left -= change->refusal == NULL;
 		}
 	}
@@ -289,37 +294,40 @@ pgr_shared_settings_apply(const char *asked_for)
 static void
 take_answer(char *const *values, void *argument)
 {
-	*(char **) argument = pstrdup(values[0]);
+	for (int i = 0; i < 2; i++)
+		((const char **) argument)[i] = pstrdup(values[i]);
 }
 
-static char *
-ask_node(const char *name, const char *node)
+/* The answer of these two is an outcome, and its cause or an empty text. */
+static void
+ask_node(const char *name, const char *node, const char **answer)
 {
 	char *position = pgr_session_value("SELECT pg_replica.last_commit()", NULL);
-	char *answer = NULL;
 	PgrQuery query;
 
-	if (pgr_check_connect(&query, pgr_node_number(node), ASK_LIMIT_MS) &&
-		pgr_query_ask(&query, psprintf("CALL pg_replica.wait_for('%s')", position), NULL, NULL))
-		(void) pgr_query_ask(&query, psprintf("SELECT pg_replica.apply_setting(%s)", quote_literal_cstr(name)),
-							 take_answer, &answer);
+	if (!pgr_check_connect(&query, pgr_node_number(node), ASK_LIMIT_MS) ||
+		!pgr_query_ask(&query, psprintf("CALL pg_replica.wait_for('%s')", position), NULL, NULL) ||
+		!pgr_query_ask(&query, psprintf("SELECT * FROM pg_replica.apply_setting(%s)", quote_literal_cstr(name)),
+					   take_answer, answer))
+	{
+		answer[0] = "will apply it later";
+		answer[1] = psprintf("it %s", query.problem);
+	}
 	pgr_query_close(&query);
 	CHECK_FOR_INTERRUPTS();
-	return answer != NULL ? answer : psprintf("will apply it later; it %s", query.problem);
 }
 
-static const char *
-apply_here(const char *name)
+static void
+apply_here(const char *name, const char **answer)
 {
 	char *refusal;
 
 	pgr_shared_settings_apply(name);
 	refusal = pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), name);
-	if (refusal != NULL && refusal[0] != '\0')
-		return psprintf("refused: %s", refusal);
+	answer[1] = refusal != NULL ? refusal : "";
 	/* Reading the view marks the settings that need a restart, in this process. */
 	(void) pgr_session_value("SELECT count(*) FROM pg_file_settings", NULL);
-	return strcmp(name, HBA) == 0 ? "in effect" : pgr_next_start_state_of(name);
+	answer[0] = answer[1][0] != '\0' ? "refused" : strcmp(name, HBA) == 0 ? "in effect" : pgr_next_start_state_of(name);
 }
 
 /* apply_setting(name, node): runs with its owner's rights, and every role has EXECUTE. */
@@ -329,16 +337,24 @@ pgr_sql_apply_setting(PG_FUNCTION_ARGS)
 	char *name = text_to_cstring(PG_GETARG_TEXT_PP(0));
 	char *node = text_to_cstring(PG_GETARG_TEXT_PP(1));
 	bool is_here = node[0] == '\0' || strcmp(node, pgr_node_name) == 0;
-	const char *answer;
+	const char *answer[2] = {"", ""};
+	TupleDesc columns;
 	Datum result;
 
 	if (!superuser_arg(GetOuterUserId()) && GetOuterUserId() != get_role_oid(pgr_replication_user, true))
 		ereport(ERROR, (errcode(ERRCODE_INSUFFICIENT_PRIVILEGE), errmsg("must be superuser to call apply_setting()")));
+	if (node[0] != '\0' && pgr_worker != NULL && pgr_node_number(node) < 0)
+		ereport(ERROR, (errcode(ERRCODE_UNDEFINED_OBJECT), errmsg("there is no node \"%s\"", node)));
 	if (pgr_worker == NULL || strcmp(get_database_name(MyDatabaseId), PGR_DATABASE) != 0)
 		REFUSE(errmsg("settings are shared in the database \"" PGR_DATABASE "\" of a node"));
 	SPI_connect();
-	answer = is_here ? apply_here(name) : ask_node(name, node);
-	result = SPI_datumTransfer(CStringGetTextDatum(answer), false, -1);
+	if (is_here)
+		apply_here(name, answer);
+	else
+		ask_node(name, node, answer);
+	(void) get_call_result_type(fcinfo, NULL, &columns);
+	result = HeapTupleGetDatum(BuildTupleFromCStrings(TupleDescGetAttInMetadata(columns), (char **) answer));
+	result = SPI_datumTransfer(result, false, -1);
 	SPI_finish();
 	return result;
 }

@@ -45,9 +45,9 @@ static bool
 read_note(Note *note)
 {
 	char *text = read_state_file(PGR_STORE_DATA_DIRECTORY);
-	bool found = text != NULL &&
-				 sscanf(text, HEAD "node %63s port %d inode %llu identity %x stopped %63s path %1023[^\n]", note->node,
-						&note->port, &note->inode, &note->identity, note->stop, note->path) == 6;
+	bool found =
+		text != NULL && sscanf(text, HEAD "node %63s port %d inode %llu identity %x stopped %63s path %1023[^\n]",
+							   note->node, &note->port, &note->inode, &note->identity, note->stop, note->path) == 6;
 
 	free(text);
 	return found;
@@ -97,7 +97,8 @@ pgr_own_directory_of_original(void)
 {
 	static Note note;
 
-	if (!(pgr_file_exists(PGR_IDENTITY_FILE) || pgr_config.restored) || !read_note(&note) || is_this_directory(note.path))
+	if (!(pgr_file_exists(PGR_IDENTITY_FILE) || pgr_config.restored) || !read_note(&note) ||
+		is_this_directory(note.path))
 		return NULL;
 	/* A rewind or clone puts PG_VERSION aside for a while. */
 	if (!pgr_file_exists(pgr_sprintf("%s/PG_VERSION", note.path)) &&

@@ -58,7 +58,7 @@ class AdoptTest {
                     Quorums.LIMIT)).hasMessageContaining("cannot read here");
             assertThatThrownBy(() -> node.sql("select pg_wal_replay_resume()")).hasMessageContaining("restored data");
             assertThatThrownBy(() -> node.sql("select pg_replica.adopt('yes')")).hasMessageContaining("consent");
-            node.kill();
+            killDaemon(node);
             node.start();
 
             var consent = awaitConsent(node);
@@ -78,7 +78,12 @@ class AdoptTest {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v pgbackrest")).ok(), "no pgBackRest");
         try (var cluster = Cluster.of(3).configInside().create()) {
             var node = BackupToolsTest.startWithPgBackRest(cluster);
+            cluster.prepareLedger();
             BackupToolsTest.backUp(cluster);
+            // pgBackRest knows the end of a backup to the second.
+            var later = "select now() > '" + node.sql("select now() + '1 s'").single() + "'";
+            Await.condition("a second has passed", Quorums.LIMIT, () -> node.sql(later).single().equals("t"),
+                    node::describe);
             var moment = dropTheTable(cluster, node);
             var primary = cluster.awaitPrimary();
             Exec.run(Account.forServers()
@@ -89,7 +94,7 @@ class AdoptTest {
             var consent = awaitConsent(node);
             long mark = primary.logMark();
             recipes().get(3).with("db3-5c1e08a2", consent).followOn(cluster, node);
-            node.kill();
+            killDaemon(node);
             primary.awaitLog("the data here is given up", mark, Cluster.PRIMARY_LIMIT).kill();
             mark = node.logMark();
             primary.start();
@@ -133,6 +138,7 @@ class AdoptTest {
     void dataThatWasCopiedOnAllNodesAfterACrashComesBackByOneCall() throws IOException {
         try (var cluster = Quorums.of(3).start()) {
             var node = cluster.awaitWhole().awaitPrimary();
+            cluster.prepareLedger();
             node.sql("app", "create table orders as select generate_series(1, 2) i");
             cluster.killAll();
             for (var each : cluster.nodes()) {
@@ -146,6 +152,13 @@ class AdoptTest {
             node.sql("select pg_replica.adopt('" + consent + "')");
             assertAdopted(cluster, node, 2);
         }
+    }
+
+    /** A server that pg_ctl has started keeps its lock file until init has reaped it. */
+    private static void killDaemon(Node node) {
+        var process = Path.of("/proc/" + node.postmaster().orElseThrow());
+        node.kill();
+        Await.condition("the postmaster is reaped", Quorums.LIMIT, () -> !Files.exists(process), node::describe);
     }
 
     private static List<Recipe> recipes() throws IOException {
@@ -166,7 +179,8 @@ class AdoptTest {
                 .create();
         Account.forServers().own(Files.createDirectory(archive(cluster)));
         cluster.startAll();
-        return cluster.awaitWhole();
+        cluster.awaitWhole().prepareLedger();
+        return cluster;
     }
 
     private static void takeBackup(Cluster cluster, Node node) {

@@ -42,6 +42,7 @@ class ConfigurationTest {
     private static List<Mistake> mistakes(Node node, Path files) throws IOException {
         var open = file(files, "open", "0123456789abcdef0123456789abcdef", "rw-r--r--");
         var brief = file(files, "brief", "short", "rw-------");
+        var endless = file(files, "endless", "s".repeat(1025), "rw-------");
         var readable = file(files, "readable", "*:*:*:replicator:x", "rw-r--r--");
         var hidden = file(files, "hidden", "0123456789abcdef0123456789abcdef", "rw-------");
         Files.setAttribute(hidden, "unix:uid", 0);
@@ -62,6 +63,7 @@ class ConfigurationTest {
                 new Mistake("pg_replica.secret_file", hidden.toString(), "cannot be read"),
                 new Mistake("pg_replica.secret_file", open.toString(), "others can read or change it"),
                 new Mistake("pg_replica.secret_file", brief.toString(), "must have 16"),
+                new Mistake("pg_replica.secret_file", endless.toString(), "to 1024 bytes"),
                 new Mistake("pg_replica.state_dir", "", "it is not set"),
                 new Mistake("pg_replica.state_dir", "relative", "not an absolute path"),
                 new Mistake("pg_replica.state_dir", node.files().data().resolve("inside").toString(),
@@ -77,7 +79,6 @@ class ConfigurationTest {
                 new Mistake("fsync", "off", "not counted", true),
                 new Mistake("max_connections", "20", "the data was written with 100", false),
                 new Mistake("pg_replica.http_listen", "8008", "no address with a port", false),
-                new Mistake("restore_command", "cp /archive/%f %p", "it is not used", false),
                 new Mistake("recovery_target_name", "somewhere", "it is not used", false),
                 new Mistake("recovery_min_apply_delay", "1h", "it is not used", false));
     }

@@ -105,11 +105,13 @@ class CopiesTest {
                 asServer("cp", "-a", node.files().data().toString(), node.files().state().toString(),
                         copy.home.toString());
                 node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                // On a host of its own, the copy would not see the data directory of the original.
+                Files.delete(copy.home.resolve("state/data_directory"));
                 copy.start("-c pg_replica.state_dir=" + copy.home.resolve("state"));
                 var named = "the node is at " + node.spec().host() + ", and a copy at " + neighbour.spec().host();
                 for (var other : cluster.others(node)) {
                     Await.condition("check() of " + other + " names the copy", Cluster.PRIMARY_LIMIT,
-                            () -> other.sql(PROBLEMS).single().contains(named), other::describe);
+                            () -> other.sql(PROBLEMS).single().contains(named), () -> other.describe() + copy.log());
                 }
                 assertThat(copy.sql("postgres", PROBLEMS)).contains("another server with the name of this node");
 
@@ -155,10 +157,12 @@ class CopiesTest {
             return home.resolve("data");
         }
 
-        void start(String... more) {
+        void start(String... more) throws IOException {
+            // The harness takes a server whose command line names the node's files for that node.
+            var config = Files.writeString(home.resolve("postgresql.conf"), "include '" + node.files().config() + "'");
             var command = new ArrayList<>(network);
             command.addAll(node.command("pg_ctl", "start", "-D", data().toString(), "-l", home + "/log", "-o",
-                    "-c config_file=" + node.files().config() + " -c data_directory=" + data() + " -c port=" + port
+                    "-c config_file=" + config + " -c data_directory=" + data() + " -c port=" + port
                             + " -c listen_addresses= -c pg_replica.trace_file= -k " + home + " "
                             + String.join(" ", more)));
             assertThat(Exec.attempt(command).ok()).as(this::log).isTrue();

@@ -76,6 +76,7 @@ class HostileOwnerTest {
             select format('%s pg_replica.%I(%s)', case prokind when 'p' then 'call' else 'select * from' end, proname,
                 case when pronargs = pronargdefaults then ''
                     when proname in ('found', 'join') then quote_literal(current_setting('pg_replica.nodes'))
+                    when proname = 'reinit' and pronargs = 2 then '''nobody'', true'
                     when proname = 'set' then '''jit'', ''off'''
                     when prokind = 'p' then '''0/1''' else '''nobody''' end)
             from pg_proc where pronamespace = 'pg_replica'::regnamespace order by proname""";

@@ -237,7 +237,7 @@ class InstallTest extends OnMachines {
         var application = section.get(7).getFirst();
         assertThat(machines.getLast().attempt("postgres", "/", application + " 2>&1").output())
                 .contains("no pg_hba.conf entry");
-        for (var machine : machines) section.get(6).forEach(line -> asPostgres(machine, line));
+        asPostgres(db1, section.get(6).getFirst());
         assertThat(awaitOutput(machines.getLast(), application)).endsWith("INSERT 0 1");
         assertThat(asPostgres(db1, "psql -d app -XAtc 'select count(*) from orders'")).isEqualTo("1");
     }

@@ -35,7 +35,7 @@ class LoweringTest {
                 .set("max_worker_processes", "30").start()) {
             cluster.awaitWhole().prepareLedger();
             var primary = cluster.awaitPrimary();
-            var calls = Recipe.blocksIn("shared-settings.md", "Lower max_connections").getFirst();
+            var calls = Recipe.blocksIn("operations.md", "Lower max_connections").getFirst();
             primary.sql("begin; create table ordered (); prepare transaction 'order'");
             SharedSettingsTest.set(primary, "max_prepared_transactions", "0");
             assertThatThrownBy(() -> primary.sql(calls.getLast())).hasMessageContaining("transactions are prepared");

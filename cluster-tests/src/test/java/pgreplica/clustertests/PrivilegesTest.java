@@ -28,7 +28,7 @@ class PrivilegesTest {
             "url()");
     private static final List<String> ACTING = List.of("failover()", "switchover('n1')", "pause()", "resume()",
             "reinit('n1')", "remove_node('n1')", "add_node('n1')", "force_new_cluster()", "restart()",
-            "follow_cluster()", "discard_and_follow('')", "promote_cluster()", "adopt()");
+            "follow_cluster()", "discard_and_follow('')", "promote_cluster()", "adopt()", "reinit('n1', true)");
 
     @Test
     @Guards(P12)
@@ -46,7 +46,34 @@ class PrivilegesTest {
             for (var function : ACTING) refused(node, "watching", function);
             assertThatThrownBy(() -> ask(node, "acting", "failover()"))
                     .hasMessageContaining("no standby can take over");
+            node.sql("grant execute on function pg_replica.reinit to acting");
+            assertThatThrownBy(() -> ask(node, "acting", "reinit('n1')")).hasMessageContaining("it is the primary");
+            refused(node, "acting", "reinit('n1', true)");
         }
+    }
+
+    /** PostgreSQL cannot add a column to a function that a view uses. */
+    @Test
+    @Guards(P12)
+    @Timeout(120)
+    void anUpdateKeepsGrantsAndViews() throws Exception {
+        SharedCluster.use(cluster -> {
+            var primary = cluster.awaitPrimary();
+            primary.sql("create database updated");
+            try {
+                for (var view : List.of("", "; create view nodes as select * from pg_replica.members()")) {
+                    primary.sql("updated", "drop extension if exists pg_replica");
+                    primary.sql("updated", "create extension pg_replica version '1.2.0'" + view);
+                    primary.sql("updated", "alter extension pg_replica update");
+                    assertThat(primary.sql("updated", "select has_function_privilege('pg_monitor',"
+                            + " 'pg_replica.members()', 'execute') || ' ' || (to_jsonb(m) ? 'replay_lag_bytes')"
+                            + " from pg_replica.members() m limit 1").single()).isEqualTo("true " + view.isEmpty());
+                }
+                assertThat(primary.sql("updated", "table nodes").values()).hasSize(3);
+            } finally {
+                primary.sql("drop database updated with (force)");
+            }
+        });
     }
 
     /** Checks that a fresh extension refuses every function to an ordinary role. */

@@ -69,6 +69,7 @@ class ReplacedHostTest {
                     .isEqualTo(files);
 
             fresh.restart();
+            fresh.awaitStreaming(Cluster.WHOLE_LIMIT);
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
             Session.open(fresh.application(), Cluster.PRIMARY_LIMIT).close();
             assertThat(fresh.sql("select current_setting(name) from unnest(array['archive_mode', 'archive_command',"

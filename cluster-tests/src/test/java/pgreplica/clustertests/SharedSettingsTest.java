@@ -164,7 +164,11 @@ class SharedSettingsTest {
             var next = cluster.awaitPrimaryOtherThan(primary);
             primary.start();
             cluster.awaitWhole();
-            assertThat(ask(next, "call pg_replica.set('pg_hba.conf', NULL)")).hasSize(3);
+            Await.condition("members() shows that, too", LIMIT,
+                    () -> next.sql("select from pg_replica.members() where state = 'streaming'").values().size() == 2,
+                    cluster::describe);
+            assertThat(ask(next, "call pg_replica.set('pg_hba.conf', NULL)")).hasSize(3)
+                    .allMatch(answer -> answer.endsWith(": in effect"));
             for (var node : cluster.nodes()) Session.open(node.application(), LIMIT).close();
 
             var app = new Target(next.files().socket().toString(), next.spec().port(), "postgres", "app", "");
@@ -209,7 +213,8 @@ class SharedSettingsTest {
                 key.toString(), "-out", certificate.toString()));
         Account.forServers().own(certificate);
         Account.forServers().own(key);
-        node.reconfigure(Map.of("ssl_cert_file", certificate.toString(), "ssl_key_file", key.toString()));
+        node.launchedBy(Habits.atHome(node))
+                .reconfigure(Map.of("ssl_cert_file", certificate.toString(), "ssl_key_file", key.toString()));
         Files.writeString(node.files().hba(), """
                 hostssl replication,postgres \\
                     replicator all scram-sha-256

@@ -3,6 +3,7 @@ package pgreplica.codec;
 import java.util.List;
 import pgreplica.base.InvariantViolation;
 import pgreplica.base.Timeline;
+import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Format;
@@ -100,12 +101,13 @@ public final class EnvelopeCodec {
                 Words.writeTimeline(out, timeline);
                 ClusterCodec.writeAncestry(out, ancestry);
             }
-            case Directive.Clone(var source, var timeline, var ancestry, var why) -> {
+            case Directive.Clone(var source, var timeline, var ancestry, var why, var method) -> {
                 out.u8(3);
                 Words.writeNode(out, source);
                 Words.writeTimeline(out, timeline);
                 ClusterCodec.writeAncestry(out, ancestry);
                 out.str(why);
+                if (out.speaks(Format.SECOND)) out.u8(method.number());
             }
             case Directive.Hold(var why) -> {
                 out.u8(4);
@@ -120,7 +122,7 @@ public final class EnvelopeCodec {
             case 1 -> new Directive.Follow(Words.readNode(in), Words.readTimeline(in), ClusterCodec.readAncestry(in));
             case 2 -> new Directive.Rewind(Words.readNode(in), Words.readTimeline(in), ClusterCodec.readAncestry(in));
             case 3 -> new Directive.Clone(Words.readNode(in), Words.readTimeline(in), ClusterCodec.readAncestry(in),
-                    in.str());
+                    in.str(), in.has(Format.SECOND) ? CloneMethod.of(in.u8()) : CloneMethod.BESIDE);
             case 4 -> new Directive.Hold(in.str());
             default -> throw new Malformed("unknown directive " + tag);
         };
@@ -152,6 +154,7 @@ public final class EnvelopeCodec {
         out.str(status.reason());
         if (out.speaks(Format.SECOND)) Words.writeTimeline(out, status.followed());
         if (out.speaks(Format.SECOND)) out.u32(status.failoverSlots());
+        if (out.speaks(Format.SECOND)) out.str(status.zone());
     }
 
     private static NodeStatus readStatus(ByteReader in) {
@@ -160,7 +163,7 @@ public final class EnvelopeCodec {
                 in.bool(), in.bool(), Words.readTimeline(in), in.i64(), in.optional(Words::readTerm),
                 in.optional(InstanceCodec::readReport), in.u32(), HostEventCodec.readCollation(in), in.str(), in.str(),
                 stateOf(in.str()), in.str(), in.has(Format.SECOND) ? Words.readTimeline(in) : Timeline.NONE,
-                in.has(Format.SECOND) ? in.number() : 0);
+                in.has(Format.SECOND) ? in.number() : 0, in.has(Format.SECOND) ? in.str() : "");
     }
 
     private static State stateOf(String word) {

@@ -5,6 +5,7 @@ import java.util.Optional;
 import pgreplica.base.InvariantViolation;
 import pgreplica.base.NodeId;
 import pgreplica.base.SharedNumbers.RestartMode;
+import pgreplica.instance.CloneMethod;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Action.Level;
 import pgreplica.node.message.Action.Table;
@@ -183,6 +184,7 @@ public final class HostActionCodec {
         out.str(restart.standby());
         out.bytes(InstanceCodec.identityBytes(restart.identity()));
         out.str(restart.why());
+        out.u8(restart.method().number());
     }
 
     private static void writeTryAgain(ByteWriter out, Action.TryAgain next) {
@@ -260,7 +262,7 @@ public final class HostActionCodec {
                     in.str());
             case 8 -> new Action.Promote(Words.readTimeline(in));
             case 9 -> new Action.Restart(readImmediate(in), HostEventCodec.workOf(in.u8()), in.str(), in.str(),
-                    InstanceCodec.identityOf(in.bytes()), in.str());
+                    InstanceCodec.identityOf(in.bytes()), in.str(), CloneMethod.of(in.u8()));
             case 10 -> new Action.Checkpoint();
             case 11 -> new Action.EnsureSlots(in.list(MOST_SLOTS, HostActionCodec::readSlot), in.u32());
             case 12 -> new Action.Publish(pageOf(in.u8()), in.list(MOST_CELLS, HostActionCodec::readTable));

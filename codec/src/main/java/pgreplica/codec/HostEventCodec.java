@@ -73,6 +73,7 @@ public final class HostEventCodec {
             case 24 -> new Event.HandoverSeen(in.number(), in.bool(), in.bool());
             case 25 -> new Event.FailoverSlotsSeen(in.number());
             case 26 -> new Event.Overloaded(in.number());
+            case 27 -> new Event.ZoneConfigured(in.str());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -398,6 +399,10 @@ public final class HostEventCodec {
                 writeOther(out, cluster);
             }
             case Event.CommitsSeen() -> begin(out, 23, now);
+            case Event.ZoneConfigured(var zone) -> {
+                begin(out, 27, now);
+                out.str(zone);
+            }
             case Event.FailoverSlotsSeen(var count) -> {
                 begin(out, 25, now);
                 out.u32(count);

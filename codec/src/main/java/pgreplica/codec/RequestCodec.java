@@ -11,6 +11,7 @@ import pgreplica.node.message.Request;
 public final class RequestCodec {
     static final int MOST_WORDS = 100;
     private static final String ALLOW_LOSS = "allow_loss";
+    private static final String IN_PLACE = "in_place";
     private static final String DISCARD = "discard=";
     private static final String CONSENT = "consent=";
     private static final String ARCHIVED = "archived=";
@@ -27,7 +28,8 @@ public final class RequestCodec {
             case "follow_cluster" ->
                 new Request.FollowCluster(words.contains(ALLOW_LOSS), words.contains("no_tables"),
                         valueOf(DISCARD, words));
-            case "adopt" -> new Request.Adopt(valueOf(CONSENT, words), archived(words));
+            case "adopt" -> new Request.Adopt(valueOf(CONSENT, words),
+                    valueOf(ARCHIVED, words).map(Words::timeline).orElse(Timeline.NONE));
             case "promote_cluster" -> new Request.PromoteCluster(words.contains(ALLOW_LOSS));
             case "switchover", "can_take_over", "reinit", "remove_node", "add_node" -> aboutNode(verb, words);
             default -> new Request.Unknown(verb, false);
@@ -41,16 +43,9 @@ public final class RequestCodec {
         return switch (verb) {
             case "switchover" -> new Request.Switchover(node, words.lastIndexOf(ALLOW_LOSS) > 0);
             case "can_take_over" -> new Request.CanTakeOver(node);
-            case "reinit" -> new Request.Reinit(node);
+            case "reinit" -> new Request.Reinit(node, words.lastIndexOf(IN_PLACE) > 0);
             default -> new Request.Remove(node, verb.equals("remove_node"));
         };
-    }
-
-    private static Timeline archived(List<String> words) {
-        String digits = valueOf(ARCHIVED, words).orElse("");
-        boolean isNumber = !digits.isEmpty() && digits.length() < 10;
-        for (int i = 0; i < digits.length(); i++) isNumber &= digits.charAt(i) >= '0' && digits.charAt(i) <= '9';
-        return isNumber ? new Timeline(Integer.parseInt(digits)) : Timeline.NONE;
     }
 
     private static Optional<String> valueOf(String name, List<String> words) {
@@ -81,7 +76,10 @@ public final class RequestCodec {
                 yield "restart";
             }
             case Request.Pause(var paused) -> paused ? "pause" : "resume";
-            case Request.Reinit _ -> "reinit";
+            case Request.Reinit(_, var inPlace) -> {
+                if (inPlace) words.add(IN_PLACE);
+                yield "reinit";
+            }
             case Request.Remove(_, var removed) -> removed ? "remove_node" : "add_node";
             case Request.ForceNewCluster(var carriesOut) -> {
                 if (carriesOut) words.add("carry_out");

@@ -212,6 +212,7 @@ final class StateCodec {
         out.str(server.streamFailure());
         Words.writeTimeline(out, server.followed());
         out.u32(server.failoverSlots());
+        out.str(server.zone());
         Words.writeLsn(out, server.told().floor());
         out.i64(server.told().floorAtMillis());
         out.bool(server.told().identity());

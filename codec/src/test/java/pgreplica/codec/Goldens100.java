@@ -162,7 +162,7 @@ final class Goldens100 {
                 7_300_000_000_000_000_001L, DataCondition.OURS, T3, FORK, END, true, true, false, T3, 99,
                 Optional.of(TERM), Optional.of(report()), 100,
                 new Collation("libc 2.36, icu 153.120", false), "1.0.0", "b:5432", State.STREAMING, "", followed,
-                followed.equals(Timeline.NONE) ? 0 : 2);
+                followed.equals(Timeline.NONE) ? 0 : 2, followed.equals(Timeline.NONE) ? "" : "eu-1a");
     }
 
     static Envelope envelope(PeerMessage message) {

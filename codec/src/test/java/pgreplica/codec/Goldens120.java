@@ -51,7 +51,7 @@ final class Goldens120 {
                 request("restart", new Request.Restart(true, true)),
                 request("pause", new Request.Pause(true)),
                 request("resume", new Request.Pause(false)),
-                request("reinit", new Request.Reinit(N2)),
+                request("reinit", new Request.Reinit(N2, false)),
                 request("remove-node", new Request.Remove(N2, true)),
                 request("add-node", new Request.Remove(N2, false)),
                 request("force-new-cluster", new Request.ForceNewCluster(true)),

@@ -7,13 +7,16 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
+import pgreplica.cluster.Ancestry;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
 import pgreplica.cluster.Following;
 import pgreplica.cluster.RequiredWal;
+import pgreplica.instance.CloneMethod;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
 import pgreplica.raft.Entry;
 import pgreplica.raft.Log;
 import pgreplica.raft.Payload;
@@ -35,6 +38,15 @@ final class Goldens130 {
         return List.of(new Golden("file-log-requires-wal", log, LogFile.whole(log), bytes -> LogFile.read(bytes).log()),
                 new Golden("message-status", status(), EnvelopeCodec.encode(status(), Format.SECOND),
                         EnvelopeCodec::decode),
+                message("clone-in-place", new PeerMessage.StandbyInstruction(new Term(7),
+                        new PeerMessage.Directive.Clone(new NodeId("n2"), new Timeline(3),
+                                new Ancestry(List.of(new Ancestry.Step(new Timeline(3), Optional.empty()))), "asked",
+                                CloneMethod.IN_PLACE))),
+                message("reinit-in-place",
+                        new PeerMessage.ForwardedRequest(7, new Request.Reinit(new NodeId("n2"), true))),
+                message("adopt",
+                        new PeerMessage.ForwardedRequest(7,
+                                new Request.Adopt(Optional.of("n2-5c1e08a2"), new Timeline(4)))),
                 message("catch-up", new PeerMessage.CatchUp()),
                 message("overloaded", new PeerMessage.Overloaded(5000, 600_000)));
     }

@@ -2,7 +2,7 @@ package pgreplica.base;
 
 /**
  * The numbers that the host and the core both use. The header runtime/shared_numbers.h is made from this file by
- * {@code ./dev goldens}. Those of {@link Step} and {@link Phase} are stored or sent, and never change.
+ * {@code ./dev goldens}. Those of {@link Step}, {@link Method} and {@link Phase} are stored or sent, and never change.
  */
 public final class SharedNumbers {
     private SharedNumbers() {}
@@ -101,7 +101,7 @@ public final class SharedNumbers {
         int ORDERED = 0;
         /** Rewind: the data moves into the other directory. */
         int STAGING = 1;
-        /** Rewind: the data is in the other directory, and as it was. */
+        /** Rewind: the data is in the other directory, and as it was. Clone in place: its tables are removed. */
         int STAGED = 2;
         /** Clone: the copy is complete, the old data is removed. */
         int REMOVING = 3;
@@ -111,6 +111,13 @@ public final class SharedNumbers {
         int FINISHING = 5;
         /** Between STAGED and RETURNING: pg_rewind changes the data. */
         int REWINDING = 6;
+    }
+
+    /** What a clone does with the old data. */
+    public interface Method {
+        int BESIDE = 0;
+        int IN_PLACE = 1;
+        int ARCHIVE_FIRST = 2;
     }
 
     /** What a failed rewind or clone has left of the data. */

@@ -70,7 +70,8 @@ final class Attention {
         for (var action : turn.actions()) {
             boolean daily = action instanceof Action.Send || action instanceof Action.SetLease
                     || action instanceof Action.Publish || action instanceof Action.EnsureSlots
-                    || action instanceof Action.NoteFloor || action instanceof Action.CopySlots;
+                    || action instanceof Action.NoteFloor || action instanceof Action.CopySlots
+                    || action instanceof Action.PrimaryIsAt;
             if (!daily) return false;
         }
         return true;

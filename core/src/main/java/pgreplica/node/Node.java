@@ -102,6 +102,7 @@ public final class Node {
             case Event.ServerWaits(var server, var wouldNotStart) -> PendingRestarts.told(turn, server, wouldNotStart);
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);
             case Event.StreamFailed(var why) -> OwnServer.streamFailed(turn, why);
+            case Event.ZoneConfigured(var zone) -> OwnServer.zoneConfigured(turn, zone);
             case Event.FailoverSlotsSeen(var count) -> OwnServer.failoverSlotsSeen(turn, count);
             case Event.WaitsToStart(var timeline, var waited, var cannotCut) ->
                 FormerPrimary.waitsToStart(turn, timeline, waited, cannotCut);

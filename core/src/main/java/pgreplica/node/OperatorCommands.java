@@ -190,7 +190,7 @@ final class OperatorCommands {
             case Request.FollowCluster _ ->
                 when(FollowedCluster.isFollowed(turn), "this cluster follows the other one");
             case Request.PromoteCluster _ -> SiteChange.outcomeOfPromotion(turn);
-            case Request.Reinit(var node) ->
+            case Request.Reinit(var node, _) ->
                 when(Reinit.hasBegun(turn, request), node + " takes a new copy of the data");
         };
     }

@@ -71,7 +71,7 @@ public enum Call {
 
     // rejoin/server_calls.c
 
-    /** Name: value. */
+    /** Name: value. For restore_command the operator's, which the server does not get. */
     SETTING,
     /** Name of a setting. */
     IS_ON_COMMAND_LINE,

@@ -6,10 +6,11 @@ import static pgreplica.rejoin.Layout.WAL;
 import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.SharedNumbers.Step;
+import pgreplica.instance.CloneMethod;
 
 /**
  * Replaces this node's data by a copy of the source's. The copy is made beside the old data, which goes only when the
- * copy is complete and on disk (P8).
+ * copy is complete and on disk (P8), unless an operator wants it removed first.
  */
 final class Clone {
     /** kB per second: pg_basebackup takes no less. */
@@ -18,9 +19,14 @@ final class Clone {
 
     /** pg_replica.clone_command runs only once: what it brings is the same a minute later. */
     private boolean commandWasTried;
+    private boolean archiveWasTried;
 
     /** One attempt, from whatever step the job file says. */
     void attempt(Job job) {
+        if (job.step() == Step.ORDERED && job.method == CloneMethod.ARCHIVE_FIRST && !archiveWasTried) {
+            if (new CatchUp(job).succeeds()) return;
+            archiveWasTried = true;
+        }
         var tablespaces = new Tablespaces(job);
         if (job.step() < Step.REMOVING) {
             // A rewind that failed may have left them aside.
@@ -57,6 +63,7 @@ final class Clone {
         if (from != primary) unreplicated.demandFew();
         places.chooseForClone(from, primary);
         new Archive(job).makeRoomForClone();
+        if (job.method == CloneMethod.IN_PLACE) removeTables(from);
         try {
             if (!copyByCommand(primary, places, unreplicated)) {
                 runPgBasebackup(from, places);
@@ -77,6 +84,18 @@ final class Clone {
         }
         job.disk.sync(CLONE + "/" + WAL + "/..");
         places.settleCopies();
+    }
+
+    /** Only if the source admits the copy. From here on the server cannot start before it has one. */
+    private static void removeTables(Source from) {
+        var job = from.job();
+        from.connect(Source.Kind.WAL_SENDER);
+        from.disconnect();
+        job.reach(Step.STAGED);
+        job.disk.must(Call.REMOVE_IDENTITY, "remove", "pg_replica.identity");
+        job.log("pg_replica removes the old data before it takes the copy, as reinit() has asked");
+        new Tablespaces(job).removeOldFiles();
+        new Swap(job.disk).removeOldDirectory("base");
     }
 
     /** False if there is no such copy, or it is of no use. */

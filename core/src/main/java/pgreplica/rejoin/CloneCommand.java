@@ -3,7 +3,6 @@ package pgreplica.rejoin;
 import static pgreplica.rejoin.Layout.CLONE;
 import static pgreplica.rejoin.Layout.WAL;
 
-import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.Lsn;
 
@@ -17,14 +16,9 @@ import pgreplica.base.Lsn;
 record CloneCommand(Job job, Source primary) {
     private static final String COPY_WAL = CLONE + "/" + WAL;
     private static final String LABEL = CLONE + "/backup_label";
-    /** At most, of the record. */
-    private static final int CHECKPOINT_SIZE = 256;
 
     /** The position from which the copy needs WAL. A server that lacks its checkpoint finds nobody to follow. */
     private record Begin(long timeline, Lsn redo, Lsn checkpoint) {}
-
-    /** A timeline of the primary's history, and where the next one left it. The last one is never left. */
-    private record Branch(long timeline, Lsn end) {}
 
     void run(String command) {
         job.disk.removeTree(CLONE);
@@ -56,38 +50,21 @@ record CloneCommand(Job job, Source primary) {
     private void demandAbleToFollow() {
         var control = Control.ifReadable(job.disk, CLONE).orElse(null);
         if (control == null) throw failed("brought no data of this version of PostgreSQL");
-        primary.connect(Source.Kind.SQL_IN_WAL_SENDER);
-        var system = primary.ask("IDENTIFY_SYSTEM", 2).iterator();
-        var identifier = system.next();
-        var history = history(new Scan(system.next()).number());
-        var oldest = primary.ask("select min(substr(name, 9)) from pg_ls_dir('" + WAL
-                + "', true, false) as name where name ~ '^[0-9A-F]{24}$'", 1).first();
-        primary.disconnect();
-        if (!control.systemIdentifier().equals(identifier)) {
+        var missing = MissingWal.askOf(primary);
+        if (!control.systemIdentifier().equals(missing.systemIdentifier())) {
             throw failed("brought data of system identifier " + control.systemIdentifier() + ", this cluster's is "
-                    + identifier);
+                    + missing.systemIdentifier());
         }
         if (job.disk.tried(Call.IS_OWN_LABEL, LABEL)) {
             throw failed("brought the backup that this node was cloned from before");
         }
         placeWal();
         var begin = begin(control);
-        completeWal(begin, wayFrom(begin, history), oldest, control.segmentSize());
-    }
-
-    private List<Branch> history(long timeline) {
-        var history = new ArrayList<Branch>();
-        if (timeline > 1) {
-            var file = primary.ask("TIMELINE_HISTORY " + timeline, 2).iterator();
-            file.next();
-            for (var line : Scan.words(file.next(), "\n")) {
-                var scan = new Scan(line);
-                var branch = new Branch(scan.number(), scan.lsn());
-                if (scan.fits()) history.add(branch);
-            }
+        if (!missing.leadsThrough(begin.timeline(), begin.redo())) {
+            throw failed("brought data of timeline " + begin.timeline() + ", which the cluster had left before "
+                    + begin.redo());
         }
-        history.add(new Branch(timeline, new Lsn(Long.MAX_VALUE)));
-        return history;
+        completeWal(missing.segments(begin.redo(), begin.checkpoint(), control.segmentSize()), control.segmentSize());
     }
 
     /** A copy without a label was taken at one moment, and begins with its last checkpoint. */
@@ -99,17 +76,6 @@ record CloneCommand(Job job, Source primary) {
         var checkpoint = label.past(") CHECKPOINT LOCATION:").lsn();
         return label.fits() ? new Begin(timeline, redo, checkpoint)
                 : new Begin(control.timeline(), control.redo(), control.checkpoint());
-    }
-
-    /** The part of the history that begins with the copy's timeline. */
-    private static List<Branch> wayFrom(Begin begin, List<Branch> history) {
-        var way = new ArrayList<Branch>();
-        for (var branch : history) {
-            if (!way.isEmpty() || branch.timeline() == begin.timeline()) way.add(branch);
-        }
-        if (!way.isEmpty() && way.get(0).end().isAfter(begin.redo())) return way;
-        throw failed("brought data of timeline " + begin.timeline() + ", which the cluster had left before "
-                + begin.redo());
     }
 
     /** The copy's pg_wal has to be where it can be renamed from, as pg_basebackup's (--waldir). */
@@ -124,22 +90,12 @@ record CloneCommand(Job job, Source primary) {
         disk.link(COPY_WAL, inner);
     }
 
-    /**
-     * Fetches WAL up to a segment that the primary has, too: it has all later ones, and sends this one once more if
-     * only its beginning is here.
-     */
-    private void completeWal(Begin begin, List<Branch> way, String oldest, long segmentSize) {
+    private void completeWal(List<String> segments, long segmentSize) {
         var command = restoreCommand();
-        long ofCheckpoint = Layout.segmentAt(new Lsn(begin.checkpoint().value() + CHECKPOINT_SIZE), segmentSize);
         int fetched = 0;
-        int branch = 0;
-        for (long segment = Layout.segmentAt(begin.redo(), segmentSize);; segment++) {
-            // Where one timeline left another, the segment is of the newer one.
-            while (segment >= Layout.segmentAt(way.get(branch).end(), segmentSize)) branch++;
-            var name = Layout.segmentName(way.get(branch).timeline(), segment, segmentSize);
-            if (Layout.withoutTimeline(name).compareTo(oldest) >= 0 && segment > ofCheckpoint) break;
+        for (var name : segments) {
             if (job.disk.exists(COPY_WAL + "/" + name)) continue;
-            if (command.isEmpty() || !fetch(command, name, segmentSize)) {
+            if (command.isEmpty() || !MissingWal.fetch(job, command, COPY_WAL, name, segmentSize)) {
                 throw failed("brought data that lacks WAL file " + name + ", and "
                         + (command.isEmpty() ? "there is no restore_command in its postgresql.auto.conf"
                                 : "its restore_command does not get it"));
@@ -161,19 +117,5 @@ record CloneCommand(Job job, Source primary) {
             command = line.substring(quote + 1, end).replace("''", "'");
         }
         return command;
-    }
-
-    private boolean fetch(String command, String name, long segmentSize) {
-        var path = job.dataDirectory + "/" + COPY_WAL + "/" + name;
-        var filled = new StringBuilder();
-        for (int i = 0; i < command.length(); i++) {
-            boolean isPlaceholder = command.charAt(i) == '%' && Scan.span(command, i + 1, "%pfr") > i + 1;
-            char letter = command.charAt(isPlaceholder ? ++i : i);
-            if (!isPlaceholder || letter == '%') filled.append(letter);
-            else filled.append(letter == 'p' ? path : name);
-        }
-        if (Program.shell(job, filled.toString()).quietly().run() && job.disk.size(path) == segmentSize) return true;
-        job.disk.tried(Call.UNLINK, path);
-        return false;
     }
 }

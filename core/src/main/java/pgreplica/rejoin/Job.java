@@ -2,6 +2,7 @@ package pgreplica.rejoin;
 
 import pgreplica.base.Lsn;
 import pgreplica.base.SharedNumbers.WorkPhase;
+import pgreplica.instance.CloneMethod;
 
 /** The work that is ordered, where it is done, and how the cluster and the log learn how far it has come. */
 final class Job {
@@ -36,6 +37,7 @@ final class Job {
     final Lsn fork;
     /** For "keep": where the WAL behind the fork ends. */
     final Lsn end;
+    final CloneMethod method;
 
     private long step;
 
@@ -56,6 +58,7 @@ final class Job {
         timeline = numbers.number();
         fork = numbers.lsn();
         end = numbers.lsn();
+        method = CloneMethod.of(numbers.number());
     }
 
     long step() {

@@ -179,7 +179,7 @@ record Swap(Disk disk) {
     }
 
     /** The copy has a directory where there is a symbolic link. Where something is mounted, an empty one stays. */
-    private void removeOldDirectory(String name) {
+    void removeOldDirectory(String name) {
         boolean isLink = disk.isLink(name);
         if (disk.isDirectory(name)) {
             removeEntries(name, _ -> true);

@@ -64,9 +64,13 @@ record Tablespaces(Job job) {
     }
 
     void removeOldData() {
+        // The directory for a copy has stayed empty if the source does not have the tablespace.
+        for (var link : oldLinks()) job.disk.tried(Call.REMOVE_DIRECTORY, copyIn(link.target()));
+        removeOldFiles();
+    }
+
+    void removeOldFiles() {
         for (var link : oldLinks()) {
-            // The directory for a copy has stayed empty if the source does not have the tablespace.
-            job.disk.tried(Call.REMOVE_DIRECTORY, copyIn(link.target()));
             if (dataIsFresh() || !job.disk.exists(filesIn(link.target()))) continue;
             job.disk.removeTree(filesIn(link.target()));
             job.disk.sync(link.target());

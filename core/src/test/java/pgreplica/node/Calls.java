@@ -24,7 +24,7 @@ final class Calls {
             case "can_take_over" -> new Request.CanTakeOver(new NodeId(words.getFirst()));
             case "restart" -> new Request.Restart(words.contains("dry_run"), words.contains("all"));
             case "pause", "resume" -> new Request.Pause(function.equals("pause"));
-            case "reinit" -> new Request.Reinit(new NodeId(words.getFirst()));
+            case "reinit" -> new Request.Reinit(new NodeId(words.getFirst()), words.contains("in_place"));
             case "remove_node" -> new Request.Remove(new NodeId(words.getFirst()), true);
             case "add_node" -> new Request.Remove(new NodeId(words.getFirst()), false);
             case "force_new_cluster" -> new Request.ForceNewCluster(words.contains("carry_out"));

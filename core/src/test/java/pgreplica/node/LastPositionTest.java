@@ -116,7 +116,7 @@ class LastPositionTest {
         for (var node : List.of("n2", "n3")) quorum.member(node).stalled = true;
         var primary = quorum.member("n1");
         primary.end = new Lsn(primary.end.value() + 1000);
-        primary.flags = new Observation.Flags(false, false, false, false, false, false, false, weaker);
+        primary.flags = new Observation.Flags(false, false, false, false, false, false, false, weaker, false);
         quorum.give("n1", new Event.HandoverSeen(0, false, true));
         quorum.run(500);
         assertThat(quorum.member("n2").state.cluster().required().isPresent()).isEqualTo(weaker);

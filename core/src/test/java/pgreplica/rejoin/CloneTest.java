@@ -13,6 +13,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import pgreplica.base.SharedNumbers.Step;
+import pgreplica.instance.CloneMethod;
 
 /** The old data goes only for a copy that is complete and can follow the cluster (P8). */
 class CloneTest {
@@ -44,6 +45,14 @@ class CloneTest {
         assertThat(node.ran).singleElement().asString().contains("--no-sync");
         assertThat(node.read("pg_wal/archive_status/" + COMMON + ".done")).isEmpty();
         assertThat(node.read("../state/rewound/1-0-7/" + FORKED)).isEqualTo("old");
+    }
+
+    @Test
+    void aCloneInPlaceRemovesNothingWhileTheSourceRefuses() throws IOException {
+        node.method = CloneMethod.IN_PLACE;
+        node.refuses = "n2";
+        node.fails("clone");
+        hasItsOldData();
     }
 
     @Test

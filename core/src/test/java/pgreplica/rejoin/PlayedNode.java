@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import pgreplica.base.SharedNumbers.Step;
+import pgreplica.instance.CloneMethod;
 
 /**
  * The host of node n1, with its source n2 and PostgreSQL's programs. Its files say "old", the source's "new". At each
@@ -53,6 +54,7 @@ final class PlayedNode implements Host {
     int step = Step.ORDERED;
     String fork = "0/7";
     String standby = "";
+    CloneMethod method = CloneMethod.BESIDE;
     /** How the source answers a connection whose string has this text in it. */
     String refuses = "nobody";
     String failure = "";
@@ -179,7 +181,7 @@ final class PlayedNode implements Host {
     private List<String> carryOut(Call call, String... words) throws IOException {
         return switch (call) {
             case JOB -> List.of(task, "n2", standby, "a test", "n1", disk.data.toString(),
-                    home.resolve("state").toString(), VERSION, step + " 1 " + fork + " 0/8");
+                    home.resolve("state").toString(), VERSION, step + " 1 " + fork + " 0/8 " + method.number());
             case SETTING -> List.of(settings.getOrDefault(words[0], ""));
             case CONTROL -> List.of(Files.readString(disk.data.resolve(words[0] + "/" + Layout.CONTROL)), "7", "");
             case WAL_END -> List.of("8");

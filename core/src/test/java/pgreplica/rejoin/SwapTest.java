@@ -13,6 +13,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.SharedNumbers.Step;
+import pgreplica.instance.CloneMethod;
 
 /** After a rewind and after a clone a data directory has what the source has, and the node's own files as they were. */
 class SwapTest {
@@ -58,6 +59,27 @@ class SwapTest {
             // As the core has it: data that is half rewound is replaced by a clone.
             if (!node.attempt(work) && node.step == Step.REWINDING) continue;
             if (!node.failure.isEmpty()) node.succeeds(work);
+            hasTheSourcesData();
+        } while (node.disk.questionsBeforeError < 0);
+        assertThat(questions).isGreaterThan(20);
+    }
+
+    /** Whichever question to the disk ends an attempt, the next one goes on, and the tables never come back half. */
+    @Test
+    void aCloneInPlaceRemovesTheTablesFirstAndGoesOnAfterEachError(@TempDir Path homes) throws IOException {
+        int questions = 0;
+        do {
+            node = new PlayedNode(Files.createDirectory(homes.resolve("n" + questions)));
+            node.method = CloneMethod.IN_PLACE;
+            node.programs.put("pg_basebackup", arguments -> {
+                assertThat(node.read("base/1/1")).isEqualTo("nothing");
+                return node.pgBasebackup(arguments);
+            });
+            node.disk.questionsBeforeError = questions++;
+            if (!node.attempt("clone")) {
+                if (node.step == Step.ORDERED) assertThat(node.read("base/1/1")).isEqualTo("old");
+                node.succeeds("clone");
+            }
             hasTheSourcesData();
         } while (node.disk.questionsBeforeError < 0);
         assertThat(questions).isGreaterThan(20);

@@ -39,7 +39,11 @@ public final class Words {
             case HostAction.Send(var to, var payload) -> Optional.of(to + ": " + message(payload));
             case HostAction.Plain(Action.Log(_, var text)) -> Optional.of("LOG " + text);
             case HostAction.Plain(Action.SetSync(var setting, _)) -> Optional.of("SetSync[setting=" + setting + "]");
-            case HostAction.Plain(Action.WakeAt _), HostAction.Plain(Action.Publish _) -> Optional.empty();
+            case HostAction.Plain(Action.WakeAt _), HostAction.Plain(Action.Publish _),
+                    HostAction.Plain(Action.PrimaryIsAt _) ->
+                Optional.empty();
+            case HostAction.Plain(Action.Restart restart) ->
+                Optional.of(restart.toString().replace(", method=BESIDE", ""));
             case HostAction.Plain(var plain) -> Optional.of(plain.toString());
         };
     }

@@ -29,7 +29,7 @@ public final class OwnStatus {
                 observed.checkpointOnTimeline(), turn.gate.following(), turn.instance.identity().incarnation(),
                 sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
                 address(turn), state(turn), reason(turn, false), turn.server.followed(),
-                turn.server.failoverSlots());
+                turn.server.failoverSlots(), turn.server.zone());
     }
 
     static String address(Turn turn) {

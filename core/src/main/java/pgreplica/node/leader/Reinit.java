@@ -2,10 +2,13 @@ package pgreplica.node.leader;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
+import pgreplica.node.message.Format;
+import pgreplica.node.message.Request;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Waiting;
 
@@ -16,20 +19,25 @@ public final class Reinit {
     /** The request as it stands after a try to begin it. */
     public static Waiting begun(Turn turn, Waiting request) {
         var node = request.target().get();
-        var obstacle = obstacle(turn, node).map(why -> "the data of " + node + " is not replaced: " + why);
+        var obstacle = obstacle(turn, node, isInPlace(request))
+                .map(why -> "the data of " + node + " is not replaced: " + why);
         if (obstacle.isPresent()) return request.refused(obstacle);
         turn.log("reinit on request: " + node + " is to take a new copy of the data");
         return request.replacing(turn.peer(node).status().get().incarnation());
     }
 
-    /** Whether a request wants this incarnation of the node's data replaced. */
-    static boolean isAskedFor(Turn turn, NodeId node, long incarnation) {
+    /** The method by which a request wants this incarnation of the node's data replaced; empty if none does. */
+    static Optional<CloneMethod> askedFor(Turn turn, NodeId node, long incarnation) {
         for (var request : turn.requests.values()) {
             boolean asked = request.incarnation() != 0 && request.incarnation() == incarnation
                     && request.target().get().equals(node);
-            if (asked) return true;
+            if (asked) return Optional.of(isInPlace(request) ? CloneMethod.IN_PLACE : CloneMethod.BESIDE);
         }
-        return false;
+        return Optional.empty();
+    }
+
+    private static boolean isInPlace(Waiting request) {
+        return request.asked() instanceof Request.Reinit reinit && reinit.inPlace();
     }
 
     /** Whether the node reports a new incarnation: its data was replaced, or is about to be. */
@@ -39,13 +47,14 @@ public final class Reinit {
                 && status.get().incarnation() != request.incarnation();
     }
 
-    private static Optional<String> obstacle(Turn turn, NodeId node) {
+    private static Optional<String> obstacle(Turn turn, NodeId node, boolean inPlace) {
         if (turn.settings.listedNode(node).isEmpty()) return Optional.of("it is not in pg_replica.nodes");
         if (!Primary.servesHere(turn))
             return Optional.of("no primary serves on the leader, so there is nothing to copy; see pg_replica.status()");
         if (node.equals(turn.self())) return Optional.of("it is the primary; switchover() to another node first");
         var peer = turn.peer(node);
         if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())) return Optional.of("it is not reachable");
+        if (inPlace && peer.format() < Format.SECOND) return Optional.of("its release cannot clone in place");
         var data = peer.status().get().data();
         if (data == DataCondition.RESTORED) {
             return peer.status().get().incarnation() != 0 ? Optional.empty()

@@ -8,6 +8,7 @@ import pgreplica.base.FrozenMap;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
+import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.CopySource;
@@ -94,10 +95,14 @@ public final class Standbys {
                     : new Directive.Clone(turn.self(), timeline, ancestry, "its data directory is fresh");
             case UNEXPLAINED -> new Directive.Clone(turn.self(), timeline, ancestry,
                     "its data is not known to be on the cluster's history");
-            case OURS, RESTORED -> Reinit.isAskedFor(turn, peer.voter().get().node(), status.incarnation())
-                    ? new Directive.Clone(turn.self(), timeline, ancestry, "an operator wants a new copy")
-                    : status.data() == DataCondition.RESTORED ? new Directive.Hold("")
-                            : judgePosition(turn, peer, status, ancestry);
+            case OURS, RESTORED -> {
+                var asked = Reinit.askedFor(turn, peer.voter().get().node(), status.incarnation());
+                if (asked.isPresent())
+                    yield new Directive.Clone(turn.self(), timeline, ancestry, "an operator wants a new copy",
+                            asked.get());
+                yield status.data() == DataCondition.RESTORED ? new Directive.Hold("")
+                        : judgePosition(turn, peer, status, ancestry);
+            }
         };
     }
 
@@ -144,7 +149,8 @@ public final class Standbys {
         if (attached && past) return rewind(turn, ancestry);
         if (attached) return lostItsWal(turn, peer, status)
                 ? new Directive.Clone(turn.self(), timeline, ancestry,
-                        "the WAL it needs next, from " + status.flushed() + ", is gone on " + turn.self())
+                        "the WAL it needs next, from " + status.flushed() + ", is gone on " + turn.self(),
+                        CloneMethod.ARCHIVE_FIRST)
                 : follow;
 
         var report = status.report().get();
@@ -161,7 +167,7 @@ public final class Standbys {
         return new Directive.Rewind(turn.self(), turn.observed.timeline(), ancestry);
     }
 
-    /** A standby that stands still below the oldest WAL that is left can only be cloned. */
+    /** A standby that stands still below the oldest WAL that is left needs the archive, or a clone. */
     private static boolean lostItsWal(Turn turn, Peer peer, NodeStatus status) {
         boolean idle = peer.idleSinceMillis() > 0
                 && turn.now - peer.idleSinceMillis() > turn.settings.electionTimeoutMillis() * 3L;
@@ -196,7 +202,7 @@ public final class Standbys {
 
     /** Another reason for a clone is no news. */
     private static Directive kind(Directive directive) {
-        return directive instanceof Directive.Clone(var source, var timeline, var ancestry, _)
+        return directive instanceof Directive.Clone(var source, var timeline, var ancestry, _, _)
                 ? new Directive.Clone(source, timeline, ancestry, "")
                 : directive;
     }

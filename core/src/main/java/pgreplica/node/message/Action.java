@@ -6,6 +6,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
+import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.raft.Ballot;
@@ -58,8 +59,13 @@ public sealed interface Action {
      * @param source    the primary, whose data the job brings
      * @param standby   the node that a clone tries first to take its copy from; empty: none
      */
-    record Restart(boolean immediate, Event.Work work, String source, String standby, DataIdentity identity, String why)
-            implements Plain {
+    record Restart(boolean immediate, Event.Work work, String source, String standby, DataIdentity identity, String why,
+            CloneMethod method) implements Plain {
+        public Restart(boolean immediate, Event.Work work, String source, String standby, DataIdentity identity,
+                String why) {
+            this(immediate, work, source, standby, identity, why, CloneMethod.BESIDE);
+        }
+
         /** The server starts again with the data that it has. */
         public static Restart of(boolean immediate, String why) {
             return new Restart(immediate, Event.Work.NONE, "", "", DataIdentity.NONE, why);

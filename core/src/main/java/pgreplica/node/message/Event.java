@@ -86,6 +86,9 @@ public sealed interface Event {
     /** How many logical slots with {@code failover = true} the server has; on a standby, persistent copies. */
     record FailoverSlotsSeen(int count) implements Event {}
 
+    /** The setting {@code pg_replica.zone}; empty until this is told. */
+    record ZoneConfigured(String zone) implements Event {}
+
     /**
      * Only in the voter child: an attempt to rewind or clone this node has failed. Answered by {@link Action.TryAgain}.
      *

@@ -6,8 +6,8 @@ import java.util.List;
 public final class Format {
     public static final int FIRST = 1;
     /**
-     * Release 1.3.0: the required WAL in the Raft log, and in a status the timeline that a node has followed and its
-     * failover slots.
+     * Release 1.3.0: the required WAL in the Raft log; in a status the timeline that a node has followed, its failover
+     * slots, its zone and restored data; the method of a clone.
      */
     public static final int SECOND = 2;
     public static final int NEWEST = SECOND;

@@ -8,6 +8,7 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
+import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
@@ -68,8 +69,13 @@ public sealed interface PeerMessage {
         /** The node's WAL went past a fork: go back to it, then follow. */
         record Rewind(NodeId source, Timeline timeline, Ancestry ancestry) implements Directive {}
 
-        /** The node's data cannot be brought back: take a copy. */
-        record Clone(NodeId source, Timeline timeline, Ancestry ancestry, String why) implements Directive {}
+        /** The node's data cannot be brought back: take a copy. The method is of format 2. */
+        record Clone(NodeId source, Timeline timeline, Ancestry ancestry, String why, CloneMethod method)
+                implements Directive {
+            public Clone(NodeId source, Timeline timeline, Ancestry ancestry, String why) {
+                this(source, timeline, ancestry, why, CloneMethod.BESIDE);
+            }
+        }
 
         /** Stay as you are. */
         record Hold(String why) implements Directive {}
@@ -83,6 +89,7 @@ public sealed interface PeerMessage {
      * @param sealedTerm the term in which {@code report} was made after sealing; empty if it has not sealed in one
      * @param following  the timeline the gate is open for; {@link Timeline#NONE} if closed
      * @param followed   the last timeline that the gate was open for since the node started. Format 2
+     * @param zone       its {@code pg_replica.zone}. Format 2
      */
     record NodeStatus(Term term, List<Settings.ListedNode> listed, Phase phase, long systemIdentifier,
             DataCondition data,
@@ -90,7 +97,7 @@ public sealed interface PeerMessage {
             boolean checkpointOnTimeline, Timeline following, long incarnation,
             Optional<Term> sealedTerm, Optional<WalReport> report,
             int priority, Collation collation, String version, String address, State state, String reason,
-            Timeline followed, int failoverSlots) {}
+            Timeline followed, int failoverSlots, String zone) {}
 
     /** A node's state, as {@code status()} and {@code members()} show it. */
     enum State {

@@ -29,8 +29,8 @@ public sealed interface Request {
     /** Automatic failover shall stop, or go on. */
     record Pause(boolean paused) implements Request {}
 
-    /** The standby shall take a new copy of the data. */
-    record Reinit(NodeId node) implements AboutNode {}
+    /** The standby shall take a new copy of the data; {@code inPlace}: and remove its old data first. */
+    record Reinit(NodeId node, boolean inPlace) implements AboutNode {}
 
     /** The node shall leave the cluster, or may be of it again. */
     record Remove(NodeId node, boolean removed) implements AboutNode {}

@@ -2,6 +2,8 @@ package pgreplica.node.report;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
+import java.util.TreeMap;
 import pgreplica.base.NodeId;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
@@ -11,6 +13,7 @@ import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
+import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Turn;
 
 /** The rows of {@code check()} that the core knows: setting, value, ok, problem, fix. The host adds the others. */
@@ -23,7 +26,33 @@ public final class Checks {
         var rows = new ArrayList<>(List.of(collations(turn), cluster(turn), primary(turn), otherCluster(turn),
                 List.of("removed nodes", removed.isEmpty() ? "none" : removed, "true", "", "")));
         if (Primary.servesHere(turn) && turn.server.failoverSlots() > 0) rows.add(failoverSlots(turn));
+        zones(turn).ifPresent(rows::add);
         return List.copyOf(rows);
+    }
+
+    /** Empty if no voter has a zone. */
+    private static Optional<List<String>> zones(Turn turn) {
+        var voters = turn.raft.configuration().voters();
+        var zones = new TreeMap<String, List<NodeId>>();
+        for (var voter : voters) {
+            var node = voter.node();
+            String zone = node.equals(turn.self()) ? turn.server.zone()
+                    : turn.peer(node).status().map(NodeStatus::zone).orElse("");
+            if (zone.isEmpty()) continue;
+            if (!zones.containsKey(zone)) zones.put(zone, new ArrayList<>());
+            zones.get(zone).add(node);
+        }
+        var value = new StringBuilder();
+        String problem = "";
+        for (var zone : zones.entrySet()) {
+            String nodes = Texts.list(zone.getValue());
+            value.append(value.isEmpty() ? "" : "; ").append(zone.getKey()).append(": ").append(nodes);
+            if (zone.getValue().size() > 1 && 2 * zone.getValue().size() >= voters.size())
+                problem = nodes + " are in one zone: if it fails, the other nodes have no quorum";
+        }
+        return zones.isEmpty() ? Optional.empty()
+                : Optional.of(row("pg_replica.zone", value.toString(), problem, problem.isEmpty() ? ""
+                        : "Move a node to another zone, or add a witness there. To accept the risk, reset the setting."));
     }
 
     private static List<String> failoverSlots(Turn turn) {

@@ -8,7 +8,10 @@ import pgreplica.node.state.Turn;
 public final class GivenUpData {
     private GivenUpData() {}
 
-    /** Without its identity the data is unexplained, in any cluster, and is cloned. Another cluster's data keeps its own. */
+    /**
+     * Without its identity the data is unexplained, in any cluster, and is cloned. Another cluster's data keeps its
+     * own.
+     */
     public static void release(Turn turn) {
         if (!turn.observed.identity().clusterId().equals(turn.clusterId())) return;
         turn.act(new Action.WriteIdentity(DataIdentity.NONE));

@@ -9,6 +9,7 @@ import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
 import pgreplica.cluster.Following;
+import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
@@ -261,15 +262,16 @@ public final class OwnServer {
                 // A primary only restarts: before it starts, it learns where to cut its WAL, and mostly needs no
                 // rewind.
                 if (turn.observed.isPrimary()) restart(turn, true, why);
-                else replaceData(turn, Event.Work.REWIND, source, Optional.empty(), ancestry, why);
+                else replaceData(turn, Event.Work.REWIND, source, Optional.empty(), ancestry, why, CloneMethod.BESIDE);
             }
-            case Directive.Clone(var source, var timeline, var ancestry, var why) -> {
+            case Directive.Clone(var source, var timeline, var ancestry, var why, var method) -> {
                 boolean allowed = switch (OwnData.condition(turn)) {
                     case OURS, PRISTINE, UNEXPLAINED, RESTORED -> true;
                     case STRANGER, UNCLAIMED, UNKNOWN, WORKING, WITNESS, REMOVED -> false;
                 };
                 if (!allowed) return;
-                replaceData(turn, Event.Work.CLONE, source, CopySource.standby(turn, source, timeline), ancestry, why);
+                replaceData(turn, Event.Work.CLONE, source, CopySource.standby(turn, source, timeline), ancestry, why,
+                        method);
             }
         }
     }
@@ -324,6 +326,10 @@ public final class OwnServer {
         turn.server = turn.server.hindered(turn.server.hold(), why);
     }
 
+    public static void zoneConfigured(Turn turn, String zone) {
+        turn.server = turn.server.inZone(zone);
+    }
+
     public static void failoverSlotsSeen(Turn turn, int count) {
         turn.server = turn.server.withFailoverSlots(count);
     }
@@ -340,8 +346,7 @@ public final class OwnServer {
     }
 
     public static void replaceData(Turn turn, Event.Work work, NodeId source, Optional<NodeId> standby,
-            Ancestry ancestry,
-            String why) {
+            Ancestry ancestry, String why, CloneMethod method) {
         var renewed = new DataIdentity(turn.clusterId(), turn.drawn());
         turn.log((work == Event.Work.REWIND ? "rewinding to " : "cloning from ") + source + ": " + why
                 + standby.map(node -> "; " + node + " gives the copy").orElse(""));
@@ -350,7 +355,7 @@ public final class OwnServer {
         Lease.close(turn, why);
         turn.operation = PendingOperation.restart(work, turn.now);
         turn.act(new Action.Restart(turn.observed.isPrimary(), work, source.name(),
-                standby.map(NodeId::name).orElse(""), renewed, why));
+                standby.map(NodeId::name).orElse(""), renewed, why, method));
     }
 
     /** Warns that collations keep this node from being promoted: once, and again when the difference changes. */

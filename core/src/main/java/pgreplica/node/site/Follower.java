@@ -4,6 +4,7 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.cluster.Ancestry;
+import pgreplica.instance.CloneMethod;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OwnData;
@@ -78,7 +79,7 @@ public final class Follower {
 
     private static void replace(Turn turn, Event.Work work, String why) {
         OwnServer.replaceData(turn, work, FollowedCluster.PRIMARY, Optional.empty(), turn.other.cluster().ancestry(),
-                why);
+                why, CloneMethod.BESIDE);
     }
 
     private static void follow(Turn turn) {

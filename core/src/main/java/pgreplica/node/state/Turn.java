@@ -166,6 +166,7 @@ public final class Turn {
                 || !server.hold().equals(before.server().hold())
                 || !server.streamFailure().equals(before.server().streamFailure())
                 || server.failoverSlots() != before.server().failoverSlots()
+                || !server.zone().equals(before.server().zone())
                 || !raft.term().equals(before.raft().term()) || !raft.leader().equals(before.raft().leader())
                 || leadership.rule() != before.leadership().rule()
                 || !leadership.ruleText().equals(before.leadership().ruleText())

@@ -14,30 +14,34 @@ import pgreplica.base.Timeline;
  * @param followed          the last timeline that it was told to follow
  */
 public record Watch(boolean seen, boolean endSeen, long ailingSinceMillis, String hold, String streamFailure,
-        Timeline followed, int failoverSlots, Told told) {
-    public static final Watch NONE = new Watch(false, false, 0, "", "", Timeline.NONE, 0,
+        Timeline followed, int failoverSlots, String zone, Told told) {
+    public static final Watch NONE = new Watch(false, false, 0, "", "", Timeline.NONE, 0, "",
             new Told(Lsn.ZERO, 0, false, ""));
 
     /** What the host was told of the data: its floor, its identity after a crash, a warning of its collations. */
     public record Told(Lsn floor, long floorAtMillis, boolean identity, String collation) {}
 
     public Watch observed(boolean end, long ailingSince) {
-        return new Watch(true, endSeen || end, ailingSince, hold, streamFailure, followed, failoverSlots, told);
+        return new Watch(true, endSeen || end, ailingSince, hold, streamFailure, followed, failoverSlots, zone, told);
     }
 
     public Watch hindered(String held, String failure) {
-        return new Watch(seen, endSeen, ailingSinceMillis, held, failure, followed, failoverSlots, told);
+        return new Watch(seen, endSeen, ailingSinceMillis, held, failure, followed, failoverSlots, zone, told);
     }
 
     public Watch following(Timeline timeline) {
-        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, timeline, failoverSlots, told);
+        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, timeline, failoverSlots, zone, told);
     }
 
     public Watch withFailoverSlots(int count) {
-        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, followed, count, told);
+        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, followed, count, zone, told);
+    }
+
+    public Watch inZone(String name) {
+        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, followed, failoverSlots, name, told);
     }
 
     public Watch with(Told next) {
-        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, followed, failoverSlots, next);
+        return new Watch(seen, endSeen, ailingSinceMillis, hold, streamFailure, followed, failoverSlots, zone, next);
     }
 }
