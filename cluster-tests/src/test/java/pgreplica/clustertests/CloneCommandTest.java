@@ -67,7 +67,8 @@ class CloneCommandTest {
             var data = cloned.files().data();
             Exec.run(List.of("cp", "-a", archive + "/.", data.resolve("pg_wal").toString()));
             Files.createFile(data.resolve("recovery.signal"));
-            Files.writeString(data.resolve("postgresql.auto.conf"), "restore_command = ''\n", StandardOpenOption.APPEND);
+            Files.writeString(data.resolve("postgresql.auto.conf"), "restore_command = ''\n",
+                    StandardOpenOption.APPEND);
             assertRefused(cloned, "File \"recovery.signal\" asks for it");
         }
     }

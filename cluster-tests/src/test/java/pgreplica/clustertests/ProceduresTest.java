@@ -55,6 +55,23 @@ class ProceduresTest {
         }
     }
 
+    /** second-site.md, "Prepare the second site". Both sites are on this host, so cp stands in for scp. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void foundTakesASecretThatWasCopiedBeforehand() throws IOException {
+        try (var cluster = ordinaryServers(2)) {
+            var node = cluster.node("n1");
+            var secret = Files.writeString(directory(node, "a1").resolve("secret"), "0123456789abcdef".repeat(4));
+            var example = "/var/lib/postgresql/15/main.pg_replica";
+            Recipe.in("second-site.md", "Prepare the second site").getFirst()
+                    .with("scp a1:" + example + "/secret", "cp " + secret)
+                    .with(example, node.files().data() + ".pg_replica").followOn(cluster, node);
+            assertThat(JoinTest.install(node, "found('" + listOf(cluster.nodes()) + "')"))
+                    .contains(Files.readString(secret));
+        }
+    }
+
     /** migration.md, "From plain streaming replication". */
     @Test
     @Guards(P11)

@@ -36,7 +36,8 @@ class ReferenceTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final Map<String, String> CONTEXTS = Map.of("restart", "postmaster", "reload", "sighup", "at",
             "superuser");
-    private static final Map<String, Integer> UNITS = Map.of("s", 1000, "min", 60_000, "MB", 1);
+    private static final Map<String, Integer> UNITS = Map.of("ms", 1, "s", 1000, "min", 60_000, "minutes", 60_000,
+            "hour", 3_600_000, "MB", 1);
 
     @Test
     @Guards(P11)
@@ -52,6 +53,13 @@ class ReferenceTest {
                         .values()).as(row.group(1))
                         .containsExactly(List.of(asInPgSettings(row.group(2)), CONTEXTS.get(row.group(3))));
             }
+            var ranges = Pattern.compile("(?m)^\\| `(pg_replica\\.\\w+)` .* From (.+) to (.+) \\|$").matcher(page)
+                    .results()
+                    .toList();
+            assertThat(ranges).hasSizeGreaterThan(4).allSatisfy(row -> assertThat(
+                    node.sql("select min_val, max_val from pg_settings where name = '" + row.group(1) + "'").values())
+                    .as(row.group(1))
+                    .containsExactly(List.of(asInPgSettings(row.group(2)), asInPgSettings(row.group(3)))));
             for (var name : List.of("max_wal_senders", "max_replication_slots", "max_worker_processes")) {
                 int added = Integer.parseInt(found("(?m)^\\|[^|]*`" + name + "`[^|]*\\| your value plus (\\d+)", page)
                         .getFirst());

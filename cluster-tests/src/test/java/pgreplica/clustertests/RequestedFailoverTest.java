@@ -11,6 +11,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -23,6 +24,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.wire.Session;
 
 /** An operator wants another primary. */
 @Tag("cluster")
@@ -70,17 +72,17 @@ class RequestedFailoverTest {
      */
     @Test
     @Guards(P4)
-    void asynchronousCommitsAreHandedOverAsWell() {
-        try (var cluster = Cluster.of(3).set("wal_writer_delay", "10s").start()) {
+    void asynchronousCommitsAreHandedOverAsWell() throws Exception {
+        try (var cluster = Cluster.of(3).set("wal_writer_delay", "10s").set("pg_replica.handover_patience", "30s")
+                .start()) {
             var former = cluster.awaitPrimary();
             former.sql("create table unwaited (i int)");
             for (int round = 1; round <= 6; round++) {
                 former.sql("insert into unwaited select generate_series(1, 1000)");
                 former.sql("checkpoint");
                 former.sql("select count(*) from unwaited");
-                former.sql("set synchronous_commit = off; insert into unwaited values (0)");
                 long logged = former.logMark();
-                former.sql("select pg_replica.failover()");
+                commitAfterTheCheckpointOfAFailover(former);
                 var next = cluster.awaitPrimaryOtherThan(former);
                 assertThat(next.sql("select count(*) from unwaited where i = 0").single())
                         .isEqualTo(Integer.toString(round));
@@ -88,6 +90,18 @@ class RequestedFailoverTest {
                 assertThat(former.logSince(logged)).as("follows at once").doesNotContain("rewinding to ");
                 former = next;
             }
+        }
+    }
+
+    /** That checkpoint flushes all WAL before it. */
+    private static void commitAfterTheCheckpointOfAFailover(Node primary) throws Exception {
+        try (var session = Session.open(primary.superuser("postgres"), Quorums.LIMIT)) {
+            session.query("set synchronous_commit = off; begin; insert into unwaited values (0)", Quorums.LIMIT);
+            long logged = primary.logMark();
+            var failover = CompletableFuture.runAsync(() -> primary.sql("select pg_replica.failover()"));
+            primary.awaitLog("checkpoint complete", logged, Quorums.LIMIT);
+            session.query("commit", Quorums.LIMIT);
+            failover.get();
         }
     }
 

@@ -51,6 +51,7 @@ class SecondSiteTest {
             insert(first, 2);
             awaitRows(second, 2);
             awaitMetricsWithoutProblem(second);
+            findsThePrimary(second, first);
             assertThatThrownBy(() -> second.nodes().getFirst().sql("select pg_replica.promote_cluster()"))
                     .hasMessageContaining("the other cluster has a primary");
 
@@ -61,6 +62,7 @@ class SecondSiteTest {
 
             first.startAll();
             awaitReplaced(first);
+            findsThePrimary(first, second);
             second.nodes().getFirst().kill();
             assertThatThrownBy(() -> first.nodes().getFirst().sql("select pg_replica.promote_cluster()"))
                     .hasMessageContaining("the other cluster has taken over");
@@ -212,6 +214,16 @@ class SecondSiteTest {
 
     private static void follow(String heading, int block, Cluster cluster) throws IOException {
         Recipe.in(PAGE, heading).get(block).followOn(cluster, cluster.nodes().getFirst());
+    }
+
+    /** The page's connection string, with the site that has no primary listed first. */
+    private static void findsThePrimary(Cluster without, Cluster with) throws IOException {
+        Function<Node, String> socket = node -> node.files().socket().toString().replace("/", "%2F") + ":"
+                + node.spec().port();
+        Recipe.in(PAGE, "Start the standby cluster").getLast()
+                .with("a1,a2,a3,b1,b2,b3", each(without, socket) + "," + each(with, socket))
+                .with("read-write\"", "read-write\" -c 'begin; create table found (); rollback'")
+                .followOn(with, with.nodes().getFirst());
     }
 
     private static void name(Cluster cluster, String example, Cluster other) throws IOException {

@@ -256,6 +256,8 @@ public final class Cluster implements AutoCloseable {
     public synchronized void close() {
         if (closed) return;
         closed = true;
+        // A test that has timed out is interrupted, which would end the first wait here and leave servers running.
+        Thread.interrupted();
         writers.forEach(Writer::close);
         for (var node : nodes) {
             node.kill();
