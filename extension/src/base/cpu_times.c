@@ -25,5 +25,6 @@ pgr_cpu_times_of(pid_t pid)
 		return times;
 	times.ran_ns = strtoll(text, &rest, 10);
 	times.waited_ns = strtoll(rest, NULL, 10);
+	/* cppcheck-suppress resourceLeak ; PGR_CLOSES */
 	return times;
 }

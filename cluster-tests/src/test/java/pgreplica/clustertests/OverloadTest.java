@@ -38,7 +38,7 @@ class OverloadTest {
             assertThat(cluster.nodes()).allMatch(node -> node.log().contains("stalled for lack of CPU time"));
             Await.condition("check() names the throttling", Cluster.WHOLE_LIMIT,
                     () -> cluster.nodes().stream().anyMatch(OverloadTest::complains), cluster::describe);
-            assertThat(load.killPrimary()).isLessThan(Cluster.PRIMARY_LIMIT.toMillis());
+            assertThat(load.killPrimary()).isLessThan((double) Cluster.PRIMARY_LIMIT.toMillis());
         }
     }
 
@@ -50,7 +50,7 @@ class OverloadTest {
             assertThat(load.failoversWithin(LOADED)).as(cluster::describe).isLessThanOrEqualTo(1);
             assertThat(load.commits()).isPositive();
             assertThat(cluster.nodes()).anyMatch(node -> node.log().contains("could not fork new process"));
-            assertThat(load.killPrimary()).isLessThan(Cluster.PRIMARY_LIMIT.toMillis());
+            assertThat(load.killPrimary()).isLessThan((double) Cluster.PRIMARY_LIMIT.toMillis());
         }
     }
 

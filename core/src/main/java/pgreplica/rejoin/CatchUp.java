@@ -41,7 +41,7 @@ record CatchUp(Job job) {
     private void fetch(String command, List<String> segments, long segmentSize) {
         job.disk.removeTree(FETCHED);
         // Replay needs room, too.
-        if (2 * segments.size() * segmentSize > job.disk.bytes(Call.FREE_SPACE, Layout.WAL + "/."))
+        if (2L * segments.size() * segmentSize > job.disk.bytes(Call.FREE_SPACE, Layout.WAL + "/."))
             throw new Failed(segments.size() + " WAL files would take more than half of the free space in pg_wal");
         job.disk.makeDirectory(FETCHED);
         job.show(Job.Phase.COPYING);

@@ -52,7 +52,7 @@ public final class Checks {
         }
         return zones.isEmpty() ? Optional.empty()
                 : Optional.of(row("pg_replica.zone", value.toString(), problem, problem.isEmpty() ? ""
-                        : "Move a node to another zone, or add a witness there. To accept the risk, reset the setting."));
+                        : "Move a node to another zone. To accept the risk, reset the setting."));
     }
 
     private static List<String> failoverSlots(Turn turn) {
