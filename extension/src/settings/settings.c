@@ -209,6 +209,16 @@ note_unknown_settings(void)
 	MemoryContextSwitchTo(before);
 }
 
+/* Two names that were truncated could pass for one zone. */
+static bool
+check_zone(char **value, void **extra, GucSource source)
+{
+	if (strlen(*value) < NAMEDATALEN)
+		return true;
+	GUC_check_errdetail("The name of a zone can have at most %d bytes.", NAMEDATALEN - 1);
+	return false;
+}
+
 void
 pgr_settings_define(void)
 {
@@ -226,7 +236,7 @@ pgr_settings_define(void)
 							   "Where the nodes differ on purpose: names that check() gives to differences.", NULL,
 							   &pgr_expected_differences, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomStringVariable("pg_replica.zone", "The availability zone, rack or hypervisor of this node.", NULL,
-							   &pgr_zone, "", PGC_SIGHUP, GUC_IS_NAME, NULL, NULL, NULL);
+							   &pgr_zone, "", PGC_SIGHUP, 0, check_zone, NULL, NULL);
 	define_text("pg_replica.secret_file", &pgr_secret_file, "", 0,
 				"File with the secret that all nodes of the cluster share.");
 	define_text("pg_replica.state_dir", &pgr_state_dir, "", 0,

@@ -123,6 +123,9 @@ class BigDatabaseTest {
         SharedCluster.use(cluster -> {
             var nodes = cluster.nodes();
             try {
+                assertThatThrownBy(
+                        () -> nodes.getFirst().sql("alter system set pg_replica.zone = '" + "z".repeat(64) + "'"))
+                        .hasMessageContaining("at most 63 bytes");
                 for (var zones : List.of("a b a|f", "a b c|t")) {
                     for (int i = 0; i < nodes.size(); i++) {
                         nodes.get(i).sql("alter system set pg_replica.zone = " + zones.charAt(2 * i));

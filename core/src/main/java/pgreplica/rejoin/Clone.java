@@ -24,7 +24,7 @@ final class Clone {
     /** One attempt, from whatever step the job file says. */
     void attempt(Job job) {
         if (job.step() == Step.ORDERED && job.method == CloneMethod.ARCHIVE_FIRST && !archiveWasTried) {
-            if (new CatchUp(job).succeeds()) return;
+            if (new ArchiveFetch(job).succeeds()) return;
             archiveWasTried = true;
         }
         var tablespaces = new Tablespaces(job);

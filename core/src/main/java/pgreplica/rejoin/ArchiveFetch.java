@@ -6,7 +6,7 @@ import java.util.List;
  * A standby that only lacks WAL which the primary has removed fetches it with the operator's restore_command, and keeps
  * its data. PostgreSQL replays the files from pg_wal, and never runs that command itself.
  */
-record CatchUp(Job job) {
+record ArchiveFetch(Job job) {
     private static final String FETCHED = Layout.WAL + "/" + Layout.CLONE;
     /** The redo point from which WAL was last fetched. If it is still the same, that WAL could not be replayed. */
     private static final String LAST_TIME = "pg_replica.caught_up";

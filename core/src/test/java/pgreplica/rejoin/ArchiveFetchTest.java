@@ -11,7 +11,7 @@ import org.junit.jupiter.api.io.TempDir;
 import pgreplica.instance.CloneMethod;
 
 /** A standby that only lacks WAL takes it from the archive, along the primary's history, or is cloned. */
-class CatchUpTest {
+class ArchiveFetchTest {
     private static final String WHOLE = "w".repeat(4096);
     private PlayedNode node;
     private String archiveLacks = "nothing";
