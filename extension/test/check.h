@@ -2,8 +2,8 @@
  * check.h
  *		What the tests of the C host count and print.
  */
-#ifndef PGR_CHECK_H
-#define PGR_CHECK_H
+#ifndef PGR_TEST_CHECK_H
+#define PGR_TEST_CHECK_H
 
 #include <stdio.h>
 
@@ -30,4 +30,4 @@ verdict(const char *program)
 	return failures == 0 ? 0 : 1;
 }
 
-#endif /* PGR_CHECK_H */
+#endif /* PGR_TEST_CHECK_H */

@@ -106,6 +106,11 @@ pgr_other_follow(bool follows)
 {
 }
 bool
+pgr_restored_note_promotion(TimeLineID timeline)
+{
+	abort();
+}
+bool
 pgr_is_other_cluster(const char *name)
 {
 	return strcmp(name, PGR_OTHER_CLUSTER) == 0;
