@@ -19,6 +19,8 @@
 #include "rejoin/job.h"
 #include "state/state_directory.h"
 
+PgrConfig pgr_config;
+
 #define KILLED 99
 #define COLLECTED 98
 #define IN_SPACE "/" TABLESPACE_VERSION_DIRECTORY "/5/1"

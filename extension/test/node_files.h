@@ -52,14 +52,6 @@ GetConfigOption(const char *name, bool missing_ok, bool restrict_privileged)
 	return NULL;
 }
 
-const char *
-pgr_configuration_restore_command(void)
-{
-	const char *command = GetConfigOption("restore_command", true, false);
-
-	return command != NULL ? command : "";
-}
-
 /* They include one file by its name, and one by its whole path. */
 static const char *
 access_rules(void)

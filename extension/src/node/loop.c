@@ -380,6 +380,7 @@ turn(PgrLoop *loop)
 	pgr_loop_heartbeat(now);
 	refresh_addresses(loop, now);
 	pgr_connections_tick(now);
+	pgr_twins_tick(now);
 	/* Before any event that lets the core find a majority silent after a stall. */
 	pgr_loop_tell_overload(loop);
 	/* Early, so that a heartbeat of this turn asks for a short promise already. */

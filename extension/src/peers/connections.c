@@ -188,7 +188,6 @@ pgr_connections_tick(int64 now)
 {
 	pgr_listen_tick(now);
 	pgr_probe_tick(now);
-	pgr_twins_tick(now);
 	for (int i = 0; i < pgr_connections_used; i++)
 	{
 		PgrConnection *c = &pgr_connections[i];

@@ -39,6 +39,9 @@ extern void pgr_connections_init(int64 start_number);
 /* From now on a second server with the name of a node that answers is refused. */
 extern void pgr_twins_init(void);
 
+/* Lets check() forget such a server when it has stopped calling. */
+extern void pgr_twins_tick(int64 now);
+
 /* Where a node can be reached, numeric, best first. */
 extern void pgr_connections_set_addresses(int node, const PgrAddress *addresses, int n);
 

@@ -125,9 +125,6 @@ extern bool pgr_handshake_advance(PgrConnection *c, const char **problem);
 /* As the node that has called us names itself. */
 extern const char *pgr_handshake_name(const PgrConnection *c);
 
-/* peers/twins.c */
-extern void pgr_twins_tick(int64 now);
-
 /* peers/listen.c */
 extern void pgr_listen_tick(int64 now);
 extern int64 pgr_listen_next_tick(void);

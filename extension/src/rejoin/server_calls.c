@@ -25,7 +25,6 @@
 #include "rejoin/work.h"
 #include "restart/restart.h"
 #include "settings/auto_conf.h"
-#include "sql/configuration.h"
 #include "state/consent.h"
 #include "state/node_table.h"
 #include "wal/archive_status.h"
@@ -134,7 +133,7 @@ pgr_server_call(char **word, StringInfo reply)
 	int node;
 
 	if (IS("SETTING") && strcmp(word[1], "restore_command") == 0)
-		return REPLY("%s", pgr_configuration_restore_command());
+		return pgr_config.restore_command != NULL && REPLY("%s", pgr_config.restore_command);
 	if (IS("SETTING"))
 		return (value = GetConfigOption(word[1], true, false)) != NULL && REPLY("%s", value);
 	if (IS("IS_ON_COMMAND_LINE"))

@@ -31,11 +31,12 @@ typedef struct PgrNode
 
 typedef struct PgrConfig
 {
-	bool configured;	  /* node_name or nodes is set */
-	bool valid;			  /* and at start nothing was wrong with it */
-	char mistake[400];	  /* otherwise the first thing that was */
-	bool restored;		  /* the server was started on a backup that recovers from the archive */
-	const char *original; /* the node's data directory, if this one is a copy beside it; or NULL */
+	bool configured;			 /* node_name or nodes is set */
+	bool valid;					 /* and at start nothing was wrong with it */
+	char mistake[400];			 /* otherwise the first thing that was */
+	bool restored;				 /* the server was started on a backup that recovers from the archive */
+	const char *original;		 /* the node's data directory, if this one is a copy beside it; or NULL */
+	const char *restore_command; /* the operator's at this start, which PostgreSQL itself does not get */
 	int n_nodes;
 	PgrNode nodes[PGR_MAX_NODES];
 	int self;		 /* index of this node, or -1 */

@@ -28,7 +28,6 @@
 
 static struct
 {
-	char *restore_command;
 	char recovery_target[192];
 	char apply_delay[32];
 	PgrNeed need; /* a setting below it, if there is one */
@@ -62,7 +61,7 @@ note_overridden(void)
 	const char *value = GetConfigOption("restore_command", true, false);
 
 	note_what_is_too_little();
-	overridden.restore_command = MemoryContextStrdup(TopMemoryContext, value ? value : "");
+	pgr_config.restore_command = MemoryContextStrdup(TopMemoryContext, value ? value : "");
 	strlcpy(overridden.apply_delay, GetConfigOption("recovery_min_apply_delay", false, false),
 			sizeof(overridden.apply_delay));
 	for (int i = 0; i < lengthof(targets); i++)
@@ -407,10 +406,4 @@ pgr_configuration_problems(PgrProblem *out, int max)
 		return problems.n;
 	}
 	return examine(&scratch, out, max);
-}
-
-const char *
-pgr_configuration_restore_command(void)
-{
-	return overridden.restore_command;
 }

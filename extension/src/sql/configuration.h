@@ -15,9 +15,6 @@ extern void pgr_configuration_load(void); /* in _PG_init: fill pgr_config, log *
  */
 extern int pgr_configuration_problems(PgrProblem *out, int max);
 
-/* The operator's restore_command at this start, which PostgreSQL itself does not get. */
-extern const char *pgr_configuration_restore_command(void);
-
 /* The part that is about files and directories. */
 extern void pgr_configuration_check_files(PgrProblems *problems);
 

@@ -128,7 +128,9 @@ class SharedSettingsTest {
             assertThat(refusals(primary)).isEmpty();
 
             // Only one node lacks a library. It takes the value when it has the library.
-            var library = Path.of(primary.sql("select setting from pg_config where name = 'PKGLIBDIR'").single());
+            // A server of another Debian has a file system of its own.
+            var library = Path.of("/proc/" + primary.postmaster().orElseThrow() + "/root",
+                    primary.sql("select setting from pg_config where name = 'PKGLIBDIR'").single());
             for (var node : cluster.nodes()) {
                 node.reconfigure(Map.of("dynamic_library_path", "$libdir:" + node.files().home()));
                 node.sql("select pg_reload_conf()");

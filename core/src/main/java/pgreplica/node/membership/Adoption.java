@@ -14,7 +14,6 @@ import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
-import pgreplica.node.facts.Texts;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Format;
@@ -74,11 +73,14 @@ public final class Adoption {
         return nodes;
     }
 
-    /** A text that fits only this data at this position, in this cluster, with these nodes following. */
+    /** A text that fits only this data at this position, with these voters: their numbers were drawn at random. */
     private static String consent(Turn turn, List<NodeId> followers) {
-        String facts = turn.clusterId() + " " + turn.observed.systemIdentifier() + " " + turn.observed.timeline() + " "
-                + OwnData.end(turn) + " " + Texts.list(followers);
-        return turn.self() + "-" + Integer.toHexString(facts.hashCode());
+        var facts = new ArrayList<>(List.of(turn.raft.self().number(), turn.observed.systemIdentifier(),
+                (long) turn.observed.timeline().number(), OwnData.end(turn).value()));
+        for (var node : followers) facts.add(Membership.voterOf(turn, node).get().number());
+        long mixed = 0;
+        for (long fact : facts) mixed = (mixed + fact) * 0x9E3779B97F4A7C15L;
+        return turn.self() + "-" + Integer.toHexString((int) (mixed >>> 32));
     }
 
     private static boolean isAdoptable(DataCondition data) {
