@@ -19,7 +19,7 @@
 #include "rejoin/job.h"
 #include "state/state_directory.h"
 
-PgrConfig pgr_config;
+PgrConfig pgr_config = {.restore_command = "./fetch.sh %f %p"};
 
 #define KILLED 99
 #define COLLECTED 98
