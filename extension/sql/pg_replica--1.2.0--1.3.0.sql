@@ -141,10 +141,9 @@ BEGIN
     LOOP
         IF member.state = 'witness' THEN
             SELECT 'keeps its own settings', 'it is a witness' INTO outcome, cause;
-        ELSIF member.state <> 'unreachable' THEN
-            SELECT * INTO outcome, cause FROM pg_replica.apply_setting(name, member.node);
         ELSE
-            SELECT 'will apply it later', 'it is unreachable' INTO outcome, cause;
+            -- Whatever its state: members() can be a second old.
+            SELECT * INTO outcome, cause FROM pg_replica.apply_setting(name, member.node);
         END IF;
         -- restart() knows what members() shows, and may be the next statement.
         FOR i IN 1..100 LOOP

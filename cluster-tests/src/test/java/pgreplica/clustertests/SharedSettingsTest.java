@@ -128,18 +128,15 @@ class SharedSettingsTest {
             assertThat(refusals(primary)).isEmpty();
 
             // Only one node lacks a library. It takes the value when it has the library.
-            // A server of another Debian has a file system of its own.
-            var library = Path.of("/proc/" + primary.postmaster().orElseThrow() + "/root",
-                    primary.sql("select setting from pg_config where name = 'PKGLIBDIR'").single());
             for (var node : cluster.nodes()) {
                 node.reconfigure(Map.of("dynamic_library_path", "$libdir:" + node.files().home()));
                 node.sql("select pg_reload_conf()");
-                if (node != standby) Files.copy(library.resolve("pgoutput.so"), node.files().home().resolve("x.so"));
+                if (node != standby) giveLibrary(primary, node);
             }
             assertThat(set(primary, "session_preload_libraries", "x")).filteredOn(it -> it.contains("refused"))
                     .singleElement().asString().contains(standby + ": refused: could not access file \"x\"");
             assertThat(refusals(standby)).containsExactly("session_preload_libraries");
-            Files.copy(library.resolve("pgoutput.so"), standby.files().home().resolve("x.so"));
+            giveLibrary(primary, standby);
             standby.sql("select pg_reload_conf()");
             Await.condition("the standby takes it", LIMIT, () -> refusals(standby).isEmpty(), standby::describe);
             assertThat(autoConf(standby)).contains("session_preload_libraries = 'x'");
@@ -159,16 +156,15 @@ class SharedSettingsTest {
             assertThatThrownBy(() -> set(primary, "ssl", "off")).hasMessageContaining("could not log in");
             awaitValue(List.of(primary), "ssl", "on");
 
-            set(primary, "pg_hba.conf", "\uFEFFhost all all all reject\r\nhost replication all all reject \\");
+            assertThat(
+                    set(primary, "pg_hba.conf", "\uFEFFhost all all all reject\r\nhost replication all all reject \\"))
+                    .hasSize(3).allMatch(answer -> answer.endsWith(": in effect"));
             for (var node : cluster.nodes())
                 assertThatThrownBy(() -> Session.open(node.application(), LIMIT)).hasMessageContaining("rejects");
             primary.kill();
             var next = cluster.awaitPrimaryOtherThan(primary);
             primary.start();
             cluster.awaitWhole();
-            Await.condition("members() shows that, too", LIMIT,
-                    () -> next.sql("select from pg_replica.members() where state = 'streaming'").values().size() == 2,
-                    cluster::describe);
             assertThat(ask(next, "call pg_replica.set('pg_hba.conf', NULL)")).hasSize(3)
                     .allMatch(answer -> answer.endsWith(": in effect"));
             for (var node : cluster.nodes()) Session.open(node.application(), LIMIT).close();
@@ -222,6 +218,13 @@ class SharedSettingsTest {
                     replicator all scram-sha-256
                 local all all trust
                 host app app all scram-sha-256""");
+    }
+
+    /** The server copies it, because one of another Debian has a file system of its own. */
+    private static void giveLibrary(Node primary, Node node) {
+        var libraries = primary.sql("select setting from pg_config where name = 'PKGLIBDIR'").single();
+        primary.sql("copy (select where false) to program 'cp " + libraries + "/pgoutput.so " + node.files().home()
+                + "/x.so'");
     }
 
     private static List<String> refusals(Node node) {
