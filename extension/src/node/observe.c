@@ -47,6 +47,7 @@
 #include "wal/wal_position.h"
 #include "state/consent.h"
 #include "state/findings.h"
+#include "state/own_directory.h"
 
 #define FILE_INTERVAL_MS 1000
 #define CONTROL_INTERVAL_MS 100
@@ -390,6 +391,10 @@ flags_now(const PgrObservation *out)
 	if (pg_atomic_read_u64(&pgr_fence->weaker_commits) != 0)
 		flags |= PGR_FLAG_WEAKER_COMMITS;
 	if (pgr_config.restored && (pgr_is_before_start || RecoveryInProgress()))
+		flags |= PGR_FLAG_RESTORED;
+	/* A backup without the WAL of its checkpoint cannot be read, so it is cloned. */
+	if (out->identity_length == 0 && !out->pristine && pg_atomic_read_u32(&pgr_work->lacks_checkpoint) == 0 &&
+		pgr_own_directory_is_copy())
 		flags |= PGR_FLAG_RESTORED;
 	return flags;
 }

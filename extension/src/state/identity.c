@@ -49,6 +49,16 @@ is_bound_here(const char *text)
 	return strncmp(lines, expected, strlen(expected) - strlen("content ")) == 0;
 }
 
+bool
+pgr_identity_is_foreign(void)
+{
+	char *text = pgr_file_read(PGR_IDENTITY_FILE, IDENTITY_LIMIT, NULL);
+	bool is_foreign = text != NULL && !is_bound_here(text);
+
+	free(text);
+	return is_foreign;
+}
+
 static size_t
 read_content(uint8 *out, size_t capacity, bool only_if_bound)
 {

@@ -22,6 +22,9 @@ extern size_t pgr_identity_read(uint8 *out, size_t capacity);
 /* The same, but the file may be bound to another directory of this node. */
 extern size_t pgr_identity_read_unbound(uint8 *out, size_t capacity);
 
+/* Whether there is an identity file that is not bound to this node and this directory. */
+extern bool pgr_identity_is_foreign(void);
+
 /* Durable when it returns true; otherwise *error says why. */
 extern bool pgr_identity_write(const uint8 *content, size_t length, char *error, size_t error_size);
 

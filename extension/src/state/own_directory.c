@@ -117,33 +117,39 @@ pgr_own_directory_node(void)
 }
 
 bool
+pgr_own_directory_is_copy(void)
+{
+	Note note;
+
+	return pgr_identity_is_foreign() && read_note(&note) && note.identity != 0;
+}
+
+bool
 pgr_own_directory_recognize(void)
 {
 	Note present = describe_present(true);
 	Note note;
 	uint8 identity[PGR_IDENTITY_MAX];
 	char error[512];
+	bool is_known = read_note(&note) && note.identity != 0 && note.identity == present.identity;
 	bool is_unchanged;
 
-	if (!read_note(&note) || note.identity == 0 || note.identity != present.identity)
-		return false;
-	is_unchanged = strcmp(note.stop, NOT_STOPPED) != 0 && strcmp(note.stop, present.stop) == 0;
+	is_unchanged = is_known && strcmp(note.stop, NOT_STOPPED) != 0 && strcmp(note.stop, present.stop) == 0;
 	if (is_unchanged && !has_identity())
 	{
 		if (!pgr_identity_write(identity, pgr_identity_read_unbound(identity, sizeof(identity)), error, sizeof(error)))
 			ereport(FATAL, (errmsg("pg_replica cannot go on with data that was moved: %s", error)));
 		ereport(LOG, (errmsg("pg_replica goes on with this node's data, which was moved after a clean stop")));
 	}
-	else if (!is_unchanged && note.inode != present.inode)
-	{
-		/* It may be the directory that the data was moved from, whose identity file still fits. */
-		if (has_identity() && !pgr_identity_remove())
-			ereport(FATAL, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", PGR_IDENTITY_FILE)));
+	/* It may be the directory that the data was moved from, whose identity file still fits. */
+	if (is_known && !is_unchanged && note.inode != present.inode && has_identity() &&
+		!pgr_file_write(PGR_IDENTITY_FILE, "", 0))
+		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
+	if (!pgr_config.restored && pgr_own_directory_is_copy())
 		ereport(LOG, (errmsg("pg_replica found a copy of this node's data, which may be older than the node's own"),
-					  errdetail("It was not copied after the node's last clean stop. It is replaced by a clone when "
-								"another node is primary."),
-					  errhint("If all nodes have such data, call pg_replica.adopt() where it is newest.")));
-	}
+					  errdetail("It was not copied after the node's last clean stop, so it is left as it is."),
+					  errhint("pg_replica.reinit() replaces it by a clone. If all nodes have such data, call "
+							  "pg_replica.adopt() where it is newest.")));
 	return is_unchanged;
 }
 

@@ -14,6 +14,9 @@ extern const char *pgr_own_directory_of_original(void);
 /* The name of the node whose data belongs at the path of this data directory, or NULL.  Writes nothing either. */
 extern const char *pgr_own_directory_node(void);
 
+/* Whether a copy of some node's data has taken the place of this node's own. */
+extern bool pgr_own_directory_is_copy(void);
+
 /*
  * Before a start.  Data that was moved after a clean stop keeps its identity, and the directory that it was moved
  * from loses it.  True if the data is as that stop left it.

@@ -12,6 +12,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 
 import org.junit.jupiter.api.Tag;
@@ -27,6 +28,7 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /** "Point-in-time recovery" of docs/backup.md, as it is printed, and the other uses of {@code adopt()}. */
 @Tag("cluster")
@@ -151,6 +153,39 @@ class AdoptTest {
             assertThat(node.log()).contains("call pg_replica.adopt() where it is newest");
             node.sql("select pg_replica.adopt('" + consent + "')");
             assertAdopted(cluster, node, 2);
+        }
+    }
+
+    @Test
+    @Guards({P8, P11})
+    @Tag("long")
+    void aBackupBecomesAClusterOfItsOwn() throws IOException, SqlFailure {
+        try (var production = withArchive(Quorums.of(3)); var staging = JoinTest.ordinaryServers(3)) {
+            var source = production.awaitPrimary();
+            SharedSettingsTest.set(source, "work_mem", "7MB");
+            takeBackup(production, source);
+            var moment = dropTheTable(production, source);
+            var term = source.sql("select term from pg_replica.status()").single();
+
+            var first = staging.nodes().getFirst();
+            // A recovery needs this value of the backup's configuration, which the harness keeps outside of the data.
+            first.reconfigure(
+                    Map.of("max_prepared_transactions", source.sql("show max_prepared_transactions").single()));
+            restorePlainly(production, first, moment);
+            var steps = Recipe.in("backup.md", "Make a copy into a cluster of its own");
+            steps.getFirst().followOn(staging, first);
+            staging.startAll();
+            steps.getLast().followOn(staging, first);
+            var join = JoinTest.joinIn(JoinTest.install(first, "found('" + JoinTest.listOf(staging.nodes()) + "')"));
+            for (var node : staging.others(first)) JoinTest.install(node.awaitAccepting(Quorums.LIMIT), join + ")");
+            staging.nodes().forEach(Node::restart);
+            JoinTest.awaitStates(staging, "n1 streaming, n2 streaming, n3 streaming");
+
+            assertThat(first.sql("app", "select sum(i) from orders").single()).isEqualTo("3");
+            assertThat(first.sql("show archive_mode").single()).isEqualTo("off");
+            assertThat(first.sql("select to_regclass('pg_replica.settings')").single()).as("shared settings").isNull();
+            assertThat(production.awaitWhole().awaitPrimary().sql("select term from pg_replica.status()").single())
+                    .isEqualTo(term);
         }
     }
 

@@ -58,8 +58,9 @@ class CopiesTest {
             Files.move(standby.files().data(), standby.files().home().resolve("newer"));
             Files.move(leftBehind(standby), standby.files().data());
             long mark = standby.logMark();
-            standby.start().awaitStreaming(Cluster.WHOLE_LIMIT);
-            assertThat(standby.logSince(mark)).contains("may be older than the node's own", CLONES);
+            standby.start().awaitLog("may be older than the node's own", mark, Cluster.PRIMARY_LIMIT);
+            assertLeftAsItIs(cluster, standby);
+            assertThat(Checks.logOfRenewal(cluster, primary, standby)).contains(CLONES);
             assertThat(standby.sql("app", "select sum(i) from kept").single()).isEqualTo("3");
         }
     }
@@ -128,6 +129,15 @@ class CopiesTest {
                     () -> !primary.sql(PROBLEMS).single().contains("is refused"), primary::describe);
             assertThat(primary.sql("select term from pg_replica.status()").single()).isEqualTo(term);
         }
+    }
+
+    private static void assertLeftAsItIs(Cluster cluster, Node node) {
+        var primary = cluster.awaitPrimary();
+        var reason = "select reason ~ 'reinit' from pg_replica.members() where node = '" + node + "'";
+        Await.condition("members() says what to do", Cluster.PRIMARY_LIMIT,
+                () -> "t".equals(primary.sql(reason).single()), cluster::describe);
+        Await.staysTrue("the older data can be read", Duration.ofSeconds(3),
+                () -> node.sql("app", "select sum(i) from kept").single().equals("1"), node::describe);
     }
 
     private static Path leftBehind(Node node) {

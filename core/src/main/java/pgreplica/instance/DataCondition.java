@@ -23,6 +23,6 @@ public enum DataCondition {
     WITNESS,
     /** An operator took this node out of the cluster, which leaves its data alone. */
     REMOVED,
-    /** A backup that was restored with a recovery from the archive: it stays as it is until an operator decides. */
+    /** A restored backup, or another copy in the place of the node's data: it stays until an operator decides. */
     RESTORED
 }

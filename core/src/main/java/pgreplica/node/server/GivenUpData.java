@@ -1,6 +1,8 @@
 package pgreplica.node.server;
 
+import pgreplica.instance.DataCondition;
 import pgreplica.instance.DataIdentity;
+import pgreplica.node.facts.OwnData;
 import pgreplica.node.message.Action;
 import pgreplica.node.state.Turn;
 
@@ -13,7 +15,8 @@ public final class GivenUpData {
      * own.
      */
     public static void release(Turn turn) {
-        if (!turn.observed.identity().clusterId().equals(turn.clusterId())) return;
+        boolean isCopy = OwnData.condition(turn) == DataCondition.RESTORED;
+        if (!isCopy && !turn.observed.identity().clusterId().equals(turn.clusterId())) return;
         turn.act(new Action.WriteIdentity(DataIdentity.NONE));
         turn.observed = turn.observed.with(DataIdentity.NONE);
     }
