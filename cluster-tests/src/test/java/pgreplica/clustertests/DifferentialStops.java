@@ -18,6 +18,8 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Launch;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
+import pgreplica.harness.Trees;
+import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.SqlFailure;
 
@@ -63,7 +65,11 @@ class DifferentialStops {
         }
         repairInSingleUserMode(side, true);
         repairInSingleUserMode(side, false);
+        lowerMaxConnections(side);
+        var source = side.primary();
+        var restored = side.cluster().others(source).getFirst();
         promoteStandby(side);
+        restoreInPlace(side, source, restored);
     }
 
     private static List<String> pgCtl(Node node, String... arguments) {
@@ -188,6 +194,31 @@ class DifferentialStops {
         side.note(name + ", then rows",
                 side.primary().sql("select count(*) from t where what = '" + name + "'").single());
         if (paused) side.pauseFailover(false);
+    }
+
+    private static void lowerMaxConnections(Side side) {
+        var name = "restart with a lower max_connections";
+        var primary = side.primary();
+        primary.sql("alter system set max_connections = 50");
+        side.noteSuccess(name, pgCtl(primary, "restart"));
+        side.awaitWhole();
+        side.note(name + ", then it is", primary.sql("show max_connections").single());
+    }
+
+    private static void restoreInPlace(Side side, Node source, Node node) throws IOException {
+        var name = "start of a restored backup";
+        var data = node.files().data();
+        Exec.run(pgCtl(node, "stop"));
+        Trees.delete(data);
+        Exec.run(Side.client(source, "pg_basebackup", "-D", data.toString(), "-c", "fast", "-N"));
+        Account.forServers().own(Files.createFile(data.resolve("recovery.signal")));
+        Files.writeString(data.resolve("postgresql.auto.conf"),
+                "restore_command = false\nrecovery_target = immediate\nrecovery_target_action = promote\n");
+        side.noteSuccess(name, pgCtl(node, "start"));
+        var state = "select case when pg_is_in_recovery() then pg_get_wal_replay_pause_state() else 'promoted' end";
+        side.note(name + ", at its target it is", Await.value(node + " is at its target", Side.LIMIT,
+                () -> Optional.of(node.sql(state).single()).filter(List.of("paused", "promoted")::contains),
+                node::describe));
     }
 
     private static void promoteStandby(Side side) {

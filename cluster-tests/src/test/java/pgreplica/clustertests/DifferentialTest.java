@@ -143,6 +143,8 @@ class DifferentialTest {
     private static void noteRefusals(Side side, Node primary) throws IOException, SqlFailure {
         try (var session = Side.session(primary)) {
             side.note("pg_promote()", Side.outcome(session, "select pg_promote()"));
+            side.setEverywhere("lock_timeout", "1h");
+            side.note("ALTER SYSTEM of a shared setting", Side.outcome(session, "alter system reset lock_timeout"));
         }
         for (var name : List.of("backup", "n2_i1_t3")) {
             side.noteSuccess("replication connection named " + name, Side.client(primary, "psql", "-Xc",

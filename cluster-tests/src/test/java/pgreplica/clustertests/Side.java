@@ -141,6 +141,12 @@ final class Side implements AutoCloseable {
                 cluster::describe);
     }
 
+    /** Gives all servers a value of a setting. */
+    void setEverywhere(String name, String value) throws IOException, SqlFailure {
+        if (!plain) SharedSettingsTest.set(primary(), name, value);
+        else cluster.nodes().forEach(node -> node.sql("alter system set " + name + " = '" + value + "'"));
+    }
+
     /** Plain servers never fail over by themselves. */
     void pauseFailover(boolean paused) {
         if (!plain) primary().sql(paused ? "select pg_replica.pause()" : "select pg_replica.resume()");
