@@ -89,8 +89,11 @@ final class Site {
     Map<String, Double> gone() {
         var primary = calm();
         try (var client = new ManualClients(cluster, primary, 1)) {
-            // By then the lease is the short one of a primary that has clients.
-            Await.comesTrue(Duration.ofSeconds(1), () -> false);
+            // After so many commits the lease is the short one of a primary that has clients.
+            String enough = "select count(*) > " + primary.sql("app", "select count(*) + 20 from orders").single()
+                    + " from orders";
+            Await.condition("the client writes", LIMIT, () -> primary.sql("app", enough).single().equals("t"),
+                    cluster::describe);
             client.forget();
             return Map.of("first write", client.backAfter(cluster.isolateCompletely(primary), LIMIT).getFirst());
         } finally {
