@@ -19,6 +19,7 @@ look_at_cluster() {
 }
 
 look_at_server() {
+    local copied="^$OLD_CONFIG/[^/]*[.]conf$|/postgresql.auto.conf$"
     refuse_any "select '$OLD/$NAME' where current_setting('shared_preload_libraries') !~ '\\mpg_replica\\M'" \
         "% is no node of pg_replica. Upgrade it with pg_upgradecluster"
     refuse_any "select '$OLD/$NAME' where current_setting('pg_replica.witness')::bool" "% is a witness; $BY_HAND"
@@ -32,8 +33,10 @@ look_at_server() {
         "% has a password, which this command would show in the list of processes; $BY_HAND"
     refuse_any "select name from pg_settings where (name ~ '^ssl_.*_(file|dir)$' and current_setting('ssl')::bool
             or name ~ '^(hba_file|ident_file|pg_replica.(secret_|pass)file)$')
-        and (setting ~ '^[^/]' or starts_with(setting, current_setting('data_directory') || '/'))" \
-        "% names a file in the old data directory. Move it to $OLD_CONFIG"
+        and (setting ~ '^[^/]' or starts_with(setting, current_setting('data_directory') || '/'))
+        and setting !~ '$copied' union select sourcefile from pg_file_settings
+        where starts_with(sourcefile, current_setting('data_directory') || '/') and sourcefile !~ '$copied'" \
+        "%: this file in the old data directory would be lost. Move it out"
     refuse_any "select slot_name::text from pg_replication_slots where slot_type = 'logical'" \
         "logical replication slots would be lost: %. Drop them, and make them anew after the upgrade"
     refuse_any "select 'paused' where case when pg_is_in_recovery() then pg_is_wal_replay_paused() end" \
@@ -70,7 +73,8 @@ note_facts() {
     [ ! -L "$OLD_DATA/pg_wal" ] ||
         NEW_WAL=$(realpath "$OLD_DATA/pg_wal" | sed -E "s,/$OLD(/|\$),/$NEW\1,; t; s,\$,-$NEW,")
     for name in "$NEW_CONFIG" "$NEW_DATA" "$NEW_FILES" "$NEW_WAL" "$OLD_DATA"/pg_tblspc/*/PG_"$NEW"_*; do
-        [ ! -e "$name" ] || refuse "$name is in the way. If that is an unused cluster: pg_dropcluster --stop $NEW $NAME"
+        [ -z "$(ls -A "$name" 2>/dev/null)" ] ||
+            refuse "$name is in the way. Remove it if it is unused; on Debian: pg_dropcluster --stop $NEW $NAME"
     done
     mkdir -p "$WORK" && chmod 700 "$WORK" && cd "$WORK" || exit 1
     for name in PGHOST PGPORT NODE ROLE PASSFILE OPTIONS WAL_LEVEL OLD_STATE LIBRARIES PEERS STANDBYS NODES NEW_WAL; do
@@ -82,7 +86,7 @@ segment_size() { echo "--wal-segsize=$(($(control "$OLD_BIN" "$OLD_DATA" 'Bytes 
 
 # As the old one was made.
 make_data_directory() {
-    local options=(--no-sync --auth=reject "$(segment_size)")
+    local options=(--no-sync --auth=reject -U "$PGUSER" "$(segment_size)")
     if [ "$(control "$OLD_BIN" "$OLD_DATA" 'Data page checksum version')" != 0 ]; then
         options+=(--data-checksums)
     elif [ "$NEW" -ge 18 ]; then
@@ -109,18 +113,22 @@ look_at_room() {
         refuse "the file system of $NEW_DATA has $((free)) MB free, and about $needed MB are needed"
 }
 
-copy_configuration() {
-    mkdir -p "$NEW_CONFIG"
-    echo manual >"$NEW_CONFIG/start.conf"
-    tar -C "$OLD_CONFIG" --exclude=./{start.conf,log,pgdata} -cf - . | tar -C "$NEW_CONFIG" -xpf -
-    sed -E '/^(synchronous_standby_names|pg_replica\.(sync_generation|state_dir|nodes)|primary_conninfo) /d' \
-        "$OLD_DATA/postgresql.auto.conf" >"$NEW_DATA/postgresql.auto.conf"
-    echo "pg_replica.state_dir = '$NEW_FILES/state'" >>"$NEW_DATA/postgresql.auto.conf"
-    # A file that is a link becomes one of its own, so the old version's stays as it is.
+copy_settings_in_data() {
+    find "$OLD_DATA/" -maxdepth 1 -name '*.conf' ! -name postgresql.auto.conf -exec cp -pt "$NEW_DATA" {} +
+}
+
+# A file that is a link becomes one of its own, so the old version's stays as it is.
+rewrite_paths() {
     find "$NEW_CONFIG" "$NEW_DATA/postgresql.auto.conf" -name '*.conf' -xtype f -exec sed -Ei \
         -e "s,$OLD_CONFIG\\b,$NEW_CONFIG,g; s,$OLD_FILES/,$NEW_FILES/,g" \
         -e "/^\\s*(cluster_name|external_pid_file)\\b/s,\\b$OLD([/-]),$NEW\\1," {} +
-    pg_conftool "$NEW_CONFIG/postgresql.conf" set data_directory "$NEW_DATA"
+}
+
+copy_configuration() {
+    sed -E '/^(synchronous_standby_names|pg_replica\.(sync_generation|state_dir|nodes)|primary_conninfo) /d' \
+        "$OLD_DATA/postgresql.auto.conf" >"$NEW_DATA/postgresql.auto.conf"
+    copy_settings
+    echo "pg_replica.state_dir = '$NEW_FILES/state'" >>"$NEW_DATA/postgresql.auto.conf"
     [ "$("$NEW_BIN/postgres" -D "$NEW_CONFIG" -C data_directory 2>settings.log)" = "$NEW_DATA" ] &&
         "$NEW_BIN/postgres" -D "$NEW_CONFIG" -c "shared_preload_libraries=$LIBRARIES" -C shared_memory_size \
             &>settings.log || refuse "PostgreSQL $NEW does not start with these settings: $(cat settings.log)"
@@ -129,8 +137,10 @@ copy_configuration() {
 }
 
 pg_upgrade() {
+    local old='-c archive_mode=off'
+    [ ! -e old.conf ] || old+=" -c config_file=$WORK/old.conf"
     "$NEW_BIN/pg_upgrade" -b "$OLD_BIN" -d "$OLD_CONFIG" -B "$NEW_BIN" -D "$NEW_CONFIG" --link -j "$(nproc)" \
-        -o '-c archive_mode=off' -O '-c allow_system_table_mods=on -c archive_mode=off' "$@" &>pg_upgrade.log 9>&- ||
+        -o "$old" -O '-c allow_system_table_mods=on -c archive_mode=off' "$@" &>pg_upgrade.log 9>&- ||
         refuse "pg_upgrade: $(
             grep -v ' ok *$' pg_upgrade.log | tail -n 15
             cat "$NEW_DATA"/pg_upgrade_output.d/*/*.txt 2>/dev/null
@@ -141,7 +151,7 @@ pg_upgrade() {
 rehearse() {
     local status=0
     pg_upgrade --check -p "$PGPORT" -P 50433
-    "$NEW_BIN/initdb" --no-sync --auth=trust "$(segment_size)" -D scratch >/dev/null
+    "$NEW_BIN/initdb" --no-sync --auth=trust -U "$PGUSER" "$(segment_size)" -D scratch >/dev/null
     "$NEW_BIN/pg_ctl" -s -D scratch -l scratch.log start -o "-c config_file='$NEW_CONFIG/postgresql.conf' \
         -c data_directory='$WORK/scratch' -c hba_file='$WORK/scratch/pg_hba.conf' -c external_pid_file='$WORK/pid' \
         -c shared_preload_libraries='$LIBRARIES' -c listen_addresses= -k '$WORK' -p $PGPORT -c shared_buffers=32MB \
@@ -157,8 +167,6 @@ rehearse() {
 
 prepare() {
     local address answer
-    [ -x "$NEW_BIN/pg_upgrade" ] && [ -e "/usr/lib/postgresql/$NEW/lib/pg_replica.so" ] ||
-        refuse "install postgresql-$NEW and postgresql-$NEW-pg-replica first"
     [[ $OLD_DATA =~ ^[[:alnum:]/._-]+$ ]] || refuse "the path $OLD_DATA has blanks or special characters; $BY_HAND"
     PGPORT=$(sed -n 4p "$OLD_DATA/postmaster.pid") PGHOST=$(sed -n 5p "$OLD_DATA/postmaster.pid")
     export PGPORT PGHOST

@@ -11,11 +11,10 @@ await_standbys() {
     ask checkpoint
 }
 
-# From here on the old server must not start with the machine.
+# The input says whether the old server starts with the machine.
 begin() {
-    [ -e start.conf ] || put start.conf <"$OLD_CONFIG/start.conf"
+    if [ -e start.conf ]; then cat >/dev/null; else put start.conf; fi
     mark begun
-    echo manual | put "$OLD_CONFIG/start.conf"
     [ ! -e primary ] || ask 'select pg_replica.pause()' >/dev/null
 }
 

@@ -220,6 +220,7 @@ prove() {
     stage dist
     deb_of_all
     stage major-upgrade
+    stage major-upgrade 17 18
     stage rpm
     stage heap-fixes
     stage mutants
