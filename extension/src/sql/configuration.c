@@ -246,7 +246,8 @@ check_server(PgrProblems *problems)
 						"it is not used: a node is needed with all that it received when the primary is lost");
 	if (overridden.need.setting != NULL)
 		pgr_problem_add(problems, false, overridden.need.setting, overridden.less,
-						"Set it to what the primary has, on all nodes.",
+						"To lower it, give all nodes this value and call pg_replica.restart() on the primary. "
+						"Otherwise set it to what the primary has.",
 						"it is not used: the data was written with %d, and a standby does not start with less",
 						overridden.need.least);
 	if (pgr_replication_user[0] == '\0')

@@ -78,6 +78,8 @@ class LoweringTest {
             var primary = cluster.awaitPrimary();
             var standby = cluster.others(primary).getFirst();
             assertThat(primary.sql("show max_connections").single()).isEqualTo("100");
+            assertThat(primary.sql("select fix from pg_replica.check() where setting = 'max_connections' and not ok")
+                    .values().toString()).contains("pg_replica.restart()");
 
             Files.writeString(standby.files().config(), "shared_preload_libraries = ''\n", StandardOpenOption.APPEND);
             standby.sql("select pg_reload_conf()");
