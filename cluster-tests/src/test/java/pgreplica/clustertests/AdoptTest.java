@@ -78,6 +78,7 @@ class AdoptTest {
     @Tag("long")
     void aBackupOfPgBackRestIsAdoptedThroughKills() throws IOException {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v pgbackrest")).ok(), "no pgBackRest");
+        DifferentialTools.assumeThisMachinesServer();
         try (var cluster = Cluster.of(3).configInside().create()) {
             var node = BackupToolsTest.startWithPgBackRest(cluster);
             cluster.prepareLedger();
