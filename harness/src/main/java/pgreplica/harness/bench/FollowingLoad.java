@@ -3,9 +3,12 @@ package pgreplica.harness.bench;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import java.util.regex.Pattern;
 
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -22,6 +25,7 @@ public final class FollowingLoad implements AutoCloseable {
     private static final int SPARE_PROCESSES = 20;
     private static final Duration PATIENCE = Duration.ofSeconds(20);
     private static final Duration RETRY = Duration.ofMillis(500);
+    private static final Pattern PROMOTION = Pattern.compile("selected new timeline ID: (\\d+)");
 
     /** What the servers have too little of. */
     public enum Limit { CPU, PROCESSES }
@@ -32,6 +36,7 @@ public final class FollowingLoad implements AutoCloseable {
     private final AtomicInteger commits = new AtomicInteger();
     private final long promotionsBefore;
     private volatile boolean stopping;
+    private volatile boolean resting;
 
     public FollowingLoad(Cluster cluster, Limit limit) {
         this.cluster = cluster;
@@ -50,7 +55,9 @@ public final class FollowingLoad implements AutoCloseable {
 
     private void follow(String statement) {
         while (!stopping) {
-            for (var node : cluster.nodes()) work(node, statement);
+            for (var node : cluster.nodes()) {
+                if (!resting) work(node, statement);
+            }
             LockSupport.parkNanos(RETRY.toNanos());
         }
     }
@@ -59,7 +66,7 @@ public final class FollowingLoad implements AutoCloseable {
         try {
             var session = Session.open(node.application(), PATIENCE);
             try {
-                while (!stopping && session.acceptsWrites()) {
+                while (!stopping && !resting && session.acceptsWrites()) {
                     session.query(statement, PATIENCE);
                     commits.incrementAndGet();
                 }
@@ -73,8 +80,7 @@ public final class FollowingLoad implements AutoCloseable {
 
     /** From the logs, because no session may get in. */
     private long promotions() {
-        return cluster.nodes().stream().flatMap(node -> node.log().lines())
-                .filter(line -> line.contains("selected new timeline ID")).count();
+        return cluster.nodes().stream().flatMap(node -> PROMOTION.matcher(node.log()).results()).count();
     }
 
     /** Lets the load go on for so long; returns the failovers since it began. */
@@ -87,17 +93,35 @@ public final class FollowingLoad implements AutoCloseable {
         return commits.get();
     }
 
-    /** Kills the primary under the load; returns the milliseconds until the next promotion. */
+    /**
+     * Kills the primary under the load; returns the milliseconds until the next promotion. Clients may have taken the
+     * processes that the standbys need to stream, and an outdated standby is not promoted. Then they disconnect first,
+     * until the standbys have caught up.
+     */
     public double killPrimary() {
-        var primary = Await.value("a node that accepts writes", Cluster.WHOLE_LIMIT, () -> cluster.nodes().stream()
-                .filter(node -> node.log().lastIndexOf("writes are accepted here") > node.log()
-                        .lastIndexOf("writes are refused here"))
-                .findFirst(), cluster::describe);
+        resting = hasOutdatedStandby(lastPromoted());
+        Await.condition("no standby is outdated", Cluster.WHOLE_LIMIT, () -> !hasOutdatedStandby(lastPromoted()),
+                cluster::describe);
+        resting = false;
+        int earlier = commits();
+        Await.condition("clients write", Cluster.WHOLE_LIMIT, () -> commits() > earlier, cluster::describe);
+        var primary = lastPromoted();
         long before = promotions();
         long instant = primary.kill();
         Await.condition("another node is promoted", Cluster.WHOLE_LIMIT, () -> promotions() > before,
                 cluster::describe);
         return (System.nanoTime() - instant) / 1e6;
+    }
+
+    private Node lastPromoted() {
+        return Collections.max(cluster.nodes(), Comparator.comparingInt(node -> PROMOTION.matcher(node.log()).results()
+                .mapToInt(found -> Integer.parseInt(found.group(1))).max().orElse(0)));
+    }
+
+    private static boolean hasOutdatedStandby(Node primary) {
+        var log = primary.log();
+        return log.lastIndexOf("no node is promoted that lacks") > log
+                .lastIndexOf("no position in the WAL is required");
     }
 
     @Override
