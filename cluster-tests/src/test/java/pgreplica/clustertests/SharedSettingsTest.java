@@ -2,13 +2,11 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P12;
 
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -188,8 +186,7 @@ class SharedSettingsTest {
     @Guards(P11)
     @Tag("long")
     void aClusterWithANodeOfAFormerReleaseSharesNothing() {
-        var former = System.getenv("PGREPLICA_FORMER");
-        assumeTrue(former != null);
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
         try (var cluster = Cluster.of(3).untraced().create()) {
             cluster.install(ServerCopy.builtFor(cluster.node("n1").version()).orElseThrow());
             cluster.startAll();
@@ -197,7 +194,7 @@ class SharedSettingsTest {
             var primary = cluster.awaitPrimary();
             var standby = cluster.others(primary).getFirst();
             standby.stop();
-            cluster.install(Path.of(former));
+            cluster.install(former);
             standby.start();
             cluster.awaitWhole();
             assertThatThrownBy(() -> set(primary, "jit", "off")).hasMessageContaining(standby + " runs pg_replica 1.2");
