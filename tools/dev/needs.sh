@@ -57,7 +57,8 @@ missing_for_tests() {
 # Without these some tests are reported as not tested.
 missing_for_more_tests() {
     local item
-    for item in haproxy:haproxy chromium:chromium chromedriver:chromium-driver arping:iputils-arping; do
+    for item in haproxy:haproxy chromium:chromium chromedriver:chromium-driver arping:iputils-arping \
+        strace:strace; do
         PATH=$PATH:/usr/sbin has "${item%:*}" || echo "${item#*:}"
     done
     [ -x /usr/sbin/pgbouncer ] || echo pgbouncer

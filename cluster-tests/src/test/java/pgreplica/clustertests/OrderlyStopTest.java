@@ -2,6 +2,7 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P16;
 import static pgreplica.clustertests.Guarantee.P4;
@@ -92,16 +93,21 @@ class OrderlyStopTest {
     @Guards(P11)
     @Tag("essential")
     void signalsDoNotEndTheProcessThatFinishesASwitchover() throws Exception {
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v strace")).ok(), "no strace");
         SharedCluster.use(cluster -> {
             var former = cluster.awaitPrimary();
             long mark = former.logMark();
-            var signals = new ProcessBuilder("bash", "-c", "while kill -HUP -- -$0; do :; done",
-                    former.worker().orElseThrow().toString()).redirectError(ProcessBuilder.Redirect.DISCARD).start();
-            try {
+            // The first system call of a forked process gets a signal.
+            var strace = new ProcessBuilder("strace", "-f", "-e", "trace=set_robust_list", "-e",
+                    "inject=set_robust_list:signal=HUP", "-p", former.worker().orElseThrow().toString()).start();
+            try (var said = strace.errorReader()) {
+                assumeTrue(String.valueOf(said.readLine()).endsWith("attached"), "needs the right to trace a server");
                 former.sql("select pg_replica.failover()");
                 former.awaitLog("pg_replica restarts this server", mark, Cluster.PRIMARY_LIMIT);
+                assertThat(String.join("\n", said.lines().toList())).contains("set_robust_list")
+                        .doesNotContain("killed by SIGHUP");
             } finally {
-                signals.destroyForcibly().waitFor();
+                strace.destroy();
             }
             cluster.awaitPrimaryOtherThan(former);
         });
