@@ -90,6 +90,18 @@ class AdoptionTest {
         }
     }
 
+    /** A9: in an election the node has reported a position far beyond the restored data's end. */
+    @Test
+    void whatWasReportedOfTheFormerDataIsForgotten() {
+        for (var name : new String[] {"n2", "n3"}) cluster.member(name).end = cluster.member("n1").end;
+        cluster.give("n1", new Event.Requested(6, new Request.Switchover(new NodeId("n2"), false)));
+        cluster.run(5000);
+        assertThat(cluster.member("n3").state.instance().floor()).isEqualTo(new Lsn(0x9000000));
+        restore();
+        ask(consent(), 2);
+        assertAdopted(15);
+    }
+
     @Test
     void noTimelineOfTheArchiveIsUsedAgain() {
         restore();
