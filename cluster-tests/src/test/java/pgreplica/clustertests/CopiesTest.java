@@ -33,7 +33,6 @@ class CopiesTest {
 
     @Test
     @Guards({P3, P11})
-    @Tag("turn")
     void dataThatWasMovedAfterACleanStopGoesOnAndWhatItLeftBehindDoesNot() throws IOException {
         try (var cluster = Quorums.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
@@ -93,7 +92,6 @@ class CopiesTest {
     /** The copy runs in the network namespace of another node, and so calls from that node's address. */
     @Test
     @Guards({P1, P11})
-    @Tag("turn")
     void aCopyOfAMachineDoesNotDisplaceItsNode() throws IOException {
         try (var cluster = Cluster.of(3).namespaces().start()) {
             var primary = cluster.awaitWhole().awaitPrimary();

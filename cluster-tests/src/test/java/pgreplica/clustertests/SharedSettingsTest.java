@@ -143,7 +143,6 @@ class SharedSettingsTest {
 
     @Test
     @Guards({P11, P12})
-    @Tag("turn")
     void nothingLocksOutTheNodesAndOnlySuperusersShare() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(3).set("ssl", "on").create()) {
             for (var node : cluster.nodes()) admitNodesByNameOverTls(node);
