@@ -36,7 +36,6 @@ public final class FollowingLoad implements AutoCloseable {
     private final AtomicInteger commits = new AtomicInteger();
     private final long promotionsBefore;
     private volatile boolean stopping;
-    private volatile boolean resting;
 
     public FollowingLoad(Cluster cluster, Limit limit) {
         this.cluster = cluster;
@@ -55,9 +54,7 @@ public final class FollowingLoad implements AutoCloseable {
 
     private void follow(String statement) {
         while (!stopping) {
-            for (var node : cluster.nodes()) {
-                if (!resting) work(node, statement);
-            }
+            for (var node : cluster.nodes()) work(node, statement);
             LockSupport.parkNanos(RETRY.toNanos());
         }
     }
@@ -66,7 +63,7 @@ public final class FollowingLoad implements AutoCloseable {
         try {
             var session = Session.open(node.application(), PATIENCE);
             try {
-                while (!stopping && !resting && session.acceptsWrites()) {
+                while (!stopping && session.acceptsWrites()) {
                     session.query(statement, PATIENCE);
                     commits.incrementAndGet();
                 }
@@ -93,18 +90,8 @@ public final class FollowingLoad implements AutoCloseable {
         return commits.get();
     }
 
-    /**
-     * Kills the primary under the load; returns the milliseconds until the next promotion. Clients may have taken the
-     * processes that the standbys need to stream, and an outdated standby is not promoted. Then they disconnect first,
-     * until the standbys have caught up.
-     */
+    /** Kills the primary under the load; returns the milliseconds until the next promotion. */
     public double killPrimary() {
-        resting = hasOutdatedStandby(lastPromoted());
-        Await.condition("no standby is outdated", Cluster.WHOLE_LIMIT, () -> !hasOutdatedStandby(lastPromoted()),
-                cluster::describe);
-        resting = false;
-        int earlier = commits();
-        Await.condition("clients write", Cluster.WHOLE_LIMIT, () -> commits() > earlier, cluster::describe);
         var primary = lastPromoted();
         long before = promotions();
         long instant = primary.kill();
@@ -116,12 +103,6 @@ public final class FollowingLoad implements AutoCloseable {
     private Node lastPromoted() {
         return Collections.max(cluster.nodes(), Comparator.comparingInt(node -> PROMOTION.matcher(node.log()).results()
                 .mapToInt(found -> Integer.parseInt(found.group(1))).max().orElse(0)));
-    }
-
-    private static boolean hasOutdatedStandby(Node primary) {
-        var log = primary.log();
-        return log.lastIndexOf("no node is promoted that lacks") > log
-                .lastIndexOf("no position in the WAL is required");
     }
 
     @Override
