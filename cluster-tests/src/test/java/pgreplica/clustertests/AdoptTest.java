@@ -184,6 +184,8 @@ class AdoptTest {
 
             assertThat(first.sql("app", "select sum(i) from orders").single()).isEqualTo("3");
             assertThat(first.sql("show archive_mode").single()).isEqualTo("off");
+            assertThat(first.sql("select name from pg_file_settings where name ~ '^(restore_command|recovery_target)'")
+                    .values()).isEmpty();
             assertThat(first.sql("select to_regclass('pg_replica.settings')").single()).as("shared settings").isNull();
             assertThat(production.awaitWhole().awaitPrimary().sql("select term from pg_replica.status()").single())
                     .isEqualTo(term);
