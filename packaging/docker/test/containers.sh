@@ -79,11 +79,13 @@ ask() { PGCONNECT_TIMEOUT=5 psql -h "${addresses[$1]:-$1}" -p 5432 -XAtqc "$2" 2
 answers() { [ "$(ask "$1" "$2")" = "$3" ]; }
 expect() { answers "$@" || fail "$1 answers \"$2\" with \"$(cat "$work/answer")\", not with \"$3\""; }
 
-# Whether one of the hosts $@ is the primary and sees the others stream. Sets primary.
+# Whether one of the hosts $@ is the primary and sees the others stream. Sets primary. members() can be a second old,
+# so the WAL senders are counted too.
 is_whole() {
     for primary in "$@"; do
-        ! answers "$primary" "select count(*) filter (where state = 'streaming'), bool_or(pg_is_in_recovery())
-            from pg_replica.members()" "$(($# - 1))|f" || return 0
+        ! answers "$primary" "select count(*) filter (where state = 'streaming'), bool_or(pg_is_in_recovery()),
+            (select count(*) >= $# - 1 from pg_stat_replication where state = 'streaming')
+            from pg_replica.members()" "$(($# - 1))|f|t" || return 0
     done 2>/dev/null
     return 1
 }
