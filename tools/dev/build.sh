@@ -63,22 +63,33 @@ remove_orphans() {
     done
 }
 
+# Copies files into the directory $1. Tests of another command may be reading what lies there, or have it mapped: they
+# find the old file or the new one, and never half of one.
+put() {
+    local file
+    for file in "${@:2}"; do
+        cp "$file" "$1/${file##*/}.$BASHPID"
+        mv -f "$1/${file##*/}.$BASHPID" "$1/${file##*/}"
+    done
+}
+
 # The extension for the server whose pg_config is $2, into the directory $1. The rest is for make.
 build_extension() {
     local out=$1 pg_config=$2 server
     server=$("$pg_config" --version)${TARGET_ARCH:+ with $TARGET_ARCH}
-    [ "$(cat "$out/SERVER" 2>/dev/null)" = "$server" ] || rm -rf "$out"/extension/src
-    mkdir -p "$out/extension"
-    echo "$server" >"$out/SERVER"
+        mkdir -p "$out/extension"
+    if [ "$(cat "$out/SERVER" 2>/dev/null)" != "$server" ]; then
+        rm -rf "$out"/extension/src
+        echo "$server" >"$out/SERVER"
+    fi
+
     remove_orphans "$out/extension"
     if ! make_extension "$out" "$pg_config" "${@:3}" -q all; then
         say "compiling C for $server (up to two minutes after a translation)"
         make_extension "$out" "$pg_config" "${@:3}" all
     fi
-    cp extension/pg_replica.control extension/sql/*.sql "$out"
-    # A server that has the old one mapped keeps it.
-    cp "$out/extension/pg_replica.so" "$out/pg_replica.so.new"
-    mv -f "$out/pg_replica.so.new" "$out/pg_replica.so"
+        put "$out" extension/pg_replica.control extension/sql/*.sql "$out/extension/pg_replica.so"
+
 }
 
 # Two commands at a time take turns here, and in build.
@@ -163,7 +174,8 @@ build_breakable() {
     local build=$1 out=$1/breakable compiler objects
     compiler=$(compiler_for "$2")
     mkdir -p "$out"
-    cp "$build"/pg_replica.control "$build"/*.sql "$out"
+        put "$out" "$build"/pg_replica.control "$build"/*.sql
+
     ! is_fresh "$out" "$build/extension/pg_replica.so" extension/test/breakable_core.c || return 0
     say "compiling the extension with a core that can be broken"
     nice "$compiler" -std=gnu11 -O2 -fPIC -fvisibility=hidden -Wall -Werror -Iextension/src \
