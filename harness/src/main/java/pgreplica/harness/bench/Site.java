@@ -135,6 +135,12 @@ final class Site {
                 (System.nanoTime() - instant) / 1e6);
     }
 
+    /** Recovery and checkpoints that an experiment has left running would slow down the next cluster's turn. */
+    void settle() {
+        calm().sql("postgres", "checkpoint", LIMIT);
+        cluster.others(calm()).forEach(standby -> standby.sql("postgres", "checkpoint", LIMIT));
+    }
+
     /** Empty files stand in for tables. */
     private void addFiles(List<Node> nodes) {
         var third = cluster.nodes().getLast();

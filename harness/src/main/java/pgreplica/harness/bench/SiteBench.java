@@ -93,6 +93,7 @@ public final class SiteBench {
                     System.out.printf("run %d, %s: %s %.0f (the run took %.0f s)%n", run, name, what, value,
                             (System.nanoTime() - began) / 1e9);
                 });
+                if (chosen.setup != Setup.NEW_FOR_EACH_RUN) site.getValue().settle();
             } catch (HarnessException failure) {
                 System.out.printf("run %d, %s: FAILED: %s%n", run, name, failure.getMessage());
                 values.computeIfAbsent(name + ": FAILED after", _ -> new ArrayList<>())
