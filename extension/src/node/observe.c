@@ -266,8 +266,7 @@ look_at_oldest_wal(PgrObservation *out)
 		known.missing_fork = pgr_segments_missing_fork(out->timeline);
 		known.missing_fork_of = out->timeline;
 	}
-	/* A standby that ends exactly at that fork, as a primary does after its shutdown, has yet to cross it. */
-	out->oldest_lsn = Max(known.oldest, known.missing_fork + (known.missing_fork != 0));
+	out->oldest_lsn = Max(known.oldest, known.missing_fork);
 }
 
 static int

@@ -84,7 +84,7 @@ class TimelineTest {
         }
     }
 
-    /** A primary that has shut down ends exactly at the fork, and still asks for that segment from its beginning. */
+    /** A primary that has shut down ends exactly at the fork. It goes on with the next timeline, without a clone. */
     @Test
     @Guards({P7, P11})
     @Timeout(300)
@@ -99,8 +99,10 @@ class TimelineTest {
             second.kill();
             second.start();
             cluster.awaitPrimary().sql("app", "create table later ()");
+            long mark = away.logMark();
             away.start();
             cluster.awaitWhole();
+            assertThat(away.logSince(mark)).doesNotContain("clones this node");
             Checks.allNodesIdentical(cluster);
         }
     }

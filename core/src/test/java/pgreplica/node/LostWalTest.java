@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 
@@ -53,6 +54,30 @@ class LostWalTest {
             n2.end = new Lsn(n2.end.value() + 0x100);
             cluster.run(1000);
         }
+        assertThat(isCloned()).isFalse();
+    }
+
+    /** The primary accepts START_REPLICATION, and only then finds that the segment is missing. */
+    @Test
+    void aStandbyWhoseEveryAttemptStreamsForAMomentIsCloned() {
+        breakTheStream(new Lsn(0x2000000));
+        n2.stalled = true;
+        for (int i = 0; i < 4; i++) {
+            n2.upstream = Optional.of(new NodeId("n1"));
+            cluster.run(500);
+            n2.upstream = Optional.empty();
+            cluster.run(1000);
+        }
+        assertThat(isCloned()).isTrue();
+    }
+
+    @Test
+    void aStandbyThatStreamsAgainIsNotCloned() {
+        breakTheStream(new Lsn(0x2000000));
+        n2.stalled = true;
+        cluster.run(1000);
+        n2.upstream = Optional.of(new NodeId("n1"));
+        cluster.run(10_000);
         assertThat(isCloned()).isFalse();
     }
 

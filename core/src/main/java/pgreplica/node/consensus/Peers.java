@@ -33,7 +33,7 @@ public final class Peers {
         var node = envelope.from().node();
         var before = turn.peer(node);
         var after = before.heard(envelope.from(), envelope.clusterId(), status, turn.now);
-        var noted = after.withIdleSince(idleSince(before, status, turn.now));
+        var noted = after.withIdleSince(idleSince(before, status, turn.observed.oldest(), turn.now));
         var end = Primary.end(turn);
         var reached = Primary.isLatest(turn, node) ? turn.observed.flushed() : status.flushed();
         boolean level = end.isAfter(Lsn.ZERO) && !end.isAfter(reached);
@@ -41,8 +41,10 @@ public final class Peers {
     }
 
     /** Since when a node that was told to follow has neither streamed nor moved; 0 if it does (B9, lesson 33). */
-    private static long idleSince(Peer before, NodeStatus status, long now) {
-        boolean idle = status.following().number() > 0 && !status.streaming();
+    private static long idleSince(Peer before, NodeStatus status, Lsn oldest, long now) {
+        // Each request for a missing segment streams for a moment, until the WAL sender fails to open the file.
+        boolean inVain = before.idleSinceMillis() != 0 && oldest.isAfter(status.flushed());
+        boolean idle = status.following().number() > 0 && (!status.streaming() || inVain);
         boolean moved = before.status().isEmpty()
                 || !before.status().get().flushed().equals(status.flushed());
         if (!idle || moved) return idle ? now : 0;

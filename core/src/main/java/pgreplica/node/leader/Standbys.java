@@ -169,7 +169,7 @@ public final class Standbys {
 
     /** A standby that stands still below the oldest WAL that is left needs the archive, or a clone. */
     private static boolean lostItsWal(Turn turn, Peer peer, NodeStatus status) {
-        boolean idle = peer.idleSinceMillis() > 0
+        boolean idle = !status.streaming() && peer.idleSinceMillis() > 0
                 && turn.now - peer.idleSinceMillis() > turn.settings.electionTimeoutMillis() * 3L;
         return idle && turn.observed.oldest().isAfter(status.flushed());
     }
