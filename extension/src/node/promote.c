@@ -122,8 +122,8 @@ pgr_promotion_withdraw(void)
 bool
 pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, size_t error_size)
 {
-	TimeLineID current = 0, lost;
-	XLogRecPtr replayed, received = GetWalRcvFlushRecPtr(NULL, NULL);
+	TimeLineID current = 0, lost, parent;
+	XLogRecPtr fork, replayed, received = GetWalRcvFlushRecPtr(NULL, NULL);
 
 	if (!RecoveryInProgress())
 		return pgr_fail(error, error_size, "this server is not a standby, so it cannot be promoted to timeline %u",
@@ -134,6 +134,9 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	if (timeline - current > PGR_PLACEHOLDERS_MAX)
 		return pgr_fail(error, error_size, "timeline %u is more than %d above this server's timeline %u", timeline,
 						PGR_PLACEHOLDERS_MAX, current);
+	/* A slow promotion is asked for again.  If it has written its history file, it needs only time. */
+	if (PromoteIsTriggered() && pgr_history_read(timeline, &parent, &fork) == PGR_HISTORY_REAL)
+		return true;
 	pgr_promotion_withdraw();
 	if (!number_is_free(timeline, error, error_size))
 		return false;

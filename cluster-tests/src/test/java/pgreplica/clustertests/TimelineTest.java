@@ -8,6 +8,7 @@ import static pgreplica.clustertests.Guarantee.P7;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -81,6 +82,26 @@ class TimelineTest {
                     cluster::describe);
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
+        }
+    }
+
+    /** Every promotion takes longer than the 30 election timeouts after which another node is tried. */
+    @Test
+    @Guards(P11)
+    @Timeout(300)
+    @Tag("long")
+    void aPromotionThatIsSlowOnEveryNodeEnds() {
+        try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "400ms").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            for (var node : cluster.nodes()) {
+                node.sql("alter system set recovery_end_command = 'sleep 15'");
+                node.sql("select pg_reload_conf()");
+            }
+            first.sql("select pg_replica.failover()");
+            Await.condition("a new primary accepts writes", Duration.ofMinutes(2), () -> cluster.nodes().stream()
+                    .anyMatch(node -> node.log().matches("(?s).*rule 50.*writes are accepted here.*")),
+                    cluster::describe);
+            assertThat(cluster.nodes()).noneMatch(node -> node.log().contains("promotion failed"));
         }
     }
 

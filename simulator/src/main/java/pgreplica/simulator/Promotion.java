@@ -4,13 +4,15 @@ package pgreplica.simulator;
 final class Promotion {
     /** A start that lasted so long may be asked again for what failed before it, and each time later. */
     private static final long FAILURE_COUNTS_MILLIS = 10_000;
+    private static final long SLOW_MILLIS = 40_000;
 
     private final Postgres postgres;
     private final Host host;
     private final World world;
     private final Dice dice;
 
-    // These two faults survive a restart.
+    // These faults survive a restart.
+    private boolean slow;
     private boolean hang;
     private boolean fail;
     private String failure = "";
@@ -40,6 +42,12 @@ final class Promotion {
         hang = now;
     }
 
+    /** From now on a promotion takes longer than a leader waits for it at first. */
+    void slowDown() {
+        world.say(host, "PROMOTES SLOWLY");
+        slow = true;
+    }
+
     /** Makes promotions fail. As soon as the cause is mended the server restarts, and forgets the failure. */
     void fail(boolean now) {
         world.say(host, now ? "HAS NO ROOM FOR A PROMOTION" : "HAS ROOM FOR A PROMOTION");
@@ -65,8 +73,8 @@ final class Promotion {
 
     void begin(long usualMillis, int start, Runnable done) {
         underWay = true;
-        long millis = dice.chance(world.slowPromotions) ? dice.between(200, 40_000) : usualMillis;
-        postgres.after(millis, start, () -> {
+        long millis = dice.chance(world.slowPromotions) ? dice.between(200, SLOW_MILLIS) : usualMillis;
+        postgres.after(slow ? SLOW_MILLIS : millis, start, () -> {
             if (hang) return;
             underWay = false;
             if (fail) {

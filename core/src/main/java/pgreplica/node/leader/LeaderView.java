@@ -33,6 +33,8 @@ import pgreplica.node.state.Turn;
 public final class LeaderView implements View {
     /** A second crash of the same primary within this time uses its grace up (B10). */
     private static final long CRASHES_APART_MILLIS = 60_000;
+    private static final int MAX_DOUBLINGS = 5;
+    private static final int ATTEMPTS_WAL_BYTES = 1024;
 
     private final Turn turn;
 
@@ -317,8 +319,17 @@ public final class LeaderView implements View {
                 || turn.operation.promotingTo().equals(latest.get().timeline()) && !OwnStatus.isOperationOverdue(turn);
     }
 
+    /** Twice as long at each new attempt of this node, or a promotion that is slow on every node would never end. */
     private static long promotionPatience(Turn turn) {
-        return turn.settings.electionTimeoutMillis() * 30L;
+        var appointments = turn.cluster.appointments();
+        int attempts = 0;
+        for (int i = appointments.size() - 2; i >= 0; i--) {
+            var earlier = appointments.get(i);
+            // An attempt that was given up late has a fork, too, but has written only its end-of-recovery record.
+            if (earlier.fork().map(turn.observed.replayed()::bytesAfter).orElse(0L) > ATTEMPTS_WAL_BYTES) break;
+            if (earlier.node().equals(turn.self())) attempts++;
+        }
+        return turn.settings.electionTimeoutMillis() * 30L << Math.min(attempts, MAX_DOUBLINGS);
     }
 
     private static Optional<String> awaited(Turn turn, SortedMap<NodeId, WalReport> reports) {
