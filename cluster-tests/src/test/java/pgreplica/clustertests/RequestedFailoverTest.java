@@ -113,6 +113,10 @@ class RequestedFailoverTest {
             var former = cluster.awaitPrimary();
             // Otherwise the first reader of a catalog writes hints, and with them a record behind that page.
             former.sql("vacuum");
+            // last_commit() shows the position that a handover waits for, before its checkpoint writes another record.
+            assertThat(former.sql(FILL_A_PAGE
+                    + "; select (split_part(pg_replica.last_commit(), '@', 1)::pg_lsn - '0/0') % 8192").single())
+                    .isNotEqualTo("24");
             former.sql(FILL_A_PAGE + "; do $$ begin perform pg_replica.failover(); end $$");
             cluster.awaitPrimaryOtherThan(former);
             cluster.awaitWhole();
