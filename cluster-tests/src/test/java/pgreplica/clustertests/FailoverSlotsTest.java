@@ -96,7 +96,6 @@ class FailoverSlotsTest {
     /** As in an update of the packages of one server after the other, while the slot's reader is stopped. */
     @Test
     @Guards(P11)
-    @Tag("turn")
     void aSlotWhoseReaderRestsComesBackToAFormerPrimary() {
         try (var cluster = publisher("quorum").start()) {
             var first = cluster.awaitWhole().awaitPrimary();
