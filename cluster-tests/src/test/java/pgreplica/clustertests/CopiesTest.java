@@ -37,6 +37,7 @@ class CopiesTest {
         try (var cluster = Quorums.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             primary.sql("app", "create table kept as select 1 as i");
+            for (var node : cluster.others(primary)) Checks.awaitReceived(node, primary);
             cluster.others(primary).forEach(Node::stop);
             primary.stop();
             var marks = cluster.nodes().stream().map(Node::logMark).toList();
