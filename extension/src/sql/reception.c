@@ -32,6 +32,7 @@
 #include "state/findings.h"
 
 #define LOOK_MS 1000
+#define LISTENS_WITHIN_MS 5000
 
 extern PGDLLEXPORT void pgr_reception_main(Datum argument);
 
@@ -45,6 +46,7 @@ typedef struct PgrReception
 	PgrConfig config;
 	char secret_file[MAXPGPATH];
 	bool founds;
+	bool listens; /* the worker has read all this, and has tried to open its port */
 } PgrReception;
 
 /* With its lock.  A library that is not preloaded gets the shared memory that the server has left over. */
@@ -105,6 +107,9 @@ prepare(void)
 		pgr_addresses_init();
 	}
 	pgr_connections_init(0);
+	pgr_connections_tick(pgr_now_ms());
+	take_shared()->listens = true;
+	LWLockRelease(AddinShmemInitLock);
 	return true;
 }
 
@@ -160,11 +165,26 @@ tell(const PgrInstallation *it, bool founds)
 
 	reception->config = it->config;
 	reception->founds = founds;
+	reception->listens = false;
 	strlcpy(reception->secret_file, it->secret_file, sizeof(reception->secret_file));
 	if (pid != 0)
 		(void) kill(pid, SIGHUP);
 	LWLockRelease(AddinShmemInitLock);
 	return pid != 0;
+}
+
+/* A script calls join() on the next server as soon as it has the answer of this one. */
+static void
+await_listening(void)
+{
+	for (int64 until = pgr_now_ms() + LISTENS_WITHIN_MS; pgr_now_ms() < until; pg_usleep(5000))
+	{
+		bool listens = take_shared()->listens;
+
+		LWLockRelease(AddinShmemInitLock);
+		if (listens)
+			return;
+	}
 }
 
 void
@@ -174,13 +194,13 @@ pgr_reception_begin(const PgrInstallation *it, bool founds)
 	BackgroundWorkerHandle *handle;
 	pid_t pid;
 
-	if (tell(it, founds))
-		return;
 	pgr_process_describe_worker(&worker, "pg_replica reception", "pgr_reception_main");
 	worker.bgw_start_time = BgWorkerStart_ConsistentState;
 	worker.bgw_notify_pid = MyProcPid;
-	if (!RegisterDynamicBackgroundWorker(&worker, &handle) ||
-		WaitForBackgroundWorkerStartup(handle, &pid) != BGWH_STARTED)
+	if (tell(it, founds) || (RegisterDynamicBackgroundWorker(&worker, &handle) &&
+							 WaitForBackgroundWorkerStartup(handle, &pid) == BGWH_STARTED))
+		await_listening();
+	else
 		ereport(WARNING, (errmsg("this server cannot answer those who join the cluster before it has restarted"),
 						  errhint("Restart it first, or raise max_worker_processes.")));
 }
