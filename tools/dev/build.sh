@@ -77,19 +77,17 @@ put() {
 build_extension() {
     local out=$1 pg_config=$2 server
     server=$("$pg_config" --version)${TARGET_ARCH:+ with $TARGET_ARCH}
-        mkdir -p "$out/extension"
+    mkdir -p "$out/extension"
     if [ "$(cat "$out/SERVER" 2>/dev/null)" != "$server" ]; then
         rm -rf "$out"/extension/src
         echo "$server" >"$out/SERVER"
     fi
-
     remove_orphans "$out/extension"
     if ! make_extension "$out" "$pg_config" "${@:3}" -q all; then
         say "compiling C for $server (up to two minutes after a translation)"
         make_extension "$out" "$pg_config" "${@:3}" all
     fi
-        put "$out" extension/pg_replica.control extension/sql/*.sql "$out/extension/pg_replica.so"
-
+    put "$out" extension/pg_replica.control extension/sql/*.sql "$out/extension/pg_replica.so"
 }
 
 # Two commands at a time take turns here, and in build.
@@ -174,8 +172,7 @@ build_breakable() {
     local build=$1 out=$1/breakable compiler objects
     compiler=$(compiler_for "$2")
     mkdir -p "$out"
-        put "$out" "$build"/pg_replica.control "$build"/*.sql
-
+    put "$out" "$build"/pg_replica.control "$build"/*.sql
     ! is_fresh "$out" "$build/extension/pg_replica.so" extension/test/breakable_core.c || return 0
     say "compiling the extension with a core that can be broken"
     nice "$compiler" -std=gnu11 -O2 -fPIC -fvisibility=hidden -Wall -Werror -Iextension/src \
