@@ -49,6 +49,11 @@ RecoveryInProgress(void)
 {
 	return true;
 }
+bool
+PromoteIsTriggered(void)
+{
+	return false;
+}
 XLogRecPtr
 GetWalRcvFlushRecPtr(XLogRecPtr *start, TimeLineID *timeline)
 {
