@@ -24,10 +24,11 @@ public final class SiteBench {
 
     /** On the command line in lower case, with hyphens. */
     public enum Case {
+        // Before RECONNECT, whose clients can overload a primary and so lengthen the next failover.
+        GONE(Setup.SHARED, Site::gone),
         SWITCHOVER_LAG(Setup.SHARED, Site::switchoverWithLag),
         CRASH_LAG(Setup.SHARED, Site::crashWithLag),
         RECONNECT(Setup.SHARED, Site::reconnect),
-        GONE(Setup.SHARED, Site::gone),
         SUMMARIZER(Setup.SUMMARIZER, Site::idleSummarizer),
         CPU_LIMIT(Setup.NEW_FOR_EACH_RUN, site -> site.overload(FollowingLoad.Limit.CPU)),
         PROCESS_LIMIT(Setup.NEW_FOR_EACH_RUN, site -> site.overload(FollowingLoad.Limit.PROCESSES)),
