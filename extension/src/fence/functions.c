@@ -49,7 +49,7 @@ static const char *const names[] = {"be_lo_creat",
 static const char *const exceptions[] = {"pg_current_xact_id_if_assigned", "pg_replication_origin_progress"};
 
 /* One bit for each OID. */
-static uint8 writing[FirstGenbkiObjectId / 8 + 1];
+static uint8 writing[FirstGenbkiObjectId / 8 + 1] PGR_HOT_DATA;
 
 static bool
 begins_with_one_of(const char *name, const char *const *beginnings, int n)

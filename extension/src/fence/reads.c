@@ -38,7 +38,7 @@ pgr_reads_allow(bool allowed)
 PGR_HOT bool
 pgr_reads_are_allowed(void)
 {
-	if (unlikely(pgr_config.restored) && RecoveryInProgress())
+	if (RecoveryInProgress() && pgr_config.restored)
 		return false;
 	return pgr_sync_mode == PGR_SYNC_OFF || pg_atomic_read_u32(&pgr_fence->reads) != 0;
 }

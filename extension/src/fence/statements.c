@@ -153,8 +153,8 @@ run_read_only(PGR_EXECUTOR_RUN_ARGUMENTS)
 static PGR_HOT void
 executor_run(PGR_EXECUTOR_RUN_ARGUMENTS)
 {
-	if (!XactReadOnly && pgr_fence_stays_closed() && !pgr_drain_is_set() && query->operation == CMD_SELECT &&
-		!pgr_fence_function_has_written)
+	if (!XactReadOnly && query->operation == CMD_SELECT && !pgr_fence_is_open() && pgr_fence_stays_closed() &&
+		!pgr_drain_is_set() && !pgr_fence_function_has_written)
 		run_read_only(PGR_EXECUTOR_RUN_VALUES);
 	else
 		pass_run_on(PGR_EXECUTOR_RUN_VALUES);
@@ -262,17 +262,14 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 		pgr_commit_prepared_ended();
 }
 
-static void
+static PGR_HOT void
 object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
 {
 	if (access == OAT_FUNCTION_EXECUTE && object_id == F_PG_PROMOTE)
-		ereport(
-			ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("pg_promote() cannot be used on a node of a pg_replica cluster"),
-			 errdetail(
-				 "A promotion that the cluster did not decide would be a second primary with a timeline of its own."),
-			 errhint("Use pg_replica.failover().")));
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+						errmsg("pg_promote() cannot be used on a node of a pg_replica cluster"),
+						errdetail("A promotion that the cluster did not decide would cause split brain."),
+						errhint("Use pg_replica.failover().")));
 
 	if (access == OAT_FUNCTION_EXECUTE && object_id == F_PG_WAL_REPLAY_RESUME && pgr_config.restored)
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

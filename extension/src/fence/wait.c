@@ -48,7 +48,7 @@ typedef struct Deferred
 	volatile sig_atomic_t is_passed_on;
 } Deferred;
 
-static Deferred deferred[] = {{SIGINT}, {SIGTERM}};
+static Deferred deferred[] PGR_HOT_DATA = {{SIGINT}, {SIGTERM}};
 
 /* Beyond the point where this transaction could still be rolled back. */
 static volatile sig_atomic_t committing PGR_HOT_DATA = 0;
@@ -102,7 +102,7 @@ on_signal(int number, siginfo_t *info, void *context)
  * Our handlers are in place only during a commit.  Libraries such as PostGIS put their own in front of what they find,
  * or in its place, when they are loaded.  A handler that is not a function has nothing to defer.
  */
-static void
+static PGR_HOT void
 install(Deferred *which)
 {
 	struct sigaction ours = {.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
@@ -112,7 +112,7 @@ install(Deferred *which)
 		(void) sigaction(which->number, &which->original, NULL);
 }
 
-static void
+static PGR_HOT void
 uninstall(const Deferred *which)
 {
 	struct sigaction found;
