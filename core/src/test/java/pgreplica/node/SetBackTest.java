@@ -11,13 +11,14 @@ import pgreplica.instance.DataIdentity;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.NodeState;
 
 /** P5, P7: the machines come back from snapshots, and that of n3 knows promotions that the others have forgotten. */
 class SetBackTest {
     private static final List<String> ALL = List.of("n1", "n2", "n3");
 
-    private final SmallCluster cluster = SmallCluster.founded(3);
+    private SmallCluster cluster = SmallCluster.founded(3);
 
     private record Snapshot(NodeState state, Timeline timeline, Timeline parent, Lsn fork, Lsn end,
             DataIdentity identity) {
@@ -33,6 +34,35 @@ class SetBackTest {
             to.end = end;
             to.identity = identity;
         }
+    }
+
+    /** The data of n1 was rewound after its snapshot, and n2 lacks WAL that it wrote as the primary: only n3 counts. */
+    @Test
+    void snapshotsOfDifferentAgesWaitForAnOperatorIfReplicationIsSynchronous() {
+        cluster = new SmallCluster(3, _ -> 3, new SyncWish(SyncWish.Mode.QUORUM, 1));
+        cluster.run(8000);
+        var first = Snapshot.of(cluster.member("n1"));
+        var second = Snapshot.of(cluster.member("n2"));
+        cluster.member("n3").stalled = true;
+        write(100);
+        cluster.kill("n1");
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 100);
+        cluster.member("n3").stalled = false;
+        cluster.run(8000);
+        cluster.start("n1");
+        cluster.run(15_000);
+        assertThat(cluster.open()).contains(new NodeId("n2"));
+        write(100);
+        stopAll();
+        first.restore(cluster.member("n1"));
+        second.restore(cluster.member("n2"));
+        ALL.forEach(cluster::start);
+        cluster.run(30_000);
+        assertThat(cluster.open()).isEmpty();
+        assertThat(cluster.log).anyMatch(line -> line.contains("rule 90") && line.contains("1 missing"));
+        cluster.give("n3", Calls.request(1, "failover", "allow_loss"));
+        cluster.run(15_000);
+        assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n3"));
     }
 
     /** All are off afterwards. */

@@ -216,6 +216,14 @@ final class Operator {
         // Snapshots of a past that has been undone would be those of another cluster.
         nodes.forEach(Snapshots::discard);
         chosen.forEach(Node::start);
+        acceptLossIfAsked();
+    }
+
+    /** As the manual says: snapshots of different ages may leave too few reports for rule 90. */
+    private void acceptLossIfAsked() {
+        var sql = "select pg_replica.failover(allow_loss => true) from pg_replica.rules() where current and id = 90";
+        if (Await.comesTrue(Cluster.PRIMARY_LIMIT, () -> cluster.primary().isPresent())) return;
+        cluster.nodes().forEach(node -> Calls.attempt(node, sql));
     }
 
     /** And the day goes on, perhaps with another primary. */
