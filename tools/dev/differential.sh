@@ -12,13 +12,13 @@ differential() {
     homes_in_memory differential "$@"
     for argument in "$@"; do
         case $argument in
-            server | suites | pg_ctl | tools | pgbackrest | debian | extensions | cassert) parts+=("$argument") ;;
+            server | suites | pg_ctl | promotion | tools | pgbackrest | debian | extensions | cassert) parts+=("$argument") ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "differential does not know \"$argument\". It takes:" \
-                "[--pg VERSIONS] [server|suites|pg_ctl|tools|pgbackrest|debian|extensions|cassert...]" ;;
+                "[--pg VERSIONS] [server|suites|pg_ctl|promotion|tools|pgbackrest|debian|extensions|cassert...]" ;;
         esac
     done
-    [ ${#parts[@]} != 0 ] || parts=(server pg_ctl tools pgbackrest debian extensions suites)
+    [ ${#parts[@]} != 0 ] || parts=(server pg_ctl promotion tools pgbackrest debian extensions suites)
     versions=$(versions_in "$@")
     for version in ${versions:-$OWN}; do
         for part in "${parts[@]}"; do
@@ -33,7 +33,8 @@ differential_part() {
     local test
     case $2 in
         server) test=DifferentialTest ;;
-        pg_ctl) test=DifferentialStops ;;
+        pg_ctl) test=DifferentialStops#pgCtlDoesWhatThePageSays ;;
+        promotion) test=DifferentialStops#aSlowPromotionDoesWhatThePageSays ;;
         tools) test=DifferentialTools#tools ;;
         pgbackrest | debian)
             test=DifferentialTools#$2

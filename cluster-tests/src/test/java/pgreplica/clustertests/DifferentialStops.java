@@ -25,7 +25,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /**
  * The part "pg_ctl" of ./dev differential: each of its modes, and what becomes of the data directory, the archive, a
- * standby outside of the cluster and pg_receivewal.
+ * standby outside of the cluster and pg_receivewal. Also the part "promotion".
  */
 @Tag("cluster")
 @Timeout(1800)
@@ -40,6 +40,26 @@ class DifferentialStops {
     void pgCtlDoesWhatThePageSays() throws Exception {
         Comparison.of("pg_ctl", builder -> builder.set("archive_mode", "on").set("archive_command", ARCHIVE_COMMAND)
                 .set("wal_log_hints", "on"), DifferentialStops::act).isAsThePageSays();
+    }
+
+    /** The command takes more than 30 election timeouts. */
+    @Test
+    void aSlowPromotionDoesWhatThePageSays() throws Exception {
+        Comparison.of("promotion", builder -> builder.set("pg_replica.election_timeout", "400ms"), side -> {
+            var file = side.directory("commands").resolve("recovery_end");
+            for (var node : side.cluster().nodes()) {
+                node.sql("alter system set recovery_end_command = 'echo begun >>%1$s; sleep 15; echo ended >>%1$s'"
+                        .formatted(file));
+                node.sql("select pg_reload_conf()");
+            }
+            side.beginSwitchover();
+            Await.condition("a command has ended", Duration.ofMinutes(2),
+                    () -> Files.exists(file) && Exec.run(List.of("cat", file.toString())).contains("ended"),
+                    side.cluster()::describe);
+            side.note("the first slow recovery_end_command",
+                    Files.readAllLines(file).get(1).equals("ended") ? "runs to its end" : "is killed");
+            side.note("a slow promotion, then a write", side.primary().sql("select txid_current() > 0").single());
+        }).isAsThePageSays();
     }
 
     private static void act(Side side) throws Exception {

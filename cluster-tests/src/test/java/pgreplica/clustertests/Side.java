@@ -157,6 +157,14 @@ final class Side implements AutoCloseable {
         if (!plain) cluster.awaitPrimary();
     }
 
+    /** Returns without waiting for the promotion. */
+    void beginSwitchover() {
+        var former = primary();
+        var next = standby();
+        if (plain) former.stop();
+        (plain ? next : former).sql(plain ? "select pg_promote(false)" : "select pg_replica.failover()");
+    }
+
     /** Another server becomes the primary, and the former one its standby. */
     void switchOver() {
         var former = primary();
