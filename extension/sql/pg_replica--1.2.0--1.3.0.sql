@@ -173,7 +173,7 @@ RETURNS text
 LANGUAGE C VOLATILE PARALLEL UNSAFE
 AS 'MODULE_PATHNAME', 'pgr_sql_adopt';
 COMMENT ON FUNCTION pg_replica.adopt(text) IS
-    'makes the restored or copied data of this server the cluster''s; says what would be given up, and with the consent that it shows does it';
+    'makes the restored or copied data of this server the cluster''s; says what would be lost, and with the consent that it shows does it';
 REVOKE ALL ON FUNCTION pg_replica.adopt(text) FROM PUBLIC;
 
 -- A function of its own, so that a grant on reinit(text) does not allow it.

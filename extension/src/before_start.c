@@ -169,7 +169,7 @@ assert_standby(void)
 		ereport(
 			LOG,
 			(errmsg("pg_replica removed the histories of newer timelines, which this node's data cannot reach"),
-			 errdetail("Its WAL goes on behind the point where they began. The primary has it rewound if necessary.")));
+			 errdetail("Its WAL continues past the point where they began. The primary has it rewound if necessary.")));
 	removed = pgr_history_remove_placeholders();
 	if (removed > 0)
 		ereport(LOG, (errmsg("pg_replica removed %d placeholders of timelines that were never used", removed)));
@@ -194,7 +194,7 @@ refuse_data_written_alone(void)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("this server has run as a primary without pg_replica, and may have writes that its cluster lacks"),
 			 errdetail("It was started without file \"%s\". Its data was not changed now.", STANDBY_SIGNAL_FILE),
-			 errhint("To look at the data or to keep it, start the server without pg_replica again. To give it up, "
+			 errhint("To look at the data or to keep it, start the server without pg_replica again. To discard it, "
 					 "put the data directory aside, run initdb, copy the *.conf files of the old data directory to "
 					 "the new one, and start the server; it is cloned.")));
 }

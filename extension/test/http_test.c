@@ -120,7 +120,7 @@ test_lag(void)
 	PgrHttpFacts facts = standby;
 
 	CHECK(get(&standby, "/replica?lag=2MB") == 200);
-	CHECK(get(&standby, "/replica?lag=1MB") == 503 && says("further behind"));
+	CHECK(get(&standby, "/replica?lag=1MB") == 503 && says("above the limit"));
 	CHECK(get(&standby, "/replica?lag=2097152") == 200);
 	CHECK(get(&standby, "/replica?lag=2097151") == 503);
 	CHECK(get(&standby, "/replica?lag=2047kb") == 503);

@@ -64,6 +64,6 @@ pgr_left_sessions_tend(void)
 		if (!RecoveryInProgress())
 			ereport(LOG, (errmsg("pg_replica has ended %d sessions that began while this node was the primary",
 								 end_those_before(closed_at)),
-						  errdetail("It has been cut off for long, and another node may be the primary by now.")));
+						  errdetail("It has been isolated for a long time, and another node may be the primary.")));
 	}
 }

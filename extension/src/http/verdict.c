@@ -146,16 +146,16 @@ pgr_http_verdict(const PgrHttpTarget *target, const PgrHttpFacts *facts, const c
 		return 0;
 	if (!read_limit(target->query, &limit))
 	{
-		*why = "behind the question mark there can only be a limit like lag=10MB";
+		*why = "after the question mark there can only be a limit like lag=10MB";
 		return 400;
 	}
 	*why = first_unmet(demands, facts);
 	if (*why == NULL && limit >= 0 && facts->recovering)
 	{
 		if (facts->lag_bytes < 0)
-			*why = "it is not known how far this standby is behind";
+			*why = "the replication lag of this standby is not known";
 		else if (facts->lag_bytes > limit)
-			*why = "this standby is further behind than was asked for";
+			*why = "the replication lag of this standby is above the limit";
 	}
 	return *why == NULL ? 200 : 503;
 }

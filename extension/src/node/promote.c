@@ -145,7 +145,7 @@ pgr_promote(TimeLineID timeline, bool all_replayed, bool *anew, char *error, siz
 	if (lost != 0)
 	{
 		*anew = all_replayed && pgr_strange_histories_remove(current, NULL, 0) > 0;
-		return pgr_fail(error, error_size, "this server waits for timeline %u, which began behind the end of its WAL",
+		return pgr_fail(error, error_size, "this server waits for timeline %u, which began after the end of its WAL",
 						lost);
 	}
 	if (!place_placeholders(current, timeline, error, error_size))

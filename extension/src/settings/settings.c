@@ -150,7 +150,7 @@ define_synchronous(void)
 {
 	char *given = value_given("pg_replica.sync_mode");
 
-	DefineCustomEnumVariable("pg_replica.sync_mode", "Whether commits wait for standbys.", NULL, &pgr_sync_mode,
+	DefineCustomEnumVariable("pg_replica.sync_mode", "Turns on synchronous replication.", NULL, &pgr_sync_mode,
 							 PGR_SYNC_OFF, sync_modes, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	settle("pg_replica.sync_mode", given, "Use off, quorum or quorum_available.");
 
@@ -277,7 +277,7 @@ pgr_settings_define(void)
 		NULL, &pgr_settings_kept, 0, 0, INT_MAX, PGC_POSTMASTER, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
 	define_synchronous();
 	define_flag("pg_replica.allow_collation_mismatch", &pgr_allow_collation_mismatch, false, PGC_SIGHUP,
-				"Lets this node be promoted although it sorts text otherwise than the last primary did.");
+				"Lets this node be promoted although its collation versions differ from those of the last primary.");
 	define_flag("pg_replica.allow_other_replication", &pgr_allow_other_replication, true, PGC_SIGHUP,
 				"Admits physical replication connections that are not of the cluster's nodes.");
 

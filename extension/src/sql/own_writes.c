@@ -141,6 +141,6 @@ pgr_sql_wait_for(PG_FUNCTION_ARGS)
 	if (!wait_for_position(lsn, timeline, seconds * 1000))
 		ereport(ERROR, (errcode(ERRCODE_QUERY_CANCELED),
 						errmsg("this standby has not replayed position %s within the timeout", position),
-						errhint("Read from the primary. pg_replica.members() shows how far each standby is behind.")));
+						errhint("Read from the primary. pg_replica.members() shows each standby's replication lag.")));
 	PG_RETURN_VOID();
 }

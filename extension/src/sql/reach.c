@@ -70,7 +70,7 @@ look_up(int number, const PgrNode *node)
 	if (error != 0)
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 						errmsg("could not look up the host name \"%s\": %s", node->host, gai_strerror(error)),
-						errhint("Correct the name, or let every server know it: /etc/hosts, or a name server. An "
+						errhint("Correct the name, or let every server know it: in /etc/hosts or in DNS. An "
 								"address does as well: %s=10.0.0.1.",
 								node->name)));
 	for (struct addrinfo *at = found; at != NULL && n < PGR_ADDRESSES_PER_NODE; at = at->ai_next, n++)

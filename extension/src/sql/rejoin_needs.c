@@ -152,7 +152,7 @@ check_host_names(PgrProblems *problems)
 		pgr_problem_add(
 			problems, false, SETTING, name,
 			"Move the line that admits the nodes' role above it in pg_hba.conf, with addresses, and reload.",
-			"a node's login waits for a name server, because pg_hba.conf compares it with host name \"%s\"", name);
+			"a node's login waits for DNS, because pg_hba.conf compares it with host name \"%s\"", name);
 	AtEOXact_GUC(false, level);
 }
 

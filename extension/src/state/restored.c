@@ -72,7 +72,7 @@ pgr_restored_prepare(void)
 		ereport(FATAL, (errcode_for_file_access(), errmsg("pg_replica could not mark the data as restored: %m")));
 	ereport(LOG, (errmsg("pg_replica recovers this backup from the archive, and then leaves it as it is"),
 				  errhint("A superuser can read it. pg_replica.adopt() makes it the data of the cluster, and "
-						  "pg_replica.reinit() gives it up.")));
+						  "pg_replica.reinit() discards it.")));
 }
 
 bool

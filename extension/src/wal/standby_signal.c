@@ -107,7 +107,7 @@ pgr_standby_signal_tend(void)
 	if (!make_signal(true) && !failed)
 		ereport(LOG,
 				(errcode_for_file_access(), errmsg("pg_replica could not create file \"%s\": %m", STANDBY_SIGNAL_FILE),
-				 errdetail("If this server started without pg_replica now, it would be a second primary.")));
+				 errdetail("If this server started without pg_replica now, it could cause split brain.")));
 	failed = !pgr_file_exists(STANDBY_SIGNAL_FILE);
 }
 

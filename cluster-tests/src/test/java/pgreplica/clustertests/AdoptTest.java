@@ -98,7 +98,7 @@ class AdoptTest {
             long mark = primary.logMark();
             recipes().get(3).with("db3-5c1e08a2", consent).followOn(cluster, node);
             killDaemon(node);
-            primary.awaitLog("the data here is given up", mark, Cluster.PRIMARY_LIMIT).kill();
+            primary.awaitLog("the data here is discarded", mark, Cluster.PRIMARY_LIMIT).kill();
             mark = node.logMark();
             primary.start();
             node.start().awaitLog("selected new timeline ID", mark, Cluster.WHOLE_LIMIT).kill();

@@ -50,7 +50,7 @@ class CollationTest {
                     .contains("pg_replica.allow_collation_mismatch = on");
             assertThat(check(n3)).startsWith("f|").contains(ours).contains("Install the same libraries");
             assertThat(check(former)).isEqualTo("t");
-            assertThat(n3.log()).contains("this node is not promoted: it sorts text by");
+            assertThat(n3.log()).contains("this node is not promoted: collation mismatch: it sorts text by");
 
             former.kill();
             var promoted = cluster.awaitPrimaryOtherThan(former);
@@ -65,7 +65,7 @@ class CollationTest {
             promoted.kill();
             assertThat(cluster.awaitPrimaryOtherThan(promoted)).isSameAs(n3);
             assertThat(n3.sql("select reason from pg_replica.history() order by at desc limit 1").single())
-                    .contains("REINDEX what is sorted by text");
+                    .contains("REINDEX the indexes on text");
             Await.condition("the others are those that sort otherwise", LIMIT,
                     () -> reason(n3, former.name()).contains("it sorts text by " + ours), cluster::describe);
         }

@@ -26,7 +26,7 @@ import pgreplica.harness.wire.Session;
 class RetractRecordsTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final Map<String, String> QUIET = Map.of("autovacuum", "off", "bgwriter_lru_maxpages", "0");
-    private static final String FILES = "files were created, truncated or removed behind the fork";
+    private static final String FILES = "files were created, truncated or removed after the fork";
 
     @Test
     @Guards({P7, P11})
@@ -41,7 +41,7 @@ class RetractRecordsTest {
             // Without WAL senders the standby gets nothing.
             configure(pair, Map.of("max_wal_senders", "0"));
             pair.former.start().awaitAccepting(LIMIT);
-            pair.refusesToCut("a checkpoint or a change of settings is behind the fork", fork,
+            pair.refusesToCut("a checkpoint or a change of settings is after the fork", fork,
                     () -> configure(pair, Map.of()));
             pair.goOn();
 
@@ -62,7 +62,7 @@ class RetractRecordsTest {
             receiveChanges(pair, "select pg_replication_origin_advance('subscription', '0/%d')");
             pair.former.sql("app", "create function empty_file(text) returns void as '" + CrashedPair.library()
                     + "' language c");
-            pair.refuses("an extension wrote WAL of its own behind the fork",
+            pair.refuses("an extension wrote WAL of its own after the fork",
                     () -> pair.former.sql("app", "select empty_file(pg_relation_filepath('own'))"));
             copyADatabase(pair);
             moveADatabase(pair);
@@ -95,7 +95,7 @@ class RetractRecordsTest {
         try (var session = Session.open(pair.former.superuser("app"), LIMIT)) {
             // The pages that the next change reads then have all their hints, and are not written because of them.
             session.query(change.formatted(1), LIMIT);
-            pair.refuses("a subscription received changes behind the fork",
+            pair.refuses("a subscription received changes after the fork",
                     () -> pair.former.sql("app", "update wide set t = 'changed'"), () -> {
                         session.query(change.formatted(2), LIMIT);
                         flush(pair);
@@ -175,7 +175,7 @@ class RetractRecordsTest {
     @Guards({P7, P11})
     @Timeout(300)
     void forgottenTransactionsAreLeftToARewind() throws Exception {
-        var reason = "the status of old transactions was removed behind the fork";
+        var reason = "the status of old transactions was removed after the fork";
         try (var pair = CrashedPair.start(true, "create table locked as select 1 as i")) {
             // Near the end of such files: 32 pages of 32768 transactions, of 819 times of commits, of 2048 multixacts.
             pair.former.stop();

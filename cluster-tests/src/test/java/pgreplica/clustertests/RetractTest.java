@@ -51,18 +51,18 @@ class RetractTest {
             pair.configureLittleMemory(pair.former, Map.of());
             pair.goOn();
 
-            pair.refuses("its last checkpoint is behind the fork", () -> {
+            pair.refuses("its last checkpoint is after the fork", () -> {
                 pair.former.sql("app", "update lost set t = 'lost' where i < 20");
                 pair.former.sql("checkpoint");
             });
-            pair.refuses("changes from behind the fork are in its data files", () -> {
+            pair.refuses("changes from after the fork are in its data files", () -> {
                 pair.former.sql("app", "update lost set t = 'lost' where i < 20");
                 CrashedPair.driveOut(pair.former);
             });
-            pair.refuses("files were created, truncated or removed behind the fork",
+            pair.refuses("files were created, truncated or removed after the fork",
                     () -> pair.former.sql("app", "drop table unused"));
             pair.former.sql("app", "begin; update kept set t = 'prepared' where i = 1; prepare transaction 'p'");
-            pair.refuses("a transaction was prepared, or a prepared one ended, behind the fork",
+            pair.refuses("a transaction was prepared, or a prepared one ended, after the fork",
                     () -> pair.former.sql("app", "commit prepared 'p'"));
         }
     }

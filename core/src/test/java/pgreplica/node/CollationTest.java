@@ -82,7 +82,7 @@ class CollationTest {
         cluster.kill("n1");
         cluster.run(4000);
         assertThat(cluster.open()).as(() -> told(cluster)).contains(N3);
-        assertThat(told(cluster)).contains("REINDEX what is sorted by text");
+        assertThat(told(cluster)).contains("REINDEX the indexes on text");
         // n3 has written: from now on the others are those that differ.
         assertThat(reason(cluster, "n2"))
                 .contains("it sorts text by libc 2.36, the cluster's data is sorted by libc 2.41");
@@ -128,7 +128,7 @@ class CollationTest {
         cluster.kill("n1");
         cluster.run(6000);
         assertThat(cluster.open()).as(() -> told(cluster)).isEmpty();
-        assertThat(told(cluster)).contains("rule 90").contains("; n3: it sorts text by libc 2.41")
+        assertThat(told(cluster)).contains("rule 90").contains("; n3: collation mismatch: it sorts text by libc 2.41")
                 .contains("pg_replica.allow_collation_mismatch = on there");
         cluster.member("n2").stalled = false;
         allow(cluster, "n3");
@@ -156,7 +156,7 @@ class CollationTest {
         cluster.run(1400);
         var reply = cluster.last("n1", Action.Reply.class).orElseThrow();
         assertThat(reply.ok()).isFalse();
-        assertThat(reply.text()).contains("n2: it sorts text by libc 2.41");
+        assertThat(reply.text()).contains("n2: collation mismatch: it sorts text by libc 2.41");
         assertThat(cluster.open()).contains(N1);
     }
 

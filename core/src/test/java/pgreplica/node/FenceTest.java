@@ -50,7 +50,7 @@ class FenceTest {
                 "this node leads, but is not a primary appointed for its timeline",
                 "fewer than 1 synchronous standbys have received where this primary took over",
                 "the timeline's beginning is not recorded by a majority yet",
-                "synchronous_standby_names is not in force yet");
+                "synchronous_standby_names has not taken effect yet");
     }
 
     @Test

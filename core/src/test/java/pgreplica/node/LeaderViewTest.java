@@ -45,7 +45,7 @@ class LeaderViewTest {
         for (var node : List.of("n2", "n3")) configure(node, 100, LAG);
         leaveBehind("n2", "n3");
         assertThat(primaryWithoutN1()).as(() -> String.join("\n", cluster.log)).isNotEqualTo("none");
-        assertThat(cluster.log).anyMatch(line -> line.contains(LAG + " bytes of WAL known of n1 are given up"));
+        assertThat(cluster.log).anyMatch(line -> line.contains("data loss: at least " + LAG + " bytes"));
     }
 
     @Test
@@ -60,7 +60,7 @@ class LeaderViewTest {
     void aStandbyWithAllWalIsPromotedWithoutLoss() {
         for (var node : List.of("n2", "n3")) configure(node, 100, 0);
         assertThat(primaryWithoutN1()).as(() -> String.join("\n", cluster.log)).isNotEqualTo("none");
-        assertThat(cluster.log).anyMatch(line -> line.contains("no WAL known of n1 is given up"));
+        assertThat(cluster.log).anyMatch(line -> line.endsWith(", no data loss detected"));
     }
 
     @Test
@@ -120,7 +120,7 @@ class LeaderViewTest {
         cluster.run(34_000);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n3"));
         assertThat(cluster.log).anyMatch(
-                line -> line.contains("replaces n2") && line.contains(LAG + " bytes of WAL known of n1 are given up"));
+                line -> line.contains("replaces n2") && line.contains("data loss: at least " + LAG + " bytes"));
     }
 
     /** WAL that the former primary writes after its fence was closed was acknowledged to nobody. */

@@ -15,7 +15,7 @@ public final class Collations {
 
     public static final String REMEDY = "to have it promoted all the same set "
             + "pg_replica.allow_collation_mismatch = on there"
-            + " and reload; then REINDEX what is sorted by text";
+            + " and reload; then REINDEX the indexes on text";
 
     /** Why a node with these collations is not promoted, and the remedy; empty if it may be. */
     public static Optional<String> obstacle(Turn turn, Collation collation) {
@@ -32,7 +32,8 @@ public final class Collations {
     public static Optional<String> difference(Turn turn, Collation collation) {
         var cluster = turn.cluster.collation();
         if (cluster.isEmpty() || cluster.equals(collation.versions())) return Optional.empty();
-        return Optional.of("it sorts text by " + collation.versions() + ", the cluster's data is sorted by " + cluster);
+        return Optional.of("collation mismatch: it sorts text by " + collation.versions()
+                + ", the cluster's data is sorted by " + cluster);
     }
 
     public static boolean isHeldBack(Turn turn, NodeId node) {

@@ -130,7 +130,7 @@ public final class OwnData {
             case UNCLAIMED -> turn.isMember() ? "it holds data that was in use before it joined the cluster"
                     : "it belongs to no cluster yet";
             case RESTORED -> "it holds restored or copied data; pg_replica.adopt() there makes that the cluster's, "
-                    + "and pg_replica.reinit() gives it up";
+                    + "and pg_replica.reinit() discards it";
             case WORKING -> "a rewind or clone is not complete";
             case WITNESS -> "it is a witness: it votes and holds no data";
             case REMOVED -> "it was taken out of the cluster; pg_replica.add_node() takes it back";

@@ -90,7 +90,7 @@ public final class Primary {
             case NOT_REACHED -> "fewer than " + turn.cluster.sync().standbys()
                     + " synchronous standbys have received where this primary took over";
             case FORK_NOT_RECORDED -> "the timeline's beginning is not recorded by a majority yet";
-            case SYNC -> turn.cluster.sync().waits() ? "synchronous_standby_names is not in force yet"
+            case SYNC -> turn.cluster.sync().waits() ? "synchronous_standby_names has not taken effect yet"
                     : "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet";
             case REPLACED -> FollowedCluster.replacedBy(turn).get();
             case HANDS_OVER -> "the primary is handing over to " + turn.leadership.leaving().get().target();

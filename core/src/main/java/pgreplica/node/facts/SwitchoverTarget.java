@@ -57,7 +57,7 @@ public final class SwitchoverTarget {
             return Optional.of("its data is not in the sync set yet");
         boolean sortsAlike = Collations.obstacle(turn, status.collation()).isEmpty();
         return sortsAlike ? Optional.empty()
-                : Optional.of("it sorts text otherwise than the primary; " + Collations.REMEDY);
+                : Optional.of("collation mismatch: it sorts text otherwise than the primary; " + Collations.REMEDY);
     }
 
     /**

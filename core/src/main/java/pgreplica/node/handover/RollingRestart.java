@@ -33,7 +33,7 @@ public final class RollingRestart {
         boolean meant = turn.leaderNode().equals(Optional.of(from))
                 && startedMillis == turn.restarts.server(turn.self()).startedMillis();
         if (!free || !meant || turn.settings.beforeStart()) return;
-        OwnServer.restart(turn, false, "an operator wants its settings in force");
+        OwnServer.restart(turn, false, "an operator has called restart()");
     }
 
     /** Begins the restarts. Returns why they cannot begin now; empty if they have begun, or nothing is to be done. */

@@ -181,20 +181,25 @@ public final class Leading {
                     + FollowedCluster.gap(turn, OwnData.end(turn));
         }
         if (before.isEmpty()) return "founding primary";
-        var primary = Primary.last(turn).get().node();
-        boolean unknown = !view.isLossKnown() && !turn.cluster.sync().waits();
-        String loss = unknown ? "the data loss is not known: " + primary + " was not heard since this node started"
-                : view.lossBytes() == 0 ? "no WAL known of " + primary + " is given up"
-                        : view.lossBytes() + " bytes of WAL known of " + primary + " are given up"
-                                + (turn.cluster.sync().waits() ? ", no acknowledged commit among them" : "");
         String difference = Collations.difference(turn, turn.settings.collation()).orElse("");
         var its = Reports.of(turn).get(before.get().node());
         String said = its != null ? its.voidReason()
                 : turn.peer(before.get().node()).status().flatMap(status -> status.report())
                         .map(report -> report.voidReason()).orElse("");
         return "replaces " + before.get().node() + (said.isEmpty() ? "" : " (" + said + ")")
-                + ", WAL ends here at " + OwnData.end(turn) + ", " + loss
-                + (difference.isEmpty() ? "" : "; " + difference + ": REINDEX what is sorted by text");
+                + ", WAL ends here at " + OwnData.end(turn) + ", " + loss(turn, view)
+                + (difference.isEmpty() ? "" : "; " + difference + ": REINDEX the indexes on text");
+    }
+
+    /** With asynchronous replication, the last primary may have committed more after it was last heard. */
+    private static String loss(Turn turn, LeaderView view) {
+        var primary = Primary.last(turn).get().node();
+        String wal = view.lossBytes() + " bytes of the WAL of " + primary;
+        if (turn.cluster.sync().waits())
+            return view.lossBytes() == 0 ? "no data loss" : "no data loss: " + wal + " were not acknowledged";
+        if (!view.isLossKnown())
+            return "the data loss is not known: " + primary + " was not heard since this node started";
+        return view.lossBytes() == 0 ? "no data loss detected" : "data loss: at least " + wal;
     }
 
     /** The reservation is committed in this leader's own term before the promotion is asked for (A3). */

@@ -172,7 +172,7 @@ public final class Adoption {
             ForceNewCluster.giveWay(turn, from);
             return;
         }
-        String why = "the cluster adopts the data of " + from + ", and the data here is given up";
+        String why = "the cluster adopts the data of " + from + ", and the data here is discarded";
         GivenUpData.release(turn);
         ForceNewCluster.forgetLog(turn, why);
         // A clean shutdown puts the rest of the WAL into the archive, so the former data can still be restored.

@@ -81,8 +81,8 @@ public final class SetBack {
         if (message instanceof Message.AppendRequest || message instanceof Message.InstallSnapshot) {
             // A rewind goes by the numbers of timelines, so it cannot tell two of one number apart.
             if (history.reusesNumber()) OwnServer.disownData(turn);
-            ForceNewCluster.forgetLog(turn, "the cluster that " + node + " leads was set back to before promotions that"
-                    + " this node knows; it joins anew, and what only this node has is given up");
+            ForceNewCluster.forgetLog(turn, "the cluster that " + node + " leads was restored to a time before"
+                    + " promotions that this node knows; it joins as a new member, and data that only it has is lost");
             for (var peer : turn.peers.keySet()) Peers.compared(turn, peer, Peer.History.SAME);
         }
         return true;

@@ -69,7 +69,7 @@ public final class Checks {
         String difference = turn.settings.witness() ? "" : Collations.difference(turn, collation).orElse("");
         boolean ok = difference.isEmpty() || collation.mismatchAllowed();
         String fix = difference.isEmpty() ? ""
-                : ok ? "REINDEX what is sorted by text once it was promoted."
+                : ok ? "REINDEX the indexes on text after its promotion."
                         : "Install the same libraries on all servers; " + Collations.REMEDY + ".";
         return List.of("collations", collation.versions(), Boolean.toString(ok), difference, fix);
     }

@@ -105,7 +105,7 @@ public final class SiteChange {
             if (counts) bytes = Math.max(bytes, bytesOnlyHere(turn, status.get().timeline(), status.get().flushed()));
         }
         return bytes == 0 ? Optional.empty()
-                : Optional.of(bytes + " bytes of WAL that the other cluster does not have would be given up");
+                : Optional.of(bytes + " bytes of WAL that the other cluster does not have would be lost");
     }
 
     /** How many bytes of this WAL the other cluster lacks, as far as the last two timelines here tell. */
