@@ -12,7 +12,9 @@ differential() {
     homes_in_memory differential "$@"
     for argument in "$@"; do
         case $argument in
-            server | suites | pg_ctl | promotion | tools | pgbackrest | debian | extensions | cassert) parts+=("$argument") ;;
+            server | suites | pg_ctl | promotion | tools | pgbackrest | debian | extensions | cassert)
+                parts+=("$argument")
+                ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "differential does not know \"$argument\". It takes:" \
                 "[--pg VERSIONS] [server|suites|pg_ctl|promotion|tools|pgbackrest|debian|extensions|cassert...]" ;;
