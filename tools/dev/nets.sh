@@ -179,7 +179,8 @@ one_unit() {
         nice extension/test/run.sh "${1%.c}"
         return
     fi
-    file=$(find ./*/src/test/java -name "${1%%#*}.java" -print -quit)
+    # A cluster test may have the name of a unit test. The module cluster-tests sorts first, so the other one is taken.
+    file=$(find ./*/src/test/java -name "${1%%#*}.java" | sort | tail -n 1)
     module=${file#./} module=${module%%/*}
     case $module in
         '') die "there is no test $1: neither a class of Java tests nor a file of extension/test" ;;
