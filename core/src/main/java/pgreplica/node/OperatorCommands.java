@@ -222,6 +222,6 @@ final class OperatorCommands {
                     + ", but it takes no writes; see pg_replica.members()";
         }
         return turn.raft.isLeader() ? request.asked().name() + " has begun and takes longer; see pg_replica.members()"
-                : "no answer from the leader in time; see pg_replica.status()";
+                : "no answer from the leader in time; the request may still take effect, see pg_replica.status()";
     }
 }

@@ -148,8 +148,8 @@ class RequestsTest {
         cluster.run(Preparation.WITHIN_MILLIS + 7900);
         assertThat(cluster.last("n2", Action.Reply.class)).isEmpty();
         cluster.run(300);
-        assertThat(cluster.last("n2", Action.Reply.class)).contains(
-                new Action.Reply(7, false, "no answer from the leader in time; see pg_replica.status()"));
+        assertThat(cluster.last("n2", Action.Reply.class)).contains(new Action.Reply(7, false,
+                "no answer from the leader in time; the request may still take effect, see pg_replica.status()"));
         assertThat(cluster.member("n2").state.requests()).isEmpty();
     }
 
