@@ -286,6 +286,24 @@ class OperatorsTest {
         assertThat(voters("n1")).containsExactly("n1", "n2");
     }
 
+    /** The log goes to the old voter number, so a node without its Raft state never learns of its removal. */
+    @Test
+    void aRemovalEndsThoughTheNodeHasLostItsRaftState() {
+        cluster.loses = (from, sent) -> sent.to().equals(new NodeId("n3"));
+        cluster.give("n1", request(7, "remove_node", "n3"));
+        cluster.run(100);
+        cluster.forget("n3");
+        cluster.loses = (from, sent) -> false;
+        cluster.run(9000);
+        assertThat(cluster.last("n1", Action.Reply.class))
+                .contains(new Action.Reply(7, true, "n3 is not of the cluster any more"));
+        assertThat(voters("n1")).containsExactly("n1", "n2");
+
+        assertThat(ask("n1", "add_node", "n3").ok()).isTrue();
+        cluster.run(3000);
+        assertThat(voters("n1")).containsExactly("n1", "n2", "n3");
+    }
+
     @Test
     void aNodeCanBeAddedWhileItIsDown() {
         assertThat(ask("n1", "remove_node", "n3").ok()).isTrue();

@@ -84,7 +84,9 @@ public final class VoterAdmission {
             var node = member.node();
             if (!turn.cluster.removed().contains(node) || node.equals(turn.self())) continue;
             var peer = turn.peer(node);
-            boolean hears = peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())
+            // A server that has lost its Raft state, or is of another cluster now, gets no log and would never learn.
+            boolean getsLog = peer.voter().equals(Optional.of(member)) && peer.clusterId().equals(turn.clusterId());
+            boolean hears = getsLog && peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())
                     && peer.status().get().data() != DataCondition.REMOVED;
             if (!hears && !turn.cluster.sync().hasNode(node)) return Optional.of(member);
         }
