@@ -6,6 +6,8 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
@@ -85,6 +87,23 @@ class QuorumChangesTest {
         cluster.run(600);
         assertThat(commitsWaitAt("n1")).isFalse();
         assertThat(cluster.member("n1").syncSetting).isEmpty();
+    }
+
+    /**
+     * An empty synchronous_standby_names releases the commits that wait. A backend that still demands a quorum then
+     * closes its connection.
+     */
+    @ParameterizedTest
+    @EnumSource(names = {"QUORUM_AVAILABLE", "OFF"})
+    void backendsStopDemandingAQuorumBeforePostgresReleasesThem(SyncWish.Mode mode) {
+        standbys(List.of("n2", "n3", "n4", "n5"), member -> member.confirms = flushed -> new Lsn(1));
+        write();
+        wish(new SyncWish(mode, 0));
+        cluster.run(9000);
+        int released = cluster.done.indexOf(new SmallCluster.Done(N1, new Action.SetSync("", false)));
+        assertThat(released).isPositive();
+        assertThat(cluster.done.subList(0, released)).anyMatch(one -> one.node().equals(N1)
+                && one.action() instanceof Action.SetLease lease && !lease.quorum() && lease.untilMillis() > 0);
     }
 
     /** P3: strict means that commits wait for as long as it takes. */

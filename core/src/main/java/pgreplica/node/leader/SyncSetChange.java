@@ -7,6 +7,7 @@ import pgreplica.base.Lsn;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.SyncSet;
 import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.Lease;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
@@ -117,6 +118,8 @@ public final class SyncSetChange {
     /** Postgres has the setting before it is promoted, and every standby keeps it (A13). */
     private static void ask(Turn turn) {
         if (!turn.knowsWhatWasDecided()) return;
+        // An empty setting releases the commits that wait. A backend that still demands a quorum would not acknowledge.
+        if (turn.fence.quorum() && !Quorum.decides(turn)) Lease.openOrClose(turn);
         var syncing = turn.syncing;
         // A target that was proposed is committed by now, and is the cluster's sync set.
         boolean applies = syncing.target().isPresent() && !syncing.proposed();
