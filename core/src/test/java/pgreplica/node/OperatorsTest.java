@@ -379,6 +379,43 @@ class OperatorsTest {
         assertThat(cluster.member("n1").state.cluster().sync().standbys()).isEqualTo(1);
     }
 
+    /** Of four nodes either of two may go, but not both. */
+    @Test
+    void concurrentRemovalsDoNotEndSynchronousReplication() {
+        cluster = new SmallCluster(4, node -> 4, new SyncWish(SyncWish.Mode.QUORUM, 0));
+        cluster.run(15_000);
+        assertThat(secondOfTwoRemovals()).contains("commits would wait for no standby any more");
+        assertThat(cluster.member("n1").state.cluster().sync().standbys()).isEqualTo(1);
+    }
+
+    @Test
+    void concurrentRemovalsLeaveTheStandbysThatCommitsWaitFor() {
+        cluster = new SmallCluster(5, node -> 5, new SyncWish(SyncWish.Mode.QUORUM, 2));
+        cluster.run(15_000);
+        cluster.kill("n5");
+        cluster.run(1500);
+        assertThat(secondOfTwoRemovals()).contains("commits wait for it");
+    }
+
+    @Test
+    void concurrentRemovalsLeaveAMajority() {
+        cluster = SmallCluster.founded(4);
+        cluster.run(2000);
+        cluster.kill("n2");
+        cluster.run(1500);
+        assertThat(secondOfTwoRemovals()).contains("which is no majority of them");
+    }
+
+    /** The answer to remove_node('n4'), which the leader gets before it has committed the removal of n3. */
+    private String secondOfTwoRemovals() {
+        cluster.give("n1", request(7, "remove_node", "n3"));
+        cluster.give("n1", request(8, "remove_node", "n4"));
+        cluster.run(2000);
+        assertThat(cluster.last("n1", Action.Reply.class, reply -> reply.requestId() == 7)).map(Action.Reply::text)
+                .contains("n3 is not of the cluster any more");
+        return cluster.last("n1", Action.Reply.class, reply -> reply.requestId() == 8).orElseThrow().text();
+    }
+
     /** A8: a member that commits waited for leaves the sync set before it stops voting. */
     @Test
     void aRemovedNodeLeavesTheSyncSetBeforeItLosesItsVote() {

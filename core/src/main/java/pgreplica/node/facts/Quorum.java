@@ -184,7 +184,7 @@ public final class Quorum {
         int others = 0;
         for (var member : sync.members()) {
             boolean another = !member.node().equals(turn.self()) && !member.node().equals(node);
-            if (another && answers(turn, member)) others++;
+            if (another && !isLeftOut(turn, member.node()) && answers(turn, member)) others++;
         }
         return others >= sync.standbys();
     }

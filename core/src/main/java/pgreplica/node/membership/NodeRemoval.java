@@ -10,6 +10,7 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Request;
 import pgreplica.node.state.Turn;
+import pgreplica.raft.Payload;
 
 /** An operator takes a node out of the cluster, or back: {@code remove_node()}, {@code add_node()} (B14). */
 public final class NodeRemoval {
@@ -20,6 +21,8 @@ public final class NodeRemoval {
         var node = request.node();
         boolean removes = request.removed();
         if (removes && !isKnown(turn, node)) return Optional.of("there is no node \"" + node + "\"");
+        // The checks below see only what is committed. Two removals could each pass them, and together be too much.
+        if (isOneUncommitted(turn)) return Optional.of("another remove_node() or add_node() is in progress; try again");
         var obstacle = removes ? obstacle(turn, node) : Optional.<String>empty();
         if (obstacle.isPresent()) return Optional.of(node + " stays in the cluster: " + obstacle.get());
         obstacle = Requests.obstacleToLog(turn);
@@ -36,6 +39,13 @@ public final class NodeRemoval {
         var node = request.node();
         boolean removed = turn.cluster.removed().contains(node);
         return request.removed() ? removed && !Membership.isMember(turn, node) : !removed;
+    }
+
+    private static boolean isOneUncommitted(Turn turn) {
+        for (var entry : turn.raft.log().from(turn.raft.commitIndex() + 1, Integer.MAX_VALUE)) {
+            if (entry.payload() instanceof Payload.Application(ClusterCommand.SetRemoved _)) return true;
+        }
+        return false;
     }
 
     /** A member that no list names any more is known, too: it counts for majorities until it is taken out. */
@@ -57,7 +67,7 @@ public final class NodeRemoval {
         int rest = 0;
         int answering = 0;
         for (var voter : turn.raft.configuration().voters()) {
-            if (voter.node().equals(node)) continue;
+            if (voter.node().equals(node) || turn.cluster.removed().contains(voter.node())) continue;
             rest++;
             boolean there = voter.node().equals(turn.self())
                     || turn.peer(voter.node()).isFresh(turn.now, turn.settings.electionTimeoutMillis());
