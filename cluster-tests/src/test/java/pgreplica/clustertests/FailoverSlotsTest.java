@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P3;
 
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -241,11 +242,13 @@ class FailoverSlotsTest {
         var before = rows(primary);
         Await.condition("the subscriber has " + before.size() + " rows of " + primary, Quorums.LIMIT,
                 () -> rows(replica).containsAll(before), () -> primary.describe() + replica.log());
-        var received = rows(replica);
-        assertThat(rows(primary)).containsAll(received);
+        var extra = rows(replica);
+        extra.removeAll(rows(primary));
+        assertThat(extra).as("rows that only the subscriber has").isEmpty();
     }
 
+    /** Not Set.copyOf(), which takes quadratic time for rows whose hash codes are this close together. */
     private static Set<List<String>> rows(Node node) {
-        return Set.copyOf(node.sql(DATABASE, "select connection, id from ledger").values());
+        return new HashSet<>(node.sql(DATABASE, "select connection, id from ledger").values());
     }
 }
