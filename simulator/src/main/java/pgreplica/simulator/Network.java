@@ -21,6 +21,7 @@ final class Network {
     private final Dice dice;
     private final boolean[][] cut;
     private final boolean[][] dataCut;
+    private final boolean[] streamsCut;
     private final boolean[][] connected;
     /** Both have called each other: if one connection ends, so does the other. */
     private final boolean[][] mutual;
@@ -39,6 +40,7 @@ final class Network {
         dice = new Dice(world.seed, "network");
         cut = new boolean[size][size];
         dataCut = new boolean[size][size];
+        streamsCut = new boolean[size];
         connected = new boolean[size][size];
         mutual = new boolean[size][size];
         lifeSeen = new int[size][size];
@@ -61,7 +63,13 @@ final class Network {
         dataCut[b][a] = now;
     }
 
+    /** Cuts the Postgres port between this host and all others. The end of a {@link #cutData} does not undo it. */
+    void cutStreams(Host host, boolean now) {
+        streamsCut[host.index] = now;
+    }
+
     boolean dataFlows(Host a, Host b) {
+        if (streamsCut[a.index] || streamsCut[b.index]) return false;
         return !dataCut[a.index][b.index] && !cut[a.index][b.index] && !cut[b.index][a.index]
                 && a.powered && b.powered && !a.frozen && !b.frozen;
     }

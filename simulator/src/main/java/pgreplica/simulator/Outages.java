@@ -85,7 +85,7 @@ final class Outages {
     }
 
     private void cutStreams(boolean cut) {
-        for (var host : others) world.network.cutData(primary.index, host.index, cut);
+        world.network.cutStreams(primary, cut);
     }
 
     private void pass(long millis) {

@@ -1,6 +1,7 @@
 package pgreplica.simulator;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.Arrays;
@@ -23,6 +24,12 @@ class SimulationTest {
                 throw new AssertionError("FAILED seed=" + seed + " replay with: ./dev sim " + seed, broken);
             }
         }
+    }
+
+    /** In this seed a fault that cuts one stream ends while an outage has cut all streams of the primary. */
+    @Test
+    void anEarlierFaultDoesNotEndAnOutage() {
+        assertThatNoException().isThrownBy(new Run(7000504, false, line -> {})::go);
     }
 
     /** Twice the same seed is twice the same: otherwise no failure could be replayed. */
