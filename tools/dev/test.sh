@@ -187,6 +187,7 @@ build_release() {
 former_release() {
     build_release af30305 PGREPLICA_1_0_0
     build_release 2a5edf5 PGREPLICA_1_1_0
+    build_release 4329bba7 PGREPLICA_1_2_0
     build_release "$FORMER_RELEASE" PGREPLICA_FORMER
 }
 

@@ -24,7 +24,7 @@ import pgreplica.harness.run.ServerCopy;
 
 /**
  * A cluster of a former release is upgraded to this one. PGREPLICA_FORMER names the directory build/ of the last
- * release, PGREPLICA_1_0_0 and PGREPLICA_1_1_0 those of the earlier ones.
+ * release, PGREPLICA_1_0_0, PGREPLICA_1_1_0 and PGREPLICA_1_2_0 those of the earlier ones.
  */
 @Tag("cluster")
 @Tag("long")
@@ -32,7 +32,7 @@ class FormerReleaseTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     @ParameterizedTest
-    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_2_0", "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
     @Guards({P3, P11})
     @Timeout(300)
     void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile(String variable) throws IOException {
@@ -83,11 +83,12 @@ class FormerReleaseTest {
     }
 
     /** The Raft log has a newer format while a standby is away, and the standby comes back with the former release. */
-    @Test
+    @ParameterizedTest
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_2_0"})
     @Guards({P3, P11})
     @Timeout(300)
-    void aClusterGoesBackToTheFormerReleaseNodeByNode() throws IOException {
-        var former = buildNamedBy("PGREPLICA_FORMER");
+    void aClusterGoesBackToTheFormerReleaseNodeByNode(String variable) throws IOException {
+        var former = buildNamedBy(variable);
         try (var cluster = Cluster.of(3).configInside().untraced().create()) {
             cluster.install(ServerCopy.builtFor(cluster.node("n1").version()).orElseThrow());
             cluster.nodes().forEach(node -> node.launchedBy(byPgCtl(node)));

@@ -180,12 +180,12 @@ class SharedSettingsTest {
         }
     }
 
-    /** PGREPLICA_FORMER names the directory build/ of the last release. */
+    /** PGREPLICA_1_2_0 names the directory build/ of the last release without shared settings. */
     @Test
     @Guards(P11)
     @Tag("long")
     void aClusterWithANodeOfAFormerReleaseSharesNothing() {
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_2_0");
         try (var cluster = Cluster.of(3).untraced().create()) {
             cluster.install(ServerCopy.builtFor(cluster.node("n1").version()).orElseThrow());
             cluster.startAll();
