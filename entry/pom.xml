@@ -67,7 +67,8 @@
                   <targetDirectory>${teavm.output}</targetDirectory>
                   <minifying>false</minifying>
                   <strict>true</strict>
-                  <optimizationLevel>FULL</optimizationLevel>
+                  <!-- FULL inlines in Java, which doubles the C and the time to compile it. -->
+                  <optimizationLevel>ADVANCED</optimizationLevel>
                   <heapDump>true</heapDump>
                   <stopOnErrors>true</stopOnErrors>
                 </configuration>
