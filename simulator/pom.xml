@@ -90,7 +90,7 @@
                   <targetDirectory>${teavm.output}</targetDirectory>
                   <minifying>false</minifying>
                   <strict>true</strict>
-                  <optimizationLevel>FULL</optimizationLevel>
+                  <optimizationLevel>ADVANCED</optimizationLevel>
                   <heapDump>true</heapDump>
                   <stopOnErrors>true</stopOnErrors>
                 </configuration>
