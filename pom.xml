@@ -26,6 +26,7 @@
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <!-- Short runs: they end before the better compiler has paid off. -->
     <tests.jvm>-XX:+UseSerialGC -XX:TieredStopAtLevel=1</tests.jvm>
+    <tests.reports>${project.build.directory}/surefire-reports</tests.reports>
     <teavm.version>0.15.0</teavm.version>
     <junit.version>5.14.4</junit.version>
     <assertj.version>3.27.7</assertj.version>
@@ -169,6 +170,7 @@
           <version>3.5.5</version>
           <configuration>
             <argLine>${tests.jvm}</argLine>
+            <reportsDirectory>${tests.reports}</reportsDirectory>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>

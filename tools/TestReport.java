@@ -12,7 +12,7 @@ import org.w3c.dom.Element;
 /**
  * Tells which tests failed and which guarantee each of them guards, and counts. The last line is for machines.
  *
- * Usage: java TestReport.java STAGES_PASSED [FAILED_STAGE]
+ * Usage: java TestReport.java DIRECTORY_OF_LOGS EXIT_STATUS
  */
 final class TestReport {
     private static final int SHOWN_LINES = 12;
@@ -25,16 +25,16 @@ final class TestReport {
 
     public static void main(String[] arguments) throws Exception {
         var report = new TestReport();
-        report.passed = Integer.parseInt(arguments[0]);
-        for (var file : find("TEST-.*\\.xml")) report.read(file);
+        report.passed = find(arguments[0], ".*\\.passed").size();
+        for (var file : find(arguments[0], "TEST-.*\\.xml")) report.read(file);
         // A stage without JUnit is one test; one with JUnit may fail before any test of it has run.
-        if (arguments.length > 1 && report.failed == 0) report.failed = 1;
+        if (!arguments[1].equals("0") && report.failed == 0) report.failed = 1;
         if (report.skipped > 0) System.out.println(report.skipped + " tests skipped");
         System.out.println(report.passed + " passed, " + report.failed + " failed");
     }
 
-    private static List<Path> find(String name) throws IOException {
-        try (var files = Files.walk(Path.of("."), 8)) {
+    private static List<Path> find(String directory, String name) throws IOException {
+        try (var files = Files.walk(Path.of(directory), 8)) {
             return files.filter(file -> file.getFileName().toString().matches(name)).sorted().toList();
         }
     }
@@ -61,6 +61,17 @@ final class TestReport {
                 + guarantees(test.getAttribute("classname"), name).map(guarded -> " (guards " + guarded + ")")
                         .orElse(""));
         trouble.getTextContent().strip().lines().limit(SHOWN_LINES).forEach(line -> System.out.println("    " + line));
+        System.out.println("    To repeat it: " + command(test.getAttribute("classname"), name));
+    }
+
+    /** In a run with --pg, the name of the class ends with the version in parentheses. */
+    private static String command(String type, String name) {
+        var test = type.replaceAll(".*\\.|[$(].*", "");
+        // jqwik and a failure outside of any test give no name of a method.
+        if (name.matches("\\w+([(\\[].*)?")) test += "#" + name.replaceFirst("\\W.*", "");
+        if (!type.matches("pgreplica\\.(clustertests|harness)\\..*")) return "./dev unit " + test;
+        var version = type.endsWith(")") ? "--pg " + type.replaceAll(".*\\(|\\)", "") + " " : "";
+        return "./dev cluster-tests " + version + "-Dtest=" + test;
     }
 
     /** The guarantees that the annotation of the method, or else of its class, names in the source. */
@@ -82,7 +93,7 @@ final class TestReport {
 
     private Optional<String> source(String type) throws IOException {
         if (!sources.containsKey(type)) {
-            var found = find(Pattern.quote(type + ".java"));
+            var found = find(".", Pattern.quote(type + ".java"));
             sources.put(type, found.isEmpty() ? Optional.empty() : Optional.of(Files.readString(found.getFirst())));
         }
         return sources.get(type);

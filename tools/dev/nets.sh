@@ -157,11 +157,12 @@ heap_fixes() {
 }
 
 unit() {
+    local reports=${PGREPLICA_REPORTS:+-Dtests.reports=$PGREPLICA_REPORTS}
     need_java
     if [ $# = 0 ]; then
-        quiet_maven test
+        quiet_maven ${reports:+"$reports"} test
     elif [ -f "$1/pom.xml" ]; then
-        quiet_maven -pl "$(
+        quiet_maven ${reports:+"$reports"} -pl "$(
             IFS=,
             echo "$*"
         )" -am test
@@ -361,6 +362,15 @@ tests_of_turn() {
     fi | paste -sd,
 }
 
+# What -Dtest is for a run that goes on: all classes but those with a report of success in $PGREPLICA_REPORTS.
+tests_that_remain() {
+    {
+        echo '*Test'
+        grep -lsE '^<testsuite .* errors="0" .*failures="0"' "$PGREPLICA_REPORTS"/TEST-*.clustertests.*.xml |
+            sed -E 's/.*\.([A-Za-z]+Test)[-0-9]*\.xml$/!\1/' || true
+    } | paste -sd,
+}
+
 # The programs without which some cluster tests are left out. Two commands at a time take turns.
 need_companions() (
     flock 9
@@ -375,7 +385,7 @@ need_companions() (
 # The cluster tests take the extension from build/; nothing is installed. With --short those with the tag "long" are
 # left out, and with --turn=N also those whose turn it is not.
 cluster_tests() {
-    local version groups='' turn='' excluded=none failed=0 properties=() traces begun
+    local version groups='' turn='' excluded=none failed=0 properties=() traces begun reports
     for argument in "$@"; do
         case $argument in
             -D*) properties+=("$argument") ;;
@@ -406,6 +416,10 @@ cluster_tests() {
         properties+=("-Dtest=$(tests_of_turn "$turn" "${groups:+${version:-$PGREPLICA_PG}}")")
         groups=''
     fi
+    if [ -n "${PGREPLICA_REPORTS:-}" ]; then
+        properties+=("-Dtests.reports=$PGREPLICA_REPORTS")
+        [[ ! -d $PGREPLICA_REPORTS || ${properties[*]} == *-Dtest=* ]] || properties+=("-Dtest=$(tests_that_remain)")
+    fi
     # Each version has its own directory: the traces of another one may be written at this moment.
     traces=$BUILD/traces/${version:-$PGREPLICA_PG}
     rm -rf "$traces"
@@ -415,7 +429,8 @@ cluster_tests() {
         -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version" -DtempDir="surefire-$version"} \
         -Dpgreplica.traces="$traces" -Dsurefire.failIfNoSpecifiedTests=false "${properties[@]}" test || failed=1
     # A name that fits no test runs none, and Maven is content with that.
-    [ -n "$(find harness cluster-tests -path "*/surefire-reports/TEST-*${version:-Test}.xml" -newer "$begun")" ] || {
+    reports=("${PGREPLICA_REPORTS:-harness}" cluster-tests)
+    [ -n "$(find "${reports[@]}" -name "TEST-*${version:-Test}.xml" -newer "$begun")" ] || {
         say "no test ran: is there one by the name that ${properties[*]} gives?"
         failed=1
     }

@@ -2,65 +2,6 @@
 # Part of ./dev: all tests, in their short form, in their long form, and those that a change can break.
 
 SUPPORTED="15 16 17 18 19"
-STAGES_PASSED=0
-BESIDE_FAILED=$BUILD/beside.failed
-BESIDE_PIDS=()
-
-# Runs a command of this script, and tells the time that passed, and that of the processors: for programs, and for the
-# system. In a shell of its own, or a stage that ends beside it would be counted, too.
-timed() (
-    TIMEFORMAT="== took %0R s, %0U + %0S s of processor time: ./dev $*"
-    say "./dev $*"
-    time ./dev "$@"
-)
-
-# Each stage is a command of this script, so that the one that failed can be repeated alone.
-stage() {
-    [ ${#BESIDE_PIDS[@]} = 0 ] || [ ! -e "$BESIDE_FAILED" ] || joined
-    timed "$@" || {
-        report "./dev $*"
-        die "failed: ./dev $*"
-    }
-    STAGES_PASSED=$((STAGES_PASSED + 1))
-}
-
-# Stages, each one argument, that run one after the other in the background, until "joined". Each call begins another
-# such line of stages. They get the processor time that the foreground leaves; with NICE=0, which servers need, a share.
-beside() {
-    local command
-    mkdir -p "$BUILD"
-    [ ${#BESIDE_PIDS[@]} != 0 ] || rm -f "$BESIDE_FAILED" "$BUILD"/beside.*.log
-    say "beside what follows:$(printf ' ./dev %s;' "$@")"
-    # A process group of its own, so that all of it ends if another stage fails.
-    set -m
-    (
-        [ "${NICE:-}" = 0 ] || renice -n 19 -p "$BASHPID" >/dev/null
-        for command in "$@"; do
-            [ ! -e "$BESIDE_FAILED" ] || exit 0
-            # shellcheck disable=SC2086 # A command and its arguments.
-            timed $command || echo "./dev $command" >"$BESIDE_FAILED"
-        done
-    ) >"$BUILD/beside.${#BESIDE_PIDS[@]}.log" 2>&1 &
-    BESIDE_PIDS+=($!)
-    set +m
-    STAGES_BESIDE=$((${STAGES_BESIDE:-0} + $#))
-    trap 'kill -- "${BESIDE_PIDS[@]/#/-}" 2>/dev/null || true' EXIT
-}
-
-joined() {
-    local pid
-    for pid in "${BESIDE_PIDS[@]}"; do wait "$pid" || echo "a stage that was killed" >"$BESIDE_FAILED"; done
-    trap - EXIT
-    cat "$BUILD"/beside.*.log >&2
-    if [ -e "$BESIDE_FAILED" ]; then
-        report "$(cat "$BESIDE_FAILED")"
-        die "failed: $(cat "$BESIDE_FAILED")"
-    fi
-    STAGES_PASSED=$((STAGES_PASSED + STAGES_BESIDE)) STAGES_BESIDE=0 BESIDE_PIDS=()
-}
-
-# Which tests failed and which guarantee they guard; the last line counts. $1: the stage that failed, if one did.
-report() { "$JAVA_HOME/bin/java" tools/TestReport.java "$STAGES_PASSED" "$@"; }
 
 # Servers sync their files all the time: with plenty of memory nobody has to wait for a disk. $@ is the command that
 # runs. Root starts it again with a /dev/shm of its own, which ends with it, and whose huge pages make a cluster a fifth
@@ -83,7 +24,14 @@ seed_of_commit() { printf '%d' "0x$(git rev-parse --short=7 HEAD 2>/dev/null || 
 
 # Without --pg: everything on the server that pg_config names, and what is essential on others.
 test_all() {
-    local start=$SECONDS version versions seed turn search of_turn
+    need_java
+    need_c
+    homes_in_memory test "$@"
+    run_stages stages_of_test "$@"
+}
+
+stages_of_test() {
+    local version versions seed turn search of_turn
     versions=$(versions_in "$@")
     seed=$(seed_of_commit)
     # PostgreSQL 17, 18 and 19 take turns, and so do the slower cluster tests that no planted bug names.
@@ -92,15 +40,11 @@ test_all() {
     search="--short --deviations 1 --walks 50 --seed $seed"
     of_turn=("verify 30000 $seed" "sanitized 15000 $seed" "fuzz 2" "explore split-brain $search" containers
         "explore durability $search")
-    need_java
-    need_c
-    rm -rf ./*/target/surefire-reports
-    homes_in_memory test "$@"
-    beside alerts chart first-command "arm64 --syntax" "lint c shell" wire
+    beside alerts chart first-command stages "arm64 --syntax" "lint c shell" wire
     stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
-    quiet_maven test-compile
+    stage compile-tests
     # Lines of about the same length, so that both processors have work until the end.
     beside "lint java"
     beside "unit core codec entry simulator"
@@ -110,9 +54,6 @@ test_all() {
     for version in $versions; do stage cluster-tests --pg "$version"; done
     [ -n "$versions" ] || cluster_tests_of_turn "$turn"
     ! concerns_arm64 || on_arm64
-    joined
-    say "all of it took $((SECONDS - start)) s"
-    report
 }
 
 # The cluster tests of the turn $1 on this machine's server, and beside them a few on 17, 18 or 19, and on 16.
@@ -135,7 +76,7 @@ fetched() {
     local version
     for version in "$@"; do
         [ "$version" != "$OWN" ] || continue
-        if (servers "$version" >/dev/null); then
+        if [ -n "$LISTING" ] || (servers "$version" >/dev/null); then
             echo "$version"
         else
             say "NOT TESTED on PostgreSQL $version, which cannot be fetched here"
@@ -163,38 +104,40 @@ concerns_arm64() {
 }
 
 on_arm64() {
-    if [ "$(uname -m)" = x86_64 ] && tools/servers "$SERVERS" "$OWN-arm64"; then
+    if [ "$(uname -m)" = x86_64 ] && { [ -n "$LISTING" ] || tools/servers "$SERVERS" "$OWN-arm64"; }; then
         stage arm64
     elif [ "$(uname -m)" != aarch64 ]; then
         say "NOT TESTED on arm64, whose server cannot be fetched here"
     fi
 }
 
-# Builds the release of commit $1, if this clone has its sources, and names the build in the variable $2.
-build_release() {
-    local sources=$BUILD/former/$1
-    if ! git cat-file -e "$1" 2>/dev/null; then
-        say "NOT TESTED: an upgrade from $1, which this clone does not have"
-        return
-    fi
-    mkdir -p "$sources"
-    git archive "$1" | tar -xC "$sources"
-    "$sources/dev" build
-    export "$2=$sources/build"
+# The former releases: the variable that names the build for FormerReleaseTest, and the commit.
+RELEASES=(PGREPLICA_1_0_0=af30305 PGREPLICA_1_1_0=2a5edf5 PGREPLICA_1_2_0=4329bba7 "PGREPLICA_FORMER=$FORMER_RELEASE")
+
+name_former_releases() {
+    local release
+    for release in "${RELEASES[@]}"; do
+        ! git cat-file -e "${release#*=}" 2>/dev/null || export "${release%=*}=$BUILD/former/${release#*=}/build"
+    done
 }
 
-# For FormerReleaseTest.
-former_release() {
-    build_release af30305 PGREPLICA_1_0_0
-    build_release 2a5edf5 PGREPLICA_1_1_0
-    build_release 4329bba7 PGREPLICA_1_2_0
-    build_release "$FORMER_RELEASE" PGREPLICA_FORMER
+build_former_releases() {
+    local commit
+    for commit in "${RELEASES[@]#*=}"; do
+        if git cat-file -e "$commit" 2>/dev/null; then
+            mkdir -p "$BUILD/former/$commit"
+            git archive "$commit" | tar -xC "$BUILD/former/$commit"
+            "$BUILD/former/$commit/dev" build
+        else
+            say "NOT TESTED: an upgrade from $commit, which this clone does not have"
+        fi
+    done
 }
 
 deb_of_all() {
     local version
     for version in $SUPPORTED; do
-        if [ "$version" = "$OWN" ] || (whole_debian "$version"); then
+        if [[ $version = "$OWN" || -n $LISTING ]] || (whole_debian "$version"); then
             stage deb --pg "$version"
         else
             say "NOT TESTED: the package for PostgreSQL $version, whose Debian cannot be fetched here"
@@ -204,10 +147,15 @@ deb_of_all() {
 
 # Hours. Each stage is a command that can also be given alone.
 prove() {
-    local start=$SECONDS seed version
     need_java
     need_c
-    rm -rf ./*/target/surefire-reports
+    name_former_releases
+    run_stages stages_of_prove
+}
+
+stages_of_prove() {
+    local seed version
+    stage former-releases
     stage build
     JAVA_TOOL_OPTIONS="-Djqwik.tries.default=1000" stage unit
     stage wire
@@ -218,6 +166,7 @@ prove() {
     stage alerts
     stage chart
     stage first-command
+    stage stages
     stage dist
     deb_of_all
     stage major-upgrade
@@ -234,15 +183,12 @@ prove() {
     # Other events in each, so that the parts can be run on several days.
     for seed in 11 12 13 14 15 16; do stage twin 125000000 "$seed"; done
     stage explore split-brain durability directed
-    former_release
     stage cluster-tests
     stage differential
     for version in $(fetched 17); do stage differential --pg "$version"; done
     stage differential cassert
     on_others "$SUPPORTED" --essential
     on_others "$SUPPORTED" -Dtest=RetractRoundsTest
-    say "all of it took $((SECONDS - start)) s"
-    report
 }
 
 # The files in which this branch differs from the one that it lands on; if there are none, those of the last commit.
@@ -271,19 +217,22 @@ with_commas() { printf '%s\n' "$@" | paste -sd,; }
 # test_changed runs what the change can break, in two minutes or less.
 MOST_CLUSTER_TESTS=8
 test_changed() {
-    local start=$SECONDS files modules tests
     need_java
     need_c
-    rm -rf ./*/target/surefire-reports
     homes_in_memory test --changed
+    say "changed: $(changed_files | xargs)"
+    run_stages stages_of_change
+}
+
+stages_of_change() {
+    local files modules tests
     mapfile -t files < <(changed_files)
     mapfile -t modules < <(printf '%s\n' "${files[@]}" |
         sed -nE 's,^(core|codec|entry|simulator|harness)/.*,\1,p' | sort -u)
     mapfile -t tests < <(tests_of_planted_bugs "${files[@]}")
-    say "changed: ${files[*]}"
     [[ ! " ${files[*]}" =~ \ (extension/|core/[^\ ]*/rejoin/) ]] || beside "arm64 --syntax" wire
     stage translate
-    quiet_maven test-compile
+    stage compile-tests
     beside "lint ${files[*]}"
     [ ${#modules[@]} = 0 ] || beside "unit ${modules[*]}"
     # After a change of Java this takes longer than its tests, which do not need it.
@@ -294,7 +243,8 @@ test_changed() {
         [ ${#tests[@]} = 0 ] || printf '%s\n' "${tests[@]}"
     )
     if [ ${#tests[@]} -gt "$MOST_CLUSTER_TESTS" ]; then
-        say "NOT TESTED here: ./dev cluster-tests -Dtest=$(with_commas "${tests[@]:MOST_CLUSTER_TESTS}")"
+        [ -n "$LISTING" ] ||
+            say "NOT TESTED here: ./dev cluster-tests -Dtest=$(with_commas "${tests[@]:MOST_CLUSTER_TESTS}")"
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
@@ -302,7 +252,4 @@ test_changed() {
     ! concerns_arm64 || on_arm64
     [[ ! " ${files[*]}" =~ \ packaging/(helm|kubernetes|prometheus|grafana)/ ]] || stage chart
     [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|helm|debian)/|tools/dev/image.sh) ]] || stage image
-    joined
-    say "all of it took $((SECONDS - start)) s"
-    report
 }
