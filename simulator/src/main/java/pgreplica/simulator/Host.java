@@ -40,6 +40,7 @@ final class Host {
     private final Dice wallClock;
     final Postgres postgres;
     final Disk disk;
+    final Storage storage;
     final PlannedWork planned;
     final Load load = new Load(this);
     final DriftingClock clock;
@@ -107,6 +108,7 @@ final class Host {
         // Two clocks differ by at most 0.8 %; the stated bound is 1 %.
         clock = new DriftingClock(world, dice.between(-4000, 4000));
         disk = new Disk(world.seed, id.name());
+        storage = new Storage(this);
         postgres = new Postgres(this);
         planned = new PlannedWork(this);
     }
@@ -412,7 +414,7 @@ final class Host {
         if (action instanceof HostAction.StoreAppend append) {
             world.promises.bounded(this, append.name(), append.offset() + append.content().length, 512 * 1024);
         }
-        long millis = disk.millis();
+        long millis = disk.millis() + storage.delayMillis();
         boolean begun = disk.begin(action);
         if (begun && millis > 0) {
             int sameLife = life;

@@ -10,6 +10,8 @@ final class Load {
     private boolean reportRuns;
     /** The postmaster answers no new connection. */
     boolean keepsSessionsOut;
+    /** No client commits. */
+    boolean isIdle;
 
     Load(Host host) {
         this.host = host;

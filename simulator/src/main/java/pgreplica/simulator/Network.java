@@ -74,6 +74,15 @@ final class Network {
                 && a.powered && b.powered && !a.frozen && !b.frozen;
     }
 
+    /** Whether messages or WAL of this host are lost or delayed. */
+    boolean isCut(Host host) {
+        int i = host.index;
+        for (int j = 0; j < cut.length; j++) {
+            if (cut[i][j] || cut[j][i] || dataCut[i][j]) return true;
+        }
+        return loss > 0 || slow || streamsCut[i];
+    }
+
     /** Both directions pass, and both cores hold a connection. */
     boolean isWhole(Host a, Host b) {
         return connected[a.index][b.index] && connected[b.index][a.index]

@@ -131,7 +131,7 @@ final class Postgres {
     }
 
     boolean diskFails() {
-        return diskFails;
+        return diskFails || host.storage.hangs();
     }
 
     boolean hasUnfinishedWork() {
@@ -436,7 +436,7 @@ final class Postgres {
 
     /** Called every few milliseconds of true time while the host runs. */
     void tick() {
-        if (!host.powered || host.frozen) return;
+        if (!host.powered || host.frozen || host.storage.isPaused()) return;
         if (phase == Phase.PRIMARY) {
             write();
             sync.release();
@@ -449,7 +449,7 @@ final class Postgres {
         buffers.flushSometimes(data.wal);
         // The server writes some WAL of its own even when clients may not, and nobody waits for it.
         if (dice.chance(0.02)) buffers.write((int) dice.between(30, 200));
-        if (!isOpen() || !dice.chance(0.7)) return;
+        if (!isOpen() || host.load.isIdle || !dice.chance(0.7)) return;
         buffers.write((int) dice.between(40, 3000));
         observer.committed();
         if (!sync.isDemanded() && buffers.isNotWaitedFor()) {
@@ -469,7 +469,7 @@ final class Postgres {
 
     void flushWal() {
         later(buffers.flushMillis(), () -> {
-            if (phase != Phase.PRIMARY) return;
+            if (phase != Phase.PRIMARY || host.storage.isPaused()) return;
             buffers.flush(data.wal);
             observer.lookForAwaited();
         });
@@ -484,7 +484,7 @@ final class Postgres {
 
     private Observation observe() {
         // Some of the simulated clients always commit without a quorum.
-        var flags = new Flags(false, minimumRecoveryPending, false, data.unfinishedWork.isPresent(), diskFails,
+        var flags = new Flags(false, minimumRecoveryPending, false, data.unfinishedWork.isPresent(), diskFails(),
                 host.load.keepsSessionsOut, false, true, data.restored);
         if (phase == Phase.DOWN) {
             return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO,

@@ -221,6 +221,7 @@ final class Promises {
 
     void acknowledged(Host host, Wal.Branch branch, long lsn, boolean durable) {
         acknowledgements++;
+        world.downtime.acknowledged(host, branch, lsn);
         var commit = new Commit(branch, lsn);
         acknowledged.add(commit);
         if (durable) this.durable++;

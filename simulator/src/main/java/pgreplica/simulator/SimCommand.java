@@ -7,6 +7,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
+import pgreplica.failover.Rule;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -79,12 +80,16 @@ final class SimCommand implements Callable<Integer> {
         private long events;
         private long promotions;
         private long durable;
+        private long soundFailovers;
+        private final TreeMap<Integer, Long> downtime = new TreeMap<>();
 
         void add(World world, long cpuNanos) {
             seeds++;
             events += world.events;
             promotions += world.promises.promotions;
             durable += world.promises.durable;
+            soundFailovers += world.downtime.soundFailovers;
+            world.downtime.millisByRule.forEach((rule, millis) -> downtime.merge(rule, millis, Long::sum));
             var cost = costs.computeIfAbsent(world.hosts.size(), nodes -> new Cost());
             cost.clusterMillis += world.nowMillis;
             cost.cpuNanos += cpuNanos;
@@ -96,6 +101,14 @@ final class SimCommand implements Callable<Integer> {
             return String.format("%d seeds, %d failed, %.1f seeds/s, %.0f events/s, %d promotions, %d quorum commits, "
                     + "%d simulated minutes", seeds, failed, seeds / seconds, events / seconds, promotions, durable,
                     millis / 60_000);
+        }
+
+        String needless() {
+            var text = new StringBuilder("Without writes, while a node with every commit reached a majority:\n");
+            downtime.forEach((id, millis) -> text.append(String.format("%9.1f s  %s%n", millis / 1000.0,
+                    Rule.ALL.stream().filter(rule -> rule.id() == id).findFirst()
+                            .map(rule -> "rule " + id + ": " + rule.condition()).orElse("no leader"))));
+            return text + "Failovers of a primary without a fault: " + soundFailovers;
         }
 
         String speed() {
@@ -130,6 +143,7 @@ final class SimCommand implements Callable<Integer> {
                 toldAtNanos = System.nanoTime();
             }
         }
+        System.out.println(totals.needless());
         System.out.println(totals.counts());
         System.out.println(totals.speed());
         return totals.failed == 0 ? 0 : 1;

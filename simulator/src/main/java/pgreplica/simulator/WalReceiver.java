@@ -103,7 +103,7 @@ final class WalReceiver {
             return receiveFrom(world.other.orElseThrow(), follow.timeline().number());
         var upstream = world.host(follow.upstream());
         boolean admitted = !postgres.promotion.isUnderWay() && upstream.postgres.admits(follow.applicationName());
-        if (stalled || writing.isPresent())
+        if (stalled || writing.isPresent() || upstream.storage.isPaused())
             return streaming && admitted && upstream.postgres.startNumber() == upstreamStart;
         if (!admitted || !world.network.dataFlows(host, upstream)) return false;
         // The receiver checks a late write itself: nobody could know of it when the node was told to follow (A1).

@@ -34,6 +34,7 @@ final class World {
     final Network network;
     final Promises promises;
     final Answers answers = new Answers();
+    final Downtime downtime = new Downtime(this);
     final Consumer<String> trace;
     final boolean traces;
     private final PriorityQueue<Due> due = new PriorityQueue<>();
@@ -131,6 +132,7 @@ final class World {
         for (var host : hosts) host.postgres.tick();
         promises.oneOpenFence();
         answers.pass(TICK_MILLIS);
+        downtime.pass(TICK_MILLIS);
         in(TICK_MILLIS, this::tick);
     }
 

@@ -1,0 +1,41 @@
+package pgreplica.simulator;
+
+/** Pauses of one host's storage, and what the trial writes of assistant/disk_probe.c find. */
+final class Storage {
+    private static final long TRIAL_EVERY_MILLIS = 1500;
+    private static final long HANGS_AFTER_MILLIS = 5000;
+
+    private final Host host;
+    private final Dice dice;
+    private long pausedUntilMillis;
+    private long trialBeginsMillis;
+    private boolean withState;
+    /** What each write to the state directory takes. */
+    long latencyMillis;
+
+    Storage(Host host) {
+        this.host = host;
+        dice = new Dice(host.world.seed, "storage of " + host.id);
+    }
+
+    /** No WAL is written, received or sent for so long. */
+    void pause(long millis, boolean withStateDirectory) {
+        host.world.say(host, "STORAGE PAUSES for " + millis + " ms");
+        pausedUntilMillis = host.world.nowMillis + millis;
+        trialBeginsMillis = host.world.nowMillis + dice.between(0, TRIAL_EVERY_MILLIS);
+        withState = withStateDirectory;
+    }
+
+    boolean isPaused() {
+        return host.world.nowMillis < pausedUntilMillis;
+    }
+
+    boolean hangs() {
+        return isPaused() && host.world.nowMillis > trialBeginsMillis + HANGS_AFTER_MILLIS;
+    }
+
+    /** How long a write to the state directory waits. */
+    long delayMillis() {
+        return withState && isPaused() ? pausedUntilMillis - host.world.nowMillis : latencyMillis;
+    }
+}
