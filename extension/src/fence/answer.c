@@ -29,16 +29,7 @@
 static bool answer_waits PGR_HOT_DATA = false;
 
 static const PQcommMethods *original PGR_HOT_DATA = NULL;
-
-/*
- * A minor release of PostgreSQL may append methods, and its own table is in read-only memory.  So the copy takes along
- * what lies behind the members that we were built with.
- */
-static struct
-{
-	PQcommMethods known;
-	void *appended[4];
-} watched PGR_HOT_DATA;
+static PQcommMethods watched PGR_HOT_DATA;
 
 /* The transaction status in a ReadyForQuery that is still in the send buffer, or 0. */
 static char ready PGR_HOT_DATA = 0;
@@ -112,11 +103,11 @@ pgr_fence_watch_connection(void)
 	if (original != NULL)
 		return;
 	original = PqCommMethods;
-	memcpy(&watched, original, sizeof(watched));
-	watched.known.flush = watched_flush;
-	watched.known.flush_if_writable = watched_flush_if_writable;
-	watched.known.putmessage = watched_putmessage;
-	PqCommMethods = &watched.known;
+	watched = *original;
+	watched.flush = watched_flush;
+	watched.flush_if_writable = watched_flush_if_writable;
+	watched.putmessage = watched_putmessage;
+	PqCommMethods = &watched;
 }
 
 PGR_HOT void
