@@ -119,6 +119,7 @@ pgr_commit_prepared_ended(void)
 {
 	ended_prepared = true;
 	prepared_end = XactLastRecEnd;
+	pgr_wait_remove_callback();
 }
 
 PGR_HOT bool

@@ -129,6 +129,7 @@ extern void pgr_fence_subscription_init(void);
 
 /* fence/wait.c: from where it cannot be rolled back, a commit waits to the end. */
 extern void pgr_wait_begins(bool writes);
+extern void pgr_wait_remove_callback(void);
 extern void pgr_wait_ends(void);
 extern bool pgr_wait_has_hung_up(void);
 extern bool pgr_commits_wait(void);

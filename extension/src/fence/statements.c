@@ -177,7 +177,8 @@ transaction_kind(TransactionStmt *statement)
 	{
 		case TRANS_STMT_COMMIT_PREPARED:
 		case TRANS_STMT_ROLLBACK_PREPARED:
-			return STATEMENT_ENDS_PREPARED;
+			/* inside a transaction Postgres refuses them */
+			return IsTransactionBlock() || IsSubTransaction() ? STATEMENT_HARMLESS : STATEMENT_ENDS_PREPARED;
 		case TRANS_STMT_PREPARE:
 			return STATEMENT_WRITES;
 		default:

@@ -5,9 +5,12 @@
  * When such a wait is cancelled, terminated, or out of time, Postgres makes
  * the commit visible although no standby has it.  Others read it, and build
  * on it, and the next failover takes it away.  So in a synchronous mode these
- * signals end the connection, and no more: the client learns at once that the
+ * signals end the connection, and no more: the client learns that the
  * outcome is unknown, and the backend goes on waiting until the commit may be
  * seen.
+ *
+ * SyncRepWaitForLSN() raises a WARNING before it leaves the queue of waiting
+ * commits.  The wait goes on in an error context callback of that WARNING.
  *
  * A fast shutdown waits with it for a while (restart/restart.c), and is then an
  * immediate one: what waited is recovered at the next start, out of sight
@@ -18,157 +21,166 @@
  */
 #include "postgres.h"
 
-#include <signal.h>
 #include <sys/socket.h>
 
 #include "base/compat.h"
 
-#include "access/xlog.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "replication/syncrep.h"
 #include "replication/walsender_private.h"
+#include "storage/ipc.h"
 #include "storage/proc.h"
+#include "utils/guc.h"
+#include "utils/wait_event.h"
 
 #include "base/clock.h"
 #include "base/hot.h"
-#include "base/process.h"
 #include "fence/fence.h"
 #include "settings/settings.h"
 
 /* So long standbys may confirm nothing before commits are refused. */
 #define PATIENCE_IN_TIMEOUTS 10
 
-typedef struct Deferred
+/* A canceled commit that the standbys confirm within this time keeps its connection. */
+#define GRACE_MS 100
+
+#if PG_VERSION_NUM >= 190000
+#define LOG_LEVEL log_min_messages[B_BACKEND]
+#else
+#define LOG_LEVEL log_min_messages
+#endif
+
+/* The commit that is under way; all zero between commits. */
+static struct
 {
-	int number;
-	struct sigaction original;
-	volatile sig_atomic_t arrived;
-	volatile sig_atomic_t is_passed_on;
-} Deferred;
+	ErrorContextCallback context;
+	int log_level; /* to put back, or 0 */
+	bool counted;  /* in pgr_fence->commits */
+	bool canceled;
+	bool hung_up; /* its client was told that nobody will answer */
+} commit PGR_HOT_DATA;
 
-static Deferred deferred[] PGR_HOT_DATA = {{SIGINT}, {SIGTERM}};
+static emit_log_hook_type usual_log_hook = NULL;
 
-/* Beyond the point where this transaction could still be rolled back. */
-static volatile sig_atomic_t committing PGR_HOT_DATA = 0;
-
-/* Its client was told that nobody will answer. */
-static volatile sig_atomic_t hung_up PGR_HOT_DATA = 0;
-
-/* A library that was loaded during a commit takes our handler for PostgreSQL's, and calls it in turn. */
+/* The log hook for one message: the WARNING that the wait was canceled, which has become untrue. */
 static void
-pass_on(Deferred *which, siginfo_t *info)
+drop_warning(ErrorData *warning)
 {
-	if (which->is_passed_on)
-	{
-		*(which->number == SIGINT ? &QueryCancelPending : &ProcDiePending) = true;
-		InterruptPending = true;
-		SetLatch(MyLatch);
-		return;
-	}
-	which->is_passed_on = 1;
-	pgr_process_call_handler(&which->original, which->number, info);
-	which->is_passed_on = 0;
+	emit_log_hook = usual_log_hook;
+	warning->output_to_server = false;
+	warning->output_to_client = false;
 }
 
 static void
-on_signal(int number, siginfo_t *info, void *context)
+count_as_ending(void)
 {
-	Deferred *which = number == deferred[0].number ? &deferred[0] : &deferred[1];
-	int saved = errno;
+	if (!commit.counted)
+		pg_atomic_fetch_add_u32(&pgr_fence->commits, 1);
+	commit.counted = true;
+}
 
-	/*
-	 * A transaction that sends a NOTIFY queues for a lock first, perhaps behind a commit
-	 * that waits.  There it is still rolled back.
-	 */
-	if (!committing || MyProc->waitLock != NULL)
-		pass_on(which, info);
-	else
+/* False: the postmaster is gone. */
+static bool
+wait_for_standbys(void)
+{
+	int64 hang_up_ms = pgr_now_ms() + GRACE_MS;
+
+	for (;;)
 	{
-		if (!which->arrived)
-			pg_atomic_fetch_add_u32(&pgr_fence->commits, 1);
-		which->arrived = 1;
-		if (MyProc->syncRepState == SYNC_REP_WAITING && MyProcPort != NULL)
+		int64 left_ms = hang_up_ms - pgr_now_ms();
+		int events = WL_LATCH_SET | WL_POSTMASTER_DEATH | (left_ms > 0 ? WL_TIMEOUT : 0);
+
+		ResetLatch(MyLatch);
+		if (MyProc->syncRepState == SYNC_REP_WAIT_COMPLETE)
+			return true;
+		if (left_ms <= 0 && !commit.hung_up)
 		{
 			(void) shutdown(MyProcPort->sock, SHUT_RDWR);
-			hung_up = 1;
+			commit.hung_up = true;
 		}
+		if (WaitLatch(MyLatch, events, left_ms, WAIT_EVENT_SYNC_REP) & WL_POSTMASTER_DEATH)
+			return false;
 	}
-	errno = saved;
 }
 
-/*
- * Our handlers are in place only during a commit.  Libraries such as PostGIS put their own in front of what they find,
- * or in its place, when they are loaded.  A handler that is not a function has nothing to defer.
- */
-static PGR_HOT void
-install(Deferred *which)
+/* Called for each message during a commit.  The two SQLSTATEs are those of a canceled and a terminated wait. */
+static void
+keep_waiting(void *unused)
 {
-	struct sigaction ours = {.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
-
-	(void) sigaction(which->number, &ours, &which->original);
-	if (which->original.sa_handler == SIG_DFL || which->original.sa_handler == SIG_IGN)
-		(void) sigaction(which->number, &which->original, NULL);
-}
-
-static PGR_HOT void
-uninstall(const Deferred *which)
-{
-	struct sigaction found;
-
-	if (sigaction(which->number, &which->original, &found) == 0 && found.sa_sigaction != on_signal)
-		(void) sigaction(which->number, &found, NULL);
-}
-
-/* A library that was preloaded before ours is called after it, and may still write. */
-static PGR_HOT bool
-may_wait(bool writes)
-{
-	return writes || XactLastRecEnd != InvalidXLogRecPtr ||
-		   (strchr(shared_preload_libraries_string, ',') != NULL && !RecoveryInProgress());
+	if (MyProc->syncRepState == SYNC_REP_NOT_WAITING ||
+		(geterrcode() != ERRCODE_WARNING && geterrcode() != ERRCODE_ADMIN_SHUTDOWN))
+		return;
+	commit.canceled = true;
+	count_as_ending();
+	if (!wait_for_standbys())
+		return;
+	usual_log_hook = emit_log_hook;
+	emit_log_hook = drop_warning;
 }
 
 /*
  * pgr_wait_begins
- *		Called where an ERROR still rolls back: what arrived earlier is
- *		answered that way.  Only sessions are protected; a worker of another
- *		extension may have a handler that does not come back.
+ *		Called where an ERROR still rolls back: a signal that arrived earlier
+ *		is answered that way.  Only sessions are protected.  The caller is in
+ *		no subtransaction, so each ERROR leads to pgr_wait_ends().
  */
 PGR_HOT void
 pgr_wait_begins(bool writes)
 {
-	if (committing || MyBackendType != B_BACKEND || !may_wait(writes))
+	if (MyBackendType != B_BACKEND)
 		return;
-	for (int i = 0; i < lengthof(deferred); i++)
-		install(&deferred[i]);
-	committing = 1;
-	CHECK_FOR_INTERRUPTS();
+	if (writes)
+		CHECK_FOR_INTERRUPTS();
+	commit.context = (ErrorContextCallback){.previous = error_context_stack, .callback = keep_waiting};
+	error_context_stack = &commit.context;
+
+	/* Postgres skips a WARNING that nobody wants to see. */
+	if (LOG_LEVEL > WARNING || LOG_LEVEL == LOG)
+	{
+		commit.log_level = LOG_LEVEL;
+		LOG_LEVEL = WARNING;
+	}
+
+	/* A session that drops its temporary tables at its exit ignores signals. */
+	if (writes && proc_exit_inprogress)
+		count_as_ending();
+}
+
+/* After an ERROR, Postgres has unwound the stack of callbacks already. */
+PGR_HOT void
+pgr_wait_remove_callback(void)
+{
+	if (error_context_stack == &commit.context)
+		error_context_stack = commit.context.previous;
 }
 
 PGR_HOT bool
 pgr_wait_has_hung_up(void)
 {
-	return hung_up != 0;
+	return commit.hung_up;
 }
 
-/* A deferred signal is served as if it arrived now. */
 PGR_HOT void
 pgr_wait_ends(void)
 {
-	if (!committing)
+	if (commit.context.callback == NULL)
 		return;
-	committing = 0;
-	hung_up = 0;
-	for (int i = 0; i < lengthof(deferred); i++)
-	{
-		uninstall(&deferred[i]);
-		if (!deferred[i].arrived)
-			continue;
-		deferred[i].arrived = 0;
+	pgr_wait_remove_callback();
+	if (commit.log_level != 0)
+		LOG_LEVEL = commit.log_level;
+	if (commit.counted)
 		pg_atomic_fetch_sub_u32(&pgr_fence->commits, 1);
-		pass_on(&deferred[i], NULL);
+
+	/* The wait has used up the cancel, which must still stop a procedure that commits in a loop. */
+	if (commit.canceled)
+	{
+		QueryCancelPending = true;
+		InterruptPending = true;
+		SetLatch(MyLatch);
 	}
+	memset(&commit, 0, sizeof(commit));
 }
 
 /* Whether the standbys have confirmed nothing of this kind (SYNC_REP_WAIT_...) for an election timeout. */

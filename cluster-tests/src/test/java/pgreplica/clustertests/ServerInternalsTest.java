@@ -7,6 +7,7 @@ import static pgreplica.clustertests.Guarantee.P10;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P3;
 
+import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -24,7 +25,7 @@ import pgreplica.harness.wire.Session;
 @Tag("essential")
 @Timeout(120)
 class ServerInternalsTest {
-    /** The session calls PostgreSQL's handler itself, when a standby has confirmed the commit. */
+    /** The wait goes on inside the warning that PostgreSQL raises before it gives the wait up. */
     @Test
     @Guards({P3, P11})
     void aCancelledCommitEndsNoOtherSession() throws Exception {
@@ -40,6 +41,7 @@ class ServerInternalsTest {
                 terminated.terminate();
                 assertThat(cancelled.await()).isEqualTo(SentStatement.Outcome.UNKNOWN);
                 assertThat(terminated.await()).isEqualTo(SentStatement.Outcome.UNKNOWN);
+                assertThat(List.of(cancelled, terminated)).allMatch(SentStatement::isWaiting);
                 Quorums.thaw(standbys);
                 Await.condition("both sessions have ended", Quorums.LIMIT,
                         () -> primary.sql("select count(*) from pg_stat_activity where query like 'create table%'")
