@@ -150,10 +150,7 @@ class CloneTest {
                 SlowWork.awaitReason(primary, node, "No space left on device", cluster);
                 assertThat(Checks.dataFileIdentity(node)).as("the old data").isEqualTo(files);
 
-                var failed = failures(node);
-                assertThat(failed.get(1) - failed.getFirst()).as("log lines of an attempt")
-                        .isLessThan(LINES_OF_AN_ATTEMPT);
-                assertThat(failed.get(2) - failed.get(1)).as("log lines of an attempt").isLessThan(LINES_OF_AN_ATTEMPT);
+                assertAttemptsLogLittle(node);
                 disk.free();
                 node.awaitStreaming(Cluster.WHOLE_LIMIT);
                 assertPausesGrow(node);
@@ -169,6 +166,19 @@ class CloneTest {
         return IntStream.range(0, lines.size())
                 .filter(i -> lines.get(i).contains("pg_basebackup from node \"n1\" failed")).boxed()
                 .toList();
+    }
+
+    /** The voter logs the news of the cluster meanwhile. That is no part of an attempt, unless it comes each time. */
+    private static void assertAttemptsLogLittle(Node node) {
+        var failed = failures(node);
+        var lines = node.log().lines().toList();
+        var helper = lines.get(failed.getFirst()).replaceFirst(".*?(\\[\\d+]).*", "$1");
+        for (int i = 0; i < 2; i++) {
+            assertThat(lines.subList(failed.get(i), failed.get(i + 1))).as("log lines of an attempt")
+                    .filteredOn(line -> line.contains(helper)).isNotEmpty().hasSizeLessThan(LINES_OF_AN_ATTEMPT);
+        }
+        assertThat(lines.subList(failed.getFirst(), failed.get(2))).filteredOn(line -> !line.contains(helper))
+                .map(line -> line.substring(line.indexOf(']') + 1)).doesNotHaveDuplicates();
     }
 
     /** The pauses between attempts are one second, two, four. */
