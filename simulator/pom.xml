@@ -90,7 +90,8 @@
                   <targetDirectory>${teavm.output}</targetDirectory>
                   <minifying>false</minifying>
                   <strict>true</strict>
-                  <optimizationLevel>ADVANCED</optimizationLevel>
+                  <!-- At the level of the library, gcc happens to keep the variable that "spills" must lose. -->
+                  <optimizationLevel>FULL</optimizationLevel>
                   <heapDump>true</heapDump>
                   <stopOnErrors>true</stopOnErrors>
                 </configuration>

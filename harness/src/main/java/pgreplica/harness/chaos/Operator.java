@@ -5,8 +5,10 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Random;
+import java.util.regex.Pattern;
 
 import pgreplica.checker.History;
 import pgreplica.checker.Waiver;
@@ -14,6 +16,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.ProcessTable;
 
 /**
@@ -25,6 +28,7 @@ final class Operator {
     private static final long HOLD_MILLIS = 250;
     /** Longer than the gap between two steps of {@code restart()}. */
     private static final Duration CALM = Duration.ofMillis(500);
+    private static final Pattern NEW_DATA = Pattern.compile("pg_replica (clones|rewinds) this node");
 
     private final Cluster cluster;
     private final History history;
@@ -206,8 +210,13 @@ final class Operator {
         Collections.shuffle(nodes, random);
         var chosen = nodes.subList(0, random.nextInt(nodes.size() / 2, nodes.size()) + 1);
         long everywhere = awaitEverywhere();
-        chosen.forEach(this::takeSnapshot);
+        var marks = new HashMap<Node, Long>();
+        for (var node : chosen) {
+            marks.put(node, node.logMark());
+            takeSnapshot(node);
+        }
         chosen.forEach(Node::kill);
+        boolean replaced = chosen.stream().anyMatch(node -> NEW_DATA.matcher(node.logSince(marks.get(node))).find());
         for (var node : chosen) {
             Calls.tell(node, "is set back");
             Snapshots.restore(node);
@@ -216,10 +225,10 @@ final class Operator {
         // Snapshots of a past that has been undone would be those of another cluster.
         nodes.forEach(Snapshots::discard);
         chosen.forEach(Node::start);
-        acceptLossIfAsked();
+        if (replaced) acceptLossIfAsked();
     }
 
-    /** As the manual says: snapshots of different ages may leave too few reports for rule 90. */
+    /** As the manual says: rule 90 does not count the report of data that was cloned or rewound since. */
     private void acceptLossIfAsked() {
         var sql = "select pg_replica.failover(allow_loss => true) from pg_replica.rules() where current and id = 90";
         if (Await.comesTrue(Cluster.PRIMARY_LIMIT, () -> cluster.primary().isPresent())) return;
@@ -308,7 +317,21 @@ final class Operator {
     /** With a wrong file a server may be ending by itself at this moment. */
     private static void stop(Node node) {
         ProcessTable.signal("INT", node.postmaster().stream().toList());
-        Await.condition(node + " has stopped", Cluster.PRIMARY_LIMIT, () -> node.processes().isEmpty(), node::describe);
+        if (Await.comesTrue(Cluster.PRIMARY_LIMIT, () -> node.processes().isEmpty())) return;
+        if (!hangsInPostgresItself(node)) throw new HarnessException(node + " has not stopped: " + node.describe());
+        node.stopImmediately();
+    }
+
+    /**
+     * PostgreSQL waits for its checkpointer for ever if a fast shutdown comes while it restarts after a crash. Only a
+     * server that runs without the library may hang so.
+     */
+    private static boolean hangsInPostgresItself(Node node) {
+        var log = node.log();
+        boolean restarting = log.lastIndexOf("terminated; reinitializing") > log.lastIndexOf("is ready to accept");
+        var maps = "/proc/" + node.postmaster().orElseThrow() + "/maps";
+        return restarting && !node.processesTitled("checkpointer").isEmpty()
+                && !Exec.attempt(List.of("grep", "-qF", "pg_replica.so", maps)).ok();
     }
 
     private Node anyOf(List<Node> nodes) {
