@@ -178,17 +178,6 @@ public final class Quorum {
                 && peer.status().map(NodeStatus::incarnation).orElse(0L) != member.incarnation();
     }
 
-    /** Whether commits go on, and stay on enough members, when this node's data is gone. */
-    public static boolean canSpare(Turn turn, NodeId node) {
-        var sync = turn.cluster.sync();
-        int others = 0;
-        for (var member : sync.members()) {
-            boolean another = !member.node().equals(turn.self()) && !member.node().equals(node);
-            if (another && !isLeftOut(turn, member.node()) && answers(turn, member)) others++;
-        }
-        return others >= sync.standbys();
-    }
-
     /** How many members of {@code sync} go on confirming. */
     public static int answering(Turn turn, SyncSet sync) {
         int count = 0;
@@ -201,7 +190,7 @@ public final class Quorum {
     /**
      * Whether the member goes on confirming. Postgres keeps a silent stream for a minute, so it is judged here (B9).
      */
-    private static boolean answers(Turn turn, Member member) {
+    static boolean answers(Turn turn, Member member) {
         var flushed = confirmed(turn, member);
         if (flushed.equals(Lsn.ZERO)) return false;
         boolean all = !turn.observed.flushed().isAfter(flushed);

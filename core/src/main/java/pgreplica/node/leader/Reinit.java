@@ -4,10 +4,10 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
-import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.Copies;
 import pgreplica.node.facts.Primary;
-import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Format;
+import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.Request;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Waiting;
@@ -23,14 +23,18 @@ public final class Reinit {
                 .map(why -> "the data of " + node + " is not replaced: " + why);
         if (obstacle.isPresent()) return request.refused(obstacle);
         turn.log("reinit on request: " + node + " is to take a new copy of the data");
-        return request.replacing(turn.peer(node).status().get().incarnation());
+        return request.replacing(incarnation(turn.peer(node).status().get()));
+    }
+
+    /** A node that has only ever had restored data reports 0, which in a request means that it has not begun. */
+    private static long incarnation(NodeStatus status) {
+        return status.incarnation() == 0 ? -1 : status.incarnation();
     }
 
     /** The method by which a request wants this incarnation of the node's data replaced; empty if none does. */
-    static Optional<CloneMethod> askedFor(Turn turn, NodeId node, long incarnation) {
+    static Optional<CloneMethod> askedFor(Turn turn, NodeId node, NodeStatus status) {
         for (var request : turn.requests.values()) {
-            boolean asked = request.incarnation() != 0 && request.incarnation() == incarnation
-                    && request.target().get().equals(node);
+            boolean asked = request.incarnation() == incarnation(status) && request.target().get().equals(node);
             if (asked) return Optional.of(isInPlace(request) ? CloneMethod.IN_PLACE : CloneMethod.BESIDE);
         }
         return Optional.empty();
@@ -44,7 +48,7 @@ public final class Reinit {
     public static boolean hasBegun(Turn turn, Waiting request) {
         var status = turn.peer(request.target().get()).status();
         return request.incarnation() != 0 && status.isPresent()
-                && status.get().incarnation() != request.incarnation();
+                && incarnation(status.get()) != request.incarnation();
     }
 
     private static Optional<String> obstacle(Turn turn, NodeId node, boolean inPlace) {
@@ -55,13 +59,13 @@ public final class Reinit {
         var peer = turn.peer(node);
         if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())) return Optional.of("it is not reachable");
         if (inPlace && peer.format() < Format.SECOND) return Optional.of("its release cannot clone in place");
-        var data = peer.status().get().data();
-        if (data == DataCondition.RESTORED) {
-            return peer.status().get().incarnation() != 0 ? Optional.empty()
-                    : Optional.of("it has never had the cluster's data; " + OwnData.START_ANEW);
-        }
-        if (data != DataCondition.OURS) return Optional.of("it is " + peer.status().get().state());
-        return Quorum.canSpare(turn, node) ? Optional.empty()
-                : Optional.of("commits wait for it, because too few other standbys confirm them");
+        var status = peer.status().get();
+        if (status.data() == DataCondition.RESTORED) return Optional.empty();
+        if (status.data() != DataCondition.OURS) return Optional.of("it is " + status.state());
+        // Data that is removed at once takes along the commits that slower standbys have yet to receive.
+        long lag = Math.max(0, turn.observed.flushed().bytesAfter(status.flushed()));
+        if (!Copies.commitsGoOnWithout(turn, node, inPlace ? lag + turn.settings.nearBytes() : Long.MAX_VALUE))
+            return Optional.of("commits wait for it, because too few other standbys confirm them");
+        return inPlace ? Copies.whyNeeded(turn, node) : Optional.empty();
     }
 }

@@ -96,7 +96,7 @@ public final class Standbys {
             case UNEXPLAINED -> new Directive.Clone(turn.self(), timeline, ancestry,
                     "its data is not known to be on the cluster's history");
             case OURS, RESTORED -> {
-                var asked = Reinit.askedFor(turn, peer.voter().get().node(), status.incarnation());
+                var asked = Reinit.askedFor(turn, peer.voter().get().node(), status);
                 if (asked.isPresent())
                     yield new Directive.Clone(turn.self(), timeline, ancestry, "an operator wants a new copy",
                             asked.get());

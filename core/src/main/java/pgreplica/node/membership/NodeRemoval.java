@@ -6,6 +6,7 @@ import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Copies;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Request;
@@ -57,7 +58,7 @@ public final class NodeRemoval {
     private static Optional<String> obstacle(Turn turn, NodeId node) {
         if (!turn.cluster.foundingComplete()) return Optional.of("the cluster is not founded completely yet");
         if (node.equals(turn.self())) return Optional.of("it leads; switchover() to another node first");
-        if (!Quorum.canSpare(turn, node))
+        if (!Copies.commitsGoOnWithout(turn, node, Long.MAX_VALUE))
             return Optional.of("commits wait for it, because too few other standbys confirm them");
         if (Quorum.isLostWithout(turn, node)) {
             return Optional
@@ -73,7 +74,7 @@ public final class NodeRemoval {
                     || turn.peer(voter.node()).isFresh(turn.now, turn.settings.electionTimeoutMillis());
             if (there) answering++;
         }
-        return answering > Division.quotient(rest, 2) ? Optional.empty()
+        return answering > Division.quotient(rest, 2) ? Copies.whyNeeded(turn, node)
                 : Optional.of("only " + answering + " of the " + rest + " others answer, which is no majority of them");
     }
 }

@@ -3,9 +3,9 @@ package pgreplica.node.server;
 import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
+import pgreplica.node.facts.Copies;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.Primary;
-import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event.KeptWal;
 import pgreplica.node.message.Event.RoomIsShort;
@@ -27,7 +27,7 @@ public final class WalRoom {
         var kept = greatest.get();
         var node = nodeOf(turn, kept);
         // Commits would wait until that standby is cloned. As long as they wait for it, it has a chance to catch up.
-        boolean needed = node.isPresent() && commitsWaitFor(turn, node.get());
+        boolean needed = node.isPresent() && commitsWaitFor(turn, node.get(), kept);
         if (needed && room.availableBytes() >= Division.quotient(room.leastBytes(), 2)) return;
         turn.log("pg_replica gives up " + Division.quotient(kept.bytes(), MEGABYTE) + " MB of WAL that slot \""
                 + kept.slot() + "\" keeps for somebody who is " + (kept.connected() ? "too slow" : "away") + ": "
@@ -56,8 +56,10 @@ public final class WalRoom {
         return Optional.empty();
     }
 
-    private static boolean commitsWaitFor(Turn turn, NodeId node) {
-        if (!Primary.servesHere(turn) || Quorum.canSpare(turn, node)) return false;
+    private static boolean commitsWaitFor(Turn turn, NodeId node, KeptWal kept) {
+        // A standby that is about as far behind cannot stand in: it has lost its own slot, or is the next to.
+        long mostLagBytes = Division.quotient(kept.bytes(), 2);
+        if (!Primary.servesHere(turn) || Copies.commitsGoOnWithout(turn, node, mostLagBytes)) return false;
         for (var member : turn.cluster.sync().members()) {
             if (member.node().equals(node)) return true;
         }
