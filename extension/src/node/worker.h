@@ -19,6 +19,7 @@ typedef struct PgrWorkerShared
 	pg_atomic_uint32 starts;	   /* worker starts since the postmaster started */
 	pg_atomic_uint32 failures;	   /* in quick succession, for the back-off */
 	pg_atomic_uint64 primary_lsn;  /* of the action PrimaryIsAt */
+	pg_atomic_uint32 promotes_to;  /* the timeline of the last action Promote */
 } PgrWorkerShared;
 
 extern PgrWorkerShared *pgr_worker;

@@ -1,6 +1,7 @@
 /*
  * receiver/recovery_target.c
- *		The end of the recovery of a restored backup.  PostgreSQL has no hook there, but it logs it.
+ *		The end of a recovery: the target of a restored backup, or a promotion.  PostgreSQL has no hook there, but it
+ *		logs both.
  */
 #include "postgres.h"
 #include "base/compat.h"
@@ -8,8 +9,10 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
+#include "storage/ipc.h"
 #include "storage/standby.h"
 
+#include "node/worker.h"
 #include "receiver/recovery_target.h"
 #include "settings/settings.h"
 #include "state/shared_memory.h"
@@ -30,6 +33,30 @@ pause_at_target(void)
 	pg_atomic_write_u32(reached, 1);
 }
 
+/*
+ * Next PostgreSQL would write the timeline's history file and archive it.  The cluster would give the same number to
+ * its next primary, whose archiver could never get past that file (P5).  Nothing of the timeline is on disk yet.
+ */
+static void
+refuse_unreserved_timeline(const char *message)
+{
+	/* In every language, the number is the only one in the message. */
+	TimeLineID selected = strtoul(message + strcspn(message, "0123456789"), NULL, 10);
+
+	/* Where it cannot take queries, PostgreSQL promotes itself at the target. */
+	if (pgr_config.restored && !PromoteIsTriggered())
+		ereport(FATAL, (errmsg("the recovery could not pause at its target"),
+						errhint("Restore the backup again, with a later target.")));
+	if (selected == pg_atomic_read_u32(&pgr_worker->promotes_to))
+		return;
+	ereport(LOG, (errmsg("pg_replica refuses this promotion, and restarts the server as a standby"),
+				  errdetail("PostgreSQL selected new timeline ID %u, which the cluster has not given to this node.",
+							selected),
+				  errhint("Use pg_replica.switchover(), or pg_replica.adopt() for a restored backup.")));
+	/* After a FATAL the server would wait for its cause to be mended (stuck_replay.c). */
+	proc_exit(1);
+}
+
 static void
 on_message(ErrorData *message)
 {
@@ -39,18 +66,13 @@ on_message(ErrorData *message)
 		return;
 	if (strcmp(message->message_id, "pausing at the end of recovery") == 0)
 		pause_at_target();
-	/* Where it cannot take queries, PostgreSQL promotes itself at the target, on a timeline that the cluster may use.
-	 */
-	if (strcmp(message->message_id, "selected new timeline ID: %u") == 0 && !PromoteIsTriggered())
-		ereport(FATAL, (errmsg("the recovery could not pause at its target"),
-						errhint("Restore the backup again, with a later target.")));
+	if (strcmp(message->message_id, "selected new timeline ID: %u") == 0)
+		refuse_unreserved_timeline(message->message);
 }
 
 void
 pgr_recovery_target_init(void)
 {
-	if (!pgr_config.restored)
-		return;
 	reached = pgr_shared_part(sizeof(*reached));
 	former_log_hook = emit_log_hook;
 	emit_log_hook = on_message;

@@ -1,6 +1,6 @@
 /*
  * receiver/recovery_target.h
- *		The end of the recovery of a restored backup.
+ *		The end of a recovery: the target of a restored backup, or a promotion.
  */
 #ifndef PGR_RECOVERY_TARGET_H
 #define PGR_RECOVERY_TARGET_H

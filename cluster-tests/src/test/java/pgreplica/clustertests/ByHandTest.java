@@ -21,13 +21,10 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 @Timeout(200)
 class ByHandTest {
-    /**
-     * Safety rule A3: no appointment explains its timeline, so it takes no writes, and is cloned instead of rewound.
-     */
+    /** Safety rule A3: the timeline that it would take is the next primary's. */
     @Test
     @Guards({P2, P5, P7})
-    @Tag("turn")
-    void aStandbyPromotedByHandTakesNoWritesAndIsCloned() throws Exception {
+    void aStandbyPromotedByHandStaysAStandby() throws Exception {
         SharedCluster.use(cluster -> {
             cluster.prepareLedger();
             var primary = cluster.awaitWhole().awaitPrimary();
@@ -39,9 +36,10 @@ class ByHandTest {
             long mark = standby.logMark();
             Exec.run(cluster.blueprint().install().inItsSystem(Account.forServers().command(
                     List.of(standby.program("pg_ctl"), "promote", "-W", "-D", standby.files().data().toString()))));
-            standby.awaitLog("pg_replica clones this node from", mark, Cluster.WHOLE_LIMIT);
+            standby.awaitLog("pg_replica refuses this promotion", mark, Cluster.PRIMARY_LIMIT);
             standby.awaitStreaming(Cluster.WHOLE_LIMIT);
             writer.awaitRows(50);
+            assertThat(standby.logSince(mark)).doesNotContain("archive recovery complete", "clones this node");
             assertThat(pinned.stop().acknowledged()).as("acknowledged by " + standby).isEmpty();
             assertThat(cluster.awaitWhole().awaitPrimary()).as("nothing happened to it").isEqualTo(primary);
             assertThat(writer.stop().acknowledgedButMissingFrom(primary)).isEmpty();
