@@ -39,9 +39,11 @@ pgr_former_release_strip(char *const *arguments, int count)
 void
 pgr_former_release_remove_copies(void)
 {
-	static const char *const names[] = {"in_force", "libraries", "libraries_from", "libraries_in_force",
+	static const char *const names[] = {"libraries", "libraries_from", "libraries_in_force", "in_force",
 										"settings.conf"};
+	/* Without the second, a directory with so common a name as the first is not known to be ours. */
+	int first = pgr_file_exists(pgr_sprintf("%s/%s", pgr_state_dir, names[1])) ? 0 : 1;
 
-	for (int i = 0; pgr_config.valid && i < lengthof(names); i++)
+	for (int i = first; pgr_config.valid && i < lengthof(names); i++)
 		(void) pgr_file_tree_remove(pgr_sprintf("%s/%s", pgr_state_dir, names[i]));
 }

@@ -25,7 +25,7 @@ record AbandonedWal(Job job) {
     /** Copies the WAL between "fork" and "end" into a set of its own, and removes the oldest sets. */
     void keep(String data, long timeline, Lsn fork, Lsn end) {
         var sets = job.stateDirectory + "/rewound";
-        var set = sets + "/" + timeline + "-" + fork.toString().replace('/', '-');
+        var set = sets + "/" + setName(timeline, fork);
         try {
             job.disk.tried(Call.MAKE_PRIVATE_DIRECTORY, sets);
             job.disk.must(Call.MAKE_PRIVATE_DIRECTORY, "make directory", set);
@@ -71,6 +71,16 @@ record AbandonedWal(Job job) {
                 leftOut == 0 ? "" : leftOut + " segments more were left out: there was room for " + room + " bytes.");
     }
 
+    /** An operator who looks at this WAL may put files beside the sets, or rename one to keep it. */
+    private static boolean isSet(String name) {
+        var scan = new Scan(name);
+        return name.equals(setName(scan.number(), new Lsn(scan.past("-").hex(8) << 32 | scan.past("-").hex(8))));
+    }
+
+    private static String setName(long timeline, Lsn fork) {
+        return timeline + "-" + fork.toString().replace('/', '-');
+    }
+
     /** Only the newest sets are kept (P10). */
     private void dropOldSets(String sets) {
         while (true) {
@@ -79,7 +89,7 @@ record AbandonedWal(Job job) {
             int count = 0;
             for (var name : job.disk.ifAny(Call.LIST, sets)) {
                 var status = job.disk.status(sets + "/" + name);
-                if (name.startsWith(".") || status.isEmpty()) continue;
+                if (!isSet(name) || status.isEmpty()) continue;
                 if (count++ == 0 || status.get().changedNanos() < oldestNanos) {
                     oldest = name;
                     oldestNanos = status.get().changedNanos();

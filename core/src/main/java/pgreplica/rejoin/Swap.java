@@ -105,6 +105,10 @@ record Swap(Disk disk) {
     private void copyContent(String from, String to) {
         disk.makeDirectory(to);
         removeEntries(to, _ -> true);
+        copyTree(from, to);
+    }
+
+    private void copyTree(String from, String to) {
         disk.must(Call.COPY_TREE, "copy", from, to + "/.");
         disk.syncTree(to + "/.");
     }
@@ -163,30 +167,49 @@ record Swap(Disk disk) {
     }
 
     /**
-     * The old entry of this name moves into "from", and is removed with it. If the old one is a link to a directory on
-     * another disk, the new content is copied there.
+     * The old entry of this name moves into "from", and is removed with it. If the old one is a link to a directory, or
+     * a mount point, others may have files there: the new content is copied over it.
      */
     private void replace(String from, String name) {
         var path = from + "/" + name;
         var old = from + "/pg_replica.old";
         if (disk.isLink(name) && disk.isDirectory(name) && disk.isDirectory(path)) {
-            copyContent(path, name);
+            copyOver(path, name);
             return;
         }
         disk.removeTree(old);
-        if (disk.exists(name)) disk.change(Call.RENAME, "move", List.of(Disk.BUSY), name, old);
-        move(path, name);
+        boolean isMounted = disk.exists(name) && disk.change(Call.RENAME, "move", List.of(Disk.BUSY), name, old) != 0;
+        if (isMounted) copyOver(path, name);
+        else move(path, name);
+    }
+
+    private void copyOver(String from, String to) {
+        removeSameNames(from, to);
+        copyTree(from, to);
+    }
+
+    private void removeSameNames(String from, String to) {
+        for (var name : disk.list(from)) {
+            var old = to + "/" + name;
+            if (disk.isDirectory(old) && disk.isDirectory(from + "/" + name)) removeSameNames(from + "/" + name, old);
+            else disk.removeTree(old);
+        }
     }
 
     /** The copy has a directory where there is a symbolic link. Where something is mounted, an empty one stays. */
     void removeOldDirectory(String name) {
         boolean isLink = disk.isLink(name);
         if (disk.isDirectory(name)) {
-            removeEntries(name, _ -> true);
+            // A link may lead to a directory that others use, too, as from pg_stat_tmp to a RAM disk.
+            removeEntries(name, entry -> !isLink || isDatabase(name, entry));
             disk.sync(name);
         }
         if (name.equals("base") && !isLink) return;
         disk.change(isLink ? Call.UNLINK : Call.REMOVE_DIRECTORY, "remove", List.of(Disk.BUSY), name);
         if (name.equals("base")) makeDirectory(name);
+    }
+
+    private static boolean isDatabase(String directory, String entry) {
+        return directory.equals("base") && Scan.span(entry, 0, "0123456789") == entry.length();
     }
 }

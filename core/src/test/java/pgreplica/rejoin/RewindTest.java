@@ -49,11 +49,16 @@ class RewindTest {
     @Test
     void onlyTheNewestSetsAreKept() throws IOException {
         for (int i = 1; i <= 4; i++) {
-            var set = Files.createDirectories(node.home.resolve("state/rewound/" + i));
+            var set = Files.createDirectories(node.home.resolve("state/rewound/1-A-" + i));
             assertThat(set.toFile().setLastModified(1000L * (10 - i))).isTrue();
         }
+        for (var name : List.of("1-0-5.keep", "2026-01-31")) {
+            var ofOperator = Files.createDirectories(node.home.resolve("state/rewound/" + name));
+            assertThat(ofOperator.toFile().setLastModified(1000)).isTrue();
+        }
         node.succeeds("keep");
-        assertThat(node.home.resolve("state/rewound").toFile().list()).containsExactlyInAnyOrder("1", "2", "1-0-7");
+        assertThat(node.home.resolve("state/rewound").toFile().list()).containsExactlyInAnyOrder("1-A-1", "1-A-2",
+                "1-0-7", "1-0-5.keep", "2026-01-31");
     }
 
     @Test

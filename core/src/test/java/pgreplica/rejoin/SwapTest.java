@@ -144,4 +144,21 @@ class SwapTest {
         node.succeeds("clone");
         hasTheSourcesData();
     }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"rewind", "clone"})
+    void filesOfOthersStayBehindLinksAndMountPoints(String work) throws IOException {
+        node.link("dumps", node.home.resolve("disk"));
+        node.link("pg_stat_tmp", node.home.resolve("ram"));
+        node.disk.mounts.add(node.disk.data.resolve("mounted"));
+        var others = List.of("../disk/daily/monday", "../ram/1", "mounted/monday");
+        for (var name : others) node.disk.put(name, "own");
+        var common = List.of("dumps/daily/tuesday", "mounted/tuesday");
+        for (var name : common) node.disk.put(name, "old");
+        sourceHas(common);
+        node.succeeds(work);
+        hasTheSourcesData();
+        for (var name : others) assertThat(node.read(name)).as(name).isEqualTo("own");
+        for (var name : common) assertThat(node.read(name)).as(name).isEqualTo("new");
+    }
 }
