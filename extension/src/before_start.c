@@ -219,8 +219,10 @@ pause_after_failures(void)
 static void
 note_stop(int code, Datum argument)
 {
-	if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
-		pgr_own_directory_note(true);
+	if (pg_atomic_read_u32(&pgr_restart->operator_stop) == 0)
+		return;
+	pgr_own_directory_next_generation();
+	pgr_own_directory_note(true);
 }
 
 void
@@ -269,6 +271,8 @@ pgr_before_start_run(void)
 	}
 	if (!pgr_own_directory_recognize() && by_operator)
 		refuse_data_written_alone();
+	if (by_operator)
+		pgr_own_directory_next_generation();
 	pgr_own_directory_note(false);
 	on_proc_exit(note_stop, 0);
 	/* Postgres has read its arguments and pg_control already, so a change of either needs a new start. */

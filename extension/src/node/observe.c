@@ -373,8 +373,8 @@ flags_now(const PgrObservation *out)
 	char why[PGR_TASK_DETAIL_SIZE];
 	uint32 flags = 0;
 
-	if (pg_atomic_read_u32(&pgr_work->foreign_label) != 0)
-		flags |= PGR_FLAG_BACKUP_LABEL;
+	if (out->identity_length == 0 && pgr_identity_is_of_rebuilt_standby())
+		flags |= PGR_FLAG_REBUILT_STANDBY;
 	if (out->phase == PGR_POSTGRES_STARTING)
 		flags |= PGR_FLAG_NOT_CONSISTENT;
 	if (!enableFsync)

@@ -108,7 +108,6 @@ pgr_label_look(void)
 
 	if (label_checksum(BACKUP_LABEL_FILE) == 0 || pgr_label_is_accepted(BACKUP_LABEL_FILE))
 		return;
-	pg_atomic_write_u32(&pgr_work->foreign_label, 1);
 	ereport(LOG, (errmsg("pg_replica found a \"%s\" that it did not make: this data was restored from a backup",
 						 BACKUP_LABEL_FILE)));
 	complete = has_checkpoint();

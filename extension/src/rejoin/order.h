@@ -57,7 +57,6 @@ typedef struct PgrWorkShared
 	pg_atomic_uint64 done_bytes;
 	pg_atomic_uint64 total_bytes;	   /* 0: unknown */
 	pg_atomic_uint32 voter_pid;		   /* the voter child, or 0 */
-	pg_atomic_uint32 foreign_label;	   /* started from a backup that is not our clone */
 	pg_atomic_uint32 lacks_checkpoint; /* and which has no WAL to start from */
 
 	/*

@@ -21,6 +21,7 @@
 #define FORMAT 1
 #define IDENTITY_LIMIT 8192
 #define CONTENT "\ncontent "
+#define REBUILT_STANDBY "rebuilt standby\n"
 
 static bool
 binding(char *out, size_t size)
@@ -120,6 +121,34 @@ pgr_identity_write(const uint8 *content, size_t length, char *error, size_t erro
 		return pgr_fail(error, error_size, "could not write file \"%s/%s\": %s", DataDir, PGR_IDENTITY_FILE,
 						strerror(errno));
 	return true;
+}
+
+static bool
+begins_with(const char *expected)
+{
+	char *text = pgr_file_read(PGR_IDENTITY_FILE, IDENTITY_LIMIT, NULL);
+	bool begins = text != NULL && strncmp(text, expected, strlen(expected)) == 0;
+
+	free(text);
+	return begins;
+}
+
+bool
+pgr_identity_names_a_node(void)
+{
+	return begins_with("pg_replica identity ");
+}
+
+bool
+pgr_identity_is_of_rebuilt_standby(void)
+{
+	return begins_with(REBUILT_STANDBY);
+}
+
+bool
+pgr_identity_mark_copy(bool is_rebuilt_standby)
+{
+	return pgr_file_write(PGR_IDENTITY_FILE, REBUILT_STANDBY, is_rebuilt_standby ? strlen(REBUILT_STANDBY) : 0);
 }
 
 bool

@@ -28,6 +28,14 @@ extern bool pgr_identity_is_foreign(void);
 /* Durable when it returns true; otherwise *error says why. */
 extern bool pgr_identity_write(const uint8 *content, size_t length, char *error, size_t error_size);
 
+/*
+ * Makes the file foreign for good, wherever it is, so that it names no node any more; durable when it returns true.
+ * A rebuilt standby is a copy that may follow the primary.
+ */
+extern bool pgr_identity_mark_copy(bool is_rebuilt_standby);
+extern bool pgr_identity_names_a_node(void);
+extern bool pgr_identity_is_of_rebuilt_standby(void);
+
 /* From now on this directory has no identity; durable when it returns true. */
 extern bool pgr_identity_remove(void);
 

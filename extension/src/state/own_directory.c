@@ -5,6 +5,9 @@
  * The identity file is bound to its directory's inode, because a copy may be older than what the node has
  * acknowledged (rule A9).  But a copy is the node's data, moved, if it has the control file of the last clean stop and
  * the node has not run since.  Every release raises the start number before it votes or receives WAL.
+ *
+ * A copy that is put back into the same directory has the right inode.  So the data has a generation, a number that
+ * rises whenever an operator starts or stops the server, first in the data directory and then in the note.
  */
 #include "postgres.h"
 
@@ -24,6 +27,7 @@
 
 #define HEAD "pg_replica data directory 1\n"
 #define NOT_STOPPED "no"
+#define GENERATION_FILE "pg_replica.generation"
 
 typedef struct Note
 {
@@ -33,6 +37,8 @@ typedef struct Note
 	unsigned int identity; /* checksum of the identity's content; 0: none */
 	char stop[64];		   /* start number and checksum of the control file, or NOT_STOPPED */
 	char path[MAXPGPATH];
+	unsigned long long system; /* the system identifier */
+	long long generation;
 } Note;
 
 static char *
@@ -41,14 +47,30 @@ read_state_file(const char *name)
 	return pgr_file_read(pgr_sprintf("%s/%s", pgr_state_dir, name), 2 * MAXPGPATH, NULL);
 }
 
+/* 0 if the data has none yet, -1 if it cannot be read. */
+static long long
+read_generation(void)
+{
+	char *text = pgr_file_read(GENERATION_FILE, 32, NULL);
+	long long generation = text != NULL ? atoll(text) : errno == ENOENT ? 0 : -1;
+
+	free(text);
+	return generation;
+}
+
+/* Release 1.3.0 neither writes nor reads what follows the path. */
 static bool
 read_note(Note *note)
 {
 	char *text = read_state_file(PGR_STORE_DATA_DIRECTORY);
-	bool found =
-		text != NULL && sscanf(text, HEAD "node %63s port %d inode %llu identity %x stopped %63s path %1023[^\n]",
-							   note->node, &note->port, &note->inode, &note->identity, note->stop, note->path) == 6;
+	bool found;
 
+	*note = (Note){0};
+	found = text != NULL && sscanf(text,
+								   HEAD "node %63s port %d inode %llu identity %x stopped %63s path %1023[^\n] "
+										"system %llu generation %lld",
+								   note->node, &note->port, &note->inode, &note->identity, note->stop, note->path,
+								   &note->system, &note->generation) >= 6;
 	free(text);
 	return found;
 }
@@ -56,19 +78,20 @@ read_note(Note *note)
 static Note
 describe_present(bool has_stopped)
 {
-	Note note = {.port = PostPortNumber, .stop = NOT_STOPPED};
+	Note note = {.port = PostPortNumber, .stop = NOT_STOPPED, .generation = read_generation()};
 	uint8 identity[PGR_IDENTITY_MAX];
 	size_t length = pgr_identity_read_unbound(identity, sizeof(identity));
 	char *start = has_stopped ? read_state_file(PGR_STORE_START_NUMBER) : NULL;
 	ControlFileData control;
+	bool has_control = pgr_control_read(XLOG_CONTROL_FILE, &control);
 	struct stat status;
 
 	strlcpy(note.node, pgr_node_name, sizeof(note.node));
 	strlcpy(note.path, DataDir, sizeof(note.path));
 	note.inode = stat(".", &status) == 0 ? status.st_ino : 0;
 	note.identity = length > 0 ? pgr_text_checksum((char *) identity, length) : 0;
-	if (start != NULL && pgr_control_read(XLOG_CONTROL_FILE, &control) &&
-		(control.state == DB_SHUTDOWNED || control.state == DB_SHUTDOWNED_IN_RECOVERY))
+	note.system = has_control ? control.system_identifier : 0;
+	if (start != NULL && has_control && (control.state == DB_SHUTDOWNED || control.state == DB_SHUTDOWNED_IN_RECOVERY))
 		snprintf(note.stop, sizeof(note.stop), "%lld/%08x", atoll(start), control.crc);
 	free(start);
 	return note;
@@ -124,6 +147,15 @@ pgr_own_directory_is_copy(void)
 	return pgr_identity_is_foreign() && read_note(&note) && note.identity != 0;
 }
 
+/* Data without a generation and with another identity may be a clone that an older release has made since the note. */
+static bool
+is_earlier_generation(const Note *present, const Note *note)
+{
+	bool is_comparable = present->generation > 0 || (present->generation == 0 && present->identity == note->identity);
+
+	return is_comparable && present->system == note->system && present->generation < note->generation;
+}
+
 bool
 pgr_own_directory_recognize(void)
 {
@@ -132,25 +164,37 @@ pgr_own_directory_recognize(void)
 	uint8 identity[PGR_IDENTITY_MAX];
 	char error[512];
 	bool is_known = read_note(&note) && note.identity != 0 && note.identity == present.identity;
+	bool is_earlier = is_earlier_generation(&present, &note);
 	bool is_unchanged;
 
-	is_unchanged = is_known && strcmp(note.stop, NOT_STOPPED) != 0 && strcmp(note.stop, present.stop) == 0;
+	is_unchanged =
+		is_known && !is_earlier && strcmp(note.stop, NOT_STOPPED) != 0 && strcmp(note.stop, present.stop) == 0;
 	if (is_unchanged && !has_identity())
 	{
 		if (!pgr_identity_write(identity, pgr_identity_read_unbound(identity, sizeof(identity)), error, sizeof(error)))
 			ereport(FATAL, (errmsg("pg_replica cannot go on with data that was moved: %s", error)));
 		ereport(LOG, (errmsg("pg_replica goes on with this node's data, which was moved after a clean stop")));
 	}
-	/* It may be the directory that the data was moved from, whose identity file still fits. */
-	if (is_known && !is_unchanged && note.inode != present.inode && has_identity() &&
-		!pgr_file_write(PGR_IDENTITY_FILE, "", 0))
+	/* The identity file still fits in a copy that was put back, and in the directory that the data was moved from. */
+	if ((is_earlier || (note.inode != present.inode && is_known && !is_unchanged)) && has_identity() &&
+		!pgr_identity_mark_copy(false))
 		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
-	if (!pgr_config.restored && pgr_own_directory_is_copy())
+	if (!pgr_config.restored && !pgr_identity_is_of_rebuilt_standby() && pgr_own_directory_is_copy())
 		ereport(LOG, (errmsg("pg_replica found a copy of this node's data, which may be older than the node's own"),
 					  errdetail("It was not copied after the node's last clean stop, so it is left as it is."),
 					  errhint("pg_replica.reinit() replaces it by a clone. If all nodes have such data, call "
 							  "pg_replica.adopt() where it is newest.")));
 	return is_unchanged;
+}
+
+void
+pgr_own_directory_next_generation(void)
+{
+	long long generation = read_generation();
+	char text[32];
+
+	if (generation >= 0 && has_identity())
+		(void) pgr_file_write(GENERATION_FILE, text, snprintf(text, sizeof(text), "%lld\n", generation + 1));
 }
 
 void
@@ -160,8 +204,11 @@ pgr_own_directory_note(bool has_stopped)
 	char *before = read_state_file(PGR_STORE_DATA_DIRECTORY);
 	char text[2 * MAXPGPATH];
 	char problem[512];
-	int length = snprintf(text, sizeof(text), HEAD "node %s\nport %d\ninode %llu\nidentity %08x\nstopped %s\npath %s\n",
-						  note.node, note.port, note.inode, note.identity, note.stop, note.path);
+	int length =
+		snprintf(text, sizeof(text),
+				 HEAD "node %s\nport %d\ninode %llu\nidentity %08x\nstopped %s\npath %s\n"
+					  "system %llu\ngeneration %lld\n",
+				 note.node, note.port, note.inode, note.identity, note.stop, note.path, note.system, note.generation);
 	/* Other data becomes the node's when a rewind or clone begins. */
 	bool is_own = has_identity() || pgr_file_exists(pgr_sprintf("%s/" PGR_STORE_WORK, pgr_state_dir));
 

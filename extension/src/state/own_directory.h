@@ -19,9 +19,12 @@ extern bool pgr_own_directory_is_copy(void);
 
 /*
  * Before a start.  Data that was moved after a clean stop keeps its identity, and the directory that it was moved
- * from loses it.  True if the data is as that stop left it.
+ * from loses it, as does an earlier generation.  True if the data is as that stop left it.
  */
 extern bool pgr_own_directory_recognize(void);
+
+/* After the next note, every copy made so far is known to be older.  A failure is ignored: the disk may be full. */
+extern void pgr_own_directory_next_generation(void);
 
 /* Notes that this is the node's data directory.  A failure is ignored: a later move then costs a clone. */
 extern void pgr_own_directory_note(bool has_stopped);

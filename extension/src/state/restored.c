@@ -1,15 +1,16 @@
 /*
  * state/restored.c
- *		A base backup that an operator has restored, with a recovery from the archive.
+ *		A base backup that an operator has restored.
  *
- * The server recovers it as a standby, with the operator's restore_command and target, and stays there (rule B23).
- * A file takes the place of recovery.signal until the data is promoted or replaced.
+ * With recovery.signal, the server recovers it as a standby, with the operator's restore_command and target, and stays
+ * there (rule B23).  A file takes the place of recovery.signal until the data is promoted or replaced.
  */
 #include "postgres.h"
 
 #include <unistd.h>
 
 #include "access/xlog.h"
+#include "access/xlogrecovery.h"
 #include "storage/lwlock.h"
 
 #include "base/files.h"
@@ -20,6 +21,7 @@
 #include "state/identity.h"
 #include "state/own_directory.h"
 #include "state/restored.h"
+#include "state/state_directory.h"
 #include "wal/timeline_history.h"
 
 /* Empty, or the timeline to which the data is being promoted. */
@@ -27,6 +29,8 @@
 #define NODE_NAME "pg_replica.node_name"
 
 static bool is_first_start = false;
+static bool is_new_backup = false;
+static bool is_rebuilt_standby = false;
 static bool is_renamed = false;
 
 /* After a crash in the promotion, the history of the new timeline says where the recovery ends. */
@@ -38,35 +42,65 @@ goes_on(void)
 	XLogRecPtr fork;
 	bool waits = text != NULL && pgr_history_read(strtoul(text, NULL, 10), &parent, &fork) != PGR_HISTORY_REAL;
 
+	/* An ordinary start would replay past the recovery target. */
+	if (text == NULL && errno != ENOENT)
+		ereport(FATAL, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", RESTORED_FILE)));
 	free(text);
 	return waits;
+}
+
+static bool
+is_set(const char *setting)
+{
+	return GetConfigOption(setting, false, false)[0] != '\0';
 }
 
 void
 pgr_restored_look(bool has_foreign_label)
 {
-	const char *node;
+	uint8 identity[PGR_IDENTITY_MAX];
+	const char *node = NULL;
 
-	is_first_start = has_foreign_label && pgr_file_exists(RECOVERY_SIGNAL_FILE) &&
-					 GetConfigOption("restore_command", false, false)[0] != '\0';
+	is_first_start = has_foreign_label && pgr_file_may_exist(RECOVERY_SIGNAL_FILE) && is_set("restore_command");
 	pgr_config.restored = is_first_start || goes_on();
-	/* The backup has the settings of the node on which it was taken. */
-	node = pgr_config.restored ? pgr_own_directory_node() : NULL;
-	is_renamed = node != NULL && strcmp(node, pgr_node_name) != 0;
+	/* A rewind or clone removes the identity before it brings a label, and accepts the label before it writes one. */
+	is_new_backup = has_foreign_label && pgr_identity_names_a_node();
+	/* PostgreSQL alone would not leave such a backup as it is either. */
+	is_rebuilt_standby = pgr_file_exists(STANDBY_SIGNAL_FILE) && recoveryTarget == RECOVERY_TARGET_UNSET &&
+						 (is_set("primary_conninfo") || is_set("restore_command"));
+	/* A copy has the settings of the node on which it was taken.  Without a label, its identity has that name, too. */
+	if (pgr_config.restored || has_foreign_label || pgr_identity_read_unbound(identity, sizeof(identity)) > 0)
+		node = pgr_own_directory_node();
+	is_renamed = node != NULL && (pgr_config.restored || pgr_node_name[0] != '\0') && strcmp(node, pgr_node_name) != 0;
 	if (is_renamed)
 		SetConfigOption(NODE_NAME, node, PGC_POSTMASTER, PGC_S_FILE);
+}
+
+/* An unfinished rewind or clone was ordered for the data that the backup has replaced, and would destroy the backup. */
+static void
+drop_job(void)
+{
+	char *path = psprintf("%s/" PGR_STORE_WORK, pgr_state_dir);
+
+	if (pgr_file_exists(path) && (unlink(path) != 0 || !pgr_file_fsync_parent(path)))
+		ereport(FATAL, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", path)));
 }
 
 void
 pgr_restored_prepare(void)
 {
+	if (is_renamed)
+		pgr_auto_conf_write(pgr_auto_conf_read(), &(PgrNewSetting){NODE_NAME, pgr_node_name}, 1);
+	if (is_new_backup && pgr_own_directory_node() != NULL)
+		drop_job();
 	if (!pgr_config.restored)
 	{
+		/* The identity still fits if the backup was taken on this node, and is restored into the same directory. */
+		if (is_new_backup && !pgr_identity_mark_copy(is_rebuilt_standby))
+			ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
 		pgr_restored_forget();
 		return;
 	}
-	if (is_renamed)
-		pgr_auto_conf_write(pgr_auto_conf_read(), &(PgrNewSetting){NODE_NAME, pgr_node_name}, 1);
 	if (is_first_start &&
 		!(pgr_identity_remove() && pgr_file_write(RESTORED_FILE, "", 0) && unlink(RECOVERY_SIGNAL_FILE) == 0))
 		ereport(FATAL, (errcode_for_file_access(), errmsg("pg_replica could not mark the data as restored: %m")));

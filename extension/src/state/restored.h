@@ -1,16 +1,16 @@
 /*
  * state/restored.h
- *		A base backup that an operator has restored, with a recovery from the archive.
+ *		A base backup that an operator has restored.
  */
 #ifndef PGR_RESTORED_H
 #define PGR_RESTORED_H
 
 #include "access/xlogdefs.h"
 
-/* Sets pgr_config.restored, and gives such data the name of the node in whose place it is.  Writes nothing. */
+/* Sets pgr_config.restored, and gives a copy the name of the node in whose place it is.  Writes nothing. */
 extern void pgr_restored_look(bool has_foreign_label);
 
-/* Before a start: makes the data stay restored at later starts, or forgets a restore that has ended. */
+/* Before a start: marks a backup as such for later starts, or forgets a restore that has ended. */
 extern void pgr_restored_prepare(void);
 
 /* Before the promotion to this timeline.  Durable when it returns true. */

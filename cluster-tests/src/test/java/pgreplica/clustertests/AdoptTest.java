@@ -192,6 +192,47 @@ class AdoptTest {
         }
     }
 
+    @Test
+    @Guards({P5, P8})
+    @Tag("long")
+    void aBackupOutlastsMistakesAndThePresentComesBackAfterItsAdoption() throws IOException {
+        try (var cluster = withArchive(Cluster.of(3))) {
+            var node = cluster.awaitPrimary();
+            takeBackup(cluster, node);
+            var moment = dropTheTable(cluster, node);
+            var primary = cluster.awaitPrimary();
+            node.sql("alter system set pg_replica.clone_max_rate = '32kB'");
+            long mark = node.logMark();
+            primary.sql("select pg_replica.reinit('" + node + "')");
+            node.awaitLog("clones this node", mark, Cluster.WHOLE_LIMIT).kill();
+            restorePlainly(cluster, node, moment);
+            awaitConsent(node.start());
+
+            Exec.run(node.command("pg_ctl", "promote", "-W", "-D", node.files().data().toString()));
+            awaitConsent(node.awaitLog("refuses this promotion", mark, Cluster.PRIMARY_LIMIT));
+            assertThat(node.logSince(mark)).doesNotContain("archive recovery complete");
+            node.stop();
+            var marker = node.files().data().resolve("pg_replica.restored");
+            Exec.run(List.of("chmod", "0", marker.toString()));
+            node.start().awaitLog("could not read file \"pg_replica.restored\"", mark, Cluster.PRIMARY_LIMIT);
+            Await.condition(node + " ends", Cluster.PRIMARY_LIMIT, () -> node.postmaster().isEmpty(), node::describe);
+            Exec.run(List.of("chmod", "600", marker.toString()));
+
+            var present = primary.sql("select clock_timestamp()").single();
+            primary.sql("app", "create table last ()");
+            var answer = node.sql("select pg_replica.adopt('" + awaitConsent(node.start()) + "')").single();
+            var timeline = answer.replaceAll(".* of " + primary + ", with WAL up to \\S+ on timeline (\\d+).*", "$1");
+            assertAdopted(cluster, node, Integer.parseInt(timeline));
+
+            node.stop();
+            restorePlainly(cluster, node, present);
+            Files.writeString(node.files().data().resolve("postgresql.auto.conf"),
+                    "recovery_target_timeline = " + timeline + "\n", StandardOpenOption.APPEND);
+            awaitConsent(node.start());
+            assertThat(node.sql("app", "select to_regclass('later')").single()).isEqualTo("later");
+        }
+    }
+
     /** A server that pg_ctl has started keeps its lock file until init has reaped it. */
     private static void killDaemon(Node node) {
         var process = Path.of("/proc/" + node.postmaster().orElseThrow());

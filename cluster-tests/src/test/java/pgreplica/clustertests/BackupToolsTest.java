@@ -8,6 +8,7 @@ import static pgreplica.clustertests.Guarantee.P4;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -68,6 +69,14 @@ class BackupToolsTest {
 
             backUp(cluster);
             assertThat(backups(second)).isEqualTo(before + 1);
+
+            cloned.stop();
+            Exec.run(Account.forServers()
+                    .command(List.of("sh", "-c", program(cloned) + "--stanza=main --delta --type=standby restore")));
+            // As after join(), which writes the name into the data directory.
+            Files.writeString(cloned.files().data().resolve("postgresql.auto.conf"),
+                    "pg_replica.node_name = '" + second + "'\n", StandardOpenOption.APPEND);
+            cloned.start().awaitStreaming(Cluster.WHOLE_LIMIT);
             writer.awaitRows(20).stop();
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);

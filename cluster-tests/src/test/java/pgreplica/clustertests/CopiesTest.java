@@ -9,6 +9,7 @@ import static pgreplica.clustertests.Guarantee.P8;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,6 +21,7 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.Trees;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
@@ -88,6 +90,70 @@ class CopiesTest {
                 assertThat(copy.sql("app", "select sum(i), pg_is_in_recovery() from kept")).isEqualTo("1|t");
             }
         }
+    }
+
+    /** The directory keeps its inode, as with tar, rsync or a mount point. The node's last run ends in a crash. */
+    @Test
+    @Guards({P3, P8})
+    void aCopyThatIsPutBackIntoTheSameDirectoryIsKnown() {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var node = cluster.others(primary).getFirst();
+            primary.sql("app", "create table kept as select 1 as i");
+            Checks.awaitReceived(node, primary);
+            node.stop();
+            asServer("cp", "-a", node.files().data().toString(), leftBehind(node).toString());
+            node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            primary.sql("app", "insert into kept values (2)");
+            node.kill();
+            putBack(node);
+            assertLeftAsItIs(cluster, node.start().awaitAccepting(Cluster.PRIMARY_LIMIT));
+            assertThat(Checks.logOfRenewal(cluster, primary, node)).contains(CLONES);
+        }
+    }
+
+    @Test
+    @Guards({P3, P8, P11})
+    @Tag("turn")
+    void aBaseBackupStreamsOnlyIfItWasSetUpAsAStandby() throws IOException {
+        try (var cluster = Quorums.of(3).configInside().start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var node = cluster.others(primary).getFirst();
+            primary.sql("app", "create table kept as select 1 as i");
+            Checks.allNodesIdentical(cluster);
+            backUp(node, node, "--no-manifest");
+            primary.sql("app", "insert into kept values (2)");
+            node.kill();
+            putBack(node);
+            assertLeftAsItIs(cluster, node.start().awaitAccepting(Cluster.PRIMARY_LIMIT));
+
+            node.stop();
+            backUp(primary, node, "--write-recovery-conf");
+            // Ports and paths differ only because the nodes share a host. The name is where join() puts it.
+            asServer("cp", node.files().data() + "/postgresql.conf", leftBehind(node).toString());
+            Files.writeString(leftBehind(node).resolve("postgresql.auto.conf"),
+                    "pg_replica.node_name = '" + primary + "'\n", StandardOpenOption.APPEND);
+            putBack(node);
+            long mark = node.logMark();
+            node.start().awaitStreaming(Cluster.WHOLE_LIMIT).restart();
+            cluster.awaitWhole();
+            Checks.switchOver(primary, node);
+            assertThat(cluster.awaitPrimaryOtherThan(primary).sql("app", "select sum(i) from kept").single())
+                    .isEqualTo("3");
+            assertThat(node.logSince(mark)).contains("the data here is kept").doesNotContain(CLONES);
+        }
+    }
+
+    private static void backUp(Node source, Node node, String option) {
+        Exec.run(source.command("pg_basebackup", "--pgdata=" + leftBehind(node), "--checkpoint=fast", "--no-sync",
+                "--host=" + source.files().socket(), "--port=" + source.spec().port(),
+                "--username=" + source.superuser("postgres").user(), option));
+    }
+
+    private static void putBack(Node node) {
+        Exec.run(List.of("find", node.files().data().toString(), "-mindepth", "1", "-delete"));
+        asServer("cp", "-a", leftBehind(node) + "/.", node.files().data().toString());
+        Trees.delete(leftBehind(node));
     }
 
     /** The copy runs in the network namespace of another node, and so calls from that node's address. */

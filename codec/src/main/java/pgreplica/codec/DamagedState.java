@@ -5,7 +5,10 @@ public final class DamagedState extends RuntimeException {
     private static final long serialVersionUID = 1L;
 
     public DamagedState(String file, String what) {
-        super("file \"" + file + "\" of the state directory cannot be used: " + what
-                + "; if it cannot be restored, empty the state directory and let the cluster readmit this node");
+        this(file, what, "if it cannot be restored, empty the state directory and let the cluster readmit this node");
+    }
+
+    DamagedState(String file, String what, String advice) {
+        super("file \"" + file + "\" of the state directory cannot be used: " + what + "; " + advice);
     }
 }

@@ -111,7 +111,7 @@ final class InstanceCodec {
     }
 
     private static int flagBits(Flags flags) {
-        return (flags.backupLabel() ? Flag.BACKUP_LABEL : 0)
+        return (flags.rebuiltStandby() ? Flag.REBUILT_STANDBY : 0)
                 | (flags.minimumRecoveryPending() ? Flag.NOT_CONSISTENT : 0) | (flags.fsyncOff() ? Flag.FSYNC_OFF : 0)
                 | (flags.workUnfinished() ? Flag.WORK_PENDING : 0) | (flags.probeFailed() ? Flag.PROBE_FAILED : 0)
                 | (flags.noNewSessions() ? Flag.NO_SESSIONS : 0) | (flags.logBlocked() ? Flag.LOG_BLOCKED : 0)
@@ -119,7 +119,7 @@ final class InstanceCodec {
     }
 
     private static Flags flagsOf(int bits) {
-        var flags = new Flags((bits & Flag.BACKUP_LABEL) != 0, (bits & Flag.NOT_CONSISTENT) != 0,
+        var flags = new Flags((bits & Flag.REBUILT_STANDBY) != 0, (bits & Flag.NOT_CONSISTENT) != 0,
                 (bits & Flag.FSYNC_OFF) != 0, (bits & Flag.WORK_PENDING) != 0, (bits & Flag.PROBE_FAILED) != 0,
                 (bits & Flag.NO_SESSIONS) != 0, (bits & Flag.LOG_BLOCKED) != 0, (bits & Flag.WEAKER_COMMITS) != 0,
                 (bits & Flag.RESTORED) != 0);

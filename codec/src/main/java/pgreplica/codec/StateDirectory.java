@@ -41,7 +41,7 @@ final class StateDirectory {
         var stored = SmallFiles.ballotOf(ballot.get());
         if (!stored.self().node().equals(self)) {
             throw new DamagedState(SmallFiles.BALLOT, "it belongs to node " + stored.self().node()
-                    + ", this is node " + self);
+                    + ", this is node " + self, "correct pg_replica.node_name or pg_replica.state_dir, and restart");
         }
         if (log.isEmpty()) throw new DamagedState(LogFile.NAME, "it is missing beside the ballot");
         if (instance.isEmpty()) throw new DamagedState(SmallFiles.INSTANCE, "it is missing beside the ballot");

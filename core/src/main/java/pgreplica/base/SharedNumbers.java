@@ -31,7 +31,7 @@ public final class SharedNumbers {
     /** The bits of an observation's flags. */
     public interface Flag {
         /** Recovery began from a backup_label. */
-        int BACKUP_LABEL = 1;
+        int REBUILT_STANDBY = 1;
         /** The minimum recovery point is not reached. */
         int NOT_CONSISTENT = 2;
         int FSYNC_OFF = 4;

@@ -41,18 +41,19 @@ public record Observation(
     /**
      * Conditions under which a position must not be trusted (safety rule A9), or the server is not healthy (P13).
      *
-     * @param weakerCommits since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
-     * @param restored      the server recovers from an archive, as an operator has asked it to
+     * @param rebuiltStandby the data is a base backup that an operator has set up as a standby
+     * @param weakerCommits  since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
+     * @param restored       the server recovers from an archive, as an operator has asked it to
      */
-    public record Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff,
+    public record Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
             boolean weakerCommits, boolean restored) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** With a server log that takes messages, and no weaker commits. */
-        public Flags(boolean backupLabel, boolean minimumRecoveryPending, boolean fsyncOff, boolean workUnfinished,
+        public Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff, boolean workUnfinished,
                 boolean probeFailed, boolean noNewSessions) {
-            this(backupLabel, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions, false,
+            this(rebuiltStandby, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions, false,
                     false, false);
         }
 

@@ -156,7 +156,7 @@ class AdoptionTest {
         cluster.kill("n2");
         cluster.run(6000);
         assertThat(ask(withFollowers, 2).ok()).isFalse();
-        assertThat(ask(consent(), 2).text()).contains("no other node with data answers");
+        assertThat(ask(consent(), 2).text()).contains("stop those servers first", "goes on taking writes");
         assertAdopted(15);
         cluster.start("n1");
         cluster.start("n2");
@@ -174,7 +174,7 @@ class AdoptionTest {
                 + "+r1", cluster.member("n3").state.raft().self(), n1.raft().self(), new PeerMessage.Status(status))));
         cluster.run(100);
         assertThat(cluster.log).anyMatch(line -> line.contains("n3 went on without this node"));
-        assertThat(cluster.member("n1").identity).isNotEqualTo(DataIdentity.NONE);
+        assertThat(cluster.member("n1").identity).isEqualTo(n1.instance().identity());
     }
 
     @Test
@@ -212,5 +212,88 @@ class AdoptionTest {
         cluster.run(3000);
         assertThat(cluster.member("n3").end).isEqualTo(new Lsn(0x9000000));
         assertThat(cluster.open()).contains(N1);
+    }
+
+    @Test
+    void othersThatWereRestoredTooAreCloned() {
+        for (var name : new String[] {"n1", "n2"}) {
+            cluster.member(name).flags = RESTORED;
+            cluster.member(name).identity = DataIdentity.NONE;
+            cluster.start(name);
+        }
+        restore();
+        assertThat(ask(consent(), 2).text()).contains("clones replace the data of n1", "and of n2");
+        assertAdopted(14);
+        for (var name : new String[] {"n1", "n2"}) assertThat(cluster.member(name).upstream).contains(N3);
+    }
+
+    @Test
+    void aSecondBackupInALostClusterIsNamedAndCanBeGivenUp() {
+        cluster = new SmallCluster(3);
+        cluster.member("n1").flags = RESTORED;
+        cluster.member("n3").pristine = false;
+        restore();
+        cluster.run(5000);
+        assertThat(ask(consent(), 5).text()).contains("clones replace the data of n2", "n1 keeps its data until");
+        assertAdopted(16);
+        assertThat(cluster.member("n1").upstream).isEmpty();
+        cluster.give("n3", request(8, "reinit", "n1"));
+        cluster.run(3000);
+        assertThat(cluster.member("n1").upstream).contains(N3);
+    }
+
+    @Test
+    void theAnswerSaysThatAPauseEnds() {
+        cluster.give("n1", request(6, "pause"));
+        restore();
+        assertThat(dryRun().text()).contains("the pause ends");
+        ask(consent(), 2);
+        assertAdopted(14);
+        assertThat(cluster.member("n3").state.cluster().paused()).isFalse();
+    }
+
+    /** In an election every node reports its position, which its data must reach from then on. */
+    private void raiseFloors() {
+        cluster.give("n1", request(6, "switchover", "n2"));
+        cluster.run(5000);
+    }
+
+    @Test
+    void aSnapshotThatKeptItsIdentityIsAdoptedAlone() {
+        raiseFloors();
+        cluster.member("n3").end = TARGET;
+        cluster.member("n3").stalled = true;
+        cluster.run(100);
+        assertThat(dryRun().text()).contains("stop all other nodes first");
+        cluster.kill("n1");
+        cluster.kill("n2");
+        cluster.run(6000);
+        ask(consent(), 0);
+        assertAdopted(15);
+    }
+
+    private void rebuild(String writer) {
+        var n3 = cluster.member("n3");
+        n3.flags = new Observation.Flags(true, false, false, false, false, false, false, false, true);
+        n3.identity = DataIdentity.NONE;
+        n3.writer = writer;
+        cluster.done.clear();
+        cluster.start("n3");
+        cluster.run(5000);
+        assertThat(cluster.last("n3", Action.Restart.class)).isEmpty();
+    }
+
+    @Test
+    void aRebuiltStandbyStreamsAsANewIncarnation() {
+        var before = cluster.member("n3").identity;
+        rebuild("");
+        assertThat(cluster.member("n3").upstream).contains(N1);
+        assertThat(cluster.member("n3").identity).isNotEqualTo(before);
+    }
+
+    @Test
+    void aRebuiltStandbyWithOtherWalWaits() {
+        rebuild("another server");
+        assertThat(cluster.member("n3").upstream).isEmpty();
     }
 }

@@ -69,13 +69,10 @@ class SmallClusterTest {
                 .contains("0/5000000 that it reported earlier");
     }
 
-    /** Without a backup_label, so small a gap may be a record that a primary had flushed in part. */
+    /** So small a gap may be a record that a primary had flushed in part. */
     @Test
-    void aRestoredBackupIsNotTrustedHoweverLittleItLacks() {
+    void dataThatLacksLittleIsTrusted() {
         assertThat(voidReasonOfDataThatEndsAt(0x4ffff00, Observation.Flags.NONE)).isEmpty();
-        var restored = new Observation.Flags(true, false, false, false, false, false);
-        assertThat(voidReasonOfDataThatEndsAt(0x4ffff00, restored)).contains("0/5000000 that it reported earlier");
-        assertThat(voidReasonOfDataThatEndsAt(0x5000000, restored)).as("it has received what it lacked").isEmpty();
     }
 
     private static String voidReasonOfDataThatEndsAt(long end, Observation.Flags flags) {

@@ -28,7 +28,7 @@ public final class OwnData {
         if (turn.cluster.removed().contains(turn.self())) return DataCondition.REMOVED;
         if (turn.settings.witness()) return DataCondition.WITNESS;
         if (turn.instance.working() || observed.flags().workUnfinished()) return DataCondition.WORKING;
-        // The host takes the identity from restored data, and only adopt() gives it another one.
+        // The host takes the identity from restored data, which stays as it is until it gets another one.
         if (observed.flags().restored() && observed.identity().equals(DataIdentity.NONE)) return DataCondition.RESTORED;
         if (!turn.server.seen() || !isReadable(turn)) return DataCondition.UNKNOWN;
 
@@ -147,11 +147,9 @@ public final class OwnData {
 
     /**
      * Data that ends before a position that was once reported was exchanged for older data (A9). A position goes back
-     * only by a rewind, on any timeline, and a rewind begins with a new {@code DataRecord}. A backup ends with a whole
-     * WAL record, so it gets no slack.
+     * only by a rewind, on any timeline, and a rewind begins with a new {@code DataRecord}.
      */
-    private static boolean belowFloor(Turn turn) {
-        long slack = turn.observed.flags().backupLabel() ? 0 : FLOOR_SLACK_BYTES;
-        return turn.instance.floor().bytesAfter(end(turn)) > slack;
+    public static boolean belowFloor(Turn turn) {
+        return turn.instance.floor().bytesAfter(end(turn)) > FLOOR_SLACK_BYTES;
     }
 }

@@ -100,7 +100,7 @@ public final class Standbys {
                 if (asked.isPresent())
                     yield new Directive.Clone(turn.self(), timeline, ancestry, "an operator wants a new copy",
                             asked.get());
-                yield status.data() == DataCondition.RESTORED ? new Directive.Hold("")
+                yield status.data() == DataCondition.RESTORED ? judgeCopy(turn, peer, status, ancestry)
                         : judgePosition(turn, peer, status, ancestry);
             }
         };
@@ -136,6 +136,12 @@ public final class Standbys {
                         + result.why() + ")";
         return new Directive.Hold(why + "; to have it cloned, "
                 + (joined ? "call join() on it with discard => true, and restart it" : OwnData.START_ANEW));
+    }
+
+    /** A copy may follow if all its WAL is here. Only its node knows whether the operator wants that (B23). */
+    private static Directive judgeCopy(Turn turn, Peer peer, NodeStatus status, Ancestry ancestry) {
+        var directive = judgeUsed(turn, peer.voter().get().node(), status, ancestry);
+        return directive instanceof Directive.Follow ? directive : new Directive.Hold("");
     }
 
     private static Directive judgePosition(Turn turn, Peer peer, NodeStatus status, Ancestry ancestry) {

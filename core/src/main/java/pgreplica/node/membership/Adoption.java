@@ -18,6 +18,7 @@ import pgreplica.node.message.Action;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.Request;
 import pgreplica.node.server.GivenUpData;
 import pgreplica.node.server.OwnServer;
@@ -38,7 +39,7 @@ public final class Adoption {
     /** Answers the request; true if the new cluster was founded. */
     private static boolean answer(Turn turn, long requestId, Request.Adopt asked) {
         var followers = followers(turn);
-        var obstacle = dataObstacle(turn).or(() -> clusterObstacle(turn, followers));
+        var obstacle = dataObstacle(turn, followers).or(() -> clusterObstacle(turn, followers));
         String consent = consent(turn, followers);
         if (obstacle.isEmpty() && asked.consent().isPresent() && !asked.consent().get().equals(consent)) {
             obstacle = Optional.of("this consent is not for the data and the nodes as they are now; "
@@ -50,7 +51,8 @@ public final class Adoption {
             return false;
         }
         String price = " the data of " + turn.self() + ", with WAL up to " + OwnData.end(turn) + " on timeline "
-                + turn.observed.timeline() + "; " + price(turn, followers);
+                + turn.observed.timeline() + "; " + price(turn, followers)
+                + (turn.cluster.paused() ? "; the pause ends, so automatic failover is on again" : "");
         if (asked.consent().isEmpty()) {
             turn.act(new Action.Reply(requestId, true,
                     "the cluster would adopt" + price + "; to do so: SELECT pg_replica.adopt('" + consent + "')"));
@@ -87,13 +89,18 @@ public final class Adoption {
         return data == DataCondition.RESTORED || data == DataCondition.UNEXPLAINED;
     }
 
-    private static Optional<String> dataObstacle(Turn turn) {
+    private static Optional<String> dataObstacle(Turn turn, List<NodeId> followers) {
         var data = OwnData.condition(turn);
         var seen = turn.observed;
         // A founding that waits for a node which is lost can be repeated without that node.
         boolean again = data == DataCondition.OURS && !turn.cluster.foundingComplete();
-        if (data == DataCondition.OURS && !again) return Optional.of("it is the cluster's data already");
-        if (!isAdoptable(data) && !again) return Optional.of(OwnData.report(turn).voidReason());
+        if (data == DataCondition.OURS && !again) {
+            if (!OwnData.belowFloor(turn)) return Optional.of("it is the cluster's data already");
+            // A snapshot that only its position gives away: the others take it for this node's own, and keep theirs.
+            if (!followers.isEmpty()) return Optional.of("it is an older state of this node's own; stop all other "
+                    + "nodes first, and reinitialize them afterwards");
+        }
+        if (!isAdoptable(data) && data != DataCondition.OURS) return Optional.of(OwnData.report(turn).voidReason());
         if (seen.fails()) return Optional.of(seen.failure());
         if (!seen.isStandby() || !seen.endOfWalProven() || turn.operation.restarting()) {
             return Optional.of("its recovery has not reached its target or the end of its WAL; it is at "
@@ -133,15 +140,31 @@ public final class Adoption {
     }
 
     private static String price(Turn turn, List<NodeId> followers) {
-        var replaced = new StringBuilder();
-        for (var node : followers) {
+        var replaced = new ArrayList<String>();
+        var parts = new ArrayList<String>();
+        for (var listed : turn.settings.listed()) {
+            var node = listed.node();
+            if (node.equals(turn.self()) || !Membership.answers(turn, node) || turn.peer(node).isWitness()) continue;
             var status = turn.peer(node).status().get();
-            if (status.data() == DataCondition.WITNESS) continue;
-            replaced.append(replaced.isEmpty() ? "" : ", and of ").append(node).append(", with WAL up to ")
-                    .append(status.flushed()).append(" on timeline ").append(status.timeline());
+            if (status.data() == DataCondition.PRISTINE || followers.contains(node) && isGivenUp(turn, status)) {
+                replaced.add(node + ", with WAL up to " + status.flushed() + " on timeline " + status.timeline());
+            } else {
+                parts.add(node + " keeps its data until you reinitialize it");
+            }
         }
-        return replaced.isEmpty() ? "no other node with data answers, and none that does later takes writes again"
-                : "clones replace the data of " + replaced;
+        if (!replaced.isEmpty()) parts.add(0, "clones replace the data of " + String.join(", and of ", replaced));
+        if (followers.isEmpty()) {
+            parts.add("no other member of the cluster answers: stop those servers first, because one that is only cut "
+                    + "off goes on taking writes, which are lost");
+        }
+        return parts.isEmpty() ? "no other node has data" : String.join("; ", parts);
+    }
+
+    /** Data of another system or cluster, and data that has never been a node's, is not the cluster's to give up. */
+    private static boolean isGivenUp(Turn turn, NodeStatus status) {
+        boolean wasOurs = status.data() == DataCondition.OURS
+                || status.data() == DataCondition.UNCLAIMED && status.incarnation() != 0;
+        return (wasOurs || isAdoptable(status.data())) && status.systemIdentifier() == turn.observed.systemIdentifier();
     }
 
     private static void begin(Turn turn, List<NodeId> followers, Timeline archived) {

@@ -11,13 +11,14 @@ public final class GivenUpData {
     private GivenUpData() {}
 
     /**
-     * Without its identity the data is unexplained, in any cluster, and is cloned. Another cluster's data keeps its
-     * own.
+     * With an identity that names no cluster the data is unexplained, in any cluster, and is cloned. Without one, a
+     * restored backup would go on waiting for an operator. Another cluster's data keeps its own.
      */
     public static void release(Turn turn) {
         boolean isCopy = OwnData.condition(turn) == DataCondition.RESTORED;
         if (!isCopy && !turn.observed.identity().clusterId().equals(turn.clusterId())) return;
-        turn.act(new Action.WriteIdentity(DataIdentity.NONE));
-        turn.observed = turn.observed.with(DataIdentity.NONE);
+        var ofNoCluster = new DataIdentity("", turn.drawn());
+        turn.act(new Action.WriteIdentity(ofNoCluster));
+        turn.observed = turn.observed.with(ofNoCluster);
     }
 }

@@ -9,6 +9,7 @@ import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
 import pgreplica.cluster.Following;
+import pgreplica.cluster.Founding;
 import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.DataIdentity;
@@ -287,7 +288,11 @@ public final class OwnServer {
         var relation = ancestry.relationOf(turn.observed.timeline(), OwnData.end(turn));
         if (relation != Ancestry.Relation.PREFIX) return;
         var condition = OwnData.condition(turn);
-        if (condition == DataCondition.UNCLAIMED || condition == DataCondition.PRISTINE) {
+        boolean rebuilt = condition == DataCondition.RESTORED && turn.observed.flags().rebuiltStandby()
+                && turn.observed.systemIdentifier() == turn.cluster.founding().map(Founding::systemIdentifier)
+                        .orElse(0L);
+        if (rebuilt) disownData(turn); // Positions that this node has reported were those of other data (A9).
+        if (rebuilt || condition == DataCondition.UNCLAIMED || condition == DataCondition.PRISTINE) {
             adopt(turn, upstream, ancestry); // The leader repeats the instruction for the new incarnation.
             return;
         }
