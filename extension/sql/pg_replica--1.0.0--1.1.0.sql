@@ -64,18 +64,10 @@ REVOKE ALL ON FUNCTION pg_replica.promote_cluster(boolean) FROM PUBLIC;
 -- PostgreSQL lets no function change its result or take more arguments. Whoever may call the former one may call the new one.
 DO $upgrade$
 DECLARE
-    grants text[] := ARRAY(
-        SELECT pg_catalog.format('GRANT EXECUTE ON FUNCTION pg_replica.%s TO %s%s',
-            CASE proname WHEN 'members' THEN 'members()' ELSE 'switchover(text, boolean, boolean)' END,
-            CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
-            CASE WHEN is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)
-        FROM pg_catalog.pg_proc, pg_catalog.aclexplode(proacl)
-        WHERE pg_proc.oid IN ('pg_replica.members()'::regprocedure, 'pg_replica.switchover(text, boolean)'::regprocedure)
-            AND grantee <> proowner);
-    granted text;
+    former oid;
+    made oid;
 BEGIN
-    DROP FUNCTION pg_replica.members();
-    CREATE FUNCTION pg_replica.members(
+    CREATE FUNCTION pg_replica.new_members(
         OUT node text,
         OUT role text,
         OUT state text,
@@ -96,18 +88,26 @@ BEGIN
     RETURNS SETOF record
     LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 5
     AS 'MODULE_PATHNAME', 'pgr_sql_members';
-    REVOKE ALL ON FUNCTION pg_replica.members() FROM PUBLIC;
 
-    DROP FUNCTION pg_replica.switchover(text, boolean);
     CREATE FUNCTION pg_replica.switchover(node text, allow_loss boolean DEFAULT false, dry_run boolean DEFAULT false)
     RETURNS text
     LANGUAGE C VOLATILE PARALLEL UNSAFE
     AS 'MODULE_PATHNAME', 'pgr_sql_switchover';
-    REVOKE ALL ON FUNCTION pg_replica.switchover(text, boolean, boolean) FROM PUBLIC;
 
-    FOREACH granted IN ARRAY grants LOOP
-        EXECUTE granted;
+    -- The privileges move in the catalogs: a GRANT in this script would count as the extension's, and not be dumped.
+    FOR former, made IN VALUES ('pg_replica.members()'::regprocedure, 'pg_replica.new_members()'::regprocedure),
+        ('pg_replica.switchover(text, boolean)', 'pg_replica.switchover(text, boolean, boolean)')
+    LOOP
+        UPDATE pg_proc SET (proowner, proacl) = (SELECT proowner, proacl FROM pg_proc WHERE oid = former)
+        WHERE oid = made;
+        UPDATE pg_init_privs SET objoid = made WHERE classoid = 'pg_proc'::regclass AND objoid = former;
+        UPDATE pg_shdepend SET objid = CASE objid WHEN former THEN made ELSE former END
+        WHERE classid = 'pg_proc'::regclass AND objid IN (former, made)
+            AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database());
     END LOOP;
+    DROP FUNCTION pg_replica.switchover(text, boolean);
+    DROP FUNCTION pg_replica.members();
+    ALTER FUNCTION pg_replica.new_members() RENAME TO members;
 END
 $upgrade$;
 COMMENT ON FUNCTION pg_replica.members() IS 'all nodes of the cluster as this node sees them';

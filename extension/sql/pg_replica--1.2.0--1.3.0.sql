@@ -14,16 +14,10 @@ WHERE classid = 'pg_extension'::regclass AND objid = moved.oid AND refclassid = 
 -- PostgreSQL lets no function change its result. Whoever may call the former one may call the new one.
 DO $upgrade$
 DECLARE
-    grants text[] := ARRAY(
-        SELECT format('GRANT EXECUTE ON FUNCTION pg_replica.members() TO %s%s',
-            CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
-            CASE WHEN is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)
-        FROM pg_proc, aclexplode(proacl)
-        WHERE pg_proc.oid = 'pg_replica.members()'::regprocedure AND grantee <> proowner);
-    granted text;
+    former oid := 'pg_replica.members()'::regprocedure;
+    made oid;
 BEGIN
-    DROP FUNCTION pg_replica.members();
-    CREATE FUNCTION pg_replica.members(
+    CREATE FUNCTION pg_replica.new_members(
         OUT node text,
         OUT role text,
         OUT state text,
@@ -45,11 +39,16 @@ BEGIN
     RETURNS SETOF record
     LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 5
     AS 'MODULE_PATHNAME', 'pgr_sql_members';
-    REVOKE ALL ON FUNCTION pg_replica.members() FROM PUBLIC;
+    made := 'pg_replica.new_members()'::regprocedure;
 
-    FOREACH granted IN ARRAY grants LOOP
-        EXECUTE granted;
-    END LOOP;
+    -- The privileges move in the catalogs: a GRANT in this script would count as the extension's, and not be dumped.
+    UPDATE pg_proc SET (proowner, proacl) = (SELECT proowner, proacl FROM pg_proc WHERE oid = former) WHERE oid = made;
+    UPDATE pg_init_privs SET objoid = made WHERE classoid = 'pg_proc'::regclass AND objoid = former;
+    UPDATE pg_shdepend SET objid = CASE objid WHEN former THEN made ELSE former END
+    WHERE classid = 'pg_proc'::regclass AND objid IN (former, made)
+        AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database());
+    DROP FUNCTION pg_replica.members();
+    ALTER FUNCTION pg_replica.new_members() RENAME TO members;
 EXCEPTION WHEN dependent_objects_still_exist THEN
     RAISE WARNING 'pg_replica.members() does not get the column replay_lag_bytes here, because other objects depend on it'
         USING HINT = 'received_lsn - replayed_lsn gives the same number.';
