@@ -402,9 +402,10 @@ cluster_tests() {
     build_for ${version:+"$version"}
     build_variants "${version:-$PGREPLICA_PG}" "$groups"
     need_companions
-    # Only long tests need the backup tools.
+    # Only long tests need the backup tools and sqlsmith.
     [ "$excluded$groups" != none ] || { command -v pgbackrest && command -v barman; } >/dev/null ||
         (install_packages --no-install-recommends pgbackrest barman) || true
+    [ "$excluded$groups" != none ] || command -v sqlsmith >/dev/null || (install_packages sqlsmith) || true
     # Only MigrationTest needs the other failover managers.
     [ "$excluded$groups" != none ] || [[ ${properties[*]} == *-Dtest=* && ${properties[*]} != *Migration* ]] ||
         fetch_managers || true

@@ -21,13 +21,13 @@ import pgreplica.harness.wire.SqlFailure;
 @Timeout(180)
 class HostileOwnerTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
-    private static final String CAUGHT = "THE OWNER'S CODE RUNS";
+    static final String CAUGHT = "THE OWNER'S CODE RUNS";
 
     /**
      * Namesakes of PostgreSQL's functions, operators, types and catalogs, which win where the search path names their
      * schema first; and overloads that fit better than PostgreSQL's own, which win wherever it names their schema.
      */
-    private static final String TRAPS = """
+    static final String TRAPS = """
             set role owner; create schema trap;
             do $traps$ declare
                 body text := $$ language plpgsql
@@ -72,7 +72,7 @@ class HostileOwnerTest {
             end $traps$""";
 
     /** Arguments that have no default get the name of a node that does not exist, or the list of nodes. */
-    private static final String CALLS = """
+    static final String CALLS = """
             select format('%s pg_replica.%I(%s)', case prokind when 'p' then 'call' else 'select * from' end, proname,
                 case when pronargs = pronargdefaults then ''
                     when proname in ('found', 'join') then quote_literal(current_setting('pg_replica.nodes'))
