@@ -57,7 +57,7 @@
           <skipTests>${cluster.skip}</skipTests>
           <forkCount>${cluster.forks}</forkCount>
           <!-- Most code runs too seldom for the better compiler to pay off. -->
-          <argLine>-XX:+UseSerialGC -XX:TieredStopAtLevel=1</argLine>
+          <argLine>-XX:+UseSerialGC -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED</argLine>
           <!-- The classes of the end are short, so that all have something to do until then. -->
           <runOrder>alphabetical</runOrder>
         </configuration>

@@ -34,6 +34,9 @@ static PQcommMethods watched PGR_HOT_DATA;
 /* The transaction status in a ReadyForQuery that is still in the send buffer, or 0. */
 static char ready PGR_HOT_DATA = 0;
 
+/* The SQLSTATE of a refused write that is to end this session, or 0. */
+static int refusal PGR_HOT_DATA = 0;
+
 /*
  * pgr_fence_suppress_answer
  *		The transaction is durable here, but its client must not be told.  End
@@ -67,17 +70,41 @@ look_again(void)
 	}
 }
 
+void
+pgr_fence_end_when_idle(int sqlstate)
+{
+	refusal = sqlstate;
+}
+
+/*
+ * libpq reports an error's SQLSTATE only if ReadyForQuery follows, and a ROLLBACK that fails would hide the error, too.
+ * So the session ends after both.  Other drivers take this message for the answer to their next statement.
+ */
+static void
+end_refused_session(void)
+{
+	int sqlstate = refusal;
+
+	refusal = 0;
+	if (!pgr_fence_is_open())
+		ereport(FATAL, (errcode(sqlstate), errmsg("terminating connection because this server no longer takes writes"),
+						errhint("Connect again, to the server that takes writes.")));
+}
+
 static PGR_HOT int
 watched_flush(void)
 {
+	bool idle = ready == 'I';
 	int result;
 
 	look_again();
 	answer_waits = false;
 	result = original->flush();
 	if (ready != 0)
-		pgr_drain_answered(ready == 'I');
+		pgr_drain_answered(idle);
 	ready = 0;
+	if (idle && refusal != 0)
+		end_refused_session();
 	return result;
 }
 

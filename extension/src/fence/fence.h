@@ -92,7 +92,10 @@ extern void pgr_fence_watch_answer(void);
 /* At the login of a session. */
 extern void pgr_fence_watch_connection(void);
 
-/* ERROR unless this server may write now; FATAL in a session that has known it as the primary. */
+/* Ends the session with this SQLSTATE, once its client has been told that its transaction is over. */
+extern void pgr_fence_end_when_idle(int sqlstate);
+
+/* ERROR unless this server may write now.  A session that has known it as the primary ends after that transaction. */
 extern void pgr_fence_require(void);
 extern void pgr_fence_require_second_phase(void);
 

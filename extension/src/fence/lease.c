@@ -203,7 +203,7 @@ pgr_fence_note_role(void)
 
 /*
  * Pools keep a connection that answers with an ERROR, and would hand it out again and again.  So a session that may
- * have been made for the primary is ended.  One that was made with a fenced server was told so, and stays.
+ * have been made for the primary is ended afterwards.  One that was made with a fenced server was told so, and stays.
  */
 static void
 refuse_unless_renewed(int sqlstate_at_the_end)
@@ -219,10 +219,11 @@ refuse_unless_renewed(int sqlstate_at_the_end)
 
 	if (pg_atomic_read_u32(&pgr_fence->handed_over) == 0)
 		pgr_fence_reason(why, sizeof(why));
-	ereport(known_as_primary ? FATAL : ERROR,
-			(errcode(known_as_primary ? sqlstate_at_the_end : ERRCODE_READ_ONLY_SQL_TRANSACTION),
-			 errmsg("cannot write: %s", why),
-			 errhint("pg_replica.members() says which server takes writes, or why none does.")));
+	if (known_as_primary)
+		pgr_fence_end_when_idle(sqlstate_at_the_end);
+	ereport(ERROR, (errcode(known_as_primary ? sqlstate_at_the_end : ERRCODE_READ_ONLY_SQL_TRANSACTION),
+					errmsg("cannot write: %s", why),
+					errhint("pg_replica.members() says which server takes writes, or why none does.")));
 }
 
 PGR_HOT void

@@ -90,6 +90,7 @@ class FencedFunctionsTest {
             calls.addAll(OTHERS);
             var onStandby = outcomes(standby, calls);
             assertThat(refusalOfSet(standby)).isEqualTo(READ_ONLY);
+            otherErrorsThroughLibpq(primary, standby);
 
             fence(cluster, primary);
             var onFenced = outcomes(primary, calls);
@@ -106,13 +107,18 @@ class FencedFunctionsTest {
         }
     }
 
-    /** Takes the primary's majority away. Sessions that were made before are ended when they are refused. */
+    /** Takes the primary's majority away. Sessions that were made before are ended after a refused transaction. */
     private static void fence(Cluster cluster, Node primary) throws IOException, SqlFailure {
-        try (var pooled = open(primary);
-                var manager = open(primary);
+        try (var pooled = Session.open(primary.application(), LIMIT);
+                var single = new Libpq(primary.superuser("postgres"));
+                var block = new Libpq(primary.superuser("postgres"));
+                var committing = new Libpq(primary.superuser("postgres"));
+                var manager = new Libpq(primary.superuser("postgres"));
                 var slow = open(primary);
                 var holder = open(primary)) {
             holder.query("select pg_advisory_lock(1)", LIMIT);
+            var insert = "insert into sample values (2)";
+            assertThat(committing.run("begin; " + insert)).containsExactly(SUCCESS);
             var number = CompletableFuture
                     .supplyAsync(() -> refusal(slow, "begin; select pg_advisory_lock(1), nextval('numbers')"));
             Await.condition("a statement waits", LIMIT,
@@ -121,9 +127,26 @@ class FencedFunctionsTest {
             cluster.others(primary).forEach(Node::kill);
             primary.awaitLog("writes are refused here", mark, LIMIT);
             holder.query("select pg_advisory_unlock(1)", LIMIT);
-            for (var refusal : List.of(number.join(), refusal(pooled, "insert into sample values (2)")))
-                assertThat(refusal).returns(READ_ONLY, SqlFailure::sqlState).returns(true, SqlFailure::isFatal);
-            assertThat(refusal(manager, "commit prepared 'order'")).returns("08006", SqlFailure::sqlState);
+            for (var refusal : List.of(number.join(), refusal(pooled, "notify news")))
+                assertThat(refusal).returns(READ_ONLY, SqlFailure::sqlState).returns(false, SqlFailure::isFatal);
+            assertThat(single.run(insert, "")).containsExactly(READ_ONLY, Libpq.LOST);
+            assertThat(block.run("begin", insert, "rollback", ""))
+                    .containsExactly(SUCCESS, READ_ONLY, SUCCESS, Libpq.LOST);
+            assertThat(committing.run("commit", "")).containsExactly(READ_ONLY, Libpq.LOST);
+            assertThat(manager.run("commit prepared 'order'", "")).containsExactly("08006", Libpq.LOST);
+            assertThat(refusal(pooled, "notify news")).as("for a pool that uses the connection once more")
+                    .returns(READ_ONLY, SqlFailure::sqlState).returns(true, SqlFailure::isFatal);
+        }
+    }
+
+    private static void otherErrorsThroughLibpq(Node primary, Node standby) {
+        var wait = "call pg_replica.wait_for('FF/0', '10 ms')";
+        try (var writer = new Libpq(primary.superuser("postgres"));
+                var reader = new Libpq(standby.superuser("postgres"))) {
+            assertThat(writer.run(wait, "select pg_terminate_backend(pg_backend_pid())"))
+                    .containsExactly("55000", Libpq.LOST);
+            assertThat(reader.run("delete from sample", wait, "begin isolation level repeatable read; select", wait))
+                    .containsExactly(READ_ONLY, "57014", SUCCESS, "25001");
         }
     }
 

@@ -126,7 +126,9 @@ class QuorumCommitTest {
             primary.stop();
             alone.start().awaitAccepting(Cluster.WHOLE_LIMIT);
 
-            refused("57P03", alone.application(), "select count(*) from t");
+            try (var client = new Libpq(alone.application())) {
+                assertThat(client.run("select count(*) from t")).containsExactly("57P03");
+            }
             refused("57P03", alone.application(), "copy t to stdout");
             refused("57P03", alone.application(), "begin; declare c cursor for select * from t");
             refused("57P03", alone.application(), "do $$ begin perform count(*) from t; end $$");
@@ -157,6 +159,9 @@ class QuorumCommitTest {
             while (sessions.size() <= (most - 3) * 9 / 10) sessions.add(SentStatement.open(primary));
             var waiting = crowd(primary, sessions, "insert into t values (2)");
             assertThat(read(primary.application(), "select count(*) from t")).as("a reader").isEqualTo("1");
+            try (var client = new Libpq(primary.superuser("app"))) {
+                assertThat(client.run("insert into t values (2)")).containsExactly("53000");
+            }
 
             receivers(cluster, primary, "CONT");
             for (var statement : waiting) assertThat(statement.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
