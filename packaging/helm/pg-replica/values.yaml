@@ -3,6 +3,7 @@
 # The image of docs/containers.md, from the same release of pg_replica as this chart. No public registry has it.
 image:
   repository: pg_replica
+  # In quotes: YAML reads 17.0 as 17. Give each image a tag of its own, or hosts keep the one that they have.
   tag: "17"
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -55,6 +56,9 @@ resources:
 # For the container that labels the pod with its role.
 labelResources:
   requests: {cpu: 20m, memory: 16Mi}
+
+# How long a pod may take to stop before it is killed. The primary needs the time for a switchover and a checkpoint.
+terminationGracePeriodSeconds: 60
 
 # "required": a pod stays Pending rather than make the spread uneven. "preferred": it starts anyway.
 spread:

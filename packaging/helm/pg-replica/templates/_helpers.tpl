@@ -45,13 +45,14 @@ host replication,postgres node_replicator all scram-sha-256
 {{ end -}}
 {{- end }}
 
-{{/* The files for /docker-entrypoint-initdb.d, as YAML. */}}
+{{/* The files for /docker-entrypoint-initdb.d, as JSON. The chart's own sorts before a user's of the same name. */}}
 {{- define "pg-replica.scripts" -}}
 {{- $scripts := deepCopy (.Values.initScripts | default dict) -}}
 {{- if .Values.application.enabled -}}
-{{- $_ := set $scripts "00-application.sql" (include "pg-replica.application" .Values.application) -}}
+{{- $own := hasKey $scripts "00-application.sql" | ternary "00-application.0-chart.sql" "00-application.sql" -}}
+{{- $_ := set $scripts $own (include "pg-replica.application" .Values.application) -}}
 {{- end -}}
-{{- toYaml $scripts -}}
+{{- mustToJson $scripts -}}
 {{- end }}
 
 {{- define "pg-replica.application" -}}
@@ -62,7 +63,7 @@ CREATE ROLE "{{ .user }}" LOGIN PASSWORD :'password';
 ALTER DATABASE "{{ .database }}" OWNER TO "{{ .user }}";
 {{ end }}
 
-{{/* The server's settings, as YAML. */}}
+{{/* The server's settings, as JSON. */}}
 {{- define "pg-replica.settings" -}}
 {{- $all := dict "pg_replica.http_listen" "*:8008" -}}
 {{- /* YAML reads an unquoted "off" as false. */ -}}
@@ -85,5 +86,5 @@ ALTER DATABASE "{{ .database }}" OWNER TO "{{ .user }}";
 {{- end -}}
 {{- $_ := set $all (lower $name) $value -}}
 {{- end -}}
-{{- toYaml $all -}}
+{{- mustToJson $all -}}
 {{- end }}

@@ -7,8 +7,8 @@ metadata:
 data:
   nodes: {{ range $i := until (int .Values.replicas) }}{{ if $i }},{{ end }}pg_{{ $i }}={{ $name }}-{{ $i }}{{ end }}
   {{- with include "pg-replica.hba" . }}
-  pg_hba.conf: {{ toJson . }}
+  pg_hba.conf: {{ quote . }}
   {{- end }}
-  {{- range $file, $text := include "pg-replica.scripts" . | fromYaml }}
-  {{ quote $file }}: {{ toJson $text }}
+  {{- range $file, $text := include "pg-replica.scripts" . | fromJson }}
+  {{ quote $file }}: {{ quote $text }}
   {{- end }}

@@ -1,6 +1,18 @@
 {{- /* What values.schema.json cannot say, or not with a message that helps. This file renders nothing. */ -}}
 {{- $name := include "pg-replica.fullname" . -}}
 
+{{- /* toJson replaces bytes that are not UTF-8, and toYaml drops a whole value that has a control character. */ -}}
+{{- range $file, $text := .Values.initScripts -}}
+{{- if ne $text (list $text | toJson | fromJsonArray | first) -}}
+{{- fail (printf "initScripts: %s is not in UTF-8, convert it" $file) -}}
+{{- end -}}
+{{- end -}}
+{{- range $key, $value := omit .Values "initScripts" "settings" "pgHba" "global" -}}
+{{- with regexFind `[\x{7f}-\x{9f}\x{fffe}\x{ffff}]` (toJson $value) -}}
+{{- fail (printf "%s: remove the control character %q" $key .) -}}
+{{- end -}}
+{{- end -}}
+
 {{- if and .Values.witness (ne (int .Values.replicas) 3) -}}
 {{- fail "witness: true needs replicas: 3, which are two nodes with data and the witness" -}}
 {{- end -}}

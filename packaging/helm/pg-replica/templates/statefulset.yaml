@@ -1,7 +1,7 @@
 {{- $name := include "pg-replica.fullname" . -}}
 {{- $image := printf "%s:%s" .Values.image.repository (toJson .Values.image.tag | trimAll `"`) -}}
 {{- $hba := include "pg-replica.hba" . -}}
-{{- $scripts := include "pg-replica.scripts" . | fromYaml -}}
+{{- $scripts := include "pg-replica.scripts" . | fromJson -}}
 {{- $annotations := deepCopy (.Values.podAnnotations | default dict) -}}
 {{- if $hba }}{{ $_ := set $annotations "pg-replica/pg-hba-checksum" (sha256sum $hba) }}{{ end -}}
 {{- $security := .Values.podSecurityContext | default dict -}}
@@ -29,7 +29,8 @@ spec:
         {{- merge $annotations (dict "kubectl.kubernetes.io/default-container" "postgres") | toYaml | nindent 8 }}
     spec:
       serviceAccountName: {{ $name }}
-      terminationGracePeriodSeconds: 60
+      {{- /* The values that "helm upgrade --reuse-values" takes from an older chart lack this one. */}}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 60 | int }}
       # A service called "postgres" would set variables that begin with POSTGRES_.
       enableServiceLinks: false
       {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
@@ -53,9 +54,9 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             {{- /* Kubernetes would expand $(NAME), and makes one dollar sign of two. */}}
-            {{- range $setting, $value := include "pg-replica.settings" . | fromYaml }}
+            {{- range $setting, $value := include "pg-replica.settings" . | fromJson }}
             - -c
-            - {{ printf "%s=%s" $setting $value | replace "$" "$$" | toJson }}
+            - {{ printf "%s=%s" $setting $value | replace "$" "$$" | quote }}
             {{- end }}
           env:
             - name: POD_NAMESPACE
