@@ -9,7 +9,7 @@ find_cluster() {
     [[ -z ${PGREPLICA_STATE:-} && ! -d /var/lib/postgresql/node ]] ||
         fail "the state directory must be in its default place, beside the data directory"
     OLD_DATA=$DATA NEW_DATA=$DATA-$NEW
-    for other in "$DATA"-[1-9][0-9]; do [[ $other = "$NEW_DATA" || ! -d $other ]] || OLD_DATA=$other; done
+    for other in "$DATA"-[1-9][0-9]; do [[ $other = "$NEW_DATA" || ! -e $other/PG_VERSION ]] || OLD_DATA=$other; done
     OLD=$(<"$OLD_DATA/PG_VERSION")
     [ "$OLD" -lt "$NEW" ] || fail "this node runs PostgreSQL $OLD already"
     [[ $OLD_DATA = "$DATA" || -e $NEW_DATA.upgrade/committed ]] ||
@@ -44,7 +44,7 @@ set_boot() {
     fi
     rm -f "$DATA.stopped"
 }
-drop_old() { step remove_old_data; }
+forget_old() { :; }
 
 # The servers that the steps start need the settings that the entrypoint passes as arguments.
 copy_settings() {

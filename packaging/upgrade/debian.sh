@@ -20,12 +20,20 @@ boot_setting() { as_owner cat "$OLD_CONFIG/start.conf"; }
 set_boot() {
     step put "/etc/postgresql/$1/$NAME/start.conf" && { [ ! -d /run/systemd/system ] || systemctl daemon-reload; }
 }
-drop_old() { pg_dropcluster "$OLD" "$NAME"; }
+
+# pg_dropcluster would remove the operator's files with the data directory, so it gets an empty one. Without a
+# PID file to look at, it would take the new server on the same port for the old one.
+forget_old() {
+    as_owner mkdir -p "$WORK/empty"
+    printf "%s = '%s'\n" data_directory "$WORK/empty" external_pid_file "$WORK/empty/pid" |
+        step put "$OLD_CONFIG/postgresql.conf"
+    pg_dropcluster "$OLD" "$NAME"
+}
 
 copy_settings() {
-    mkdir -p "$NEW_CONFIG"
+    make_marked "$NEW_CONFIG" 755
     echo manual >"$NEW_CONFIG/start.conf"
-    tar -C "$OLD_CONFIG" --exclude=./{start.conf,log,pgdata} -cf - . | tar -C "$NEW_CONFIG" -xpf -
+    tar -C "$OLD_CONFIG" --exclude=./{start.conf,log,pgdata,"$MARK"} -cf - . | tar -C "$NEW_CONFIG" -xpf -
     rewrite_paths
     pg_conftool "$NEW_CONFIG/postgresql.conf" set data_directory "$NEW_DATA"
 }

@@ -45,6 +45,27 @@ look_at_server() {
         "this primary is %. pg_replica.members() says why"
 }
 
+# The old data directory is given up, and in a container it is renamed. So the new version must need nothing in it.
+look_at_old_directory() {
+    local link others paths path name file
+    for link in "$OLD_DATA"/pg_tblspc/*; do
+        [[ ! -L $link ]] || ! { is_inside "$link" "$OLD_DATA" || is_inside "$link" "$OLD_FILES"; } ||
+            refuse "the tablespace $(realpath "$link") is inside a directory of $OLD/$NAME." \
+                "Stop this node, move the tablespace out, and point the link $link to it"
+    done
+    others=$(operators_files "$OLD_DATA")
+    [ -n "$others" ] || return 0
+    paths=$(paths_in_settings)
+    while IFS=$'\t' read -r path name; do
+        # The server makes its log directory itself.
+        [ "$name" != log_directory ] && is_inside "$path" "$OLD_DATA" || continue
+        while read -r file; do
+            ! is_inside "$path" "$file" || refuse "$name uses $file, in the old data directory. Move that out"
+        done <<<"$others"
+    done <<<"$paths"
+    say "not copied to the new data directory: ${others//$'\n'/, }"
+}
+
 # The setting need not list the nodes that have joined or moved later; the second line of this file does. This node
 # comes first, since the first one in the primary's list founds the new cluster.
 find_nodes() {
@@ -73,10 +94,11 @@ note_facts() {
     [ ! -L "$OLD_DATA/pg_wal" ] ||
         NEW_WAL=$(realpath "$OLD_DATA/pg_wal" | sed -E "s,/$OLD(/|\$),/$NEW\1,; t; s,\$,-$NEW,")
     for name in "$NEW_CONFIG" "$NEW_DATA" "$NEW_FILES" "$NEW_WAL" "$OLD_DATA"/pg_tblspc/*/PG_"$NEW"_*; do
-        [ -z "$(ls -A "$name" 2>/dev/null)" ] ||
+        is_empty "$name" ||
             refuse "$name is in the way. Remove it if it is unused; on Debian: pg_dropcluster --stop $NEW $NAME"
     done
-    mkdir -p "$WORK" && chmod 700 "$WORK" && cd "$WORK" || exit 1
+    make_marked "$WORK" 700
+    cd "$WORK" || exit 1
     for name in PGHOST PGPORT NODE ROLE PASSFILE OPTIONS WAL_LEVEL OLD_STATE LIBRARIES PEERS STANDBYS NODES NEW_WAL; do
         printf 'export %s=%q\n' "$name" "${!name}"
     done | put facts
@@ -93,10 +115,18 @@ make_data_directory() {
         options+=(--no-data-checksums)
     fi
     [ "$(stat -Lc %a "$OLD_DATA")" != 750 ] || options+=(--allow-group-access)
-    "$NEW_BIN/initdb" "${options[@]}" ${NEW_WAL:+--waldir="$NEW_WAL"} \
-        -D "$NEW_DATA" >initdb.log 2>&1 || refuse "initdb: $(tail -n 3 initdb.log)"
-    rm "$NEW_DATA"/{postgresql,pg_hba,pg_ident}.conf
-    ln "$OLD_DATA/PG_VERSION" "$NEW_DATA/link" && rm "$NEW_DATA/link" ||
+    # initdb takes no directory that has the mark in it.
+    "$NEW_BIN/initdb" "${options[@]}" -D fresh >initdb.log 2>&1 || refuse "initdb: $(tail -n 3 initdb.log)"
+    rm fresh/{postgresql,pg_hba,pg_ident}.conf
+    make_marked "$NEW_DATA" "$(stat -c %a fresh)"
+    if [ -n "$NEW_WAL" ]; then
+        ln -s "$NEW_WAL" "$NEW_DATA/pg_wal"
+        install -d -m "$(stat -c %a fresh)" "$NEW_WAL"
+        mv fresh/pg_wal/* "$NEW_WAL"
+        rmdir fresh/pg_wal
+    fi
+    mv fresh/* "$NEW_DATA"
+    ln "$OLD_DATA/PG_VERSION" "$NEW_DATA/$SERVING.link" && rm "$NEW_DATA/$SERVING.link" ||
         refuse "$NEW_DATA is not on the file system of $OLD_DATA, so no files can be linked; $BY_HAND"
     [ -z "$NEW_WAL" ] || [ "$(stat -c %d "$NEW_WAL")" = "$(stat -Lc %d "$OLD_DATA/pg_wal")" ] ||
         refuse "$NEW_WAL is not on the file system of the old pg_wal; $BY_HAND"
@@ -120,7 +150,7 @@ copy_settings_in_data() {
 # A file that is a link becomes one of its own, so the old version's stays as it is.
 rewrite_paths() {
     find "$NEW_CONFIG" "$NEW_DATA/postgresql.auto.conf" -name '*.conf' -xtype f -exec sed -Ei \
-        -e "s,$OLD_CONFIG\\b,$NEW_CONFIG,g; s,$OLD_FILES/,$NEW_FILES/,g" \
+        -e "s,$OLD_CONFIG([^[:alnum:]._-]|\$),$NEW_CONFIG\\1,g; s,$OLD_FILES/,$NEW_FILES/,g" \
         -e "/^\\s*(cluster_name|external_pid_file)\\b/s,\\b$OLD([/-]),$NEW\\1," {} +
 }
 
@@ -132,8 +162,9 @@ copy_configuration() {
     [ "$("$NEW_BIN/postgres" -D "$NEW_CONFIG" -C data_directory 2>settings.log)" = "$NEW_DATA" ] &&
         "$NEW_BIN/postgres" -D "$NEW_CONFIG" -c "shared_preload_libraries=$LIBRARIES" -C shared_memory_size \
             &>settings.log || refuse "PostgreSQL $NEW does not start with these settings: $(cat settings.log)"
-    mkdir -m 700 "$NEW_FILES" "$NEW_FILES/state"
-    [ ! -d "$OLD_FILES" ] || find "$OLD_FILES/" -maxdepth 1 -xtype f -exec cp -pt "$NEW_FILES" {} +
+    make_marked "$NEW_FILES" 700
+    mkdir -m 700 "$NEW_FILES/state"
+    entries "$OLD_FILES" -xtype f -exec cp -pt "$NEW_FILES" {} +
 }
 
 pg_upgrade() {
@@ -152,16 +183,17 @@ rehearse() {
     local status=0
     pg_upgrade --check -p "$PGPORT" -P 50433
     "$NEW_BIN/initdb" --no-sync --auth=trust -U "$PGUSER" "$(segment_size)" -D scratch >/dev/null
+    put_mark "$WORK/scratch"
     "$NEW_BIN/pg_ctl" -s -D scratch -l scratch.log start -o "-c config_file='$NEW_CONFIG/postgresql.conf' \
         -c data_directory='$WORK/scratch' -c hba_file='$WORK/scratch/pg_hba.conf' -c external_pid_file='$WORK/pid' \
         -c shared_preload_libraries='$LIBRARIES' -c listen_addresses= -k '$WORK' -p $PGPORT -c shared_buffers=32MB \
-        -c huge_pages=off -c fsync=off -c archive_mode=off -c synchronous_standby_names=" 9>&- ||
+        -c huge_pages=off -c fsync=off -c archive_mode=off -c synchronous_standby_names= -c cluster_name=$SERVING" 9>&- ||
         refuse "PostgreSQL $NEW does not start with these settings: $(tail -n 5 scratch.log)"
     "$NEW_BIN/pg_dumpall" -w --schema-only --no-tablespaces --no-role-passwords 2>schema.log |
         grep -avxF "$(ask "select format('CREATE ROLE %I;', current_user)")" 2>/dev/null |
         sql -h "$WORK" >/dev/null 2>>schema.log || status=$?
     "$NEW_BIN/pg_ctl" -s -D scratch -m immediate stop
-    rm -r scratch
+    remove "$WORK/scratch"
     [ "$status" = 0 ] || refuse "the schema cannot be made in PostgreSQL $NEW: $(grep -ai -m 1 -A 2 error schema.log)"
 }
 
@@ -171,6 +203,7 @@ prepare() {
     PGPORT=$(sed -n 4p "$OLD_DATA/postmaster.pid") PGHOST=$(sed -n 5p "$OLD_DATA/postmaster.pid")
     export PGPORT PGHOST
     look_at_server
+    look_at_old_directory
     note_facts
     make_data_directory
     look_at_room

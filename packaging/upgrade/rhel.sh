@@ -25,7 +25,7 @@ boot_setting() { systemctl is-enabled "$(unit "$OLD")" || true; }
 set_boot() {
     if [ "$(cat)" = enabled ]; then systemctl -q enable "$(unit "$1")"; else systemctl -q disable "$(unit "$1")"; fi
 }
-drop_old() { step remove_old_data; }
+forget_old() { :; }
 
 copy_settings() {
     copy_settings_in_data

@@ -63,7 +63,7 @@ pack() {
     cd "$NEW_DATA" || exit 1
     find -L base pg_tblspc "${skip[@]}" -type f -links +1 -regex '.*/[0-9]+' -print >"$WORK/relations"
     find -L . -mindepth 1 "${skip[@]}" \( -type d ! -regex './pg_tblspc/[0-9]+' -o -type f -links 1 ! -name '*.conf' \
-        ! -name postmaster.opts ! -name standby.signal \) -print >"$WORK/made"
+        ! -name postmaster.opts ! -name standby.signal ! -name "$MARK" \) -print >"$WORK/made"
     tar -chf "$ARCHIVE" -I 'gzip -1' --no-recursion -T "$WORK/made" -C "$WORK" relations position nodes
     # With this content pg_replica knows whose data the cluster begins with.
     echo 'This server was a primary.' >standby.signal
@@ -147,8 +147,7 @@ link() {
         [ "$(control_position)" = "$(cat position)" ] ||
         refuse "this standby has stopped at \"$(control_position)\", and the primary at \"$(cat position)\"" \
             "(system identifier, timeline, checkpoint)"
-    find "$NEW_DATA" "$NEW_DATA/pg_wal/" -mindepth 1 -maxdepth 1 ! -name '*.conf' ! -name pg_wal -exec rm -r {} +
-    rm -rf "$OLD_DATA"/pg_tblspc/*/PG_"$NEW"_*
+    remove "$NEW_DATA" '*.conf'
     mkdir "$NEW_DATA/pg_tblspc"
     chmod --reference="$NEW_DATA" "$NEW_DATA/pg_tblspc"
     find "$OLD_DATA/pg_tblspc" -type l -exec cp -Pt "$NEW_DATA/pg_tblspc" {} +
