@@ -18,6 +18,7 @@
 #include "base/files.h"
 #include "base/guard.h"
 #include "base/text.h"
+#include "receiver/failover_slots.h"
 #include "settings/settings.h"
 #include "state/state_directory.h"
 
@@ -226,6 +227,10 @@ pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread)
 	{
 		if (PgrSlotReader(&slot) != 0 || pgr_slot_is_ours(&slot) || slot.data.persistency != RS_PERSISTENT ||
 			PgrSlotIsSynced(&slot) || (RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name))))
+			continue;
+		/* pg_failover_slots does not mark its copies.  It drops a standby's other logical slots itself. */
+		if (SlotIsLogical(&slot) && RecoveryInProgress() &&
+			GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) != NULL)
 			continue;
 		if (!XLogRecPtrIsInvalid(unread) &&
 			(!SlotIsPhysical(&slot) || XLogRecPtrIsInvalid(slot.data.restart_lsn) || slot.data.restart_lsn > unread))

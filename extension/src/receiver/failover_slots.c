@@ -21,6 +21,7 @@
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "replication/slot.h"
+#include "replication/walreceiver.h"
 #include "replication/walsender_private.h"
 #include "storage/condition_variable.h"
 #include "storage/ipc.h"
@@ -35,6 +36,29 @@
 #include "settings/settings.h"
 #include "state/node_table.h"
 
+bool
+pgr_is_failover_slot(const ReplicationSlot *slot)
+{
+	return SlotIsLogical(slot) &&
+		   (PGR_SINCE_17(slot->data.failover ||) GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) != NULL);
+}
+
+/* Without locks, for the voting loop: a slot that changes meanwhile is counted right the next time. */
+int
+pgr_failover_slots_count(void)
+{
+	int count = 0;
+
+	for (int i = 0; i < PGR_ALL_SLOTS; i++)
+	{
+		const ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		count += slot->in_use && pgr_is_failover_slot(slot) && slot->data.persistency == RS_PERSISTENT &&
+				 !PgrSlotIsLost(slot);
+	}
+	return count;
+}
+
 #if PG_VERSION_NUM >= 170000
 
 /* Between two looks: while decoding waits for standbys, for WAL, and when nobody decodes. */
@@ -47,22 +71,6 @@ pgr_failover_slots_init(void)
 {
 	if (pgr_settings_allow_failover_slots())
 		pgr_process_register_worker("pg_replica failover slots", "pgr_failover_slots_main", 1);
-}
-
-/* Without locks, for the voting loop: a slot that changes meanwhile is counted right the next time. */
-int
-pgr_failover_slots_count(void)
-{
-	int count = 0;
-
-	for (int i = 0; i < PGR_ALL_SLOTS; i++)
-	{
-		const volatile ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-
-		count += slot->in_use && slot->data.failover && slot->data.persistency == RS_PERSISTENT &&
-				 slot->data.invalidated == RS_INVAL_NONE;
-	}
-	return count;
 }
 
 /* ---- the primary ---------------------------------------------------- */
@@ -238,6 +246,38 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 	return false;
 }
 
+/* How the query of synchronize_slots() begins. */
+#define FIRST_COLUMNS "SELECT slot_name, plugin, "
+#define POSITION "confirmed_flush_lsn"
+
+static walrcv_exec_fn original_exec;
+
+/*
+ * After a change of the primary, a copy can be ahead of the primary's slot until the reader is back.  Postgres raises
+ * an error for that, and synchronizes none of the later slots.  So the query answers with the position of the copy,
+ * which the reader has confirmed to an earlier primary, and Postgres leaves that position as it is.
+ */
+static WalRcvExecResult *
+exec_with_own_positions(WalReceiverConn *conn, const char *query, const int n_types, const Oid *types)
+{
+	StringInfoData changed;
+	ReplicationSlot slot;
+	WalRcvExecResult *result;
+
+	if (strstr(query, FIRST_COLUMNS POSITION ",") != query)
+		return original_exec(conn, query, n_types, types);
+	initStringInfo(&changed);
+	appendStringInfoString(&changed, FIRST_COLUMNS "CASE WHEN " POSITION " IS NULL THEN NULL");
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+		if (slot.data.synced && slot.data.persistency == RS_PERSISTENT && !PgrSlotIsLost(&slot))
+			appendStringInfo(&changed, " WHEN slot_name = '%s' THEN GREATEST(" POSITION ", '%X/%X')",
+							 NameStr(slot.data.name), LSN_FORMAT_ARGS(slot.data.confirmed_flush));
+	appendStringInfo(&changed, " ELSE " POSITION " END%s", query + strlen(FIRST_COLUMNS POSITION));
+	result = original_exec(conn, changed.data, n_types, types);
+	pfree(changed.data);
+	return result;
+}
+
 /*
  * pgr_slotsync_connected
  *		A former primary has slots of its own under the names of those that are copied, and Postgres refuses
@@ -249,6 +289,11 @@ pgr_slotsync_connected(void)
 {
 	ReplicationSlot slot;
 
+	if (original_exec == NULL)
+	{
+		original_exec = WalReceiverFunctions->walrcv_exec;
+		WalReceiverFunctions->walrcv_exec = exec_with_own_positions;
+	}
 	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
 		if (!slot.data.failover || slot.data.synced)
@@ -270,12 +315,6 @@ pgr_slotsync_connected(void)
 void
 pgr_failover_slots_init(void)
 {
-}
-
-int
-pgr_failover_slots_count(void)
-{
-	return 0;
 }
 
 bool

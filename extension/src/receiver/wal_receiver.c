@@ -429,7 +429,8 @@ gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 		return (original.walrcv_startstreaming)(conn, options);
 	leave_if_closed();
 	note_fork(options->proto.physical.startpointTLI);
-	if (own.slotname == NULL && my_upstream.slot[0] != '\0')
+	/* Not primary_slot_name: in the cluster of another site, this node's slot has another name. */
+	if (my_upstream.slot[0] != '\0')
 		own.slotname = my_upstream.slot;
 	PG_TRY();
 	{

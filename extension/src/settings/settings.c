@@ -175,7 +175,7 @@ define_commands(void)
 		"Shell command that is run when this server becomes the primary, and when it stops being the primary.", NULL,
 		&pgr_role_change_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 	define_flag("pg_replica.announce_handover", &pgr_announce_handover, false, PGC_SIGHUP,
-				"Tells pg_replica.role_change_command of a planned handover before writes pause.");
+				"Tells pg_replica.role_change_command of a switchover before writes pause.");
 	DefineCustomStringVariable("pg_replica.health_check_command",
 							   "Shell command that asks whether this primary serves the applications well.", NULL,
 							   &pgr_health_check_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
@@ -258,7 +258,7 @@ pgr_settings_define(void)
 	define_number("pg_replica.clone_max_rate", &pgr_clone_max_rate, 0, 0, 1024 * 1024, PGC_SIGHUP, GUC_UNIT_KB,
 				  "Largest amount per second that this node takes from another to be cloned; 0: no limit.");
 	define_number("pg_replica.handover_patience", &pgr_handover_patience, 1000, 0, 30000, PGC_SIGHUP, GUC_UNIT_MS,
-				  "How long a planned handover waits for open transactions.");
+				  "How long a switchover waits for open transactions.");
 	define_number("pg_replica.crash_restart_grace", &pgr_crash_restart_grace, 5000, 0, 600000, PGC_SIGHUP, GUC_UNIT_MS,
 				  "How long a crashed primary whose node still answers may take to come back.");
 	define_number("pg_replica.last_primary_wait", &pgr_last_primary_wait, 300000, 0, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS,
@@ -370,12 +370,11 @@ force_if_set(StringInfo changes, const char *name)
 		force(changes, name, "");
 }
 
-/* The slot sync worker does not begin without a database and a slot, and its primary's must be there. */
+/* The slot sync worker does not begin without a database. */
 static void
 force_for_failover_slots(StringInfo changes)
 {
 	force(changes, "primary_conninfo", "host=pg_replica.invalid dbname=" PGR_DATABASE);
-	force(changes, "primary_slot_name", psprintf(PGR_SLOT_PREFIX "%s", pgr_node_name));
 	force(changes, "synchronized_standby_slots", PGR_CONFIRMED_SLOT);
 }
 
@@ -430,10 +429,10 @@ pgr_settings_force(void)
 	if (pgr_settings_allow_failover_slots())
 		force_for_failover_slots(&changes);
 	else
-	{
 		force(&changes, "primary_conninfo", "host=pg_replica.invalid");
-		force(&changes, "primary_slot_name", "");
-	}
+	/* The slot sync worker and pg_failover_slots need it.  An invalid name would keep the server from starting. */
+	force(&changes, "primary_slot_name",
+		  pgr_is_node_name(pgr_node_name) ? psprintf(PGR_SLOT_PREFIX "%s", pgr_node_name) : "");
 	force(&changes, "wal_receiver_create_temp_slot", "off");
 	if (pgr_config.restored)
 		force_for_restored_data(&changes);

@@ -17,6 +17,7 @@
 
 #include "assistant/assistant.h"
 #include "peers/query.h"
+#include "receiver/failover_slots.h"
 #include "settings/settings.h"
 #include "sql/check.h"
 #include "state/node_table.h"
@@ -95,8 +96,14 @@ report_held(PgrReport *to, const Held *held)
 	}
 	else if (slot[0] != '\0')
 	{
+		const ReplicationSlot *own = SearchNamedReplicationSlot(slot, true);
+
 		problem = psprintf(BECAUSE "logical slot \"%s\" on node \"%s\" needs those of catalogs", slot, held->node);
-		fix = psprintf("Where no consumer reads from it: SELECT pg_drop_replication_slot('%s') on that node.", slot);
+		if (own != NULL && pgr_is_failover_slot(own))
+			fix = "It is a copy of this server's slot. Let its reader catch up. If it has, see that node's log.";
+		else
+			fix =
+				psprintf("Where no consumer reads from it: SELECT pg_drop_replication_slot('%s') on that node.", slot);
 	}
 	else
 	{

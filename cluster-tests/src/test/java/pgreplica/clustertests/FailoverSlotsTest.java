@@ -118,6 +118,48 @@ class FailoverSlotsTest {
         }
     }
 
+    /** The next primary's copy is older than the former primary's slot, and no reader moves it on. */
+    @Test
+    @Guards(P11)
+    void aSlotWhoseReaderRestsHoldsUpNoOtherSlot() {
+        try (var cluster = publisher("off").start()) {
+            var first = cluster.awaitPrimary();
+            var second = cluster.others(first).getFirst();
+            for (var slot : List.of("resting", SLOT))
+                first.sql(DATABASE,
+                        "select pg_create_logical_replication_slot('" + slot + "', 'test_decoding', failover => true)");
+            Await.condition("both slots are copied", Quorums.LIMIT, () -> {
+                first.sql("select pg_log_standby_snapshot()");
+                read(first, "resting");
+                read(first, SLOT);
+                return second.sql("select from pg_replication_slots where synced and not temporary").values()
+                        .size() == 2;
+            }, second::describe);
+            stopSlotSync(second);
+            insert(first, 1);
+            assertThat(read(first, "resting")).isEqualTo("1");
+            // A shutdown can be an immediate one on a busy machine.
+            Checks.checkpoint(first);
+            Checks.switchOver(first, second);
+            cluster.awaitPrimaryOtherThan(first);
+            cluster.awaitWhole();
+            insert(second, 2);
+            assertThat(read(second, SLOT)).isEqualTo("2");
+            var position = "select confirmed_flush_lsn from pg_replication_slots where slot_name = '" + SLOT + "'";
+            Await.condition("the other slot is synchronized", Quorums.LIMIT,
+                    () -> first.sql(position).single().equals(second.sql(position).single()), first::describe);
+            assertThat(first.log()).doesNotContain("cannot synchronize local slot");
+            Checks.switchOver(second, first);
+            assertThat(read(cluster.awaitPrimaryOtherThan(second), "resting")).as("the second row").isEqualTo("1");
+        }
+    }
+
+    /** Consumes the slot's changes, and returns the number of inserts. */
+    private static String read(Node primary, String slot) {
+        return primary.sql(DATABASE, "select count(*) from pg_logical_slot_get_changes('" + slot
+                + "', null, null) where data like '%INSERT%'").single();
+    }
+
     /** The standby of the highest priority has no persistent copy, as after a clone while the reader rests. */
     @Test
     @Guards(P11)
@@ -182,12 +224,16 @@ class FailoverSlotsTest {
 
     /** Where an operator's job does what the worker does otherwise. */
     private static void copiesSlotsWhenAsked(Node standby) {
+        stopSlotSync(standby);
+        standby.sql("select pg_sync_replication_slots()");
+    }
+
+    private static void stopSlotSync(Node standby) {
         standby.sql("alter system set sync_replication_slots = off");
         standby.sql("select pg_reload_conf()");
         Await.condition("the slot sync worker of " + standby + " has ended", Quorums.LIMIT, () -> standby.sql(
                 "select count(*) from pg_stat_activity where backend_type = 'slotsync worker'").single().equals("0"),
                 standby::describe);
-        standby.sql("select pg_sync_replication_slots()");
     }
 
     private static ClusterBuilder publisher(String syncMode) {

@@ -20,6 +20,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.chaos.Snapshots;
@@ -29,6 +30,21 @@ import pgreplica.harness.run.Ports;
 @Tag("cluster")
 class SecondSiteTest {
     private static final String PAGE = "second-site.md";
+
+    /** A node's primary_slot_name is that of its own cluster, where the other site has a slot of another name. */
+    @Test
+    @Guards(P11)
+    @Tag("essential")
+    void theSecondSiteStreamsWithLogicalWal() throws IOException {
+        var site = Cluster.of(1).set("wal_level", "logical");
+        try (var first = site.start(); var second = found(Cluster.of(1).set("wal_level", "logical"))) {
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            insert(first, 1);
+            awaitRows(second, 1);
+        }
+    }
 
     /** One server each: the whole story is in the other test. */
     @Test
@@ -200,7 +216,11 @@ class SecondSiteTest {
     }
 
     private static Cluster found(int nodes) {
-        var cluster = Cluster.of(nodes).create();
+        return found(Cluster.of(nodes));
+    }
+
+    private static Cluster found(ClusterBuilder site) {
+        var cluster = site.create();
         try {
             cluster.startAll();
             cluster.awaitWhole();
