@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include "base/compat.h"
+
 #include "settings/problems.h"
 
 #define MAX_REJECTED 16
@@ -34,6 +36,16 @@ pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const ch
 	va_start(arguments, format);
 	vsnprintf(problem->problem, sizeof(problem->problem), format, arguments);
 	va_end(arguments);
+}
+
+const char *
+pgr_setting_source(const char *name)
+{
+	struct config_generic *setting = pgr_find_setting(name);
+
+	if (setting != NULL && setting->source == PGC_S_ARGV)
+		return "the server's command line";
+	return setting != NULL && setting->sourcefile != NULL ? setting->sourcefile : "the configuration files";
 }
 
 void

@@ -32,6 +32,9 @@ typedef struct PgrProblems
 extern void pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const char *value, const char *fix,
 							const char *format, ...) pg_attribute_printf(6, 7);
 
+/* Where the operator has set a setting: the path of the file, or words that can follow "in". */
+extern const char *pgr_setting_source(const char *name);
+
 /* settings/nodes.c: parse and check the list of nodes. */
 extern void pgr_nodes_configure(PgrProblems *problems, PgrConfig *config);
 

@@ -32,8 +32,9 @@
 #include "assistant/assistant.h"
 #include "base/files.h"
 #include "fence/sync_readers.h"
-#include "settings/settings.h"
+#include "settings/problems.h"
 #include "sql/check.h"
+#include "sql/logical_slots.h"
 #include "state/node_table.h"
 
 #define HANGS_AFTER_S 5
@@ -69,9 +70,10 @@ report_waiting_commits(PgrReport *to)
 	pgr_check_judge(to, "waiting commits", n == 0 ? "none" : psprintf("%d", n), !hang,
 					psprintf("a commit has waited for %d s for a standby that synchronous_standby_names lists: %s",
 							 longest, pgr_sync_names()),
-					pgr_sync_mode == PGR_SYNC_OFF ? "Remove synchronous_standby_names (ALTER SYSTEM RESET "
-													"synchronous_standby_names) and reload, or start that standby."
-												  : "pg_replica.members() says why the standbys do not stream.");
+					pgr_sync_mode == PGR_SYNC_OFF
+						? psprintf("Start that standby, or remove synchronous_standby_names from %s and reload.",
+								   pgr_setting_source("synchronous_standby_names"))
+						: "pg_replica.members() says why the standbys do not stream.");
 }
 
 static int
@@ -230,4 +232,5 @@ pgr_report_load(PgrReport *to)
 	report_unlogged(to);
 	report_locales(to);
 	report_slot_room(to);
+	pgr_report_logical_slots(to);
 }

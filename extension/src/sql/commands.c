@@ -19,6 +19,7 @@
 #include "settings/settings.h"
 #include "sql/archived_timelines.h"
 #include "sql/check.h"
+#include "sql/logical_slots.h"
 #include "sql/lowering.h"
 #include "sql/user_tables.h"
 #include "state/mailbox.h"
@@ -149,7 +150,7 @@ pgr_sql_switchover(PG_FUNCTION_ARGS)
 	bool dry_run = PG_NARGS() > 2 && is_true(fcinfo, 2); /* 1.0.0 has two arguments */
 
 	if (dry_run)
-		return request("can_take_over", 1, arguments);
+		return pgr_logical_slots_append(request("can_take_over", 1, arguments));
 	return request("switchover", is_true(fcinfo, 1) ? 2 : 1, arguments);
 }
 
@@ -159,11 +160,12 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 {
 	const char *options[2];
 	int n = 0;
+	Datum reply;
 	PgrLowering lowering;
 	bool lowers = pgr_lowering_is_wanted(&lowering);
 
 	if (lowers && is_true(fcinfo, 0))
-		PG_RETURN_TEXT_P(cstring_to_text(
+		return pgr_logical_slots_append(CStringGetTextDatum(
 			psprintf("all nodes restart, the primary last, to lower %s; whether they would start is tested then",
 					 lowering.words)));
 	if (lowers)
@@ -172,7 +174,8 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 		options[n++] = "dry_run";
 	if (is_true(fcinfo, 1) || lowers)
 		options[n++] = "all";
-	return request_within(RESTARTS_WITHIN_MS, "restart", n, options);
+	reply = request_within(RESTARTS_WITHIN_MS, "restart", n, options);
+	return is_true(fcinfo, 0) ? pgr_logical_slots_append(reply) : reply;
 }
 
 /* An operator who pauses is often about to restart the primary. */

@@ -273,8 +273,10 @@ check_synchronous(PgrProblems *problems, const PgrConfig *config)
 	{
 		if (pgr_sync_is_by_hand(value))
 			pgr_problem_add(problems, false, "synchronous_standby_names", value,
-							"Remove it, here and on the other nodes, unless a standby outside of the cluster is meant: "
-							"ALTER SYSTEM RESET synchronous_standby_names, then reload.",
+							psprintf("On all nodes, ALTER SYSTEM SET pg_replica.sync_mode = quorum, and reload. For "
+									 "asynchronous replication, remove it from %s instead. Keep it only for a standby "
+									 "outside the cluster.",
+									 pgr_setting_source("synchronous_standby_names")),
 							"commits wait for the standbys that it lists, although pg_replica.sync_mode is off");
 		return;
 	}
@@ -389,7 +391,7 @@ pgr_configuration_load(void)
 	if (!pgr_config.valid)
 		ereport(LOG, (errmsg("pg_replica is not configured correctly: this server starts as a read-only standby and "
 							 "takes no part in the cluster"),
-					  errhint("Mend what the lines above name and restart the server.")));
+					  errhint("Fix what the lines above name and restart the server.")));
 }
 
 int

@@ -148,14 +148,14 @@ join_line(const PgrInstallation *it)
 }
 
 static Datum
-answer(const char *next, const StringInfo by_hand)
+answer(const PgrInstallation *it, const char *next, const StringInfo by_hand)
 {
 	StringInfoData text;
 
 	initStringInfo(&text);
 	if (by_hand->len > 0)
 		appendStringInfo(&text, "Write this yourself first:\n%s\n", by_hand->data);
-	appendStringInfoString(&text, next);
+	appendStringInfo(&text, "%s%s", pgr_migration_notes(it), next);
 	while (text.len > 0 && text.data[text.len - 1] == '\n')
 		text.data[--text.len] = '\0';
 	return PointerGetDatum(cstring_to_text(text.data));
@@ -216,6 +216,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	{
 		pgr_existing_files_refuse_former_cluster(it);
 		pgr_existing_files_check(it);
+		pgr_migration_prepare(it, true);
 	}
 
 	pgr_handshake_list = 0; /* those who joined may have another list, and join again */
@@ -244,7 +245,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 		/* whoever has called join() here before has thought better of it */
 		if (!pgr_consent_remove())
 			ereport(ERROR, (errcode_for_file_access(),
-							errmsg("could not revoke the permission to replace the data of this server: %m")));
+							errmsg("could not revoke the permission to replace the data directory: %m")));
 		if (!pgr_install_is_complete(it))
 			pgr_install_write(it, &by_hand);
 		pgr_reception_begin(it, true);
@@ -260,13 +261,14 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 						 "the list that has not joined yet, as the user postgres:\n\n%s",
 						 it->config.nodes[it->config.self].name, join_line(it));
 	else
-		appendStringInfo(&next,
-						 "The data of this server, %s, is the cluster's.\n\n%sOn %s, as the user postgres:\n\n%s\n"
-						 "Then, within a day, restart the others. Restart this one last, because it takes no writes "
-						 "until all have restarted; %s",
-						 it->config.nodes[it->config.self].name, pgr_install_access(it), others(&it->config),
-						 join_line(it), pgr_restart_command());
-	return answer(next.data, &by_hand);
+		appendStringInfo(
+			&next,
+			"This server, %s, keeps its data, and the cluster starts from it.\n\n%sOn %s, as the user postgres:\n\n%s\n"
+			"Then, within a day, restart the others. Restart this one last, because it takes no writes "
+			"until all have restarted; %s",
+			it->config.nodes[it->config.self].name, pgr_install_access(it), others(&it->config), join_line(it),
+			pgr_restart_command());
+	return answer(it, next.data, &by_hand);
 }
 
 /* ---- join() ------------------------------------------------------------- */
@@ -323,7 +325,7 @@ check_data(PgrInstallation *it, bool discard)
 	int major = PG_VERSION_NUM / 10000;
 	bool known = pgr_secret_facts(it->secret, &major, &theirs);
 
-	if (it->cluster_runs)
+	if (it->cluster_runs || it->one_waits)
 		pgr_running_cluster_ask(it, &major, &theirs);
 	if (major != PG_VERSION_NUM / 10000)
 		REFUSE(errmsg("this server is PostgreSQL %d, and the cluster is PostgreSQL %d", PG_VERSION_NUM / 10000, major),
@@ -359,7 +361,7 @@ permit(bool keeps_data)
 
 	if (!pgr_consent_write(GetSystemIdentifier(), keeps_data))
 		ereport(ERROR, (errcode_for_file_access(),
-						errmsg("could not record the permission to replace the data of this server: %m")));
+						errmsg("could not record the permission to replace the data directory: %m")));
 	end = pgr_consent_end();
 	pg_strftime(text, 64, "%Y-%m-%d %H:%M %Z", pg_localtime(&end, session_timezone));
 	return text;
@@ -430,7 +432,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 	{
 		if (!pgr_install_is_complete(it))
 			refuse_if_running(it);
-		return answer(answer_of_node(it, flag_argument(fcinfo, 2), write), &by_hand);
+		return answer(it, answer_of_node(it, flag_argument(fcinfo, 2), write), &by_hand);
 	}
 
 	pgr_existing_files_check(it);
@@ -444,6 +446,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 						 "between all servers, in both directions.")));
 	keeps_data = check_data(it, flag_argument(fcinfo, 2));
 	pgr_existing_files_refuse_former_cluster(it);
+	pgr_migration_prepare(it, false);
 	if (!write)
 		pgr_install_describe(it, &by_hand);
 	else
@@ -461,7 +464,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 	if (!write && it->witness)
 		next = "Then restart this server.";
 	else if (!write)
-		next = "Then call join() once more, without write => false: it notes that the data of this server may be "
+		next = "Then call join() once more, without write => false: it notes that the data directory may be "
 			   "replaced.";
 	else
 		next = psprintf(
@@ -475,5 +478,5 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 							 : "When all servers of the list are this far, restart them, the one that founds the "
 							   "cluster last; this one",
 			pgr_restart_command());
-	return answer(next, &by_hand);
+	return answer(it, next, &by_hand);
 }

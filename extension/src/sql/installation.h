@@ -14,7 +14,7 @@
 #include "settings/auto_conf.h"
 #include "settings/settings.h"
 
-#define PGR_INSTALLED_SETTINGS 9
+#define PGR_INSTALLED_SETTINGS 11
 
 /* The server is not as this call needs it.  The arguments are those of ereport(). */
 #define REFUSE(...) ereport(ERROR, errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), __VA_ARGS__)
@@ -42,12 +42,24 @@ typedef struct PgrInstallation
 
 	/* sql/reach.c: whose node votes already */
 	bool runs[PGR_MAX_NODES];
-	bool cluster_runs; /* one of them */
-	bool one_waits;	   /* another server has called found() or join(), and has not restarted */
+	bool answers[PGR_MAX_NODES]; /* it has our secret, and runs or waits for its restart */
+	bool cluster_runs;			 /* one of them runs */
+	bool one_waits;				 /* another server has called found() or join(), and has not restarted */
 
 	/* sql/running_cluster.c: nodes that run without one may have founded no cluster yet */
 	bool has_primary;
 	char *files; /* of a node that runs (sql/own_files.h), or NULL */
+
+	/* what the primary's commits wait for */
+	struct
+	{
+		const char *mode; /* NULL: not known */
+		int standbys;
+		const char *names;
+	} sync;
+
+	/* sql/migration.c: what this node will have */
+	const char *sync_mode;
 
 	/* what differs from what is there */
 	PgrNewSetting settings[PGR_INSTALLED_SETTINGS];
@@ -75,6 +87,18 @@ extern void pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *sys
 
 /* sql/copied_files.c: paragraphs about what was copied of "files", and what differs still; may be empty. */
 extern char *pgr_copied_files_take(const PgrInstallation *it, bool write);
+
+/* sql/migration.c: adds the settings that keep the server synchronous, and refuses what would do harm on a node. */
+extern void pgr_migration_prepare(PgrInstallation *it, bool founds);
+
+/* After that: a paragraph about what the server relies on and a node does differently; may be empty. */
+extern char *pgr_migration_notes(const PgrInstallation *it);
+
+/* A setting as the next start reads it from the files, or NULL. */
+extern char *pgr_install_file_setting(const char *name);
+
+/* Adds a setting to those that are to be written, unless the files have it. */
+extern void pgr_install_want(PgrInstallation *it, const char *name, const char *value);
 
 /* False where allow_alter_system says that another program writes the configuration. */
 extern bool pgr_install_may_alter_system(void);

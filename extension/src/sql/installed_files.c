@@ -30,9 +30,8 @@
 #define TEXT_LIMIT (1024 * 1024)
 #define HBA_COMMENT "# pg_replica: the servers of the cluster connect to each other"
 
-/* As the next start reads it. */
-static char *
-file_setting(const char *name)
+char *
+pgr_install_file_setting(const char *name)
 {
 	return pgr_session_value("SELECT setting FROM pg_catalog.pg_file_settings WHERE pg_catalog.lower(name) = $1"
 							 " ORDER BY seqno DESC LIMIT 1",
@@ -88,7 +87,8 @@ usual_directory(void)
 {
 	char *directory = psprintf("%s.pg_replica", DataDir);
 
-	if (pgr_install_is_volume(DataDir) && !pgr_file_exists(directory) && file_setting("pg_replica.state_dir") == NULL)
+	if (pgr_install_is_volume(DataDir) && !pgr_file_exists(directory) &&
+		pgr_install_file_setting("pg_replica.state_dir") == NULL)
 		REFUSE(errmsg("this function needs a directory for what the node must not forget"),
 			   errdetail("The data directory is a volume of its own. \"%s\" would lie outside of it, and would be "
 						 "lost with the container.",
@@ -101,7 +101,7 @@ usual_directory(void)
 static char *
 place(const char *setting, const char *directory, const char *file)
 {
-	char *present = file_setting(setting);
+	char *present = pgr_install_file_setting(setting);
 
 	return present != NULL && present[0] != '\0' ? present : psprintf("%s/%s", directory, file);
 }
@@ -109,9 +109,9 @@ place(const char *setting, const char *directory, const char *file)
 void
 pgr_install_places(PgrInstallation *it, const char *directory, const char *user)
 {
-	char *present = file_setting("pg_replica.replication_user");
-	char *witness = file_setting("pg_replica.witness");
-	char *options = file_setting("pg_replica.conninfo_options");
+	char *present = pgr_install_file_setting("pg_replica.replication_user");
+	char *witness = pgr_install_file_setting("pg_replica.witness");
+	char *options = pgr_install_file_setting("pg_replica.conninfo_options");
 
 	it->directory = directory != NULL ? pstrdup(directory) : usual_directory();
 	canonicalize_path(it->directory);
@@ -129,10 +129,10 @@ pgr_install_places(PgrInstallation *it, const char *directory, const char *user)
 		(void) parse_bool(witness, &it->witness);
 }
 
-static void
-want(PgrInstallation *it, const char *name, const char *value)
+void
+pgr_install_want(PgrInstallation *it, const char *name, const char *value)
 {
-	const char *present = file_setting(name);
+	const char *present = pgr_install_file_setting(name);
 
 	if (present == NULL || strcmp(present, value) != 0)
 		it->settings[it->n_settings++] = (PgrNewSetting){name, value};
@@ -154,25 +154,25 @@ has_library(const char *list)
 static void
 want_library(PgrInstallation *it)
 {
-	char *present = file_setting(LIBRARIES);
+	char *present = pgr_install_file_setting(LIBRARIES);
 
 	if (present == NULL || present[strspn(present, " ")] == '\0')
-		want(it, LIBRARIES, "pg_replica");
+		pgr_install_want(it, LIBRARIES, "pg_replica");
 	else if (!has_library(present))
-		want(it, LIBRARIES, psprintf("%s, pg_replica", present));
+		pgr_install_want(it, LIBRARIES, psprintf("%s, pg_replica", present));
 }
 
 /* Only where nobody else could connect. */
 static void
 want_addresses(PgrInstallation *it)
 {
-	char *present = file_setting(ADDRESSES);
+	char *present = pgr_install_file_setting(ADDRESSES);
 	bool remote = false;
 
 	for (int i = 0; i < it->config.n_nodes; i++)
 		remote = remote || !pgr_nodes_is_loopback(it->config.nodes[i].host);
 	if (remote && (present == NULL || pgr_nodes_is_loopback(present)))
-		want(it, ADDRESSES, "*");
+		pgr_install_want(it, ADDRESSES, "*");
 }
 
 static char *
@@ -202,14 +202,14 @@ pgr_install_compare(PgrInstallation *it)
 	it->n_settings = 0;
 	want_library(it);
 	want_addresses(it);
-	want(it, "pg_replica.node_name", it->config.nodes[it->config.self].name);
-	want(it, "pg_replica.nodes", it->nodes);
-	want(it, "pg_replica.secret_file", it->secret_file);
-	want(it, "pg_replica.state_dir", it->state_dir);
-	want(it, "pg_replica.replication_user", it->user);
-	want(it, "pg_replica.passfile", it->passfile);
+	pgr_install_want(it, "pg_replica.node_name", it->config.nodes[it->config.self].name);
+	pgr_install_want(it, "pg_replica.nodes", it->nodes);
+	pgr_install_want(it, "pg_replica.secret_file", it->secret_file);
+	pgr_install_want(it, "pg_replica.state_dir", it->state_dir);
+	pgr_install_want(it, "pg_replica.replication_user", it->user);
+	pgr_install_want(it, "pg_replica.passfile", it->passfile);
 	if (it->witness)
-		want(it, "pg_replica.witness", "on");
+		pgr_install_want(it, "pg_replica.witness", "on");
 	it->secret_is_new = secret == NULL || strcmp(secret, it->secret) != 0;
 	/* the password of a node that runs follows the secret by itself */
 	it->passfile_is_new = it->passfile_is_ours && (passwords == NULL || strcmp(passwords, password_line(it)) != 0) &&
@@ -280,7 +280,7 @@ pgr_install_access(const PgrInstallation *it)
 {
 	const char *rules = pgr_install_text_of(HbaFileName);
 	const char *line = rules != NULL ? strstr(rules, HBA_COMMENT "\n") : NULL;
-	const char *addresses = file_setting(ADDRESSES);
+	const char *addresses = pgr_install_file_setting(ADDRESSES);
 	StringInfoData text;
 
 	initStringInfo(&text);

@@ -231,6 +231,7 @@ prove_all(PgrInstallation *it, bool prove_secret)
 		if (!prove_secret)
 			continue;
 		prove(it, attempt);
+		it->answers[attempt->node] = true;
 		if (pgr_peers[attempt->node].start_number > 0)
 			it->runs[attempt->node] = it->cluster_runs = true;
 		else

@@ -30,6 +30,12 @@
 	" pg_catalog.current_setting('pg_replica.facts', true) FROM pg_catalog.pg_control_system()" \
 	" WHERE pg_catalog.current_setting('pg_replica.witness', true) IS DISTINCT FROM 'on'"
 
+/* A founder that has not loaded its new settings yet is synchronous if it lists standbys. */
+#define SYNC                                                                                                           \
+	"SELECT coalesce(nullif(pg_catalog.lower(pg_catalog.current_setting('pg_replica.sync_mode', true)), ''),"          \
+	" CASE names WHEN '' THEN 'off' ELSE 'quorum' END), pg_catalog.current_setting('pg_replica.sync_standbys', true)," \
+	" names FROM pg_catalog.current_setting('synchronous_standby_names') names"
+
 typedef struct Facts
 {
 	int version; /* 0: it has said nothing */
@@ -59,9 +65,19 @@ take_facts(char *const *values, void *argument)
 								  pgr_fact_find(values[3], removed) != NULL, other_nodes};
 }
 
+static void
+take_sync(char *const *values, void *argument)
+{
+	PgrInstallation *it = argument;
+
+	it->sync.mode = pstrdup(values[0]);
+	it->sync.standbys = atoi(values[1]);
+	it->sync.names = pstrdup(values[2]);
+}
+
 /* False: "problem" says why it has not told. */
 static bool
-ask(const PgrInstallation *it, int node, Facts *facts, char *problem, size_t size)
+ask(PgrInstallation *it, int node, Facts *facts, char *problem, size_t size)
 {
 	char conninfo[PGR_CONNINFO_SIZE];
 	PgrQuery query = {.is_over = is_over, .keeps_password = true};
@@ -75,7 +91,9 @@ ask(const PgrInstallation *it, int node, Facts *facts, char *problem, size_t siz
 	{
 		if (pgr_query_ask(&query, FACTS, take_facts, facts) && facts->version == 0)
 			strlcpy(query.problem, "is a witness", sizeof(query.problem));
-		if (facts->version != 0)
+		if (facts->version != 0 && (facts->is_primary || it->sync.mode == NULL))
+			(void) pgr_query_ask(&query, SYNC, take_sync, it);
+		if (facts->version != 0 && it->runs[node])
 			facts->files = pgr_own_files_ask(&query);
 		pgr_query_close(&query);
 	}
@@ -87,7 +105,7 @@ ask(const PgrInstallation *it, int node, Facts *facts, char *problem, size_t siz
 
 /* The primary, or else a standby.  One that was asked in vain may be a witness, or wait for its copy of the data. */
 static Facts
-ask_all(const PgrInstallation *it)
+ask_all(PgrInstallation *it)
 {
 	Facts told = {0};
 	StringInfoData problems;
@@ -98,6 +116,9 @@ ask_all(const PgrInstallation *it)
 		Facts facts = {0};
 		char problem[512];
 
+		/* Of a server that waits for its restart, only "it->sync" counts. */
+		if (it->answers[node] && !it->runs[node])
+			(void) ask(it, node, &facts, problem, sizeof(problem));
 		if (!it->runs[node])
 			continue;
 		if (ask(it, node, &facts, problem, sizeof(problem)))

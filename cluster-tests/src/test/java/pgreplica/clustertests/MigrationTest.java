@@ -256,6 +256,6 @@ class MigrationTest extends OnMachines {
             assertThat(asPostgres(machine, "psql -XAtc 'select count(*) from pg_replication_slots'")).isEqualTo("0");
         }
         assertThat(asPostgres(db1, Recipe.blocksIn("../README.md", "Install").get(1).getFirst())).as("once more")
-                .contains("The data of this server, db1, is the cluster's.");
+                .contains("This server, db1, keeps its data");
     }
 }
