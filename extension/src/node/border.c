@@ -18,6 +18,8 @@ typedef struct FileCount
 	uint32 count;
 } FileCount;
 
+static int64 told_offset_ms;
+
 static bool
 put_file(const char *name, const uint8 *content, int32 length, void *argument)
 {
@@ -37,6 +39,18 @@ wall_clock_offset(void)
 
 	clock_gettime(CLOCK_REALTIME, &wall);
 	return (int64) wall.tv_sec * 1000 + wall.tv_nsec / 1000000 - pgr_now_ms();
+}
+
+bool
+pgr_border_clock_event(PgrWriter *to)
+{
+	int64 offset_ms = wall_clock_offset();
+
+	if (llabs(offset_ms - told_offset_ms) <= 1000)
+		return false;
+	told_offset_ms = offset_ms;
+	pgr_event_wall_clock_set(to, offset_ms);
+	return true;
 }
 
 bool
@@ -75,7 +89,8 @@ pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, siz
 	if (!pgr_state_directory_each(put_file, &files, problem, size))
 		return false;
 	pgr_store_u32(to->data + count_at, files.count);
-	pgr_put_i64(to, wall_clock_offset());
+	told_offset_ms = wall_clock_offset();
+	pgr_put_i64(to, told_offset_ms);
 	if (to->full)
 		snprintf(problem, size, "the files of the state directory are larger than %d bytes together", to->capacity);
 	return !to->full;

@@ -322,6 +322,16 @@ pgr_event_zone_configured(PgrWriter *to, const char *zone)
 }
 
 static inline void
+pgr_event_wall_clock_set(PgrWriter *to, int64 offset_ms)
+{
+	pgr_event_begin(to, 28);
+	pgr_put_i64(to, offset_ms);
+}
+
+/* Writes that event if the wall clock has moved by more than a second against what the core was told. */
+extern bool pgr_border_clock_event(PgrWriter *to);
+
+static inline void
 pgr_event_overloaded(PgrWriter *to, int stalled_ms)
 {
 	pgr_event_begin(to, 26);

@@ -396,6 +396,8 @@ turn(PgrLoop *loop)
 	pgr_loop_tell_other_cluster(loop);
 	pgr_loop_tell_stream_failure(loop);
 	pgr_loop_tell_zone(loop);
+	if (!loop->broken && pgr_border_clock_event(&loop->event))
+		pgr_loop_step(loop);
 	pgr_loop_tell_failover_slots(loop);
 	tell_observation(loop, now);
 	pgr_loop_tell_slots(loop, now);

@@ -62,15 +62,22 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 	pgr_loop_step(loop);
 }
 
+/* Case and outer spaces do not count.  The core takes only ASCII, so other bytes are escaped. */
 void
 pgr_loop_tell_zone(PgrLoop *loop)
 {
 	static char told[NAMEDATALEN] = "";
+	char name[4 * NAMEDATALEN] = "";
+	int length = 0;
 
 	if (loop->broken || strcmp(told, pgr_zone) == 0)
 		return;
 	strlcpy(told, pgr_zone, sizeof(told));
-	pgr_event_zone_configured(&loop->event, told);
+	for (const unsigned char *at = (unsigned char *) told; at[strspn((const char *) at, " ")] != '\0'; at++)
+		if (*at != ' ' || length > 0)
+			length += snprintf(name + length, sizeof(name) - length, *at >= ' ' && *at <= '~' ? "%c" : "\\x%02x",
+							   pg_ascii_tolower(*at));
+	pgr_event_zone_configured(&loop->event, name);
 	pgr_loop_step(loop);
 }
 

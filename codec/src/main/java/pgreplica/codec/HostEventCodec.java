@@ -74,6 +74,7 @@ public final class HostEventCodec {
             case 25 -> new Event.FailoverSlotsSeen(in.number());
             case 26 -> new Event.Overloaded(in.number());
             case 27 -> new Event.ZoneConfigured(in.str());
+            case 28 -> new Event.WallClockSet(in.i64());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -402,6 +403,10 @@ public final class HostEventCodec {
             case Event.ZoneConfigured(var zone) -> {
                 begin(out, 27, now);
                 out.str(zone);
+            }
+            case Event.WallClockSet(var offsetMillis) -> {
+                begin(out, 28, now);
+                out.i64(offsetMillis);
             }
             case Event.FailoverSlotsSeen(var count) -> {
                 begin(out, 25, now);

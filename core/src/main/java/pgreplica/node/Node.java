@@ -1,6 +1,7 @@
 package pgreplica.node;
 
 import java.util.List;
+import pgreplica.base.Secrets;
 import pgreplica.base.VoterId;
 import pgreplica.base.Xorshift;
 import pgreplica.node.consensus.Consensus;
@@ -94,7 +95,7 @@ public final class Node {
                 WalComparison.answered(turn, turn.self(), questionId, finding);
             case Event.Requested(var id, var request) -> OperatorCommands.ask(turn, id, request);
             case Event.WorkProgress(var work, var phase, var done, var total) ->
-                OwnServer.workProgress(turn, work, phase, done, total);
+                OwnServer.workProgress(turn, work, Secrets.removedFrom(phase), done, total);
             case Event.AttemptFailed failed -> Rejoining.failed(turn, failed);
             case Event.RoomIsShort room -> WalRoom.isShort(turn, room);
             case Event.ReplayStopped(var waited, var why) -> StoppedReplay.told(turn, waited, why);
@@ -103,6 +104,7 @@ public final class Node {
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);
             case Event.StreamFailed(var why) -> OwnServer.streamFailed(turn, why);
             case Event.ZoneConfigured(var zone) -> OwnServer.zoneConfigured(turn, zone);
+            case Event.WallClockSet(var offset) -> turn.settings = turn.settings.withWallClock(offset);
             case Event.FailoverSlotsSeen(var count) -> OwnServer.failoverSlotsSeen(turn, count);
             case Event.WaitsToStart(var timeline, var waited, var cannotCut) ->
                 FormerPrimary.waitsToStart(turn, timeline, waited, cannotCut);

@@ -2,6 +2,7 @@ package pgreplica.node.facts;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.base.Secrets;
 import pgreplica.base.Term;
 import pgreplica.cluster.Appointment;
 import pgreplica.cluster.Lineage;
@@ -28,7 +29,7 @@ public final class OwnStatus {
                 observed.flushed(), observed.endOfWalProven() || observed.isPrimary(), observed.streaming(),
                 observed.checkpointOnTimeline(), turn.gate.following(), turn.instance.identity().incarnation(),
                 sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
-                address(turn), state(turn), reason(turn, false), turn.server.followed(),
+                address(turn), state(turn), Secrets.removedFrom(reason(turn, false)), turn.server.followed(),
                 turn.server.failoverSlots(), turn.server.zone());
     }
 

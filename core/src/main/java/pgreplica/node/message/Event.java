@@ -89,6 +89,9 @@ public sealed interface Event {
     /** The setting {@code pg_replica.zone}; empty until this is told. */
     record ZoneConfigured(String zone) implements Event {}
 
+    /** The wall clock was set: it is now so far ahead of the clock of the events. */
+    record WallClockSet(long offsetMillis) implements Event {}
+
     /**
      * Only in the voter child: an attempt to rewind or clone this node has failed. Answered by {@link Action.TryAgain}.
      *

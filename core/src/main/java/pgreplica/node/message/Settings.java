@@ -74,6 +74,11 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
                 sync, witness, version, collation, beforeStart, wallClockOffsetMillis);
     }
 
+    public Settings withWallClock(long offsetMillis) {
+        return new Settings(self, listed, electionTimeoutMillis, priority, crashRestartGraceMillis, maxFailoverLagBytes,
+                lastPrimaryWaitMillis, sync, witness, version, collation, beforeStart, offsetMillis);
+    }
+
     public Settings listing(List<ListedNode> nodes) {
         return new Settings(self, List.copyOf(nodes), electionTimeoutMillis, priority, crashRestartGraceMillis,
                 maxFailoverLagBytes, lastPrimaryWaitMillis, sync, witness, version, collation, beforeStart,

@@ -7,6 +7,7 @@ import java.util.SortedMap;
 import pgreplica.base.FrozenMap;
 import pgreplica.base.LogPosition;
 import pgreplica.base.NodeId;
+import pgreplica.base.Secrets;
 import pgreplica.base.Term;
 import pgreplica.base.VoterId;
 import pgreplica.base.Xorshift;
@@ -18,6 +19,7 @@ import pgreplica.node.message.Action;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.ServerStart;
 import pgreplica.node.message.Settings;
 import pgreplica.node.state.NodeState.Fence;
 import pgreplica.node.state.NodeState.Health;
@@ -232,7 +234,16 @@ public final class Turn {
     }
 
     public void sendTo(VoterId to, PeerMessage message) {
-        act(new Action.Send(to.node(), new Envelope(clusterId(), raft.self(), to, message)));
+        act(new Action.Send(to.node(), new Envelope(clusterId(), raft.self(), to, withoutSecrets(message))));
+    }
+
+    /** These two can quote the errors of this host. A status is made without secrets. */
+    private static PeerMessage withoutSecrets(PeerMessage message) {
+        if (message instanceof PeerMessage.RequestReply(var id, var ok, var text))
+            return new PeerMessage.RequestReply(id, ok, Secrets.removedFrom(text));
+        if (message instanceof PeerMessage.ServerWaits(ServerStart(var started, var waiting, var obstacle)))
+            return new PeerMessage.ServerWaits(new ServerStart(started, waiting, Secrets.removedFrom(obstacle)));
+        return message;
     }
 
     @Owner("server")
