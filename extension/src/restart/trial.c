@@ -35,7 +35,8 @@ static const char *const told[] = {"data_directory",		  "port",
 								   "pg_replica.nodes",		  "pg_replica.node_name",
 								   "pg_replica.state_dir",	  "pg_replica.listen_addresses",
 								   "pg_replica.port",		  "session_preload_libraries",
-								   "local_preload_libraries", "dynamic_library_path"};
+								   "local_preload_libraries", "dynamic_library_path",
+								   "archive_library"};
 
 typedef struct Output
 {
@@ -82,12 +83,16 @@ run(const char *name, List *settings, Output *output)
 
 	while (given[n] != NULL)
 		n++;
-	words = palloc0((n + 2 * list_length(settings) + 3) * sizeof(char *));
+	words = palloc0((n + 2 * list_length(settings) + 6) * sizeof(char *));
 	words[0] = my_exec_path;
 	words[1] = "-C";
 	words[2] = unconstify(char *, name);
 	memcpy(words + 3, given + 1, (n - 1) * sizeof(char *));
 	n += 2;
+	/* take_line() reads English messages. */
+	words[n++] = "--lc_messages=C";
+	words[n++] = "--log_destination=stderr";
+	words[n++] = "--log_error_verbosity=terse";
 	foreach (cell, settings)
 	{
 		words[n++] = "-c";
@@ -132,8 +137,7 @@ make_stand_in(const char *directory)
 static List *
 settings_of_trial(const char *directory)
 {
-	List *settings = list_make4(psprintf("data_directory=%s", directory), "log_destination=stderr",
-								"log_error_verbosity=terse", "lc_messages=C");
+	List *settings = list_make1(psprintf("data_directory=%s", directory));
 
 	for (int i = 0; i < lengthof(told); i++)
 		if (pgr_restart_arguments() != NULL || !pgr_setting_is_meant_for_us(told[i]))
@@ -146,7 +150,7 @@ settings_of_trial(const char *directory)
 static bool
 load_libraries(Output *output)
 {
-	char *directory = psprintf("%s/trial", pgr_state_dir);
+	char *directory = psprintf("%s/pg_replica.trial", pgr_state_dir);
 	bool loaded = !make_stand_in(directory) || run("shared_memory_size", settings_of_trial(directory), output) ||
 				  strstr(output->text, "postmaster.pid") != NULL;
 
@@ -213,7 +217,7 @@ pgr_trial_run(char *why, size_t size)
 char *
 pgr_trial_of_files(const char *parent, const char *auto_conf, const char *hba)
 {
-	char *directory = psprintf("%s/trial_of_files", parent);
+	char *directory = psprintf("%s/pg_replica.trial_of_files", parent);
 	/* Beside the real one, because it can name other files by relative paths. */
 	char *hba_path = psprintf("%s.trial", HbaFileName);
 	List *settings = lappend(settings_of_trial(directory), PGR_TRIAL_OF_FILES "=on");

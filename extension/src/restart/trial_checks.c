@@ -8,10 +8,13 @@
 #include "postgres.h"
 #include "base/compat.h"
 
+#include <limits.h>
 #include <netdb.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "fmgr.h"
 #include "libpq/hba.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -179,6 +182,33 @@ check_directories(void)
 		conclude(KEEPS_VOTE, psprintf("log_directory: no log can be written in \"%s\": %m", Log_directory));
 }
 
+/* The logging collector's first file is opened at the start.  Postgres makes no directory that log_filename names. */
+static void
+check_log_file(void)
+{
+	pg_time_t now = time(NULL);
+	char name[MAXPGPATH] = "";
+	char *path, *parent, *file;
+	struct stat status;
+	bool can_write;
+
+	if (!Logging_collector)
+		return;
+	(void) pg_strftime(name, sizeof(name) - 1, Log_filename, pg_localtime(&now, log_timezone));
+	path = psprintf("%s/%s", Log_directory, name);
+	file = last_dir_separator(path) + 1;
+	parent = pnstrdup(path, file - path);
+	canonicalize_path(parent);
+	if (stat(path, &status) == 0)
+		can_write = !S_ISDIR(status.st_mode) && access(path, W_OK) == 0;
+	else
+		can_write = *file != '\0' && strlen(file) <= NAME_MAX &&
+					(strcmp(parent, Log_directory) == 0 || access(parent, W_OK | X_OK) == 0);
+	if (!can_write)
+		conclude(KEEPS_VOTE,
+				 psprintf("log_filename is relative to log_directory: file \"%s\" cannot be written", path));
+}
+
 static bool
 is_trial_of_files(void)
 {
@@ -201,6 +231,15 @@ check_session_libraries(void)
 	if (is_trial_of_files() &&
 		(changes("session_preload_libraries") || changes("local_preload_libraries") || changes("dynamic_library_path")))
 		process_session_preload_libraries();
+}
+
+/* Only the archiver loads it. */
+static void
+check_archive_library(void)
+{
+	if (is_trial_of_files() && next("archive_library")[0] != '\0' &&
+		(changes("archive_library") || changes("dynamic_library_path")))
+		(void) load_external_function(next("archive_library"), "_PG_archive_module_init", true, NULL);
 }
 
 static void
@@ -273,8 +312,10 @@ check_at_exit(int code, Datum argument)
 	check_addresses("listen_addresses", changes("port") ? PostPortNumber : 0, self);
 	check_addresses("pg_replica.listen_addresses", 0, self);
 	check_directories();
+	check_log_file();
 	check_files();
 	check_session_libraries();
+	check_archive_library();
 	if (huge_pages == HUGE_PAGES_ON)
 		check_huge_pages();
 	else
