@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include <limits.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/compat.h"
@@ -12,6 +14,7 @@
 #include "storage/fd.h"
 #include "storage/lwlock.h"
 
+#include "base/files.h"
 #include "settings/auto_conf.h"
 
 #define TEMPORARY_FILE PG_AUTOCONF_FILENAME ".tmp"
@@ -45,6 +48,21 @@ pgr_conf_files_read(void)
 	(void) ParseConfigFile(ConfigFileName, true, NULL, 0, 0, DEBUG5, &head, &tail);
 	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, DEBUG5, &head, &tail);
 	return head;
+}
+
+bool
+pgr_conf_file_replace(const char *file, const char *text, mode_t withdrawn)
+{
+	char path[PATH_MAX]; /* realpath() demands it */
+	struct stat status;
+
+	if (realpath(file, path) == NULL || stat(path, &status) != 0 || access(path, W_OK) != 0 ||
+		!pgr_file_write(path, text, strlen(text)))
+		return false;
+	/* The rights of the old file's group are not for another group. */
+	if (chown(path, -1, status.st_gid) != 0 && (status.st_mode & ~withdrawn & S_IROTH) == 0)
+		withdrawn |= S_IRWXG;
+	return chmod(path, status.st_mode & 07777 & ~withdrawn) == 0;
 }
 
 static void

@@ -34,4 +34,10 @@ extern char *pgr_conf_value(const ConfigVariable *lines, const char *name);
 /* All lines of all configuration files, as a reload reads them.  An entry without a name stands for an error. */
 extern ConfigVariable *pgr_conf_files_read(void);
 
+/*
+ * Replaces a configuration file atomically and durably.  Keeps a symbolic link to it, and its mode without the bits
+ * "withdrawn".  False, with errno set: it cannot be written.
+ */
+extern bool pgr_conf_file_replace(const char *file, const char *text, mode_t withdrawn);
+
 #endif /* PGR_AUTO_CONF_H */

@@ -8,15 +8,14 @@
  */
 #include "postgres.h"
 
-#include <limits.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "lib/stringinfo.h"
 #include "utils/guc.h"
 
 #include "base/files.h"
 #include "base/own_session.h"
+#include "settings/auto_conf.h"
 #include "settings/hba_file.h"
 #include "settings/settings.h"
 
@@ -49,11 +48,10 @@ pgr_hba_read(void)
 bool
 pgr_hba_write(const char *text)
 {
-	char path[PATH_MAX]; /* realpath() demands it */
-	struct stat status;
+	bool has_password = strstr(text, "ldapbindpasswd") != NULL || strstr(text, "radiussecret") != NULL;
 
-	return realpath(HbaFileName, path) != NULL && stat(path, &status) == 0 && access(path, W_OK) == 0 &&
-		   pgr_file_write(path, text, strlen(text)) && chmod(path, status.st_mode & 07777) == 0;
+	errno = EFBIG;
+	return strlen(text) <= SIZE_LIMIT && pgr_conf_file_replace(HbaFileName, text, has_password ? S_IRWXO : 0);
 }
 
 int
@@ -74,16 +72,37 @@ pgr_hba_has_block(const char *text, Oid table)
 	return begin != NULL && atooid(begin + strlen(BLOCK_BEGIN)) == table;
 }
 
+/* Behind the line that ends the block.  Release 1.3.0 has accepted the mark as a comment after a rule, too. */
+static const char *
+end_of_block(const char *begin)
+{
+	for (const char *line = begin; *line != '\0'; line += pgr_hba_line_length(line))
+		if (strncmp(line + strspn(line, " \t"), BLOCK_END, strlen(BLOCK_END)) == 0)
+			return line + pgr_hba_line_length(line);
+	return NULL;
+}
+
+char *
+pgr_hba_block(const char *text)
+{
+	const char *begin = strstr(text, BLOCK_BEGIN);
+	const char *end = begin == NULL ? NULL : end_of_block(begin);
+
+	return end == NULL ? "" : pnstrdup(begin, end - begin);
+}
+
 static char *
 block_of(Oid table, const char *rules)
 {
 	char *lines = psprintf("%s\n", strncmp(rules, "\xEF\xBB\xBF", 3) == 0 ? rules + 3 : rules);
 
+	if (strstr(lines, BLOCK_BEGIN) != NULL || strstr(lines, BLOCK_END) != NULL)
+		ereport(ERROR, (errmsg("remove the comment \"%s...\" from the rules: it marks them in the file", BLOCK_MARK)));
 	for (const char *line = lines; *line != '\0'; line += pgr_hba_line_length(line))
 	{
 		const char *word = line + strspn(line, " \t\r");
 
-		if ((*word != '#' && *word != '\n' && strncmp(word, "host", 4) != 0) || strstr(line, BLOCK_MARK) == word)
+		if (*word != '#' && *word != '\n' && strncmp(word, "host", 4) != 0)
 			ereport(ERROR, (errmsg("only rules that begin with \"host\" can be shared, not \"%.*s\"",
 								   (int) strcspn(word, "\r\n"), word)));
 	}
@@ -108,13 +127,11 @@ char *
 pgr_hba_with_block(const char *text, Oid table, const char *rules)
 {
 	const char *begin = strstr(text, BLOCK_BEGIN);
-	const char *end = begin == NULL ? NULL : strstr(begin, BLOCK_END);
+	const char *end = begin == NULL ? NULL : end_of_block(begin);
 
 	if (begin == NULL)
 		begin = end = place_of_new_block(text);
 	else if (end == NULL)
 		ereport(ERROR, (errmsg("the line \"%s\" is missing in \"%s\"", BLOCK_END, HbaFileName)));
-	else
-		end += pgr_hba_line_length(end);
 	return psprintf("%.*s%s%s", (int) (begin - text), text, rules == NULL ? "" : block_of(table, rules), end);
 }

@@ -8,7 +8,7 @@
 /* Palloc'd, and ends with a newline.  Raises an error if the file cannot be read. */
 extern char *pgr_hba_read(void);
 
-/* Replaces the file, and keeps its mode and a symbolic link to it.  False, with errno set: it cannot be written. */
+/* Replaces the file, which is not left world-readable if it holds a password.  False: errno says why not. */
 extern bool pgr_hba_write(const char *text);
 
 /* The length of the rule or comment at "text", with its continuation lines and its newline. */
@@ -16,6 +16,9 @@ extern int pgr_hba_line_length(const char *text);
 
 /* Whether the file has a block of shared rules that came from this table. */
 extern bool pgr_hba_has_block(const char *text, Oid table);
+
+/* The block of shared rules with its two marks, or an empty text. */
+extern char *pgr_hba_block(const char *text);
 
 /*
  * The file's text with these shared rules, or without any if "rules" is NULL.  Raises an error for a rule that may not

@@ -6,10 +6,11 @@
  */
 #include "postgres.h"
 
+#include <sys/stat.h>
+
 #include "base/compat.h"
 
 #include "miscadmin.h"
-#include "storage/fd.h"
 
 #include "base/own_session.h"
 #include "restart/trial.h"
@@ -31,45 +32,64 @@
 	"|autovacuum_worker_slots=16|shared_preload_libraries=pg_replica"                                        \
 	"|((log_)?timezone|log_line_prefix|datestyle|lc_[a-z]*|default_text_search_config)=.*)$'"
 
+/* $1 is a rule as rules_in() writes it, and one that initdb or Debian's pg_createcluster makes. */
+#define INITIAL_RULE                                                                                 \
+	"SELECT 'yes' WHERE $1 ~ '^\n(local (all|replication) (all|postgres)|host (all|replication) all" \
+	" (127.0.0.1/32|::1/128)) (trust|peer|ident|password|md5|scram-sha-256)\n$'"
+
+/* One of the rules $1 may let a client on this host in without a password.  Those for other networks do not. */
+#define ADMITS_WITHOUT_PASSWORD                                \
+	"SELECT 'yes' WHERE replace($1, '\"', '') ~ '(?n)^include" \
+	"|^(?!host[a-z]* [^ ]+ [^ ]+ (?!127)[1-9][0-9.]+[/ ][1-9]).* (trust|peer|ident)( |$)'"
+
+#define HBA "pg_hba.conf"
 #define COMMENT "# pg_replica.join() has copied this from the cluster"
 
 typedef struct Copy
 {
 	const PgrInstallation *it;
-	PgrNewSetting setting; /* the name "pg_hba.conf" has the whole file as its value */
+	PgrNewSetting setting; /* a name that begins with "pg_hba.conf" has the whole file as its value */
 	bool is_auto;
 	char *obstacle; /* NULL: it is copied */
 } Copy;
 
-static void
+static bool
 append_to_conf(const PgrNewSetting *setting)
 {
-	FILE *file = AllocateFile(ConfigFileName, "a");
+	char *text = pgr_install_text_of(ConfigFileName);
+	char *line = psprintf("%s = '%s'\t" COMMENT, setting->name, escape_single_quotes_ascii(setting->value));
 
-	if (file == NULL ||
-		fprintf(file, "\n%s = '%s'\t" COMMENT "\n", setting->name, escape_single_quotes_ascii(setting->value)) < 0 ||
-		FreeFile(file) != 0)
-		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", ConfigFileName)));
+	return text != NULL && pgr_conf_file_replace(ConfigFileName, psprintf("%s\n%s\n", text, line), 0);
 }
 
-/* A line goes into the same file as on the other node, so that it is later changed in the same way on both. */
+/*
+ * A line goes into the same file as on the other node, so that it is later changed in the same way on both.  But it may
+ * hold a password, so it does not go from a protected file into a postgresql.conf that other users can read.
+ */
+static bool
+belongs_in_auto_conf(const char *fact)
+{
+	struct stat status;
+	bool is_protected = stat(ConfigFileName, &status) == 0 && (status.st_mode & (S_IRGRP | S_IROTH)) == 0;
+
+	return strstr(fact, PGR_FILES_AUTO) == fact || (strstr(fact, PGR_FILES_OPEN) != fact && !is_protected);
+}
+
 static void
 write_copy(void *argument)
 {
 	const Copy *copy = argument;
 	const PgrNewSetting *setting = &copy->setting;
 	ConfigVariable *present = pgr_auto_conf_read();
-	const char *hba = strcmp(setting->name, "pg_hba.conf") == 0 ? setting->value : NULL;
+	const char *hba = strncmp(setting->name, HBA, strlen(HBA)) == 0 ? setting->value : NULL;
 	char *obstacle = pgr_trial_of_files(copy->it->directory, pgr_auto_conf_text(present, setting, hba == NULL), hba);
 
 	if (obstacle != NULL)
 		ereport(ERROR, (errmsg("%s", obstacle)));
 	if (hba != NULL && !pgr_hba_write(hba))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", HbaFileName)));
-	if (hba == NULL && (copy->is_auto || pgr_conf_value(present, setting->name) != NULL))
+	if (hba == NULL && (copy->is_auto || pgr_conf_value(present, setting->name) != NULL || !append_to_conf(setting)))
 		pgr_auto_conf_change(setting, 1);
-	else if (hba == NULL)
-		append_to_conf(setting);
 }
 
 /* The rules of a file, each with single spaces and no comment, and between newlines. */
@@ -123,6 +143,46 @@ merged_hba(const PgrInstallation *it, const char *own, const char *theirs)
 	return psprintf("%s%s%s%s", first, local_differs ? local : "", theirs, last);
 }
 
+/* The rules that come before this one, may be for the same kind of socket, and are not among "own_rules". */
+static char *
+new_rules_before(const char *rule, const char *rules, const char *own_rules)
+{
+	const char *other_kind = strstr(rule, "\nlocal") != NULL ? "\nhost" : "\nlocal";
+	const char *end = strstr(rules, rule);
+	StringInfoData before;
+
+	initStringInfo(&before);
+	for (; end != NULL && rules < end; rules = strchr(rules + 1, '\n'))
+	{
+		char *other = pnstrdup(rules, strcspn(rules + 1, "\n") + 2);
+
+		if (strstr(own_rules, other) == NULL && strstr(other, other_kind) == NULL)
+			appendStringInfoString(&before, other);
+	}
+	return before.data;
+}
+
+/* Why the merged file could admit a client whom this server refuses on purpose, or NULL. */
+static const char *
+obstacle_to_merge(const PgrInstallation *it, const char *own, const char *merged)
+{
+	for (const char *line = own; *line != '\0'; line += pgr_hba_line_length(line))
+	{
+		char *rule = rules_in(pnstrdup(line, pgr_hba_line_length(line)));
+		bool admits_nodes = strstr(rule, "\nhost") != NULL && strstr(rule, psprintf(" %s ", it->user)) != NULL &&
+							strstr(rule, " reject\n") == NULL;
+
+		if (strcmp(rule, "\n") == 0 || admits_nodes)
+			continue;
+		if (pgr_session_value(INITIAL_RULE, rule) == NULL)
+			return "this server has its own rules";
+		if (strstr(rule, " trust\n") == NULL &&
+			pgr_session_value(ADMITS_WITHOUT_PASSWORD, new_rules_before(rule, rules_in(merged), rules_in(own))) != NULL)
+			return "the cluster's rules may admit users of this host without a password";
+	}
+	return NULL;
+}
+
 static List *
 with_copy(List *copies, const PgrInstallation *it, const char *name, const char *value, bool is_auto)
 {
@@ -140,6 +200,7 @@ differences(const PgrInstallation *it, StringInfo left)
 	char *rest = pstrdup(it->files);
 	char *own_hba = pgr_hba_read();
 	char *hba;
+	const char *obstacle;
 	List *copies = NIL;
 
 	for (char *value; *(value = strsep(&rest, "\n")) != '\0';)
@@ -156,12 +217,21 @@ differences(const PgrInstallation *it, StringInfo left)
 		else if (strcmp(name, "pg_replica.http_listen") == 0 && value[0] != '*' && value[0] != '\0')
 			appendStringInfo(left, "    %s: %s is the address of another node\n", name, value);
 		else
-			copies = with_copy(copies, it, name, value, strstr(fact, PGR_FILES_AUTO) == fact);
+			copies = with_copy(copies, it, name, value, belongs_in_auto_conf(fact));
 	}
 	if (strstr(rules_in(rest), " map=") != NULL)
 		appendStringInfoString(left, "    pg_ident.conf: the rules use its maps, and it is never copied\n");
+	if (strstr(rules_in(own_hba), rules_in(rest)) != NULL)
+		return copies;
 	hba = merged_hba(it, own_hba, rest);
-	return strcmp(rules_in(hba), rules_in(own_hba)) == 0 ? copies : with_copy(copies, it, "pg_hba.conf", hba, false);
+	if ((obstacle = obstacle_to_merge(it, own_hba, hba)) == NULL)
+		return with_copy(copies, it, HBA, hba, false);
+	appendStringInfo(left, "    " HBA ": %s; add the rules of another node that your clients need\n", obstacle);
+	/* Left to itself, the node would put the shared rules before its own. */
+	if (*pgr_hba_block(rest) == '\0' || *pgr_hba_block(own_hba) != '\0')
+		return copies;
+	return with_copy(copies, it, HBA ": only the shared rules, at its end",
+					 psprintf("%s\n%s", own_hba, pgr_hba_block(rest)), false);
 }
 
 char *

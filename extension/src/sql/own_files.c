@@ -7,9 +7,11 @@
  */
 #include "postgres.h"
 
+#include <limits.h>
+#include <sys/stat.h>
+
 #include "base/compat.h"
 
-#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "utils/formatting.h"
 
@@ -21,13 +23,29 @@
 #include "state/facts.h"
 
 static const char *
+kind_of(const char *file)
+{
+	char path[PATH_MAX]; /* realpath() demands it */
+	struct stat status;
+
+	if (strstr(file, PG_AUTOCONF_FILENAME) != NULL)
+		return PGR_FILES_AUTO;
+	if (realpath(file, path) == NULL)
+		return PGR_FILES_CONF;
+	for (mode_t needed = S_IROTH; strcmp(path, "/") != 0; needed = S_IXOTH, get_parent_directory(path))
+		if (stat(path, &status) != 0 || (status.st_mode & needed) == 0)
+			return PGR_FILES_CONF;
+	return PGR_FILES_OPEN;
+}
+
+static const char *
 show_files(void)
 {
 	PgrNeed needs[PGR_NEEDS];
 	int n_needs;
 	StringInfoData text;
 
-	if (MyProcPort == NULL || strcmp(MyProcPort->user_name, pgr_replication_user) != 0)
+	if (!pgr_facts_may_be_shown())
 		return "";
 	initStringInfo(&text);
 	n_needs = pgr_settings_needed(needs) ? PGR_NEEDS : 0;
@@ -36,10 +54,7 @@ show_files(void)
 					 psprintf("%d", pgr_next_start_number(needs[i].setting)));
 	for (ConfigVariable *line = pgr_conf_files_read(); line != NULL; line = line->next)
 		if (line->name != NULL && pgr_conf_value(line->next, line->name) == NULL)
-			pgr_fact_add(&text,
-						 psprintf("%s%s",
-								  strstr(line->filename, PG_AUTOCONF_FILENAME) ? PGR_FILES_AUTO : PGR_FILES_CONF,
-								  asc_tolower(line->name, strlen(line->name))),
+			pgr_fact_add(&text, psprintf("%s%s", kind_of(line->filename), asc_tolower(line->name, strlen(line->name))),
 						 line->value);
 	return psprintf("%s\n%s", text.data, pgr_hba_read());
 }

@@ -10,7 +10,8 @@
 
 /* Each is followed by the name of a setting, and has the same length. */
 #define PGR_FILES_AUTO "auto " /* its last line is in postgresql.auto.conf */
-#define PGR_FILES_CONF "conf " /* in another file */
+#define PGR_FILES_OPEN "open " /* in another file, which every user of the host can read */
+#define PGR_FILES_CONF "conf " /* in any other file; release 1.3.0 says this in place of "open", too */
 #define PGR_FILES_NEXT "next " /* one that a standby needs enough of, as it is planned for the next start */
 
 /* In _PG_init. */

@@ -93,13 +93,21 @@ pgr_facts_here(void)
 	return psprintf("%s%s%s", pgr_facts_published(PGR_PUBLISHED_SETTINGS), lacking.data, well.data);
 }
 
+/* REFRESH MATERIALIZED VIEW, ANALYZE and SECURITY DEFINER run an owner's code in the session of whoever logged in. */
+bool
+pgr_facts_may_be_shown(void)
+{
+	return MyProcPort != NULL && strcmp(MyProcPort->user_name, pgr_replication_user) == 0 &&
+		   GetUserId() == GetAuthenticatedUserId();
+}
+
 static const char *
 show_facts(void)
 {
 	PgrTable removed;
 	char *facts;
 
-	if (MyProcPort == NULL || strcmp(MyProcPort->user_name, pgr_replication_user) != 0)
+	if (!pgr_facts_may_be_shown())
 		return "";
 	facts = pgr_facts_here();
 	(void) pgr_table_find("removed", &removed);

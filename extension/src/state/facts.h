@@ -34,6 +34,9 @@ extern char *pgr_facts_published(int page);
 /* All of this server. */
 extern char *pgr_facts_here(void);
 
+/* Whether the replication user has logged in, and is the current user too. */
+extern bool pgr_facts_may_be_shown(void);
+
 /* In _PG_init. */
 extern void pgr_facts_init(void);
 

@@ -2,6 +2,7 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P12;
 import static pgreplica.clustertests.JoinTest.awaitStates;
 import static pgreplica.clustertests.JoinTest.install;
 
@@ -23,6 +24,44 @@ import pgreplica.harness.wire.SqlFailure;
 @Tag("cluster")
 @Timeout(240)
 class ReplacedHostTest {
+    @Test
+    @Guards(P12)
+    @Tag("turn")
+    void noRuleOfTheNewHostBecomesWeaker() throws IOException, SqlFailure {
+        try (var cluster = JoinTest.ordinaryServers(4)) {
+            var founding = cluster.nodes().subList(0, 3);
+            var fresh = cluster.nodes().getLast();
+            cluster.startAll();
+            cluster.awaitWhole();
+            var list = JoinTest.listOf(founding);
+            var join = JoinTest.joinIn(install(founding.getFirst(), "found('" + list + "')")) + ")";
+            for (var node : founding.subList(1, 3)) install(node, join);
+            founding.reversed().forEach(node -> node.restart());
+            awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
+            var primary = founding.stream().filter(node -> node.isWritable()).findAny().orElseThrow();
+            // A rule of the new host, a shared rule of the cluster, and why the file is not copied.
+            for (var row : """
+                    host all postgres 127.0.0.1/32 reject|host all all all md5|has its own rules
+                    hostnossl all all all reject|host all all all md5|has its own rules
+                    host all app 192.0.2.0/24 md5|host all all all md5|has its own rules
+                    host all all 127.0.0.1/32 md5|host all app 127.0.0.0/8 trust|without a password
+                    host all all 127.0.0.1/32 md5|host all app 192.0.2.0/24 trust|""".lines().toList()) {
+                var parts = row.split("\\|");
+                SharedSettingsTest.set(primary, "pg_hba.conf", parts[1]);
+                var own = "local all all trust\n" + parts[0] + "\n";
+                Files.writeString(fresh.files().hba(), own);
+                var answer = install(fresh, join.replace(list, JoinTest.listOf(cluster.nodes())));
+                if (parts.length == 2) {
+                    assertThat(answer).contains("    pg_hba.conf\n");
+                } else {
+                    assertThat(answer).containsSubsequence("Not copied", "pg_hba.conf: ", parts[2]);
+                    assertThat(Files.readString(fresh.files().hba())).containsSubsequence(own, parts[1])
+                            .doesNotContain("local replication");
+                }
+            }
+        }
+    }
+
     @Test
     @Guards(P11)
     @Tag("turn")
