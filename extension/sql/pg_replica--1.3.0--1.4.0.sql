@@ -3,3 +3,210 @@
 
 -- The owner of the database can put operators and functions into the extension's schema, and a superuser runs this.
 SET LOCAL search_path = pg_catalog, pg_temp;
+
+-- Creates pg_replica.settings, and moves the rows of the table that release 1.3.0 had under this name.
+--
+-- A table is a part of each publication FOR ALL TABLES, logical decoding shows its rows, and pg_write_all_data can
+-- change them. None of that holds for a system catalog. So the rows are an option of a user mapping, where PostgreSQL
+-- keeps the passwords of foreign servers, and pg_replica.settings is a view.
+CREATE PROCEDURE pg_replica.prepare_settings()
+LANGUAGE plpgsql
+SET search_path = pg_catalog, pg_temp
+AS $$
+DECLARE
+    present record;
+    kept jsonb := '[]';
+    item text;
+BEGIN
+    IF NOT current_setting('is_superuser')::boolean THEN
+        RAISE insufficient_privilege USING MESSAGE = 'must be superuser to call prepare_settings()';
+    END IF;
+    LOCK pg_user_mapping IN SHARE UPDATE EXCLUSIVE MODE;
+    SELECT c.oid, relkind, EXISTS (SELECT FROM aclexplode(relacl) WHERE grantee <> relowner) AS has_grants,
+        rolsuper AND EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
+            AS is_trusted
+    INTO present FROM pg_class c JOIN pg_roles r ON r.oid = relowner WHERE c.oid = to_regclass('pg_replica.settings');
+    IF NOT present.is_trusted THEN
+        RAISE object_not_in_prerequisite_state USING
+            MESSAGE = 'pg_replica.settings was not made by set(), or its owner is not a superuser',
+            HINT = 'If set() has made it, check its rows and give it to a superuser. Otherwise drop it.';
+    ELSIF present.relkind = 'r' THEN
+        IF present.has_grants THEN
+            RAISE dependent_objects_still_exist;
+        END IF;
+        LOCK pg_replica.settings;
+        SELECT coalesce(jsonb_agg(s), '[]') INTO kept FROM pg_replica.settings s;
+        ALTER EXTENSION pg_replica DROP TABLE pg_replica.settings;
+        DROP TABLE pg_replica.settings;
+    END IF;
+    IF present.relkind IS DISTINCT FROM 'v' THEN
+        CREATE FOREIGN DATA WRAPPER pg_replica_settings;
+        -- The files of the nodes name the OID of the table that their lines came from.
+        EXECUTE format('CREATE SERVER pg_replica_settings VERSION %L FOREIGN DATA WRAPPER pg_replica_settings',
+            present.oid);
+        -- pg_user_mappings shows the options only to superusers and to the server's owner, whoever owns this view.
+        CREATE VIEW pg_replica.settings AS SELECT s.*
+        FROM jsonb_to_recordset((SELECT substr(umoptions[1], length('rows=') + 1)::jsonb FROM pg_user_mappings
+            WHERE srvname = 'pg_replica_settings' AND umuser = 0)) s(name text, node text, value text);
+        FOR item IN SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END
+            FROM pg_class c, aclexplode(c.relacl) WHERE c.oid = to_regclass('pg_replica.settings') AND grantee <> relowner
+        LOOP
+            EXECUTE 'REVOKE ALL ON pg_replica.settings FROM ' || item;
+        END LOOP;
+        FOREACH item IN ARRAY
+            '{FOREIGN DATA WRAPPER pg_replica_settings, SERVER pg_replica_settings, VIEW pg_replica.settings}'::text[]
+        LOOP
+            -- Within an update script it is a member already, and pg_init_privs would keep its first owner.
+            BEGIN
+                EXECUTE 'ALTER EXTENSION pg_replica DROP ' || item;
+            EXCEPTION WHEN object_not_in_prerequisite_state THEN
+                NULL;
+            END;
+            -- The bootstrap superuser, because the caller may be demoted or dropped one day.
+            EXECUTE format('ALTER %s OWNER TO %s', item, 10::regrole);
+            EXECUTE 'ALTER EXTENSION pg_replica ADD ' || item;
+        END LOOP;
+    END IF;
+    IF NOT EXISTS (SELECT FROM pg_user_mappings WHERE srvname = 'pg_replica_settings' AND umuser = 0) THEN
+        CREATE USER MAPPING FOR PUBLIC SERVER pg_replica_settings;
+        -- Not in the statement above, whose text can reach the log.
+        UPDATE pg_user_mapping SET umoptions = ARRAY['rows=' || kept::text]
+        WHERE umuser = 0 AND umserver = (SELECT oid FROM pg_foreign_server WHERE srvname = 'pg_replica_settings');
+    END IF;
+    -- A user mapping cannot be a member of an extension, and DROP EXTENSION would need CASCADE.
+    UPDATE pg_depend SET deptype = 'a' FROM pg_user_mappings
+    WHERE classid = 'pg_user_mapping'::regclass AND objid = umid AND srvname = 'pg_replica_settings' AND deptype = 'n';
+EXCEPTION WHEN dependent_objects_still_exist THEN
+    RAISE WARNING 'pg_replica.settings stays a table, which logical replication publishes'
+        USING HINT = 'Remove the grants on it and the objects that depend on it. The next set() then makes it a view.';
+END
+$$;
+COMMENT ON PROCEDURE pg_replica.prepare_settings() IS 'creates pg_replica.settings for set()';
+REVOKE ALL ON PROCEDURE pg_replica.prepare_settings() FROM PUBLIC;
+
+DO $$
+BEGIN
+    IF to_regclass('pg_replica.settings') IS NOT NULL THEN
+        CALL pg_replica.prepare_settings();
+    END IF;
+EXCEPTION WHEN object_not_in_prerequisite_state OR duplicate_object THEN
+    -- Another role's object must not prevent the update.
+    RAISE WARNING '%', SQLERRM;
+END
+$$;
+
+-- A procedure that commits can have no SET clause, so each of its transactions sets the search path.
+CREATE OR REPLACE PROCEDURE pg_replica.set(name text, value text, node text DEFAULT NULL)
+LANGUAGE plpgsql
+AS $$
+#variable_conflict use_variable
+DECLARE
+    quoted pg_catalog.text;
+    outcome pg_catalog.text;
+    cause pg_catalog.text;
+    member pg_catalog.record;
+BEGIN
+    -- Files cannot be rolled back. In a transaction block this fails, before any is written.
+    COMMIT;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    name := lower(btrim(name));
+    node := translate(lower(coalesce(node, '')), '-', '_');
+    IF NOT current_setting('is_superuser')::boolean THEN
+        RAISE insufficient_privilege USING MESSAGE = 'must be superuser to call set()';
+    ELSIF current_database() <> 'postgres' THEN
+        RAISE object_not_in_prerequisite_state USING
+            MESSAGE = 'set() must be called in the database "postgres", to which the nodes connect';
+    ELSIF current_setting('in_hot_standby')::boolean THEN
+        RAISE read_only_sql_transaction USING MESSAGE = 'set() must be called on the primary';
+    ELSIF name IS NULL OR length(name) > 200 OR name COLLATE "C" !~ '^[a-z_][a-z0-9_]*([.][a-z_][a-z0-9_]*)?$' THEN
+        RAISE invalid_parameter_value USING MESSAGE = format('%L is not the name of a setting', name);
+    ELSIF name <> 'pg_hba.conf' AND (value ~ E'[\r\n]' OR octet_length(value) > 16000)
+        OR octet_length(value) > 500000 THEN
+        RAISE invalid_parameter_value USING
+            MESSAGE = 'a value must be one line of at most 16 kB, and rules must fit into 500 kB';
+    END IF;
+    -- A value in quotes, as in postgresql.conf, perhaps with the comment that follows it there.
+    quoted := substring(value FROM $re$^\s*'((?:[^'\\]|''|\\.)*)'\s*(?:#.*)?\Z$re$);
+    IF strpos(quoted, E'\\') > 0 OR name ~ '_command$' AND value ~ '^ *"[^"]* [-%][^"]*" *$' THEN
+        RAISE invalid_parameter_value USING MESSAGE = 'write this value as SHOW prints it, without the quotes around it';
+    END IF;
+    value := coalesce(replace(quoted, '''''', ''''), value);
+    FOR member IN SELECT * FROM pg_replica.members() m WHERE m.version ~ '^1[.][012][.]' AND m.state <> 'witness' LOOP
+        RAISE object_not_in_prerequisite_state USING
+            MESSAGE = format('%s runs pg_replica %s, which cannot apply shared settings', member.node, member.version),
+            HINT = 'Upgrade all nodes first.';
+    END LOOP;
+    COMMIT;
+
+    -- READ WRITE, so that a shared default_transaction_read_only can be taken back.
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE;
+    CALL pg_replica.prepare_settings();
+    COMMIT;
+
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    LOCK pg_user_mapping IN SHARE UPDATE EXCLUSIVE MODE; -- one call at a time
+    -- The value of a node that has left can still be removed.
+    IF node <> '' AND node NOT IN (SELECT m.node FROM pg_replica.members() m WHERE m.state <> 'witness' OR value IS NULL
+        UNION SELECT s.node FROM pg_replica.settings s WHERE value IS NULL) THEN
+        RAISE undefined_object USING MESSAGE = format('there is no node "%s" that holds data', node);
+    ELSIF (SELECT relkind FROM pg_class c WHERE c.oid = to_regclass('pg_replica.settings')) = 'r' THEN
+        DELETE FROM pg_replica.settings s WHERE s.name = name AND s.node = node;
+        INSERT INTO pg_replica.settings SELECT name, node, value WHERE value IS NOT NULL;
+    ELSE
+        UPDATE pg_user_mapping SET umoptions = ARRAY(SELECT 'rows=' || coalesce(jsonb_agg(wanted), '[]')::text
+            FROM (SELECT * FROM pg_replica.settings s WHERE (s.name, s.node) <> (name, node)
+                UNION ALL SELECT name, node, value WHERE value IS NOT NULL) wanted)
+        WHERE umuser = 0 AND umserver = (SELECT f.oid FROM pg_foreign_server f WHERE srvname = 'pg_replica_settings');
+    END IF;
+    SELECT * INTO outcome, cause FROM pg_replica.apply_setting(name);
+    IF outcome = 'refused' AND node IN ('', current_setting('pg_replica.node_name')) THEN
+        ROLLBACK;
+        SET LOCAL search_path = pg_catalog, pg_temp;
+        PERFORM pg_replica.apply_setting(''); -- check() would go on showing the refusal
+        RAISE invalid_parameter_value USING
+            MESSAGE = format('%s: refused: %s', current_setting('pg_replica.node_name'), cause),
+            DETAIL = 'Nothing has changed.';
+    END IF;
+    COMMIT;
+
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    FOR member IN SELECT * FROM pg_replica.members() m
+        WHERE node IN ('', m.node) AND m.state NOT IN ('removed', 'unlisted') ORDER BY m.node
+    LOOP
+        IF member.state = 'witness' THEN
+            SELECT 'keeps its own settings', 'it is a witness' INTO outcome, cause;
+        ELSE
+            -- Whatever its state: members() can be a second old.
+            SELECT * INTO outcome, cause FROM pg_replica.apply_setting(name, member.node);
+        END IF;
+        -- restart() knows what members() shows, and may be the next statement.
+        FOR i IN 1..100 LOOP
+            EXIT WHEN outcome <> 'waits for pg_replica.restart()' OR EXISTS (SELECT FROM pg_replica.members() m
+                WHERE m.node = member.node AND name = ANY (regexp_split_to_array(lower(m.pending_restart), '[, ]+')));
+            PERFORM pg_sleep(0.1);
+        END LOOP;
+        IF node = '' AND EXISTS (SELECT FROM pg_replica.settings s WHERE s.name = name AND s.node = member.node) THEN
+            SELECT 'keeps the value that was set for this node', '' INTO outcome, cause;
+        ELSIF outcome = 'overridden' THEN
+            cause := 'by the command line or by pg_replica';
+        END IF;
+        IF outcome IN ('refused', 'overridden', 'will apply it later') THEN
+            RAISE WARNING '%', concat_ws(': ', member.node, outcome, cause);
+        ELSE
+            RAISE NOTICE '%', concat_ws(': ', member.node, outcome, nullif(cause, ''));
+        END IF;
+    END LOOP;
+END
+$$;
+
+CREATE PROCEDURE pg_replica.set(name text, value anynonarray, node text DEFAULT NULL)
+LANGUAGE plpgsql
+AS $$
+BEGIN
+    CALL pg_replica.set(name, value::pg_catalog.text, node);
+END
+$$;
+COMMENT ON PROCEDURE pg_replica.set(text, anynonarray, text) IS 'set() with a number or a boolean as the value';
+REVOKE ALL ON PROCEDURE pg_replica.set(text, anynonarray, text) FROM PUBLIC;

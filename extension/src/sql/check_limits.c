@@ -100,6 +100,26 @@ report_if_unknown(PgrReport *to, const char *name, const char *place)
 		psprintf("Correct the name, or remove it. The most similar one is %s.", most_similar_setting(name)));
 }
 
+/* A time without a unit is in milliseconds.  One far below the default was meant in seconds. */
+static void
+report_missing_units(PgrReport *to, const ConfigVariable *lines)
+{
+	static const char *const times[] = {"pg_replica.last_primary_wait", "pg_replica.crash_restart_grace",
+										"pg_replica.handover_patience"};
+
+	for (int i = 0; i < lengthof(times); i++)
+	{
+		struct config_generic *setting = pgr_find_setting(times[i]);
+		char *value = pgr_conf_value(lines, times[i]);
+		int number;
+
+		if (setting != NULL && setting->vartype == PGC_INT && value != NULL && parse_int(value, &number, 0, NULL) &&
+			number > 0 && number < PgrSettingAs(int, setting)->boot_val / 30)
+			pgr_check_report(to, times[i], value, false, "a number without a unit means milliseconds",
+							 psprintf("Write %ds or %dms.", number, number));
+	}
+}
+
 /* PostgreSQL drops them with a warning, so the files are read again. */
 static void
 report_unknown_settings(PgrReport *to)
@@ -111,6 +131,7 @@ report_unknown_settings(PgrReport *to)
 		if (item->filename != NULL)
 			report_if_unknown(to, item->name,
 							  psprintf("%s, line %d", last_dir_separator(item->filename) + 1, item->sourceline));
+	report_missing_units(to, head);
 	FreeConfigVariables(head);
 	foreach (cell, pgr_unknown_on_command_line)
 		report_if_unknown(to, lfirst(cell), "the command line");

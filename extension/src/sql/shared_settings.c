@@ -1,8 +1,9 @@
 /*
  * sql/shared_settings.c
- *		Each node writes the rows of the table pg_replica.settings into its own files.
+ *		Each node writes the rows of pg_replica.settings into its own files.
  *
- * WAL replicates the table.  A node tests each change with a trial of its next start
+ * That is a view, or a table where release 1.3.0 has made it.
+ * WAL replicates the rows.  A node tests each change with a trial of its next start
  * before it writes it, and undoes it if the nodes cannot log in afterwards.
  */
 #include "postgres.h"
@@ -13,20 +14,23 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "catalog/namespace.h"
+#include "access/xlogrecovery.h"
 #include "catalog/objectaccess.h"
 #include "catalog/pg_parameter_acl.h"
 #include "catalog/pg_type.h"
 #include "commands/dbcommands.h"
 #include "executor/spi.h"
 #include "funcapi.h"
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "replication/walreceiver.h"
 #include "storage/lock.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/formatting.h"
 #include "utils/lsyscache.h"
 #include "utils/resowner.h"
+#include "utils/timestamp.h"
 
 #include "base/own_session.h"
 #include "base/text.h"
@@ -42,6 +46,15 @@
 #include "state/published_tables.h"
 
 #define HBA "pg_hba.conf"
+
+/* Whoever chooses the rows can run programs, and a role with CREATE on the schema can make a relation of this name. */
+#define TRUSTED_TABLE                                                                                  \
+	"SELECT objid FROM pg_depend, pg_class c, pg_roles r WHERE classid = c.tableoid AND objid = c.oid" \
+	" AND deptype = 'e' AND c.oid = to_regclass('pg_replica.settings') AND r.oid = relowner AND rolsuper"
+
+/* The OID of the table that the view has replaced.  The files of a node may still name it. */
+#define REPLACED_TABLE \
+	"SELECT srvversion FROM pg_foreign_server WHERE srvname = 'pg_replica_settings' AND srvowner = 10"
 
 /* $2 are the names that were written here.  One without a row gets the value NULL. */
 #define ROWS                                                                                                 \
@@ -62,6 +75,12 @@
 	" AND lower($1) <> 'logical' AND current_setting('server_version_num')::int < 190000"
 
 #define ASK_LIMIT_MS 30000
+
+/* Every process parses the value at each reload.  A much longer one stalls the node worker. */
+#define VALUE_LIMIT 16000
+
+/* A refusal can quote a long line, and all refusals are published in one page. */
+#define REFUSAL_LIMIT 1000
 
 PG_FUNCTION_INFO_V1(pgr_sql_apply_setting);
 
@@ -103,9 +122,19 @@ pgr_setting_attempt(void (*function)(void *), void *argument)
 	CurrentResourceOwner = owner;
 	if (error != NULL && error->sqlerrcode == ERRCODE_QUERY_CANCELED)
 		ReThrowError(error);
+	if (error != NULL)
+		error->message[pg_mbcliplen(error->message, strlen(error->message), REFUSAL_LIMIT)] = '\0';
 	return error == NULL		 ? NULL
 		   : error->hint == NULL ? error->message
 								 : psprintf("%s. %s", error->message, error->hint);
+}
+
+static Oid
+oid_from(const char *query)
+{
+	char *value = pgr_session_value(query, NULL);
+
+	return value != NULL ? atooid(value) : InvalidOid;
 }
 
 /* " work_mem jit " */
@@ -114,7 +143,9 @@ names_written(Oid table)
 {
 	char *written = pgr_conf_value(pgr_auto_conf_read(), PGR_SHARED_NAMES);
 
-	return written != NULL && atooid(written) == table && strchr(written, ' ') != NULL ? strchr(written, ' ') : " ";
+	if (written == NULL || strchr(written, ' ') == NULL)
+		return " ";
+	return atooid(written) == table || atooid(written) == oid_from(REPLACED_TABLE) ? strchr(written, ' ') : " ";
 }
 
 /* With "hba" NULL the two settings are written. */
@@ -154,6 +185,25 @@ try_and_write(Change *change, const PgrNewSetting *settings, const char *hba)
 	ereport(ERROR, (errmsg("the nodes could not log in with it: this server %s", query.problem)));
 }
 
+/* Besides invalid values, this refuses those that pass a start and make a standby or the archiver fail afterwards. */
+static void
+check_value(const char *name, const char *value)
+{
+	const char *rival = strcmp(name, "archive_command") == 0   ? "archive_library"
+						: strcmp(name, "archive_library") == 0 ? "archive_command"
+															   : NULL;
+	const char *its_value = rival != NULL ? pgr_conf_value(pgr_conf_files_read(), rival) : NULL;
+
+	if (strlen(value) > VALUE_LIMIT)
+		ereport(ERROR, (errmsg("a value must fit into %d kB", VALUE_LIMIT / 1000)));
+	(void) set_config_option(name, value, PGC_POSTMASTER, PGC_S_TEST, GUC_ACTION_SET, false, ERROR, false);
+	if (strcmp(name, "default_transaction_isolation") == 0 && pg_strcasecmp(value, "serializable") == 0)
+		ereport(ERROR, (errmsg("every query on a standby would fail"),
+						errhint("Use ALTER ROLE ... SET for the roles that connect only to the primary.")));
+	if (PG_VERSION_NUM >= 160000 && value[0] != '\0' && its_value != NULL && its_value[0] != '\0')
+		ereport(ERROR, (errmsg("nothing is archived while %s is set too; set that to '' first", rival)));
+}
+
 static void
 check_setting(const Change *change)
 {
@@ -165,8 +215,7 @@ check_setting(const Change *change)
 	if (!pgr_install_may_alter_system())
 		ereport(ERROR, (errmsg("allow_alter_system is off")));
 	if (change->value != NULL)
-		(void) set_config_option(change->name, change->value, PGC_POSTMASTER, PGC_S_TEST, GUC_ACTION_SET, false, ERROR,
-								 false);
+		check_value(change->name, change->value);
 	if (strcmp(change->name, "wal_level") == 0 &&
 		(slot = pgr_session_value(SLOT_IN_THE_WAY, change->value != NULL ? change->value : "")) != NULL)
 		ereport(ERROR, (errmsg("logical replication slot \"%s\" has to be dropped first", slot)));
@@ -203,13 +252,17 @@ take(void *argument)
 	names = change->value == NULL ? psprintf("%u%s", change->table, names)
 								  : psprintf("%u%s%s ", change->table, names, change->name);
 	try_and_write(change, (PgrNewSetting[]){{change->name, change->value}, {PGR_SHARED_NAMES, names}}, hba);
-	ereport(LOG, (errmsg("pg_replica has applied the shared setting \"%s\"", change->name)));
+	/* The statement may hold a password. */
+	ereport(LOG, (errmsg("pg_replica has applied the shared setting \"%s\"", change->name), errhidestmt(true),
+				  errhidecontext(true)));
 }
 
 static List *
 changes_wanted(Oid table)
 {
-	char *written = psprintf("%s%s", names_written(table), pgr_hba_has_block(pgr_hba_read(), table) ? HBA : "");
+	char *hba = pgr_hba_read();
+	bool has_block = pgr_hba_has_block(hba, table) || pgr_hba_has_block(hba, oid_from(REPLACED_TABLE));
+	char *written = psprintf("%s%s", names_written(table), has_block ? HBA : "");
 	List *changes = NIL;
 
 	/* Not "read_only": the snapshot must be newer than the lock. */
@@ -256,10 +309,28 @@ publish(List *changes)
 	pgr_facts_publish(PGR_PUBLISHED_SHARED, &facts);
 }
 
+/*
+ * A standby that began with a backup replays rows that are older than its files, such as rules that were revoked.  That
+ * is over when it has replayed a commit from after its own start, or all WAL that the primary is known to have.
+ */
+static bool
+replays_old_rows(void)
+{
+	XLogRecPtr end = pg_atomic_read_u64(&pgr_worker->primary_lsn);
+
+	if (!RecoveryInProgress() || GetLatestXTime() > PgStartTime)
+		return false;
+	SpinLockAcquire(&WalRcv->mutex);
+	end = Max(end, WalRcv->latestWalEnd);
+	SpinLockRelease(&WalRcv->mutex);
+	return XLogRecPtrIsInvalid(end) || GetXLogReplayRecPtr(NULL) < end;
+}
+
 void
 pgr_shared_settings_apply(const char *asked_for)
 {
-	Oid table = get_relname_relid("settings", get_namespace_oid("pg_replica", true));
+	Oid table = oid_from(TRUSTED_TABLE);
+	bool waits = asked_for == NULL && replays_old_rows();
 	List *changes;
 	char *published;
 	ListCell *cell;
@@ -284,7 +355,7 @@ pgr_shared_settings_apply(const char *asked_for)
 			if (change->refusal == NULL || change->locks_out)
 				continue;
 			change->locks_out = lockout != NULL && !is_asked_for;
-			change->refusal = change->locks_out ? lockout : pgr_setting_attempt(take, change);
+			change->refusal = change->locks_out ? lockout : waits ? NULL : pgr_setting_attempt(take, change);
 			left -= change->refusal == NULL;
 		}
 	}
@@ -347,6 +418,8 @@ pgr_sql_apply_setting(PG_FUNCTION_ARGS)
 		ereport(ERROR, (errcode(ERRCODE_UNDEFINED_OBJECT), errmsg("there is no node \"%s\"", node)));
 	if (pgr_worker == NULL || strcmp(get_database_name(MyDatabaseId), PGR_DATABASE) != 0)
 		REFUSE(errmsg("settings are shared in the database \"" PGR_DATABASE "\" of a node"));
+	if (oid_from("SELECT to_regclass('pg_replica.settings')::oid") != oid_from(TRUSTED_TABLE))
+		REFUSE(errmsg("pg_replica.settings was not made by set(), or its owner is not a superuser"));
 	SPI_connect();
 	if (is_here)
 		apply_here(name, answer);

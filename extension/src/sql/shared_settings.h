@@ -8,8 +8,8 @@
 #include "sql/check.h"
 
 /*
- * A line of postgresql.auto.conf: the OID of the table, then the names of the lines that came from it, each followed
- * by a space.  Such a line is removed with its row.  Lines from a table that was dropped stay.
+ * A line of postgresql.auto.conf: the OID of the view, then the names of the lines that came from it, each followed
+ * by a space.  Such a line is removed with its row.  Lines from a view that was dropped stay.
  */
 #define PGR_SHARED_NAMES "pg_replica_shared.names"
 
@@ -17,7 +17,7 @@
 extern void pgr_shared_settings_init(void);
 
 /*
- * In a transaction in the nodes' database: brings this node's files in line with the table.  A value that locked the
+ * In a transaction in the nodes' database: brings this node's files in line with the rows.  A value that locked the
  * nodes out is tried again only if its name is "asked_for", which may be NULL.
  */
 extern void pgr_shared_settings_apply(const char *asked_for);

@@ -2,6 +2,7 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P12;
 
@@ -72,7 +73,7 @@ class SharedSettingsTest {
             assertThat(primary.sql("select pg_replica.restart(dry_run => true)").single())
                     .contains("restart one after the other", "hands over");
 
-            // The files keep what a dropped table has put there.
+            // The files keep what a dropped extension has put there.
             primary.sql("drop extension pg_replica; create extension pg_replica");
             set(primary, "jit", "off");
             for (var node : cluster.nodes()) {
@@ -169,12 +170,18 @@ class SharedSettingsTest {
             var app = new Target(next.files().socket().toString(), next.spec().port(), "postgres", "app", "");
             assertThat(next.sql("select has_table_privilege('app', 'pg_replica.settings', 'trigger')").single())
                     .isEqualTo("f");
-            next.sql("grant pg_write_all_data to app; alter role app bypassrls");
-            next.sql("grant execute on procedure pg_replica.set to app");
+            next.sql("grant pg_read_all_data, pg_write_all_data to app; alter role app bypassrls");
+            next.sql("grant execute on all procedures in schema pg_replica to app");
+            set(next, "jit", "off");
             try (var session = Session.open(app, LIMIT)) {
-                assertThatThrownBy(() -> session.query("insert into pg_replica.settings values ('a', '', '')", LIMIT))
-                        .hasMessageContaining("only_superusers_write");
-                for (var call : List.of("call pg_replica.set('jit', 'off')", "select pg_replica.apply_setting('jit')"))
+                assertThat(session.query("table pg_replica.settings", LIMIT).values()).isEmpty();
+                for (var write : List.of("insert into pg_replica.settings values ('a', '', '')",
+                        "delete from pg_replica.settings", "delete from pg_user_mapping",
+                        "drop user mapping for public server pg_replica_settings"))
+                    assertThatThrownBy(() -> session.query(write, LIMIT))
+                            .hasMessageMatching("(?s).*(view|denied|owner).*");
+                for (var call : List.of("call pg_replica.set('jit', 'off')", "call pg_replica.prepare_settings()",
+                        "select pg_replica.apply_setting('jit')"))
                     assertThatThrownBy(() -> session.query(call, LIMIT)).hasMessageContaining("must be superuser");
             }
         }
@@ -197,6 +204,35 @@ class SharedSettingsTest {
             standby.start();
             cluster.awaitWhole();
             assertThatThrownBy(() -> set(primary, "jit", "off")).hasMessageContaining(standby + " runs pg_replica 1.2");
+        }
+    }
+
+    /** The standby's files are ahead of its data, as after a restore from a backup. */
+    @Test
+    @Guards(P12)
+    @Tag("long")
+    void aStandbyThatHasNotCaughtUpAppliesNoOldRows() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).start()) {
+            cluster.awaitWhole().prepareLedger();
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            set(primary, "pg_hba.conf", "host all revoked 192.0.2.0/24 md5");
+            primary.sql("checkpoint");
+            set(primary, "work_mem", "7MB");
+            standby.stop();
+            ask(primary, "call pg_replica.set('pg_hba.conf', NULL)");
+            set(primary, "work_mem", "8MB");
+            Files.writeString(standby.files().hba(), Files.readString(primary.files().hba()));
+            var passwords = Files.readString(standby.files().passfile());
+            Files.writeString(standby.files().passfile(), "*:*:*:*:wrong\n");
+            standby.start().awaitAccepting(LIMIT);
+            Await.condition("the standby has read the rows", LIMIT, () -> catchThrowable(
+                    () -> standby.sql("alter system set work_mem = '7MB'")) instanceof Throwable refusal
+                    && refusal.getMessage().contains("is shared"), standby::describe);
+            assertThat(standby.sql("table pg_replica.settings").values().toString()).contains("revoked");
+            assertThat(Files.readString(standby.files().hba())).doesNotContain("revoked");
+            Files.writeString(standby.files().passfile(), passwords);
+            awaitValue(List.of(standby), "work_mem", "8MB");
         }
     }
 
@@ -227,11 +263,11 @@ class SharedSettingsTest {
         return node.sql("select value from pg_replica.check() where setting = 'shared settings'").column(0);
     }
 
-    private static String autoConf(Node node) throws IOException {
+    static String autoConf(Node node) throws IOException {
         return Files.readString(node.files().data().resolve("postgresql.auto.conf"));
     }
 
-    private static void awaitValue(List<Node> nodes, String name, String value) {
+    static void awaitValue(List<Node> nodes, String name, String value) {
         for (var node : nodes) {
             Await.condition(node + " has " + name + " = " + value, LIMIT,
                     () -> node.sql("show " + name).single().equals(value), node::describe);

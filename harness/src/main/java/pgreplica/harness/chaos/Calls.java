@@ -29,6 +29,7 @@ final class Calls {
             "select pg_replica.resume()",
             "call pg_replica.set('shared_buffers', '100TB', 'NODE')",
             "select * from pg_replica.apply_setting('work_mem', 'NODE')",
+            "call pg_replica.prepare_settings()",
             "select pg_replica.adopt()",
             "select pg_replica.adopt('yes')",
             "select pg_replica.reinit('NODE')",
