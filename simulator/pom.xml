@@ -90,8 +90,7 @@
                   <targetDirectory>${teavm.output}</targetDirectory>
                   <minifying>false</minifying>
                   <strict>true</strict>
-                  <!-- At the level of the library, gcc happens to keep the variable that "spills" must lose. -->
-                  <optimizationLevel>FULL</optimizationLevel>
+                  <optimizationLevel>ADVANCED</optimizationLevel>
                   <heapDump>true</heapDump>
                   <stopOnErrors>true</stopOnErrors>
                 </configuration>
