@@ -42,14 +42,12 @@ wall_clock_offset(void)
 }
 
 bool
-pgr_border_clock_event(PgrWriter *to)
+pgr_border_clock_was_set(int64 *offset_ms)
 {
-	int64 offset_ms = wall_clock_offset();
-
-	if (llabs(offset_ms - told_offset_ms) <= 1000)
+	*offset_ms = wall_clock_offset();
+	if (llabs(*offset_ms - told_offset_ms) <= 1000)
 		return false;
-	told_offset_ms = offset_ms;
-	pgr_event_wall_clock_set(to, offset_ms);
+	told_offset_ms = *offset_ms;
 	return true;
 }
 

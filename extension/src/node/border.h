@@ -328,8 +328,8 @@ pgr_event_wall_clock_set(PgrWriter *to, int64 offset_ms)
 	pgr_put_i64(to, offset_ms);
 }
 
-/* Writes that event if the wall clock has moved by more than a second against what the core was told. */
-extern bool pgr_border_clock_event(PgrWriter *to);
+/* True once for each change of the wall clock by more than a second, with the new offset for that event. */
+extern bool pgr_border_clock_was_set(int64 *offset_ms);
 
 static inline void
 pgr_event_overloaded(PgrWriter *to, int stalled_ms)

@@ -284,6 +284,17 @@ tell_health(PgrLoop *loop)
 	pgr_loop_step(loop);
 }
 
+static void
+tell_wall_clock(PgrLoop *loop)
+{
+	int64 offset_ms;
+
+	if (loop->broken || !pgr_border_clock_was_set(&offset_ms))
+		return;
+	pgr_event_wall_clock_set(&loop->event, offset_ms);
+	pgr_loop_step(loop);
+}
+
 /* Every event lets the core look at the time; it is told alone when it asked for that, or nothing else came. */
 static int64
 next_time(const PgrLoop *loop)
@@ -396,8 +407,7 @@ turn(PgrLoop *loop)
 	pgr_loop_tell_other_cluster(loop);
 	pgr_loop_tell_stream_failure(loop);
 	pgr_loop_tell_zone(loop);
-	if (!loop->broken && pgr_border_clock_event(&loop->event))
-		pgr_loop_step(loop);
+	tell_wall_clock(loop);
 	pgr_loop_tell_failover_slots(loop);
 	tell_observation(loop, now);
 	pgr_loop_tell_slots(loop, now);
