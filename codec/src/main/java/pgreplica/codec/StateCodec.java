@@ -10,7 +10,6 @@ import pgreplica.node.state.Leaving;
 import pgreplica.node.state.NodeState;
 import pgreplica.node.state.Peer;
 import pgreplica.node.state.PendingOperation;
-import pgreplica.node.state.Planned;
 import pgreplica.node.state.Reported;
 import pgreplica.node.state.Restarts;
 import pgreplica.node.state.SyncUse;
@@ -55,28 +54,34 @@ final class StateCodec {
         HostEventCodec.writeOther(out, state.other().cluster());
         out.i64(state.other().seenAtMillis());
         out.i64(state.other().levelAtMillis());
-        writePlanned(out, state.planned());
+        writeLeaving(out, state.leaving());
+        out.u32(state.patienceMillis());
         out.i64(state.overload().untilMillis());
         out.bool(state.overload().elsewhere());
         out.i64(state.overload().hereAtMillis());
     }
 
-    private static void writePlanned(ByteWriter out, Planned planned) {
-        out.u32(planned.patienceMillis());
-        out.i64(planned.holdsUntilMillis());
-        out.bool(planned.drains());
-        out.u8(switch (planned.stopping()) {
-            case NO -> 0;
-            case WAITS -> 1;
-            case HANDS_OVER -> 2;
-            case GOES_ON -> 3;
-            case NOTES -> 4;
-        });
-        out.i64(planned.stopAtMillis());
-        out.str(planned.progress().stage().name());
-        out.i64(planned.progress().sinceMillis());
-        out.i64(planned.progress().checkpointMillis());
-        Words.writeLsn(out, planned.progress().confirmed());
+    static void writeLeaving(ByteWriter out, Leaving leaving) {
+        out.str(leaving.stage().name());
+        out.i64(leaving.holdsUntilMillis());
+        if (leaving instanceof Leaving.NotingEnd(var since)) out.i64(since);
+        if (leaving instanceof Leaving.StopWaiting(var since, var handoverBegun)) {
+            out.i64(since);
+            out.bool(handoverBegun);
+        }
+        if (!(leaving instanceof Leaving.HandingOver handover)) return;
+        out.str(handover.cause().name());
+        Words.writeNode(out, handover.target());
+        Words.writeTerm(out, handover.term());
+        out.i64(handover.sinceMillis());
+        writeLeaving(out, handover.otherwise());
+        if (handover.step() instanceof Leaving.Checkpointing(var askedAt, var formerTook)) {
+            out.i64(askedAt);
+            out.i64(formerTook);
+        } else if (handover.step() instanceof Leaving.Sending(_, var written, var confirmed)) {
+            Words.writeLsn(out, written);
+            Words.writeLsn(out, confirmed);
+        }
     }
 
     private static void writeHealth(ByteWriter out, NodeState.Health health) {
@@ -176,7 +181,6 @@ final class StateCodec {
         out.str(leadership.ruleText());
         out.bool(leadership.appointing());
         out.bool(leadership.recordingFork());
-        out.optional(leadership.leaving(), StateCodec::writeLeaving);
         out.bool(leadership.lossAllowed());
     }
 
@@ -185,12 +189,6 @@ final class StateCodec {
         out.list(vacancy.tried(), Words::writeNode);
         out.i64(vacancy.triedAtMillis());
         out.i64(vacancy.graceSinceMillis());
-    }
-
-    private static void writeLeaving(ByteWriter out, Leaving leaving) {
-        Words.writeNode(out, leaving.target());
-        out.i64(leaving.sinceMillis());
-        Words.writeLsn(out, leaving.written());
     }
 
     private static void writeSyncing(ByteWriter out, Syncing syncing) {

@@ -23,6 +23,7 @@ import pgreplica.node.Node;
 import pgreplica.node.message.Settings;
 import pgreplica.node.message.StoredFiles;
 import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Leaving;
 import pgreplica.raft.Ballot;
 import pgreplica.raft.Log;
 import pgreplica.raft.Promises;
@@ -48,7 +49,7 @@ class StateCodecTest {
         for (int i = 0; i < 5; i++) walk(state, bytesWith(StateCodec::writeNode));
         assertThat(changed).contains("NodeState.settings", "NodeState.nextRequestId", "RaftState.random",
                 "Gate.upstream", "Peer.status", "NodeStatus.reason", "Told.floor",
-                "Leadership.leaving", "Waiting.refusal", "InstanceRecord.former", "DataRecord.floor",
+                "NodeState.leaving", "Waiting.refusal", "InstanceRecord.former", "DataRecord.floor",
                 "Observation.oldest",
                 "PendingOperation.progress", "ListedNode.raftPort", "Appointment.why");
         assertThat(changed.stream().filter(name -> name.startsWith("NodeState.")))
@@ -65,6 +66,13 @@ class StateCodecTest {
         }
         assertThat(changed).contains("Grant.othersPromiseOverAtMillis", "Progress.nextIndex", "WalReport.primary",
                 "Handover.giveUpAtMillis", "Release.term");
+    }
+
+    @Test
+    void everyComponentOfLeavingCounts() {
+        for (int i = 0; i < 10; i++) walk(any.of(Leaving.HandingOver.class), bytesWith(StateCodec::writeLeaving));
+        assertThat(changed).contains("StopWaiting.handoverBegun", "NotingEnd.sinceMillis", "HandingOver.otherwise",
+                "Checkpointing.formerTookMillis", "Draining.holdsUntilMillis", "Sending.confirmed");
     }
 
     @Test

@@ -2,8 +2,8 @@ package pgreplica.node;
 
 import pgreplica.base.Timeline;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.handover.Shutdown;
 import pgreplica.node.message.Action;
+import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
 
 /**
@@ -32,11 +32,11 @@ final class Expectation {
         var seen = turn.observed;
         if (turn.operation.isPromotion()) return PROMOTED_WITHIN_MILLIS;
         if (turn.operation.restarting()) return seen.phase() == Phase.STOPPING ? 0 : STOPPING_WITHIN_MILLIS;
-        if (turn.planned.progress().shutsDown()) return Shutdown.WITHIN_MILLIS;
-        if (turn.planned.drains()) return turn.planned.patienceMillis();
+        if (turn.leaving.stage().shutsDown()) return Stage.SHUTTING_DOWN.limit.millis();
+        if (turn.leaving.stage() == Stage.DRAINING) return turn.patienceMillis;
         boolean connects = turn.gate.following().isAfter(Timeline.NONE) && !seen.streaming();
         if (connects || !turn.sync.isKnown()) return READY_WITHIN_MILLIS;
-        boolean flushes = turn.leadership.leaving().isPresent() || !turn.syncing.reached();
+        boolean flushes = turn.handover().isPresent() || !turn.syncing.reached();
         return seen.isPrimary() && flushes ? CONFIRMED_WITHIN_MILLIS : 0;
     }
 

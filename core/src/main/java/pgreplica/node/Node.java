@@ -14,6 +14,7 @@ import pgreplica.node.handover.HealthCheck;
 import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.Shutdown;
+import pgreplica.node.handover.Stages;
 import pgreplica.node.handover.Stop;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Leading;
@@ -131,7 +132,8 @@ public final class Node {
         Follower.followOtherCluster(turn);
         VoterAdmission.foundOrAdmit(turn);
         NodeList.pruneAndTellHost(turn);
-        Leading.lead(turn);
+        Stages.endWithTerm(turn);
+        Leading.lead(turn).ifPresent(heir -> Switchover.beginAtOnce(turn, heir));
         SetBack.compareAgain(turn);
         SlotsOfNodes.keepSlots(turn);
         HealthCheck.requestIfDue(turn).ifPresent(due -> OperatorCommands.ask(turn, Requests.OF_HEALTH_CHECK, due));

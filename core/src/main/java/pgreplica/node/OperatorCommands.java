@@ -9,7 +9,7 @@ import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
-import pgreplica.node.handover.Preparation;
+import pgreplica.node.handover.OtherSite;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Reinit;
@@ -19,6 +19,7 @@ import pgreplica.node.membership.NodeRemoval;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
 import pgreplica.node.site.SiteChange;
+import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Waiting;
 
@@ -124,7 +125,7 @@ final class OperatorCommands {
             case Request.ForceNewCluster _, Request.Adopt _, Request.Unknown _ ->
                 request.refused(Optional.of("only the server that is asked can go on alone"));
             case Request.FollowCluster follow ->
-                request.refused(SiteChange.beginToFollow(turn, follow, request.origin()));
+                request.refused(SiteChange.beginToFollow(turn, follow, request.origin(), OtherSite::begin));
             case Request.PromoteCluster promote -> request.refused(SiteChange.beginToStandAlone(turn, promote));
         };
     }
@@ -169,7 +170,7 @@ final class OperatorCommands {
         return switch (request.asked()) {
             case Request.ForceNewCluster _, Request.Adopt _, Request.Unknown _ -> Optional.empty();
             case Request.Failover _ -> {
-                boolean waits = request.lossAllowed() && turn.leadership.leaving().isEmpty();
+                boolean waits = request.lossAllowed() && turn.handover().isEmpty();
                 // A server here that has lost the leadership is no answer, though it is a primary until it restarts.
                 boolean here = turn.raft.isLeader() || Primary.node(turn).equals(Optional.of(turn.self()));
                 yield !waits || here && !Primary.servesHere(turn) ? Optional.empty()
@@ -178,7 +179,7 @@ final class OperatorCommands {
             }
             case Request.Switchover(var node, _) -> request.granted()
                     ? when(Primary.takingWrites(turn).equals(Optional.of(node)), "node " + node + " is primary")
-                    : when(isPrimaryHere(turn, request) && turn.leadership.leaving().isEmpty(),
+                    : when(isPrimaryHere(turn, request) && turn.handover().isEmpty(),
                             node + " is the primary");
             case Request.CanTakeOver(var node) ->
                 Optional.of(isPrimaryHere(turn, request) ? node + " is the primary" : canTakeOver(turn, node));
@@ -201,10 +202,10 @@ final class OperatorCommands {
 
     private static void expire(Turn turn) {
         for (var key : turn.requests.keySet()) {
-            long drain = turn.requests.get(key).asked().handsOver() ? turn.planned.patienceMillis() : 0;
+            long drain = turn.requests.get(key).asked().handsOver() ? turn.patienceMillis : 0;
             // The leader may prepare the handover for a while. Without a leader nobody does.
             if (turn.requests.get(key).handsOver() && turn.raft.leader().isPresent())
-                drain += Preparation.WITHIN_MILLIS;
+                drain += Stage.CHECKPOINTING.limit.millis();
             boolean old = turn.now - turn.requests.get(key).sinceMillis()
                     - drain > turn.settings.electionTimeoutMillis() * 8L;
             // The leader answers a restart when it ends. Other nodes take one that was not refused by now as running.

@@ -12,11 +12,10 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation;
 import pgreplica.node.consensus.Lease;
-import pgreplica.node.handover.Preparation;
-import pgreplica.node.handover.Shutdown;
-import pgreplica.node.handover.Stop;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
+import pgreplica.node.state.Stage;
+import pgreplica.node.state.Turn;
 
 /** Open transactions may end before a planned handover, and a primary that is told to stop hands over first. */
 class PlannedHandoverTest {
@@ -206,7 +205,7 @@ class PlannedHandoverTest {
     void aStopGoesOnAtOnceWhenItsTargetIsLost() {
         var five = patient(5, PATIENCE_MILLIS);
         five.give("n1", new Event.HandoverSeen(PATIENCE_MILLIS, false, true));
-        five.kill(five.member("n1").state.leadership().leaving().orElseThrow().target().name());
+        five.kill(new Turn(five.member("n1").state, 0).handover().orElseThrow().target().name());
         five.run(5);
         assertThat(five.last("n1", Action.GoOnStopping.class)).isPresent();
     }
@@ -220,7 +219,7 @@ class PlannedHandoverTest {
         cluster.run(5);
         begin("stop");
         drained();
-        cluster.run((ails ? PATIENCE_MILLIS + Stop.WITHIN_MILLIS : 3000) - 20);
+        cluster.run((ails ? PATIENCE_MILLIS + Stage.STOP_WAITING.limit.millis() : 3000) - 20);
         assertThat(count(Action.ShutDown.class)).isEqualTo(ails ? 0 : 1);
         assertThat(goesOnStopping()).isFalse();
         cluster.run(50);
@@ -266,11 +265,11 @@ class PlannedHandoverTest {
         cluster.member("n1").ignores = action -> action instanceof Action.Checkpoint
                 || action instanceof Action.ShutDown;
         begin(how);
-        cluster.run(Preparation.WITHIN_MILLIS - 5);
+        cluster.run(Stage.CHECKPOINTING.limit.millis() - 5);
         assertThat(holds()).isFalse();
         cluster.run(5);
         drained();
-        cluster.run(Shutdown.WITHIN_MILLIS - 100);
+        cluster.run(Stage.SHUTTING_DOWN.limit.millis() - 100);
         assertThat(cluster.open()).isEmpty();
         cluster.run(500);
         assertThat(cluster.open()).isPresent().isNotEqualTo(N1);

@@ -22,7 +22,7 @@ import pgreplica.node.leader.LeaderView;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
-import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Leaving.HandingOver;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Payload;
 
@@ -257,7 +257,7 @@ class QuorumRulesTest {
     @Test
     void aHandoverGoesOnToTheStandbyThatIsAhead() {
         cluster.give("n1", request(1, "failover"));
-        assertThat(cluster.member("n1").state.leadership().leaving().map(Leaving::target))
+        assertThat(new Turn(cluster.member("n1").state, 0).handover().map(HandingOver::target))
                 .contains(new NodeId("n2"));
         var more = new Lsn(cluster.member("n1").end.value() + 56);
         cluster.member("n2").stalled = true;

@@ -12,13 +12,16 @@ import pgreplica.instance.Observation;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
-import pgreplica.node.handover.Preparation;
-import pgreplica.node.leader.Leading;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
-import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Leaving.Cause;
+import pgreplica.node.state.Leaving.HandingOver;
+import pgreplica.node.state.Leaving.Sending;
+import pgreplica.node.state.Leaving.Staying;
+import pgreplica.node.state.Stage;
+import pgreplica.node.state.Turn;
 import pgreplica.raft.Input;
 
 /** An obstacle to an operator's request may be gone in a moment, so the leader waits that long. */
@@ -145,7 +148,7 @@ class RequestsTest {
     void aForwardedRequestWithoutAnAnswerIsGivenUp() {
         cluster.loses = (from, send) -> send.envelope().message() instanceof PeerMessage.ForwardedRequest;
         cluster.give("n2", request(7, "failover"));
-        cluster.run(Preparation.WITHIN_MILLIS + 7900);
+        cluster.run(Stage.CHECKPOINTING.limit.millis() + 7900);
         assertThat(cluster.last("n2", Action.Reply.class)).isEmpty();
         cluster.run(300);
         assertThat(cluster.last("n2", Action.Reply.class)).contains(new Action.Reply(7, false,
@@ -404,7 +407,8 @@ class RequestsTest {
         allow("n2");
         cluster.run(600);
         cluster.give("n1", request(1, "failover"));
-        cluster.inside("n1", turn -> Leading.goOnLeaving(turn, new Leaving(new NodeId("n9"), cluster.now, Lsn.ZERO)));
+        cluster.inside("n1", turn -> turn.leaving = new HandingOver(Cause.REQUEST, new NodeId("n9"), turn.term(),
+                Sending.holding(0), cluster.now, new Staying()));
         cluster.run(2900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         assertThat(cluster.open()).isEmpty();
@@ -450,7 +454,7 @@ class RequestsTest {
         cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + bytes);
         cluster.run(600);
         cluster.give("n1", request(1, "failover"));
-        return cluster.member("n1").state.leadership().leaving().orElseThrow().target().name();
+        return new Turn(cluster.member("n1").state, 0).handover().orElseThrow().target().name();
     }
 
     /** Lesson 46: the target gets everything first, so among those that have nearly all of it the priority decides. */

@@ -4,7 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.handover.Preparation;
+import pgreplica.node.state.Stage;
 
 /**
  * Checks the answers to operators: each request is answered once, in time, and what the answer says is so (P11, P4,
@@ -39,7 +39,7 @@ final class Answers {
         if (lossAllowed) lossAllowedMillis = host.world.nowMillis;
         var one = new Waiting(new Question(host, host.life, id), lossAllowed);
         // The time for an answer begins after the preparation.
-        if (handsOver) one.millis = -Preparation.WITHIN_MILLIS;
+        if (handsOver) one.millis = -Stage.CHECKPOINTING.limit.millis();
         waiting.add(one);
     }
 

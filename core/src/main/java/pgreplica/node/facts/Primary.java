@@ -69,8 +69,9 @@ public final class Primary {
         if (appointment.isEmpty() || appointment.get().fork().isEmpty()) return Obstacle.FORK_NOT_RECORDED;
         if (!Quorum.isReady(turn)) return Obstacle.SYNC;
         if (FollowedCluster.replacedBy(turn).isPresent()) return Obstacle.REPLACED;
-        if (turn.leadership.leaving().isPresent() && !turn.planned.leavesFenceOpen()) return Obstacle.HANDS_OVER;
-        if (turn.planned.progress().shutsDown() || turn.planned.stopsWithoutHandover()) return Obstacle.SHUTS_DOWN;
+        if (!turn.leaving.stage().leavesFenceOpen())
+            return turn.handover().isPresent() ? Obstacle.HANDS_OVER : Obstacle.SHUTS_DOWN;
+        if (!turn.leaving.stop().stage().leavesFenceOpen()) return Obstacle.SHUTS_DOWN;
         if (turn.now < turn.raft.othersLeaseOverAtMillis()) return Obstacle.EARLIER_LEASE;
         return turn.raft.leaseUntilMillis() <= turn.now ? Obstacle.LEASE_RAN_OUT : Obstacle.NONE;
     }
@@ -93,7 +94,7 @@ public final class Primary {
             case SYNC -> turn.cluster.sync().waits() ? "synchronous_standby_names has not taken effect yet"
                     : "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet";
             case REPLACED -> FollowedCluster.replacedBy(turn).get();
-            case HANDS_OVER -> "the primary is handing over to " + turn.leadership.leaving().get().target();
+            case HANDS_OVER -> "the primary is handing over to " + turn.handover().get().target();
             case SHUTS_DOWN -> "the server shuts down";
             case EARLIER_LEASE -> "an earlier primary's lease may still run";
             case LEASE_RAN_OUT -> Membership.NO_MAJORITY;

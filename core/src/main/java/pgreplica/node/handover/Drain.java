@@ -1,10 +1,11 @@
 package pgreplica.node.handover;
 
-import pgreplica.base.Lsn;
-import pgreplica.base.NodeId;
 import pgreplica.node.leader.Leading;
 import pgreplica.node.message.Action;
-import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Leaving.Draining;
+import pgreplica.node.state.Leaving.HandingOver;
+import pgreplica.node.state.Leaving.Sending;
+import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
 
 /**
@@ -17,38 +18,26 @@ public final class Drain {
 
     private Drain() {}
 
-    static void begin(Turn turn, NodeId target) {
-        Leading.leave(turn, target);
-        int patience = turn.planned.patienceMillis();
-        if (patience == 0) return;
-        long until = turn.now + patience + HOLD_TIMEOUTS * turn.settings.electionTimeoutMillis();
-        turn.planned = turn.planned.withHold(until, true);
+    static void begin(Turn turn, HandingOver handover) {
+        Leading.noteTried(turn, handover.target());
+        long until = turn.now + turn.patienceMillis + HOLD_TIMEOUTS * turn.settings.electionTimeoutMillis();
+        Stages.getOn(turn, handover, turn.patienceMillis == 0 ? Sending.holding(0) : new Draining(until));
     }
 
     public static void told(Turn turn, int patienceMillis, boolean drained) {
-        turn.planned = turn.planned.withPatience(patienceMillis);
-        if (drained && isUnderWay(turn)) end(turn);
+        turn.patienceMillis = patienceMillis;
+        if (drained && turn.leaving.stage() == Stage.DRAINING) end(turn);
     }
 
     static void endIfDue(Turn turn) {
-        if (turn.now < dueMillis(turn)) return;
+        if (turn.leaving.stage() != Stage.DRAINING || !Stages.isOverdue(turn, turn.leaving)) return;
         turn.log("transactions are still open after pg_replica.handover_patience; the handover goes on without them");
         end(turn);
     }
 
-    static long dueMillis(Turn turn) {
-        if (!isUnderWay(turn)) return Long.MAX_VALUE;
-        return turn.leadership.leaving().get().sinceMillis() + turn.planned.patienceMillis();
-    }
-
-    private static boolean isUnderWay(Turn turn) {
-        return turn.planned.drains() && turn.leadership.leaving().isPresent();
-    }
-
     /** The fence closes in this step, and the time limits of the handover count from now. */
     private static void end(Turn turn) {
-        turn.planned = turn.planned.withHold(turn.planned.holdsUntilMillis(), false);
-        Leading.goOnLeaving(turn, new Leaving(turn.leadership.leaving().get().target(), turn.now, Lsn.ZERO));
+        Stages.enter(turn, turn.handover().get().at(Sending.holding(turn.leaving.holdsUntilMillis()), turn.now));
     }
 
     /**
@@ -56,9 +45,9 @@ public final class Drain {
      * {@link Lease#openOrClose}: if the primary goes on, they must find the fence open again.
      */
     public static void holdOrRelease(Turn turn) {
-        boolean undecided = turn.leadership.leaving().isPresent() && turn.raft.isLeader() && !turn.raft.released()
-                && !turn.planned.progress().shutsDown();
-        if (!undecided && turn.planned.holdsUntilMillis() != 0) turn.planned = turn.planned.withHold(0, false);
-        if (turn.holdChanged()) turn.act(new Action.HoldWrites(turn.planned.holdsUntilMillis()));
+        boolean decided = !turn.raft.isLeader() || turn.raft.released();
+        if (decided && turn.leaving instanceof HandingOver handover && handover.holdsUntilMillis() != 0)
+            Stages.enter(turn, handover.at(Sending.holding(0), handover.sinceMillis()));
+        if (turn.holdChanged()) turn.act(new Action.HoldWrites(turn.leaving.holdsUntilMillis()));
     }
 }

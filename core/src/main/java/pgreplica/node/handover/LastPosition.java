@@ -11,6 +11,7 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.leader.RequiredWalChange;
+import pgreplica.node.state.Leaving.NotingEnd;
 import pgreplica.node.state.Turn;
 
 /**
@@ -20,18 +21,13 @@ import pgreplica.node.state.Turn;
 final class LastPosition {
     private LastPosition() {}
 
-    /** Counts from the beginning until the entry is committed, then from the last progress of a standby. */
-    static long dueMillis(Turn turn) {
-        return turn.planned.stopAtMillis() + 3L * turn.settings.electionTimeoutMillis();
-    }
-
     /** Returns whether the stop has to wait. */
-    static boolean advance(Turn turn) {
+    static boolean advance(Turn turn, NotingEnd noting) {
         if (!canBeNoted(turn)) return false;
         if (!turn.fence.closedSeen()) {
             // The host answers with an observation.
-            if (turn.now == turn.planned.stopAtMillis() || turn.observedAnew()) OwnWal.flushWal(turn);
-            return turn.now < dueMillis(turn);
+            if (turn.now == noting.sinceMillis() || turn.observedAnew()) OwnWal.flushWal(turn);
+            return !Stages.isOverdue(turn, noting);
         }
         // Every election meets a commit that a quorum has confirmed (P3). What still waits was never acknowledged.
         if (turn.cluster.sync().waits() && !turn.observed.flags().weakerCommits()) return false;
@@ -43,15 +39,15 @@ final class LastPosition {
         if (turn.observedAnew() && end.isAfter(turn.observed.flushed())) OwnWal.flushWal(turn);
         if (noted.isEmpty()) {
             RequiredWalChange.require(turn, new RequiredWal(turn.self(), timeline, end, true));
-            return turn.now < dueMillis(turn);
+            return !Stages.isOverdue(turn, noting);
         }
         long progress = 0;
         for (var node : lacking) {
             boolean streams = confirmed(turn, node).isAfter(Lsn.ZERO);
             if (streams) progress = Math.max(progress, turn.peer(node).confirmedAtMillis());
         }
-        turn.planned = turn.planned.withStop(turn.planned.stopping(), progress);
-        return progress > 0 && turn.now < dueMillis(turn);
+        Stages.moveStop(turn, new NotingEnd(progress));
+        return progress > 0 && !Stages.isOverdue(turn, turn.leaving.stop());
     }
 
     private static List<NodeId> lacking(Turn turn, Lsn end) {

@@ -4,17 +4,18 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
-import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
-import pgreplica.base.SharedNumbers;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
-import pgreplica.node.leader.Leading;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
-import pgreplica.node.state.Progress;
-import pgreplica.node.state.Progress.Stage;
+import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Leaving.AwaitingReplay;
+import pgreplica.node.state.Leaving.Cause;
+import pgreplica.node.state.Leaving.Checkpointing;
+import pgreplica.node.state.Leaving.HandingOver;
+import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
 
 /**
@@ -23,16 +24,13 @@ import pgreplica.node.state.Turn;
  * received.
  */
 public final class Preparation {
-    /** The handover goes on after this, ready or not. The host's PGR_PREPARATION_MS is the same. */
-    public static final long WITHIN_MILLIS = SharedNumbers.Millis.PREPARATION;
     /** During a longer checkpoint clients may have changed enough for another long one. */
     private static final long SHORT_CHECKPOINT_MILLIS = 300;
 
     private Preparation() {}
 
-    static void begin(Turn turn, NodeId target) {
-        Leading.leave(turn, target);
-        turn.planned = turn.planned.with(Progress.of(Stage.CHECKPOINTS, turn.now));
+    static void begin(Turn turn, Cause cause, NodeId target) {
+        Stages.begin(turn, cause, target, new Checkpointing(turn.now, Long.MAX_VALUE));
         if (ails(turn)) {
             advance(turn);
             return;
@@ -53,44 +51,27 @@ public final class Preparation {
 
     /** Another checkpoint follows as long as they are long, and get shorter. */
     public static void checkpointed(Turn turn) {
-        var progress = turn.planned.progress();
-        if (progress.stage() != Stage.CHECKPOINTS) return;
-        long took = turn.now - progress.sinceMillis();
-        if (took > SHORT_CHECKPOINT_MILLIS && took + Division.quotient(took, 2) < progress.checkpointMillis()) {
-            turn.planned = turn.planned.with(new Progress(Stage.CHECKPOINTS, turn.now, took, Lsn.ZERO));
-            turn.act(new Action.Checkpoint());
-        } else {
-            turn.planned = turn.planned.with(Progress.of(Stage.AWAITS_REPLAY, turn.now));
-        }
+        if (!(turn.leaving instanceof HandingOver handover && handover.step() instanceof Checkpointing last)) return;
+        long took = turn.now - last.askedAtMillis();
+        boolean again = took > SHORT_CHECKPOINT_MILLIS && took + Division.quotient(took, 2) < last.formerTookMillis();
+        Leaving.Step next = again ? new Checkpointing(turn.now, took) : new AwaitingReplay();
+        Stages.enter(turn, handover.at(next, handover.sinceMillis()));
+        if (again) turn.act(new Action.Checkpoint());
     }
 
     static void advance(Turn turn) {
-        var progress = turn.planned.progress();
-        if (turn.leadership.leaving().isEmpty()) {
-            if (!progress.shutsDown()) turn.planned = turn.planned.with(Progress.NONE);
-            return;
-        }
-        if (!progress.prepares()) return;
-        var target = turn.leadership.leaving().get().target();
-        var awaited = awaited(turn, target);
+        if (!(turn.leaving instanceof HandingOver handover) || !handover.stage().prepares()) return;
+        var awaited = awaited(turn, handover.target());
         for (var node : awaited) {
             if (turn.peer(node).heardAtMillis() == turn.now) askToCatchUp(turn, node);
         }
-        boolean ready = progress.stage() == Stage.AWAITS_REPLAY && awaited.isEmpty();
-        if (!ready && !ails(turn) && turn.now < dueMillis(turn)) return;
-        if (!ready && !ails(turn)) {
-            turn.log(
-                    (progress.stage() == Stage.CHECKPOINTS ? "the checkpoint here" : "replay on " + Texts.list(awaited))
-                            + " takes long; the handover goes on, and writes may pause for longer than usual");
+        boolean checkpoints = handover.stage() == Stage.CHECKPOINTING;
+        if ((checkpoints || !awaited.isEmpty()) && !ails(turn)) {
+            if (!Stages.isOverdue(turn, handover)) return;
+            turn.log((checkpoints ? "the checkpoint here" : "replay on " + Texts.list(awaited))
+                    + " takes long; the handover goes on, and writes may pause for longer than usual");
         }
-        turn.planned = turn.planned.with(ails(turn) ? Progress.NONE : Progress.of(Stage.PREPARED, turn.now));
-        turn.planned = turn.planned.gotOnAt(turn.now);
-        Drain.begin(turn, target);
-    }
-
-    static long dueMillis(Turn turn) {
-        if (!turn.planned.progress().prepares() || turn.leadership.leaving().isEmpty()) return Long.MAX_VALUE;
-        return turn.leadership.leaving().get().sinceMillis() + WITHIN_MILLIS;
+        Drain.begin(turn, ails(turn) ? handover.with(Cause.ILL_HEALTH, handover.otherwise()) : handover);
     }
 
     /** A server that ails may never end a checkpoint. It hands over without one, and ends afterwards. */

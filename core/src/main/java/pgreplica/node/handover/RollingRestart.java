@@ -14,6 +14,7 @@ import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
 import pgreplica.node.message.ServerStart;
 import pgreplica.node.server.OwnServer;
+import pgreplica.node.state.Leaving.Cause;
 import pgreplica.node.state.Restarts.Round;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Waiting;
@@ -171,7 +172,7 @@ public final class RollingRestart {
 
     /** The primary's own turn is a failover on request, which answers the operator and may be given up as any other. */
     private static void handOverInOwnTurn(Turn turn, Round round) {
-        if (turn.leadership.leaving().isPresent()) return;
+        if (turn.handover().isPresent()) return;
         var target = SwitchoverTarget.best(turn);
         if (round.toldMillis() > 0) {
             end(turn, false, turn.self() + " could not hand over");
@@ -182,7 +183,7 @@ public final class RollingRestart {
             }
             turn.restarts = turn.restarts.with(Optional.of(round.told(turn.now, 0)));
             turn.log("restart on request: handing over to " + target.get());
-            Preparation.begin(turn, target.get());
+            Preparation.begin(turn, Cause.RESTART, target.get());
         } else if (isOverdue(turn, round)) {
             end(turn, false, turn.self() + " " + obstacle(turn, turn.self()).orElse(""));
         }

@@ -10,7 +10,6 @@ import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.Collations;
-import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.Primary;
@@ -18,10 +17,9 @@ import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.leader.Leading;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Request;
-import pgreplica.node.site.SiteChange;
-import pgreplica.node.state.Leaving;
-import pgreplica.node.state.Progress;
-import pgreplica.node.state.Progress.Stage;
+import pgreplica.node.state.Leaving.Cause;
+import pgreplica.node.state.Leaving.HandingOver;
+import pgreplica.node.state.Leaving.Sending;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Waiting;
 import pgreplica.raft.Input;
@@ -51,16 +49,21 @@ public final class Switchover {
         var target = anybody ? SwitchoverTarget.best(turn) : request.target();
         turn.log(request.asked().name() + " on request: handing over to " + target.get());
         // A primary that fails its health check may not be able to end its transactions.
-        if (request.isAutomatic()) Leading.leave(turn, target.get());
-        else Preparation.begin(turn, target.get());
+        if (request.isAutomatic()) beginAtOnce(turn, target.get());
+        else Preparation.begin(turn, Cause.REQUEST, target.get());
         return Optional.empty();
+    }
+
+    /** An unhealthy primary refuses writes from now on, and the target gets the WAL that it lacks. */
+    public static void beginAtOnce(Turn turn, NodeId target) {
+        if (!turn.leaving.stage().shutsDown()) Stages.begin(turn, Cause.ILL_HEALTH, target, Sending.holding(0));
     }
 
     /** Why a handover could not begin now; empty if it could. */
     public static Optional<String> obstacle(Turn turn, Waiting request) {
-        if (turn.leadership.leaving().isPresent())
-            return Optional.of("a handover to " + turn.leadership.leaving().get().target() + " runs");
-        if (!Primary.servesHere(turn)) {
+        if (turn.handover().isPresent())
+            return Optional.of("a handover to " + turn.handover().get().target() + " runs");
+        if (!Primary.servesHere(turn) || turn.leaving.stage().shutsDown()) {
             return Optional
                     .of("no primary serves on the leader, so there is nothing to hand over; see pg_replica.status()"
                             + (turn.cluster.paused()
@@ -125,30 +128,28 @@ public final class Switchover {
      * given up for good in this term (A6): a refusal of writes can be taken back, a release cannot.
      */
     private static void leave(Turn turn) {
-        if (turn.leadership.leaving().isEmpty() || !turn.raft.isLeader()) return;
-        if (turn.raft.released() || turn.raft.handover().isPresent()) return;
-        // The fence may be closed for a moment of the drain, but it opens again, and more commits come.
-        if (turn.planned.leavesFenceOpen() || turn.planned.progress().shutsDown()) return;
-        var leaving = noteWritten(turn, turn.leadership.leaving().get());
+        if (!(turn.leaving instanceof HandingOver leaving && leaving.step() instanceof Sending begun)) return;
+        if (!turn.raft.isLeader() || turn.raft.released() || turn.raft.handover().isPresent()) return;
+        var sending = noteWritten(turn, leaving, begun);
+        var written = sending.written();
         var target = leaving.target();
-        if (target.equals(FollowedCluster.PRIMARY)) {
-            SiteChange.leave(turn, leaving);
+        if (leaving.cause() == Cause.OTHER_SITE) {
+            OtherSite.leave(turn, leaving, written);
             return;
         }
         var voter = Membership.voterOf(turn, target);
         var confirmed = confirmed(turn, target);
-        var written = leaving.written();
         var missing = confirmed.map(position -> missingBytes(written, position));
         boolean whole = missing.equals(Optional.of(0L));
-        if (!whole && confirmed.isPresent()) leaving = goOnSending(turn, leaving, confirmed.get());
-        long since = turn.now - leaving.sinceMillis();
+        if (!whole && confirmed.isPresent()) goOnSending(turn, sending, confirmed.get());
+        long since = turn.now - turn.handover().get().sinceMillis();
         boolean waited = since >= turn.settings.electionTimeoutMillis();
         // WAL written after the fence closed was never acknowledged, but if the target lacks it, this node is rewound.
         boolean clean = whole && missingBytes(turn.observed.replayed(), confirmed.get()) == 0;
         boolean allThereWillBe = isAllThereWillBe(turn, confirmed);
         boolean enough = clean || allThereWillBe || whole && since >= CLEAN_WITHIN_MILLIS
                 || waited && mayLose(turn, missing);
-        if (since >= 3L * turn.settings.electionTimeoutMillis()) {
+        if (Stages.isOverdue(turn, turn.leaving)) {
             if (voter.isEmpty()) {
                 stay(turn, target + " is no voter any more", "");
             } else if (enough) {
@@ -159,7 +160,7 @@ public final class Switchover {
                         "; failover(allow_loss => true) does without it");
             }
         } else if (voter.isPresent() && enough) {
-            boolean shutsDown = whole && turn.planned.progress().stage() == Stage.PREPARED;
+            boolean shutsDown = whole && leaving.cause() != Cause.ILL_HEALTH;
             // A shutdown cannot be taken back, so it waits until nothing else keeps the target from leading.
             if (shutsDown && !turn.raft.hasWholeLog(voter.get())) return;
             tellOfHandover(turn, target, whole, !whole && allThereWillBe);
@@ -171,15 +172,9 @@ public final class Switchover {
     }
 
     /** A server that stops cannot go on as the primary, so its time limits count from the target's last progress. */
-    private static Leaving goOnSending(Turn turn, Leaving leaving, Lsn confirmed) {
-        var progress = turn.planned.progress();
-        if (!turn.planned.stopWaits() || !confirmed.isAfter(progress.confirmed())) return leaving;
-        turn.planned = turn.planned
-                .with(new Progress(progress.stage(), progress.sinceMillis(), progress.checkpointMillis(), confirmed));
-        turn.planned = turn.planned.gotOnAt(turn.now);
-        var renewed = new Leaving(leaving.target(), turn.now, leaving.written());
-        Leading.goOnLeaving(turn, renewed);
-        return renewed;
+    private static void goOnSending(Turn turn, Sending sent, Lsn confirmed) {
+        if (!turn.leaving.stopWaits() || !confirmed.isAfter(sent.confirmed())) return;
+        Stages.getOn(turn, turn.handover().get(), new Sending(sent.holdsUntilMillis(), sent.written(), confirmed));
     }
 
     /**
@@ -220,8 +215,7 @@ public final class Switchover {
 
     static void stay(Turn turn, String why, String otherwise) {
         turn.log("handing over given up: " + why);
-        Leading.stay(turn);
-        turn.planned = turn.planned.with(Progress.NONE);
+        Stages.giveUp(turn);
         Requests.answerAll(turn, Waiting::handsOver, false, why + "; the primary goes on. Try again" + otherwise);
     }
 
@@ -237,34 +231,30 @@ public final class Switchover {
             if (!request.lossAllowed()) return false;
             atAnyPrice = true;
         }
-        if (turn.planned.stopWaits()) return atAnyPrice;
+        if (turn.leaving.stopWaits()) return atAnyPrice;
         long most = turn.settings.maxFailoverLagBytes();
         boolean little = most < 0 || turn.cluster.sync().waits() || missing.isPresent() && missing.get() <= most;
         return atAnyPrice || little;
     }
 
-    /** When the next time limit of {@link #leave} ends: writes are refused until then. */
+    /** When the next time limit of the handover ends. {@link #leave} has two before that of its stage. */
     public static long dueMillis(Turn turn) {
-        if (turn.planned.progress().prepares()) return Preparation.dueMillis(turn);
-        if (turn.planned.progress().shutsDown())
-            return Shutdown.dueMillis(turn) > turn.now ? Shutdown.dueMillis(turn) : Long.MAX_VALUE;
-        if (turn.leadership.leaving().isEmpty() || turn.planned.drains()) return Drain.dueMillis(turn);
-        long timeout = turn.settings.electionTimeoutMillis();
-        for (long patience : new long[] {CLEAN_WITHIN_MILLIS, timeout, 3L * timeout}) {
-            long due = turn.leadership.leaving().get().sinceMillis() + patience;
-            if (due > turn.now) return due;
+        if (!(turn.leaving instanceof HandingOver handover)) return Long.MAX_VALUE;
+        for (long patience : new long[] {CLEAN_WITHIN_MILLIS, turn.settings.electionTimeoutMillis()}) {
+            long due = handover.sinceMillis() + patience;
+            if (handover.step() instanceof Sending && due > turn.now) return due;
         }
-        return Long.MAX_VALUE;
+        return Stages.isOverdue(turn, handover) ? Long.MAX_VALUE : Stages.dueMillis(turn, handover);
     }
 
     /**
      * Notes where the written WAL ends, from an observation taken after the fence closed: an earlier one may lack
      * acknowledged commits. WAL that no session waits for ({@code synchronous_commit = off}) is included.
      */
-    private static Leaving noteWritten(Turn turn, Leaving leaving) {
-        if (!turn.fence.closedSeen() || leaving.written().isAfter(Lsn.ZERO)) return leaving;
-        var noted = new Leaving(leaving.target(), leaving.sinceMillis(), turn.observed.replayed());
-        Leading.goOnLeaving(turn, noted);
+    private static Sending noteWritten(Turn turn, HandingOver leaving, Sending sending) {
+        if (!turn.fence.closedSeen() || sending.written().isAfter(Lsn.ZERO)) return sending;
+        var noted = new Sending(sending.holdsUntilMillis(), turn.observed.replayed(), sending.confirmed());
+        Stages.enter(turn, leaving.at(noted, leaving.sinceMillis()));
         return noted;
     }
 

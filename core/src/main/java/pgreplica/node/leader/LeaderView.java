@@ -72,7 +72,7 @@ public final class LeaderView implements View {
     public Optional<NodeId> handingOverTo() {
         var handover = turn.raft.handover();
         return handover.isPresent() ? Optional.of(handover.get().target().node())
-                : turn.leadership.leaving().map(Leaving::target);
+                : turn.handover().map(Leaving.HandingOver::target);
     }
 
     @Override

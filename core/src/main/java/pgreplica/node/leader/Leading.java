@@ -2,7 +2,6 @@ package pgreplica.node.leader;
 
 import java.util.Optional;
 import pgreplica.base.FrozenSet;
-import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
@@ -23,7 +22,6 @@ import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.state.Leadership;
-import pgreplica.node.state.Leaving;
 import pgreplica.node.state.PendingOperation;
 import pgreplica.node.state.Syncing;
 import pgreplica.node.state.Turn;
@@ -34,7 +32,8 @@ import pgreplica.raft.Input;
 public final class Leading {
     private Leading() {}
 
-    public static void lead(Turn turn) {
+    /** Returns the node to which the primary here has to hand over because it is not healthy. */
+    public static Optional<NodeId> lead(Turn turn) {
         if (!turn.leadership.term().equals(turn.term())) begin(turn, turn.term(), false);
         boolean leads = turn.raft.isLeader() && turn.isMember();
         if (leads == (turn.leadership.sinceMillis() == 0)) {
@@ -42,7 +41,7 @@ public final class Leading {
         }
         if (!leads) {
             Standbys.dismiss(turn);
-            return;
+            return Optional.empty();
         }
         forgetFormerVacancy(turn);
         if (Primary.servesHere(turn)) SyncSetChange.noteReached(turn);
@@ -53,6 +52,7 @@ public final class Leading {
         if (graceBegins) turn.vacancy = turn.vacancy.withGraceSince(turn.now);
         carryOut(turn, rule, view);
         Standbys.instruct(turn);
+        return rule.decision() == Decision.LEAVE ? view.heir() : Optional.empty();
     }
 
     /** A new term begins. What is known of the vacancy stays. */
@@ -70,7 +70,7 @@ public final class Leading {
         if (inVain) noteTried(turn, by);
     }
 
-    private static void noteTried(Turn turn, NodeId node) {
+    public static void noteTried(Turn turn, NodeId node) {
         turn.vacancy = turn.vacancy.withTried(FrozenSet.with(turn.vacancy.tried(), node), turn.now);
     }
 
@@ -100,7 +100,7 @@ public final class Leading {
                 turn.leadership = turn.leadership.leading(turn.leadership.sinceMillis(), false); // It has taken over.
                 if (Quorum.reached(turn)) recordFork(turn, turn.cluster.latest().get());
             }
-            case LEAVE -> leave(turn, view.heir().get());
+            case LEAVE -> {} // The caller of lead() begins the handover.
             case RESTART -> {
                 if (!turn.operation.restarting()) OwnServer.restart(turn, true, rule.why());
             }
@@ -131,26 +131,8 @@ public final class Leading {
         Consensus.feed(turn, new Input.Transfer(voter.get(), turn.fence.untilMillis() == 0));
     }
 
-    /**
-     * Begins a handover as {@code failover()} does: writes are refused from now on, and the target gets the WAL it
-     * lacks.
-     */
-    public static void leave(Turn turn, NodeId target) {
-        noteTried(turn, target);
-        goOnLeaving(turn, new Leaving(target, turn.now, Lsn.ZERO));
-    }
-
-    public static void goOnLeaving(Turn turn, Leaving leaving) {
-        turn.leadership = turn.leadership.asked(Optional.of(leaving), turn.leadership.lossAllowed());
-    }
-
-    /** The handover is given up. */
-    public static void stay(Turn turn) {
-        turn.leadership = turn.leadership.asked(Optional.empty(), turn.leadership.lossAllowed());
-    }
-
     public static void allowLoss(Turn turn, boolean allowed) {
-        turn.leadership = turn.leadership.asked(turn.leadership.leaving(), allowed);
+        turn.leadership = turn.leadership.allowing(allowed);
     }
 
     private static void appoint(Turn turn, LeaderView view) {

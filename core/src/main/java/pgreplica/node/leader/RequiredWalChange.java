@@ -27,7 +27,7 @@ public final class RequiredWalChange {
 
     public static void reconcile(Turn turn) {
         if (!mayPropose(turn)) return;
-        boolean watches = turn.fence.untilMillis() > 0 && turn.leadership.leaving().isEmpty()
+        boolean watches = turn.fence.untilMillis() > 0 && turn.handover().isEmpty()
                 && !turn.cluster.sync().waits();
         var next = watches ? forAbsentStandbys(turn) : Optional.<RequiredWal>empty();
         if (next.isPresent()) require(turn, next.get());

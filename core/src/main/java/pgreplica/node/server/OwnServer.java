@@ -230,7 +230,7 @@ public final class OwnServer {
     }
 
     public static void restart(Turn turn, boolean immediate, String why) {
-        turn.log((turn.planned.stopWaits() ? "stopping Postgres: " : "restarting Postgres as a standby: ") + why);
+        turn.log((turn.leaving.stopWaits() ? "stopping Postgres: " : "restarting Postgres as a standby: ") + why);
         Lease.close(turn, why);
         turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
         turn.act(Action.Restart.of(immediate, why));

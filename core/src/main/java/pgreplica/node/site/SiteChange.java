@@ -1,6 +1,7 @@
 package pgreplica.node.site;
 
 import java.util.Optional;
+import java.util.function.Function;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
@@ -8,14 +9,12 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.consensus.Consensus;
-import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
-import pgreplica.node.leader.Leading;
 import pgreplica.node.message.Request;
-import pgreplica.node.state.Leaving;
+import pgreplica.node.state.Leaving.Cause;
 import pgreplica.node.state.Turn;
 
 /** An operator decides which of two clusters has the primary: {@code follow_cluster()}, {@code promote_cluster()}. */
@@ -24,21 +23,25 @@ public final class SiteChange {
 
     private SiteChange() {}
 
-    /** Why this cluster cannot begin to follow the other one now; empty if it has begun. */
-    public static Optional<String> beginToFollow(Turn turn, Request.FollowCluster request, Optional<NodeId> origin) {
+    /**
+     * Why this cluster cannot begin to follow the other one now; empty if it has begun.
+     *
+     * @param handOver begins the handover to a cluster that has no primary yet, with the same kind of result
+     */
+    public static Optional<String> beginToFollow(Turn turn, Request.FollowCluster request, Optional<NodeId> origin,
+            Function<Turn, Optional<String>> handOver) {
         if (request.discards().isPresent() && !request.discards().get().equals(turn.clusterId())) {
             return Optional.of("that is not the cluster_id of this cluster. Is this the right site?");
         }
         if (FollowedCluster.isFollowed(turn)) return Optional.empty();
-        var leaving = turn.leadership.leaving();
+        var leaving = turn.handover();
         if (leaving.isPresent()) {
-            var target = leaving.get().target();
-            return target.equals(FollowedCluster.PRIMARY) ? Optional.empty()
-                    : Optional.of("a handover to " + target + " runs");
+            return leaving.get().cause() == Cause.OTHER_SITE ? Optional.empty()
+                    : Optional.of("a handover to " + leaving.get().target() + " runs");
         }
         var obstacle = obstacle(turn);
         if (obstacle.isPresent()) return obstacle;
-        if (!FollowedCluster.isReached(turn)) return beginToLeave(turn);
+        if (!FollowedCluster.isReached(turn)) return handOver.apply(turn);
         var confusion = FollowedCluster.confusion(turn);
         if (confusion.isPresent()) return confusion;
         var loss = loss(turn);
@@ -121,41 +124,6 @@ public final class SiteChange {
             if (leftHere) return Math.max(0, end.bytesAfter(later ? own.fork() : step.end().get()));
         }
         return Math.max(0, end.value());
-    }
-
-    /** The other cluster has no primary yet: it first gets all WAL, as the target of a switchover does. */
-    private static Optional<String> beginToLeave(Turn turn) {
-        if (!Primary.servesHere(turn))
-            return Optional.of("neither cluster has a primary; the other one " + turn.other.cluster().words());
-        if (FollowedCluster.confirmed(turn).equals(Lsn.ZERO)) {
-            return Optional.of(
-                    "no server of the other cluster receives WAL from here, and it " + turn.other.cluster().words());
-        }
-        turn.log("follow_cluster() on request: the other cluster gets everything");
-        Leading.leave(turn, FollowedCluster.PRIMARY);
-        return Optional.empty();
-    }
-
-    /**
-     * Writes are refused. When a server of the other cluster has all that was written, this one gives its primary up.
-     */
-    public static void leave(Turn turn, Leaving leaving) {
-        boolean settled = turn.raft.lastPosition().index() == turn.raft.commitIndex();
-        if (!settled) return; // An uncommitted entry may still take effect.
-        long missing = leaving.written().bytesAfter(FollowedCluster.confirmed(turn));
-        boolean whole = leaving.written().isAfter(Lsn.ZERO) && missing <= 0;
-        if (whole) {
-            Consensus.propose(turn,
-                    new ClusterCommand.FollowAnother(turn.observed.systemIdentifier(), turn.observed.timeline()));
-        } else if (turn.now - leaving.sinceMillis() >= 3L * turn.settings.electionTimeoutMillis()) {
-            String why = "the other cluster has not received everything in time";
-            turn.log("follow_cluster() given up: " + why);
-            Leading.stay(turn);
-            Requests.answerAll(turn, request -> request.asked() instanceof Request.FollowCluster, false,
-                    why + "; the primary goes on. Try again");
-        } else if (turn.observedAnew() || turn.now == leaving.sinceMillis()) {
-            OwnWal.flushWal(turn);
-        }
     }
 
     /** Why this cluster cannot get a primary of its own now; empty if it is on its way, or has one. */

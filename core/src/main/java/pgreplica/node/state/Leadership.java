@@ -1,6 +1,5 @@
 package pgreplica.node.state;
 
-import java.util.Optional;
 import pgreplica.base.Term;
 
 /**
@@ -13,24 +12,24 @@ import pgreplica.base.Term;
  * @param lossAllowed an operator accepts that acknowledged commits may be lost, and waits for the answer
  */
 public record Leadership(Term term, long sinceMillis, boolean toldToLead, int rule, String ruleText, boolean appointing,
-        boolean recordingFork, Optional<Leaving> leaving, boolean lossAllowed) {
+        boolean recordingFork, boolean lossAllowed) {
     public static Leadership of(Term term, boolean toldToLead) {
-        return new Leadership(term, 0, toldToLead, 0, "", false, false, Optional.empty(), false);
+        return new Leadership(term, 0, toldToLead, 0, "", false, false, false);
     }
 
     public Leadership leading(long since, boolean told) {
-        return new Leadership(term, since, told, rule, ruleText, appointing, recordingFork, leaving, lossAllowed);
+        return new Leadership(term, since, told, rule, ruleText, appointing, recordingFork, lossAllowed);
     }
 
     public Leadership withRule(int id, String text) {
-        return new Leadership(term, sinceMillis, toldToLead, id, text, appointing, recordingFork, leaving, lossAllowed);
+        return new Leadership(term, sinceMillis, toldToLead, id, text, appointing, recordingFork, lossAllowed);
     }
 
     public Leadership proposing(boolean appointment, boolean fork) {
-        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointment, fork, leaving, lossAllowed);
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointment, fork, lossAllowed);
     }
 
-    public Leadership asked(Optional<Leaving> toLeave, boolean loss) {
-        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, toLeave, loss);
+    public Leadership allowing(boolean loss) {
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, loss);
     }
 }

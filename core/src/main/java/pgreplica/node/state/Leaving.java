@@ -2,12 +2,100 @@ package pgreplica.node.state;
 
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.base.Term;
 
-/**
- * A primary that gives its place up.
- *
- * @param sinceMillis since when writes have been refused for it; while {@link Planned#drains}, when it began
- * @param written     where its WAL ended when the fence was seen to be closed: all acknowledged commits are before it;
- *                    {@link Lsn#ZERO} until then
- */
-public record Leaving(NodeId target, long sinceMillis, Lsn written) {}
+/** How far the primary here has come in giving its place up. {@link Stage} says what holds in each stage. */
+public sealed interface Leaving {
+    /** Why a primary hands over. */
+    enum Cause {
+        REQUEST, STOP, RESTART, OTHER_SITE,
+        /** Also replaces another cause when the server is found to ail: it might never end a shutdown. */
+        ILL_HEALTH
+    }
+
+    /** The stages of an operator's stop, which the postmaster holds back until {@link Stopping}. */
+    sealed interface WithoutHandover extends Leaving {}
+
+    record Staying() implements WithoutHandover {}
+
+    /** @param sinceMillis when the server was told to stop, or when its handover last got on */
+    record StopWaiting(long sinceMillis, boolean handoverBegun) implements WithoutHandover {}
+
+    /** @param sinceMillis the beginning until the end of the WAL is in the Raft log, then a standby's last progress */
+    record NotingEnd(long sinceMillis) implements WithoutHandover {}
+
+    record Stopping() implements WithoutHandover {}
+
+    /**
+     * @param sinceMillis from when the time limit of the step counts
+     * @param otherwise   what remains if the handover is given up: a stop may come at any step
+     */
+    record HandingOver(Cause cause, NodeId target, Term term, Step step, long sinceMillis, WithoutHandover otherwise)
+            implements Leaving {
+        public HandingOver at(Step next, long since) {
+            return new HandingOver(cause, target, term, next, since, otherwise);
+        }
+
+        public HandingOver with(Cause why, WithoutHandover remains) {
+            return new HandingOver(why, target, term, step, sinceMillis, remains);
+        }
+    }
+
+    /** The stages of a handover, in their order. */
+    sealed interface Step {}
+
+    /** @param formerTookMillis how long the checkpoint before this one took */
+    record Checkpointing(long askedAtMillis, long formerTookMillis) implements Step {}
+
+    record AwaitingReplay() implements Step {}
+
+    record Draining(long holdsUntilMillis) implements Step {}
+
+    /**
+     * @param written   where the WAL ended when the fence was seen to be closed: all acknowledged commits are before
+     *                  it; {@link Lsn#ZERO} until then
+     * @param confirmed what the target had confirmed when it was last seen to get on
+     */
+    record Sending(long holdsUntilMillis, Lsn written, Lsn confirmed) implements Step {
+        public static Sending holding(long untilMillis) {
+            return new Sending(untilMillis, Lsn.ZERO, Lsn.ZERO);
+        }
+    }
+
+    record ShuttingDown() implements Step {}
+
+    /** The target has the shutdown checkpoint, or is not waited for any longer. */
+    record Transferring() implements Step {}
+
+    default Stage stage() {
+        return switch (this) {
+            case Staying _ -> Stage.STAYING;
+            case StopWaiting _ -> Stage.STOP_WAITING;
+            case NotingEnd _ -> Stage.NOTING_END;
+            case Stopping _ -> Stage.STOPPING;
+            case HandingOver handover -> switch (handover.step()) {
+                case Checkpointing _ -> Stage.CHECKPOINTING;
+                case AwaitingReplay _ -> Stage.AWAITING_REPLAY;
+                case Draining _ -> Stage.DRAINING;
+                case Sending _ -> Stage.SENDING;
+                case ShuttingDown _ -> Stage.SHUTTING_DOWN;
+                case Transferring _ -> Stage.TRANSFERRING;
+            };
+        };
+    }
+
+    /** How far an operator's stop has come, whether or not a handover runs. */
+    default WithoutHandover stop() {
+        return this instanceof HandingOver handover ? handover.otherwise() : (WithoutHandover) this;
+    }
+
+    default boolean stopWaits() {
+        return stop() instanceof StopWaiting || stop() instanceof NotingEnd;
+    }
+
+    /** New transactions wait at their first write, until then at the latest; 0: they do not wait. */
+    default long holdsUntilMillis() {
+        if (!(this instanceof HandingOver handover) || !stage().holdsWrites()) return 0;
+        return handover.step() instanceof Draining(var until) ? until : ((Sending) handover.step()).holdsUntilMillis();
+    }
+}

@@ -21,6 +21,7 @@ import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.ServerStart;
 import pgreplica.node.message.Settings;
+import pgreplica.node.state.Leaving.HandingOver;
 import pgreplica.node.state.NodeState.Fence;
 import pgreplica.node.state.NodeState.Health;
 import pgreplica.node.state.NodeState.Instructed;
@@ -68,7 +69,9 @@ public final class Turn {
     /** The cluster that this one follows, or that may follow it. */
     public @Owner("site") Other other;
 
-    public @Owner("handover") Planned planned;
+    public @Owner("handover") Leaving leaving;
+    /** {@code pg_replica.handover_patience}; 0 until the host has told it. */
+    public @Owner("handover") int patienceMillis;
     public @Owner("handover") Health health;
     public @Owner("handover") Restarts restarts;
 
@@ -104,7 +107,8 @@ public final class Turn {
         syncing = before.syncing();
         instructed = before.instructed();
         other = before.other();
-        planned = before.planned();
+        leaving = before.leaving();
+        patienceMillis = before.patienceMillis();
         health = before.health();
         restarts = before.restarts();
         reported = before.reported();
@@ -115,8 +119,8 @@ public final class Turn {
         return new NodeStep(
                 new NodeState(settings, random, raft, cluster, applied, peers, gate, fence, requests, nextRequestId,
                         instance, observed, operation, server, sync, syncAsked, slots, questions, leadership, vacancy,
-                        syncing, instructed, other, planned, health, restarts, reported, looksOftenUntilMillis,
-                        overload),
+                        syncing, instructed, other, leaving, patienceMillis, health, restarts, reported,
+                        looksOftenUntilMillis, overload),
                 List.copyOf(actions));
     }
 
@@ -148,7 +152,13 @@ public final class Turn {
 
     /** Whether this step has begun or ended the wait of new transactions. */
     public boolean holdChanged() {
-        return planned.holdsUntilMillis() != before.planned().holdsUntilMillis();
+        return leaving.holdsUntilMillis() != before.leaving().holdsUntilMillis();
+    }
+
+    /** The handover that the primary here has begun in this term. */
+    public Optional<HandingOver> handover() {
+        return leaving instanceof HandingOver begun && begun.term().equals(term()) ? Optional.of(begun)
+                : Optional.empty();
     }
 
     /** The node's status before this step. */

@@ -5,6 +5,7 @@ import java.util.List;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.state.Leaving.Staying;
 import pgreplica.raft.Message;
 import pgreplica.simulator.explore.Choice.Kind;
 
@@ -208,7 +209,7 @@ final class Moves {
         if (!member.powered() || member.frozen()) return;
         if (mayWrite(index)) free(Kind.WRITE, index);
         if (member.isRunning() && member.state().raft().isLeader() && member.postgres().isPrimary()
-                && member.state().leadership().leaving().isEmpty()) {
+                && member.state().leaving() instanceof Staying) {
             deviation(Kind.REQUEST, index);
             if (machine.clock == Clock.SHARED) deviation(Kind.SHORTEN, index);
             for (int wish = 0; wish < Machine.WISHES.size(); wish++) {

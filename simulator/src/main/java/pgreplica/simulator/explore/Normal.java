@@ -121,7 +121,7 @@ final class Normal {
             Map.entry("Fence.untilMillis", new Rule.Until()),
             Map.entry("Vacancy.triedAtMillis", since(TIMEOUT * 5 + 1)),
             Map.entry("Vacancy.graceSinceMillis", since(Machine.GRACE_MILLIS + 1)),
-            Map.entry("Leaving.sinceMillis", since(TIMEOUT * 3 + 1)),
+            Map.entry("HandingOver.sinceMillis", since(TIMEOUT * 3 + 1)),
             Map.entry("AppendRequest.sentAtMillis", since(TIMEOUT + 1)),
             Map.entry("AppendReply.sentAtMillis", since(TIMEOUT + 1)),
             Map.entry("InstallSnapshot.sentAtMillis", since(TIMEOUT + 1)),
@@ -145,7 +145,7 @@ final class Normal {
             Map.entry("Fence.untilMillis", new Rule.Fixed(TIMEOUT * 4 / 5)),
             Map.entry("Vacancy.triedAtMillis", new Rule.Fixed(-TIMEOUT * 9 / 2)),
             Map.entry("Vacancy.graceSinceMillis", new Rule.Fixed(TIMEOUT / 2 - Machine.GRACE_MILLIS)),
-            Map.entry("Leaving.sinceMillis", new Rule.Fixed(-TIMEOUT / 2)),
+            Map.entry("HandingOver.sinceMillis", new Rule.Fixed(-TIMEOUT / 2)),
             Map.entry("AppendRequest.sentAtMillis", new Rule.Fixed(0)),
             Map.entry("AppendReply.sentAtMillis", new Rule.Fixed(0)),
             Map.entry("InstallSnapshot.sentAtMillis", new Rule.Fixed(0)),
@@ -190,7 +190,7 @@ final class Normal {
         var raft = state.raft();
         int hash = Objects.hash(raft.ballot(), raft.role(), raft.promises(), raft.gone(), raft.preparing(),
                 raft.nextDeadlineMillis(), raft.commitIndex(), state.gate(), state.operation(), state.server(),
-                state.vacancy(),
+                state.vacancy(), state.leaving(),
                 state.leadership(), state.syncing(), state.fence(), state.syncAsked(), state.instructed());
         hash = hash * 31 + lasting.get(raft.log());
         hash = hash * 31 + lasting.get(state.cluster());
