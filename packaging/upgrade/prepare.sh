@@ -39,6 +39,9 @@ look_at_server() {
         "%: this file in the old data directory would be lost. Move it out"
     refuse_any "select slot_name::text from pg_replication_slots where slot_type = 'logical'" \
         "logical replication slots would be lost: %. Drop them, and make them anew after the upgrade"
+    refuse_any "select subname || ' in ' || datname from pg_subscription join pg_database d on d.oid = subdbid
+        where $OLD < 17" \
+        "subscriptions would lose their tables and their position: %. Drop them, and make them anew after the upgrade"
     refuse_any "select 'paused' where case when pg_is_in_recovery() then pg_is_wal_replay_paused() end" \
         "replay is % here. Call pg_wal_replay_resume()"
     refuse_any "select 'fenced' where current_setting('in_hot_standby')::bool <> pg_is_in_recovery()" \
@@ -104,12 +107,28 @@ note_facts() {
     done | put facts
 }
 
+ENABLE_CHECKSUMS="Its tables would be unreadable. Stop it, and run pg_checksums --enable there"
+has_checksums() { [ "$(control "$1" "$2" 'Data page checksum version')" != 0 ]; }
+
+# Each standby gets the primary's control file, which says whether its pages have checksums.
+compare_checksums() {
+    local address own query="select pg_is_in_recovery(), current_setting('data_checksums')"
+    own=$(ask "$query")
+    for address in $PEERS; do
+        case "$own $(peer "$address" -c "$query" 2>/dev/null)" in
+            'f|on t|off') refuse "the primary has data checksums, and $address has none. $ENABLE_CHECKSUMS" ;;
+            't|off f|on') refuse "the primary has data checksums, and this standby has none. $ENABLE_CHECKSUMS" ;;
+            't|on f|off') say "this standby will lose its data checksums, because the primary has none" ;;
+        esac
+    done
+}
+
 segment_size() { echo "--wal-segsize=$(($(control "$OLD_BIN" "$OLD_DATA" 'Bytes per WAL segment') >> 20))"; }
 
 # As the old one was made.
 make_data_directory() {
     local options=(--no-sync --auth=reject -U "$PGUSER" "$(segment_size)")
-    if [ "$(control "$OLD_BIN" "$OLD_DATA" 'Data page checksum version')" != 0 ]; then
+    if has_checksums "$OLD_BIN" "$OLD_DATA"; then
         options+=(--data-checksums)
     elif [ "$NEW" -ge 18 ]; then
         options+=(--no-data-checksums)
@@ -178,23 +197,38 @@ pg_upgrade() {
         )"
 }
 
-# pg_upgrade --check does not notice a view that the new version cannot make. Making the schema there does.
+# Starts an empty server of the new version with this node's configuration, and the options $1.
+start_scratch() {
+    "$NEW_BIN/pg_ctl" -s -D scratch -l scratch.log start -o "-c config_file='$NEW_CONFIG/postgresql.conf' \
+        -c data_directory='$WORK/scratch' -c external_pid_file='$WORK/pid' -c cluster_name=$SERVING \
+        -c shared_preload_libraries='$LIBRARIES' -c listen_addresses= -k '$WORK' -p $PGPORT -c shared_buffers=32MB \
+        -c huge_pages=off -c fsync=off -c archive_mode=off -c synchronous_standby_names= -c logging_collector=off \
+        -c log_destination=stderr -c default_transaction_read_only=off -c default_tablespace= $1" 9>&- ||
+        refuse "PostgreSQL $NEW does not start with these settings: $(tail -n 5 scratch.log)"
+}
+
+# Makes the whole schema in the new version. That finds an extension or a locale that this host lacks, and a view that
+# the new version cannot make, which pg_upgrade --check does not notice.
 rehearse() {
     local status=0
-    pg_upgrade --check -p "$PGPORT" -P 50433
     "$NEW_BIN/initdb" --no-sync --auth=trust -U "$PGUSER" "$(segment_size)" -D scratch >/dev/null
     put_mark "$WORK/scratch"
-    "$NEW_BIN/pg_ctl" -s -D scratch -l scratch.log start -o "-c config_file='$NEW_CONFIG/postgresql.conf' \
-        -c data_directory='$WORK/scratch' -c hba_file='$WORK/scratch/pg_hba.conf' -c external_pid_file='$WORK/pid' \
-        -c shared_preload_libraries='$LIBRARIES' -c listen_addresses= -k '$WORK' -p $PGPORT -c shared_buffers=32MB \
-        -c huge_pages=off -c fsync=off -c archive_mode=off -c synchronous_standby_names= -c cluster_name=$SERVING" 9>&- ||
-        refuse "PostgreSQL $NEW does not start with these settings: $(tail -n 5 scratch.log)"
+    cp "$NEW_DATA/postgresql.auto.conf" scratch
+    # The node's pg_hba.conf has to load, but may ask for a password that this server does not have.
+    start_scratch "-c hba_file='$("$NEW_BIN/postgres" -D "$NEW_CONFIG" -C hba_file)'"
+    "$NEW_BIN/pg_ctl" -s -D scratch -m fast stop
+    start_scratch "-c hba_file='$WORK/scratch/pg_hba.conf'"
     "$NEW_BIN/pg_dumpall" -w --schema-only --no-tablespaces --no-role-passwords 2>schema.log |
         grep -avxF "$(ask "select format('CREATE ROLE %I;', current_user)")" 2>/dev/null |
-        sql -h "$WORK" >/dev/null 2>>schema.log || status=$?
+        sed '/^CREATE UNLOGGED TABLE /w emptied' 2>/dev/null | sql -h "$WORK" >/dev/null 2>>schema.log || status=$?
     "$NEW_BIN/pg_ctl" -s -D scratch -m immediate stop
     remove "$WORK/scratch"
+    # Minor releases have added this option to each new column, in all major versions at the same time.
+    ! grep -q 'unrecognized parameter "pg_attver"' schema.log ||
+        refuse "the minor release of PostgreSQL $NEW is older than that of $OLD, and does not know its column option" \
+            "pg_attver. Install the latest minor release of $NEW"
     [ "$status" = 0 ] || refuse "the schema cannot be made in PostgreSQL $NEW: $(grep -ai -m 1 -A 2 error schema.log)"
+    [ ! -s emptied ] || say "unlogged tables will be empty: $(cut -d' ' -f4- emptied | sed 's/ ($//' | paste -sd' ')"
 }
 
 prepare() {
@@ -205,16 +239,20 @@ prepare() {
     look_at_server
     look_at_old_directory
     note_facts
+    compare_checksums
     make_data_directory
     look_at_room
     copy_configuration
     if [ "$(ask 'select pg_is_in_recovery()')" = f ]; then
         look_at_cluster
-        rehearse
+        pg_upgrade --check -p "$PGPORT" -P 50433
         ask "select 'the physical slot ' || slot_name || ' is not kept; its reader needs a new base backup'
             from pg_replication_slots where slot_name !~ '^pg_replica_' and not temporary"
         mark primary
     fi
+    rehearse
+    [[ $(ask 'show archive_command') != *pgbackrest* ]] ||
+        say "pgBackRest will archive nothing until pg1-path names the new data directory, and stanza-upgrade has run"
     for address in $PEERS; do
         # A node that is silent may be in the middle of its upgrade.
         [ -e primary ] || [ "$(state_of "$address")" != silent ] || continue

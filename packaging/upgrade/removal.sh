@@ -143,6 +143,7 @@ remove_old() {
     may_remove "$OLD_DATA"
     remove "$OLD_FILES"
     remove "$OLD_DATA"
+    rm -f "$(ask 'show data_directory')"/{"$ARCHIVE","$UPGRADED"}
     # In a container the new state directory has taken its path.
     [[ ! -d $OLD_STATE || $OLD_STATE = "$(ask 'show pg_replica.state_dir')" ]] ||
         say "the old state directory $OLD_STATE is not used any more"

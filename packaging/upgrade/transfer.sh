@@ -4,10 +4,17 @@
 # ---- on the primary
 
 await_standbys() {
-    await_all ready
+    local missing
+    while true; do
+        missing=$(not_telling ready)
+        [ -n "$missing" ] || break
+        say_once "waiting for pg_replica_upgrade $NEW on $missing"
+        ! is_time_to_look || end_if_refused
+    done
     look_at_server
     [ "$(ask 'select pg_is_in_recovery()')" = f ] || refuse "this server is not the primary any more"
     look_at_cluster
+    compare_checksums
     ask checkpoint
 }
 
@@ -18,11 +25,20 @@ begin() {
     [ ! -e primary ] || ask 'select pg_replica.pause()' >/dev/null
 }
 
-# Waits a minute at most until the node that "$@" asks has replayed the primary's shutdown checkpoint.
-await_replay() {
-    local until=$((SECONDS + 60)) checkpoint
-    checkpoint=$(cut -d' ' -f3 position)
-    until [ "$("$@" -c "select pg_last_wal_replay_lsn() > '$checkpoint'")" = t ]; do
+# Whether the node that "$@" asks has replayed the primary's shutdown checkpoint.
+has_replayed() { [ "$("$@" -c "select pg_last_wal_replay_lsn() > '$(cut -d' ' -f3 position)'" 2>/dev/null)" = t ]; }
+
+majority_has_replayed() {
+    local address count=0
+    for address in $PEERS; do
+        is_majority_with "$count" || ! has_replayed peer "$address" || count=$((count + 1))
+    done
+    is_majority_with "$count"
+}
+
+within_a_minute() {
+    local until=$((SECONDS + 60))
+    until "$@"; do
         [ "$SECONDS" -lt "$until" ] || return 1
         sleep 0.1
     done
@@ -44,13 +60,10 @@ continue_timelines() {
 }
 
 upgrade() {
-    local address
     [ "$(control "$OLD_BIN" "$OLD_DATA" 'Database cluster state')" = 'shut down' ] ||
         refuse "the primary was not shut down cleanly"
     control_position >position
-    for address in $PEERS; do
-        await_replay peer "$address" || refuse "the standby at $address has not replayed all WAL of the primary"
-    done
+    within_a_minute majority_has_replayed || refuse "too few standbys have replayed all WAL of the primary"
     pg_upgrade -s "$WORK"
     continue_timelines
     say "pg_upgrade is done"
@@ -71,14 +84,38 @@ pack() {
     mark packed
 }
 
-# As a standby the server writes to no relation. It runs without pg_replica, or the old nodes would admit it.
-serve() {
+# Starts the new data under the name $1, with the options $2. As a standby the server writes to no relation. It runs
+# without pg_replica, or the old nodes would admit it.
+start_read_only() {
     stop_helpers
     "$NEW_BIN/pg_ctl" -s -D "$NEW_CONFIG" -l serving.log start -o "-c shared_preload_libraries='$LIBRARIES' \
-        -c cluster_name=$SERVING -c archive_mode=off -c wal_level=$WAL_LEVEL -c hot_standby=on -c wal_log_hints=on \
-        -c primary_conninfo= -c restore_command=" 9>&- ||
+        -c cluster_name=$1 -c archive_mode=off -c wal_level=$WAL_LEVEL -c hot_standby=on -c wal_log_hints=on \
+        -c primary_conninfo= -c restore_command= -c track_activities=on ${2:-}" 9>&- ||
         refuse "PostgreSQL $NEW does not start: $(tail -n 5 serving.log)"
-    await_all linked
+}
+
+# Waits until all standbys have linked their files, or a majority has and the others are silent.
+serve() {
+    local missing heard
+    start_read_only "$SERVING"
+    heard=$SECONDS
+    while true; do
+        missing=$(not_telling linked)
+        [ -n "$missing" ] || break
+        say_once "waiting for pg_replica_upgrade $NEW on $missing"
+        is_time_to_look || continue
+        case $(states) in
+            *new*) break ;;
+            *old_primary*) fail "another node takes writes with PostgreSQL $OLD" ;;
+        esac
+        end_if_refused
+        [ "$(not_telling %)" = "$missing" ] || heard=$SECONDS
+        if ((SECONDS - heard >= PATIENCE)) && is_majority_with $(($(wc -w <<<"$PEERS") - $(wc -w <<<"$missing"))); then
+            say "going on without $missing"
+            mark incomplete
+            break
+        fi
+    done
     mark committed
 }
 
@@ -92,7 +129,29 @@ download() {
             base64 -d >>"$ARCHIVE" || return 1
         offset=$((offset + piece))
     done
-    tar -xzf "$ARCHIVE" relations position nodes && echo "$1" >source && sync "$ARCHIVE" relations position nodes source
+    tar -xzf "$ARCHIVE" relations position nodes && sync "$ARCHIVE" relations position nodes source
+}
+
+# The others have finished without this node. Without their archive, or without all WAL, it will be cloned.
+fetch_late() {
+    local address
+    for address in $PEERS; do
+        echo "$address" >source
+        download "$address" 2>/dev/null || continue
+        [ "$(ask "select pg_last_wal_receive_lsn() > '$(cut -d' ' -f3 position)'")" != t ] ||
+            within_a_minute has_replayed sql || true
+        return 0
+    done
+    : >position
+}
+
+fetch_from() {
+    echo "$1" >source
+    {
+        download "$1" || return 1
+        within_a_minute has_replayed sql || is_left_behind ||
+            refuse "this standby has not replayed all WAL of the primary"
+    } 8> >(tell_working 9>&-)
 }
 
 # Queries go on here while the primary works.
@@ -104,15 +163,18 @@ fetch() {
         for address in $PEERS; do
             case $(state_of "$address") in
                 old_primary) primary=$address ;;
-                serving) download "$address" && break 2 ;;
-                new) refuse "the node at $address runs PostgreSQL $NEW already; $BY_HAND" ;;
+                serving) fetch_from "$address" && return ;;
+                new_primary) fetch_late && return ;;
             esac
         done
-        [ "$(ask 'select pg_is_in_recovery()')" = t ] ||
-            refuse "this server has become the primary. Run the command again"
+        case $(ask 'select pg_is_in_recovery()') in
+            f) refuse "this server has become the primary. Run the command again" ;;
+            '') fail "$OLD/$NAME does not answer. Start it, and run the command again" ;;
+        esac
         if [ -n "$primary" ]; then
-            [ -z "$stopped" ] || refuse "the primary takes writes with PostgreSQL $OLD again"
-            tell "$primary" ready
+            end_if_refused
+            [ -z "$stopped" ] || fail "the primary takes writes with PostgreSQL $OLD again"
+            tell "$primary" ready nobody_refuses
             told=yes
         elif [ -n "$told" ] && [ -z "$stopped" ]; then
             stopped=yes
@@ -121,7 +183,6 @@ fetch() {
         fi
         sleep 0.1
     done
-    await_replay sql || refuse "this standby has not replayed all WAL of the primary"
 }
 
 # All forks and segments of the relations that pg_upgrade has linked on the primary. A standby has no unlogged ones.
@@ -139,19 +200,43 @@ link_relations() {
     done
 }
 
-link() {
-    restore_control_file
-    # The only check that the files are those of the primary: no later step would notice older ones.
+# The only check that the files are those of the primary: no later step would notice older ones.
+is_at_position() {
     [ "$(control "$OLD_BIN" "$OLD_DATA" 'Database cluster state')" = 'shut down in recovery' ] &&
         [ "$(control "$OLD_BIN" "$OLD_DATA" "Min recovery ending loc's timeline")" = "$(cut -d' ' -f2 position)" ] &&
-        [ "$(control_position)" = "$(cat position)" ] ||
+        [ "$(control_position)" = "$(cat position)" ]
+}
+
+link_tablespaces() { find "$OLD_DATA/pg_tblspc" -maxdepth 1 -type l -exec cp -Pft "$NEW_DATA/pg_tblspc" {} +; }
+
+# The new data directory stays as initdb has made it, so the cluster clones it. The old data stays until --finish.
+give_up_data() {
+    control "$OLD_BIN" "$OLD_DATA" 'Database system identifier' | put position
+    echo "pg_replica.nodes = '$NODES'" | put nodes
+    link_tablespaces
+    "$NEW_BIN/initdb" --sync-only -D "$NEW_DATA" >/dev/null
+    mv "$OLD_DATA"/global/pg_control{,.old}
+    sync "$OLD_DATA/global"
+    mark committed
+    say "the other nodes were upgraded without this one, whose files cannot be linked. It will be cloned"
+}
+
+link() {
+    restore_control_file
+    if ! is_at_position && is_left_behind; then
+        give_up_data
+        return
+    fi
+    is_at_position ||
         refuse "this standby has stopped at \"$(control_position)\", and the primary at \"$(cat position)\"" \
             "(system identifier, timeline, checkpoint)"
     remove "$NEW_DATA" '*.conf'
     mkdir "$NEW_DATA/pg_tblspc"
     chmod --reference="$NEW_DATA" "$NEW_DATA/pg_tblspc"
-    find "$OLD_DATA/pg_tblspc" -type l -exec cp -Pt "$NEW_DATA/pg_tblspc" {} +
+    link_tablespaces
     tar -xzpf "$ARCHIVE" -C "$NEW_DATA" --keep-directory-symlink --anchored --exclude={relations,position,nodes}
+    has_checksums "$OLD_BIN" "$OLD_DATA" || ! has_checksums "$NEW_BIN" "$NEW_DATA" ||
+        refuse "the primary has data checksums, and this standby has none. $ENABLE_CHECKSUMS"
     # As pg_upgrade does: the old server must not start on files that the new one has changed.
     mv "$OLD_DATA"/global/pg_control{,.old}
     link_relations
@@ -162,17 +247,34 @@ link() {
     say "the data is upgraded; waiting for the other servers"
 }
 
-# The status is 3 if the primary has gone back to the old version.
+# A standby does not start with lower values than those in the primary's control file.
+limits_of_primary() {
+    LC_ALL=C "$NEW_BIN/pg_controldata" "$NEW_DATA" |
+        sed -nE 's/_xact/_transaction/; s/^(max_[a-z_]+) setting: */-c \1=/p' | paste -sd' '
+}
+
+# The status is 3 if the primary has gone back to the old version. If it stays silent, each standby starts its linked
+# data for the others to see, and a majority commits the upgrade without it.
 await_commit() {
-    local address
+    local address heard=$SECONDS linked shown=
     while true; do
+        linked=0
         for address in $PEERS; do
             case $(state_of "$address") in
-                new) mark committed && return ;;
-                serving) tell "$address" linked ;;
-                old*) [ "$address" != "$(cat source)" ] || exit 3 ;;
+                new*) break 2 ;;
+                serving) tell "$address" linked sleep 0.2 && heard=$SECONDS ;;
+                linked) linked=$((linked + 1)) ;;
+                old_primary) refusals >&2 && exit 3 ;;
+                old) [ "$address" != "$(<source)" ] || { refusals >&2 && exit 3; } ;;
             esac
         done
+        if ((SECONDS - heard >= PATIENCE)); then
+            say_once "the primary is silent; going on without it when a majority has linked its files"
+            ! is_majority_with "$linked" || break
+            [ -n "$shown" ] || start_read_only "${SERVING}_linked" "$(limits_of_primary)"
+            shown=yes
+        fi
         sleep 0.1
     done
+    mark committed
 }
