@@ -367,6 +367,19 @@ is_pristine(const PgrObservation *out)
 		   (out->identity_length == 0 && has_consent(out));
 }
 
+/* pg_replica_upgrade makes this file before the new version's first start, and removes it when there is a cluster. */
+static bool
+is_upgraded(void)
+{
+	static bool looked;
+	static bool exists;
+
+	if (!looked)
+		exists = pgr_file_exists("pg_replica.upgraded");
+	looked = true;
+	return exists;
+}
+
 static uint32
 flags_now(const PgrObservation *out)
 {
@@ -377,6 +390,8 @@ flags_now(const PgrObservation *out)
 		flags |= PGR_FLAG_REBUILT_STANDBY;
 	if (out->phase == PGR_POSTGRES_STARTING)
 		flags |= PGR_FLAG_NOT_CONSISTENT;
+	if (is_upgraded())
+		flags |= PGR_FLAG_UPGRADED;
 	if (!enableFsync)
 		flags |= PGR_FLAG_FSYNC_OFF;
 	if (pgr_order_pending() != PGR_WORK_NONE)

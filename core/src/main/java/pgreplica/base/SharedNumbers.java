@@ -47,6 +47,8 @@ public final class SharedNumbers {
         int WEAKER_COMMITS = 128;
         /** The server recovers a restored backup from the archive. */
         int RESTORED = 256;
+        /** The server has started with data that pg_replica_upgrade has just made. */
+        int UPGRADED = 512;
     }
 
     /** What the event TaskDone is about. */

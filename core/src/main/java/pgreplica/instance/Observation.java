@@ -44,10 +44,11 @@ public record Observation(
      * @param rebuiltStandby the data is a base backup that an operator has set up as a standby
      * @param weakerCommits  since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
      * @param restored       the server recovers from an archive, as an operator has asked it to
+     * @param upgraded       the server has started with data that {@code pg_replica_upgrade} has just made
      */
     public record Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
-            boolean weakerCommits, boolean restored) {
+            boolean weakerCommits, boolean restored, boolean upgraded) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** With a server log that takes messages, and no weaker commits. */
@@ -55,6 +56,14 @@ public record Observation(
                 boolean probeFailed, boolean noNewSessions) {
             this(rebuiltStandby, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions, false,
                     false, false);
+        }
+
+        /** With data that no upgrade has just made. */
+        public Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff, boolean workUnfinished,
+                boolean probeFailed, boolean noNewSessions, boolean logBlocked, boolean weakerCommits,
+                boolean restored) {
+            this(rebuiltStandby, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions,
+                    logBlocked, weakerCommits, restored, false);
         }
 
         public boolean ails() {

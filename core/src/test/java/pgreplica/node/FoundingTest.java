@@ -9,6 +9,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataIdentity;
+import pgreplica.instance.Observation.Flags;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
@@ -61,6 +62,62 @@ class FoundingTest {
         cluster.run(8000);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId(name));
         assertThat(cluster.member("n1").state.cluster().founding().orElseThrow().primary()).isEqualTo(new NodeId(name));
+    }
+
+    private void sameData(boolean upgraded) {
+        for (var name : List.of("n1", "n2", "n3")) {
+            used(name, 9000, 4, 0x1000000);
+            writtenBy("n1", name);
+            cluster.member(name).flags = new Flags(false, false, false, false, false, false, false, false, false,
+                    upgraded);
+        }
+        cluster.member("n1").wasPrimary = true;
+    }
+
+    private Optional<NodeId> primaryWithout(String... lost) {
+        look();
+        for (var name : lost) cluster.kill(name);
+        cluster.run(9000);
+        assertThat(cluster.open()).as("the others are waited for").isEmpty();
+        cluster.run(15_000);
+        return cluster.open();
+    }
+
+    @Test
+    void afterAnUpgradeAMajorityFoundsTheClusterAndTheFirstNodeJoinsLater() {
+        sameData(true);
+        assertThat(primaryWithout("n1")).contains(new NodeId("n2"));
+        cluster.start("n1");
+        cluster.run(8000);
+        assertThat(cluster.member("n1").upstream).contains(new NodeId("n2"));
+        assertThat(cluster.member("n2").state.raft().configuration().voters()).hasSize(3);
+    }
+
+    @Test
+    void afterAnUpgradeANodeMayBeLostBeforeItVotes() {
+        sameData(true);
+        look();
+        while (cluster.now < 9000 && cluster.member("n1").state.cluster().founding().isEmpty()) cluster.run(5);
+        assertThat(primaryWithout("n3")).contains(new NodeId("n1"));
+    }
+
+    @Test
+    void afterAnUpgradeAMinorityFoundsNothing() {
+        sameData(true);
+        assertThat(primaryWithout("n2", "n3")).isEmpty();
+    }
+
+    @Test
+    void afterAnUpgradeAFreshNodeMakesNoMajority() {
+        sameData(true);
+        cluster.member("n2").pristine = true;
+        assertThat(primaryWithout("n3")).isEmpty();
+    }
+
+    @Test
+    void withoutAnUpgradeAMajorityFoundsNothing() {
+        sameData(false);
+        assertThat(primaryWithout("n3")).isEmpty();
     }
 
     @Test

@@ -23,7 +23,7 @@ import pgreplica.raft.Input;
 import pgreplica.raft.Log;
 import pgreplica.raft.SnapshotImage;
 
-/** The first listed node founds the cluster alone, once all listed nodes are there and have the same list. */
+/** The first of the {@link Founders} founds the cluster alone, once all of them are there and have the same list. */
 final class ClusterFounding {
     private ClusterFounding() {}
 
@@ -36,14 +36,15 @@ final class ClusterFounding {
         if (obstacle.isPresent()) return;
 
         var primary = FoundingData.owner(turn);
+        var founders = Founders.of(turn);
         var nodes = new TreeSet<NodeId>();
-        for (var listed : turn.settings.listed()) nodes.add(listed.node());
+        for (var listed : founders) nodes.add(listed.node());
         var source = OwnStatus.of(turn, primary);
         var founding = new Founding(clusterId(turn), source.systemIdentifier(), primary, source.timeline(),
                 FoundingData.highestTimeline(turn), nodes);
 
         foundAlone(turn, founding);
-        turn.log("founding cluster " + founding.clusterId() + " of " + Settings.listText(turn.settings.listed())
+        turn.log("founding cluster " + founding.clusterId() + " of " + Settings.listText(founders)
                 + " with the data of " + primary + ", system identifier " + founding.systemIdentifier());
         Consensus.feed(turn, new Input.Campaign());
     }
@@ -68,7 +69,7 @@ final class ClusterFounding {
     private static Optional<String> obstacle(Turn turn) {
         String left = OwnStatus.leftBehind(turn);
         if (!left.isEmpty()) return Optional.of(left);
-        for (var listed : turn.settings.listed()) {
+        for (var listed : Founders.of(turn)) {
             if (listed.node().equals(turn.self())) continue;
             var peer = turn.peer(listed.node());
             if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis() * 2L)) {

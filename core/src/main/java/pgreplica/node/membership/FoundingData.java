@@ -26,7 +26,7 @@ final class FoundingData {
     /** Why the cluster cannot begin with anybody's data yet, naming what to do; empty if it can. */
     static Optional<String> obstacle(Turn turn) {
         boolean onlyWitnesses = true;
-        for (var listed : turn.settings.listed()) {
+        for (var listed : Founders.of(turn)) {
             var facts = OwnStatus.of(turn, listed.node());
             if (facts.data() == DataCondition.WITNESS) continue;
             onlyWitnesses = false;
@@ -90,7 +90,7 @@ final class FoundingData {
     static NodeId owner(Turn turn) {
         var used = used(turn);
         if (!used.isEmpty()) return furthest(turn, used);
-        for (var listed : turn.settings.listed()) {
+        for (var listed : Founders.of(turn)) {
             if (OwnStatus.of(turn, listed.node()).data() != DataCondition.WITNESS) return listed.node();
         }
         return turn.self();
@@ -98,7 +98,7 @@ final class FoundingData {
 
     static Timeline highestTimeline(Turn turn) {
         var highest = Timeline.NONE;
-        for (var listed : turn.settings.listed()) {
+        for (var listed : Founders.of(turn)) {
             var timeline = OwnStatus.of(turn, listed.node()).timeline();
             if (timeline.isAfter(highest)) highest = timeline;
         }
@@ -107,7 +107,7 @@ final class FoundingData {
 
     private static List<NodeId> used(Turn turn) {
         var used = new ArrayList<NodeId>();
-        for (var listed : turn.settings.listed()) {
+        for (var listed : Founders.of(turn)) {
             if (OwnStatus.of(turn, listed.node()).data() == DataCondition.UNCLAIMED) used.add(listed.node());
         }
         return used;
@@ -124,7 +124,7 @@ final class FoundingData {
     /** Describes each node's data, but only when all of them are known, so that the server log gets the text once. */
     private static String whichIsNewest(Turn turn) {
         var found = new ArrayList<NodeId>();
-        for (var listed : turn.settings.listed()) {
+        for (var listed : Founders.of(turn)) {
             var data = OwnStatus.of(turn, listed.node()).data();
             boolean isFormer = data == DataCondition.STRANGER;
             if (data == DataCondition.UNKNOWN

@@ -19,12 +19,13 @@ public final class VoterAdmission {
 
     public static void foundOrAdmit(Turn turn) {
         if (Membership.isBlank(turn)) {
-            if (turn.settings.isFounder() && !turn.settings.beforeStart()) ClusterFounding.found(turn);
+            boolean first = Founders.of(turn).getFirst().node().equals(turn.self());
+            if (first && !turn.settings.beforeStart()) ClusterFounding.found(turn);
             return;
         }
         if (!turn.raft.isLeader() || !turn.raft.committedOwnTerm()) return;
         admit(turn);
-        if (!turn.cluster.foundingComplete() && Membership.missingFounders(turn).isEmpty() && !hasUncommitted(turn)) {
+        if (!turn.cluster.foundingComplete() && Founders.haveJoined(turn) && !hasUncommitted(turn)) {
             Consensus.propose(turn, new ClusterCommand.CompleteFounding());
         }
     }
