@@ -18,12 +18,13 @@
 
 #include "runtime/shared_numbers.h"
 #include "settings/settings.h"
+#include "state/identity.h"
 #include "wal/comparison.h"
 
 #define PGR_SLOT_WISHES 32
 #define PGR_COPIED_SLOTS 20 /* slots that belong to no node; further ones get no copies */
 #define PGR_TASK_DETAIL_SIZE 256
-#define PGR_LATER_FILE_SIZE 512
+#define PGR_LATER_FILE_SIZE (PGR_IDENTITY_MAX + 64) /* the floor: an identity, and a position in the WAL */
 
 /* The roles that pg_replica.role_change_command is told. */
 typedef enum PgrRole

@@ -73,7 +73,6 @@ pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n)
 	pgr_assistant_wake();
 }
 
-/* Nobody waits for this file of the state directory.  The core never sends one that is too large. */
 void
 pgr_assistant_give_up_slot(int64 look_id, const char *name)
 {
@@ -84,14 +83,19 @@ pgr_assistant_give_up_slot(int64 look_id, const char *name)
 	pgr_assistant_wake();
 }
 
+/* Nobody waits for this file of the state directory. */
 void
 pgr_assistant_store(const char *name, const void *content, uint32 length)
 {
-	Assert(length > 0 && length <= PGR_LATER_FILE_SIZE);
+	if (length > PGR_LATER_FILE_SIZE)
+	{
+		ereport(LOG, (errmsg("pg_replica does not write the state file \"%s\": %u bytes are too many", name, length)));
+		return;
+	}
 	SpinLockAcquire(&pgr_assistant->mutex);
 	strlcpy(pgr_assistant->file_name, name, sizeof(pgr_assistant->file_name));
-	memcpy(pgr_assistant->file_content, content, Min(length, PGR_LATER_FILE_SIZE));
-	pgr_assistant->file_length = Min(length, PGR_LATER_FILE_SIZE);
+	memcpy(pgr_assistant->file_content, content, length);
+	pgr_assistant->file_length = length;
 	SpinLockRelease(&pgr_assistant->mutex);
 	pgr_assistant_wake();
 }

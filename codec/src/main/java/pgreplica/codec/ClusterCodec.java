@@ -123,8 +123,9 @@ final class ClusterCodec {
         var appointments = in.list(ClusterState.MAX_APPOINTMENTS, ClusterCodec::readAppointment);
         var sync = readSync(in);
         int flags = in.u8();
+        // Releases before 1.4.0 have written any number of removed names.
         return new ClusterState(founding, complete, appointments, sync, (flags & PAUSED) != 0,
-                in.<NodeId>set(MOST_NODES, Words::readNode), followingOf(flags & ~(PAUSED | REQUIRES_WAL)),
+                in.<NodeId>set(Integer.MAX_VALUE, Words::readNode), followingOf(flags & ~(PAUSED | REQUIRES_WAL)),
                 (flags & REQUIRES_WAL) == 0 ? Optional.empty() : Optional.of(readRequired(in)));
     }
 

@@ -133,7 +133,7 @@ final class LogFile {
         if (mark != BATCH_MARK || found != number || headSum != headSum(number, length)) return Optional.empty();
         if (length < 0 || length > in.remaining() || in.checksum(length) != bodySum) return Optional.empty();
         var body = in.part(length);
-        var entries = body.list(RaftCodec.MOST_ENTRIES, RaftCodec::readEntry);
+        var entries = body.list(Integer.MAX_VALUE, RaftCodec::readEntry);
         body.finish();
         return Optional.of(entries);
     }

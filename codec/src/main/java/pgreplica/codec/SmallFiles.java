@@ -2,7 +2,11 @@ package pgreplica.codec;
 
 import java.util.Optional;
 import pgreplica.base.InvariantViolation;
+import pgreplica.base.Lsn;
+import pgreplica.base.Timeline;
 import pgreplica.base.VoterId;
+import pgreplica.cluster.Lineage;
+import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.node.message.Action;
 import pgreplica.raft.Ballot;
@@ -13,6 +17,7 @@ final class SmallFiles {
     static final String INSTANCE = "instance";
     static final String FLOOR = "floor";
     private static final int VERSION = 1;
+    private static final int CUT_FLOOR_BYTES = 512;
 
     private SmallFiles() {}
 
@@ -70,7 +75,10 @@ final class SmallFiles {
         return out.seal().toBytes();
     }
 
+    /** Releases before 1.4.0 cut this file off if the cluster's id was too long. It then applies to no data. */
     static Action.NoteFloor floorOf(byte[] content) {
+        if (content.length == CUT_FLOOR_BYTES && new ByteReader(content).skip(1).u32() > Lineage.LONGEST)
+            return new Action.NoteFloor(DataIdentity.NONE, Timeline.NONE, Lsn.ZERO);
         try {
             var in = opened(FLOOR, content);
             var floor = new Action.NoteFloor(InstanceCodec.readIdentity(in), Words.readTimeline(in), Words.readLsn(in));

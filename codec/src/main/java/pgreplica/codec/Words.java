@@ -90,17 +90,20 @@ final class Words {
         return parts;
     }
 
-    /** A number of 18 digits at most, which may have a minus before it. */
+    /** A number in the range of a long, which may have a minus before it. */
     static long number(String text, int radix) {
         int first = text.startsWith("-") ? 1 : 0;
-        if (text.length() == first || text.length() > first + 18) throw new Malformed("no number of 1 to 18 digits");
+        if (text.length() == first || text.length() > first + 19) throw new Malformed("no number of 1 to 19 digits");
         long number = 0;
         for (int i = first; i < text.length(); i++) {
             int digit = "0123456789ABCDEF".indexOf(text.charAt(i));
             if (digit < 0 || digit >= radix) throw new Malformed("a number with a character that is no digit");
             number = number * radix + digit;
         }
-        return first == 1 ? -number : number;
+        if (first == 1) number = -number;
+        if (text.length() == first + 19 && !Long.toString(number).equals(text))
+            throw new Malformed("a number beyond 64 bits");
+        return number;
     }
 
     static Timeline timeline(String text) {

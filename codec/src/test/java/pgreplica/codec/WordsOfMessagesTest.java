@@ -33,7 +33,7 @@ class WordsOfMessagesTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"compare_wal", "compare_wal|3 0/1 now standby", "compare_wal|3 01 now standby 6f",
-            "server_waits|1", "server_waits|soon|", "restart_server|1234567890123456789", "appointments|2",
+            "server_waits|1", "server_waits|soon|", "restart_server|9223372036854775808", "appointments|2",
             "appointments|2|n1 5", "appointments|2147483648|n1 5 7", "slots_of_others|barman|1A"})
     void aVerbWithWrongWordsIsMalformed(String said) {
         var words = List.of(said.split("\\|", -1));

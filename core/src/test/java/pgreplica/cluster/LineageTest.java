@@ -2,6 +2,8 @@ package pgreplica.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.ArrayList;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** B15: a cluster's id says which clusters were given up for it. */
@@ -24,6 +26,26 @@ class LineageTest {
         assertThat(Lineage.isGivenUpFor(LOST, LOST)).isFalse();
         assertThat(Lineage.isGivenUpFor(next, Lineage.successor(LOST, "1f2"))).as("another survivor's").isFalse();
         assertThat(Lineage.isGivenUpFor(LOST, "")).isFalse();
+    }
+
+    @Test
+    void aShortenedIdKnowsTheFirstClusterAndTheLatestOnes() {
+        var ids = new ArrayList<>(List.of(LOST));
+        for (int i = 0; i < 200; i++) {
+            var last = ids.getLast();
+            var next = Lineage.adopter(last, Integer.toHexString(0x10000000 + i));
+            var sibling = Lineage.successor(last, "1f");
+            assertThat(next).hasSizeLessThanOrEqualTo(Lineage.LONGEST);
+            assertThat(next.startsWith(last)).isEqualTo(i < 46).isNotEqualTo(Lineage.isFull(last));
+            assertThat(Lineage.isAdoptedBy(last, next)).isTrue();
+            assertThat(Lineage.isAdoptedBy(last, sibling)).isFalse();
+            assertThat(Lineage.isGivenUpFor(LOST, next)).isTrue();
+            assertThat(ids.subList(Math.max(0, ids.size() - 45), ids.size()))
+                    .allMatch(former -> Lineage.isGivenUpFor(former, next));
+            assertThat(List.of(sibling, last.replace(LOST, "another"))).noneMatch(id -> Lineage.isGivenUpFor(id, next));
+            ids.add(next);
+            assertThat(ids).noneMatch(former -> Lineage.isGivenUpFor(next, former));
+        }
     }
 
     @Test

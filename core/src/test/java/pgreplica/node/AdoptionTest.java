@@ -16,6 +16,8 @@ import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
+import pgreplica.node.message.Settings;
+import pgreplica.node.message.StoredFiles;
 
 /** {@code adopt()}: data that was restored or copied becomes the cluster's (B23). */
 class AdoptionTest {
@@ -100,6 +102,37 @@ class AdoptionTest {
         restore();
         ask(consent(), 2);
         assertAdopted(15);
+    }
+
+    @Test
+    void theOthersFollowAlsoWhenTheIdIsShortened() {
+        for (int night = 0; night < 55; night++) {
+            restore();
+            assertThat(ask(consent(), 2).ok()).isTrue();
+            cluster.run(4000);
+            assertThat(cluster.open()).as("night " + night).contains(N3);
+            assertThat(cluster.member("n1").upstream).contains(N3);
+        }
+        assertThat(cluster.member("n1").identity.clusterId()).contains("+..+");
+
+        restore();
+        var had = cluster.member("n2").state;
+        var its = had.settings();
+        var older = new Settings(its.self(), its.listed(), 1000, 100, 5000, -1, 0, its.sync(), false, "1.3.0",
+                its.collation(), false, 0);
+        cluster.member("n2").state = Node.start(older,
+                new StoredFiles(Optional.of(had.raft().self()), had.raft().ballot(), had.raft().log(), had.instance()),
+                1, cluster.now).state();
+        cluster.start("n2");
+        cluster.run(5000);
+        assertThat(dryRun().text()).contains("n2 runs another release of pg_replica");
+    }
+
+    @Test
+    void aBackupThatIsTooOldToBePromotedIsRefused() {
+        restore();
+        assertThat(ask(consent(), 4003).text()).contains("is not adopted: it is more than 4000 timelines old");
+        assertThat(ask(consent(), 4002).ok()).isTrue();
     }
 
     @Test

@@ -6,6 +6,7 @@ import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
+import pgreplica.cluster.ClusterState;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Settings;
 import pgreplica.node.state.Turn;
@@ -97,6 +98,13 @@ public final class Membership {
 
     public static String takenOut(NodeId node) {
         return node + " was taken out of the cluster: SELECT pg_replica.add_node('" + node + "') takes it back";
+    }
+
+    /** What an operator has to do before one more node can be removed; empty if nothing. */
+    public static Optional<String> roomForRemoval(Turn turn) {
+        int excess = turn.cluster.removed().size() + 1 - ClusterState.MAX_REMOVED;
+        return excess <= 0 ? Optional.empty()
+                : Optional.of("pg_replica.add_node() for " + excess + " or more removed names whose servers are gone");
     }
 
     public static Optional<VoterId> voterOf(Turn turn, NodeId node) {

@@ -30,6 +30,9 @@ import pgreplica.node.state.Turn;
  * has left the former cluster. If none of them answers, this node goes on alone, as in {@link ForceNewCluster}.
  */
 public final class Adoption {
+    /** The host lets a promotion skip a few more timeline numbers than this: it writes a file for each. */
+    public static final int MOST_TIMELINES = 4000;
+
     private Adoption() {}
 
     public static void ask(Turn turn, long requestId, Request.Adopt asked) {
@@ -45,6 +48,7 @@ public final class Adoption {
             obstacle = Optional.of("this consent is not for the data and the nodes as they are now; "
                     + "pg_replica.adopt() without an argument shows the one that is");
         }
+        if (obstacle.isEmpty()) obstacle = limitObstacle(turn, followers, asked.archived());
         if (obstacle.isPresent()) {
             turn.act(new Action.Reply(requestId, false, "the data of " + turn.self() + " is not adopted: "
                     + obstacle.get()));
@@ -111,6 +115,18 @@ public final class Adoption {
         if (turn.settings.priority() == 0) return Optional.of("its priority is 0: it is never primary");
         if (seen.flags().fsyncOff()) return Optional.of("fsync is off");
         return seen.flags().ailment().or(() -> Collations.obstacle(turn));
+    }
+
+    /** Otherwise these would show only when the former cluster is given up. */
+    private static Optional<String> limitObstacle(Turn turn, List<NodeId> followers, Timeline archived) {
+        int highest = Math.max(FollowedCluster.highestTimeline(turn).number(), archived.number());
+        if (highest - turn.observed.timeline().number() > MOST_TIMELINES)
+            return Optional.of("it is more than " + MOST_TIMELINES + " timelines old; restore a newer backup");
+        for (var node : followers) {
+            if (Lineage.isFull(turn.clusterId()) && turn.peer(node).runsOtherThan(turn.settings.version()))
+                return Optional.of(node + " runs another release of pg_replica; finish the upgrade first");
+        }
+        return Optional.empty();
     }
 
     private static Optional<String> clusterObstacle(Turn turn, List<NodeId> followers) {

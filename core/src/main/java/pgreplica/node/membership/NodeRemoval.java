@@ -58,6 +58,9 @@ public final class NodeRemoval {
     private static Optional<String> obstacle(Turn turn, NodeId node) {
         if (!turn.cluster.foundingComplete()) return Optional.of("the cluster is not founded completely yet");
         if (node.equals(turn.self())) return Optional.of("it leads; switchover() to another node first");
+        var room = Membership.roomForRemoval(turn);
+        if (room.isPresent() && !turn.cluster.removed().contains(node))
+            return Optional.of("the list of removed nodes in check() is full; first call " + room.get());
         if (!Copies.commitsGoOnWithout(turn, node, Long.MAX_VALUE))
             return Optional.of("commits wait for it, because too few other standbys confirm them");
         if (Quorum.isLostWithout(turn, node)) {

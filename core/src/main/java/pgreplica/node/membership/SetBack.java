@@ -25,7 +25,7 @@ import pgreplica.raft.Message;
  */
 public final class SetBack {
     /** This many of the latest appointments are compared: a message has no room for many more. */
-    private static final int MOST = 48;
+    public static final int MOST = 48;
 
     private SetBack() {}
 

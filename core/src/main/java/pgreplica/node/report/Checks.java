@@ -22,12 +22,18 @@ public final class Checks {
     private Checks() {}
 
     public static List<List<String>> rows(Turn turn) {
-        String removed = Texts.list(new ArrayList<>(turn.cluster.removed()));
         var rows = new ArrayList<>(List.of(collations(turn), cluster(turn), primary(turn), otherCluster(turn),
-                List.of("removed nodes", removed.isEmpty() ? "none" : removed, "true", "", "")));
+                removed(turn)));
         if (Primary.servesHere(turn) && turn.server.failoverSlots() > 0) rows.add(failoverSlots(turn));
         zones(turn).ifPresent(rows::add);
         return List.copyOf(rows);
+    }
+
+    private static List<String> removed(Turn turn) {
+        String names = Texts.list(new ArrayList<>(turn.cluster.removed()));
+        String fix = Membership.roomForRemoval(turn).map(call -> "Call " + call + ".").orElse("");
+        return row("removed nodes", names.isEmpty() ? "none" : names,
+                fix.isEmpty() ? "" : "this list is full, so remove_node() refuses", fix);
     }
 
     /** Empty if no voter has a zone. */
