@@ -8,6 +8,8 @@
 #include "postgres.h"
 
 #include <limits.h>
+#include <poll.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/program.h"
@@ -26,6 +28,7 @@ char my_exec_path[MAXPGPATH] = "/bin/postgres";
 static PgrProgram program;
 static char said[100];
 static int64 took_ms;
+static bool has_group;
 
 /* The script is told to end when it says "now". */
 static bool
@@ -38,6 +41,7 @@ run(char *script, int limit_ms)
 	said[0] = '\0';
 	if (!pgr_program_start(&program, (char *[]){"sh", "-c", script, NULL}, -1, limit_ms))
 		abort();
+	program.has_group = has_group;
 	while ((line = pgr_program_line(&program)) != NULL && strcmp(line, "now") != 0)
 		snprintf(said + strlen(said), sizeof(said) - strlen(said), "[%s]", line);
 	good = pgr_program_finish(&program, line != NULL);
@@ -68,8 +72,33 @@ is_ended_only_when_it_does_nothing(void)
 				 " while it works");
 	stall_limit_ms = 300;
 	CHECK_OR_SAY(!run("exec sleep 100", PGR_MUST_WORK) && program.is_stuck, " while it sleeps");
-	CHECK_OR_SAY(run("exec sleep 2", PGR_MAY_REST), " where it may sleep");
+	CHECK_OR_SAY(!run("exec sleep 100 >&- 2>&-", PGR_MUST_WORK) && program.is_stuck, " without its output");
 	stall_limit_ms = INT_MAX;
+}
+
+/* The processes of the script inherit a pipe, which is closed when the last one has ended. */
+static bool
+is_ended_whole(char *script, int limit_ms)
+{
+	int pipes[2];
+
+	if (pipe(pipes) != 0 || run(script, limit_ms) || !program.is_stuck)
+		return false;
+	close(pipes[1]);
+	return poll(&(struct pollfd){pipes[0], POLLIN, 0}, 1, SOON_MS) == 1;
+}
+
+static void
+counts_with_what_it_starts(void)
+{
+	has_group = setpgid(0, 0) == 0;
+	CHECK_OR_SAY(is_ended_whole("(trap '' TERM; sleep 30) | cat", 300), " at its time limit");
+	CHECK_OR_SAY(is_ended_whole("exec >&- 2>&-; sleep 30; true", 300), " without its output");
+	CHECK_OR_SAY(run("sleep 30 & echo done", SOON_MS) && strcmp(said, "[done]") == 0, " before its daemon");
+	stall_limit_ms = 1000;
+	CHECK_OR_SAY(run("(for i in $(seq 150); do sleep 0.02; done); true", PGR_MUST_WORK), " while its child works");
+	stall_limit_ms = 300;
+	CHECK_OR_SAY(is_ended_whole("sleep 30 | cat", PGR_MUST_WORK), " while its children sleep");
 }
 
 static void
@@ -86,5 +115,6 @@ main(void)
 	ends_when_it_is_told();
 	is_ended_only_when_it_does_nothing();
 	is_killed_otherwise();
+	counts_with_what_it_starts();
 	return verdict("tool_test");
 }

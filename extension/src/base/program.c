@@ -14,6 +14,7 @@
 #include "miscadmin.h"
 
 #include "base/clock.h"
+#include "base/files.h"
 #include "base/process.h"
 #include "base/program.h"
 #include "base/text.h"
@@ -62,6 +63,7 @@ pgr_program_start(PgrProgram *program, char **words, int lock_fd, int limit_ms)
 		return false;
 	fflush(NULL);
 	*program = (PgrProgram){.pid = fork(), .output = pipes[0], .limit_ms = limit_ms, .begun_ms = pgr_now_ms()};
+	program->worked_ms = program->begun_ms;
 	if (program->pid == 0)
 		become(words, lock_fd, pipes[1]);
 	close(pipes[1]);
@@ -85,25 +87,67 @@ used_ms(pid_t pid)
 	return (int64) used.tv_sec * 1000 + used.tv_nsec / 1000000;
 }
 
+/* Sends a signal to the program, and to what it has started if that is known.  Returns their CPU time. */
+static int64
+signal_all(const PgrProgram *program, int signal_number)
+{
+	int64 used = used_ms(program->pid);
+
+	(void) kill(program->pid, signal_number);
+	if (program->has_group)
+		pgr_file_foreach (entry, "/proc", NULL)
+		{
+			pid_t pid = atoi(entry.name);
+
+			if (pid > 0 && pid != getpid() && pid != program->pid && getpgid(pid) == getpid() &&
+				kill(pid, signal_number) == 0)
+				used += used_ms(pid);
+		}
+	return used;
+}
+
+static bool
+is_stuck(PgrProgram *program)
+{
+	if (program->limit_ms != PGR_MUST_WORK)
+		program->is_stuck = pgr_now_ms() - program->begun_ms > program->limit_ms;
+	else if (!program->is_stuck && pgr_now_ms() - program->worked_ms > STALL_LIMIT_MS)
+	{
+		int64 used = signal_all(program, 0);
+
+		program->is_stuck = used == program->used_ms;
+		program->worked_ms = pgr_now_ms();
+		program->used_ms = used;
+	}
+	return program->is_stuck;
+}
+
+/* The process keeps its ID until pgr_program_finish() collects it. */
+static bool
+has_ended(const PgrProgram *program)
+{
+	siginfo_t end = {0};
+
+	return waitid(P_PID, program->pid, &end, WEXITED | WNOHANG | WNOWAIT) != 0 || end.si_pid != 0;
+}
+
 static bool
 await_output(PgrProgram *program)
 {
 	struct pollfd poller = {program->output, POLLIN, 0};
-	int64 worked = pgr_now_ms();
-	int64 used = 0;
 
-	while (!program->is_stuck)
+	while (!is_stuck(program))
 	{
-		if (program->limit_ms > 0 && pgr_now_ms() - program->begun_ms > program->limit_ms)
-			program->is_stuck = true;
-		else if (poll(&poller, 1, POLL_MS) > 0)
-			return true;
-		else if (program->limit_ms == PGR_MUST_WORK && pgr_now_ms() - worked > STALL_LIMIT_MS)
+		/* A daemon that it has started, as ssh does, may keep the pipe open beyond the time limit. */
+		bool is_over = program->limit_ms != PGR_MUST_WORK && has_ended(program);
+
+		if (poll(&poller, 1, is_over ? 0 : POLL_MS) > 0)
 		{
-			program->is_stuck = used_ms(program->pid) <= used;
-			worked = pgr_now_ms();
-			used = used_ms(program->pid);
+			program->worked_ms = pgr_now_ms();
+			return true;
 		}
+		if (is_over)
+			break;
 	}
 	return false;
 }
@@ -128,29 +172,34 @@ pgr_program_line(PgrProgram *program)
 	return length > 0 ? program->line : NULL;
 }
 
+static void
+end_program(const PgrProgram *program)
+{
+	int64 since = pgr_now_ms();
+
+	(void) signal_all(program, SIGTERM);
+	while (!has_ended(program) && pgr_now_ms() - since <= TERM_LIMIT_MS)
+		(void) poll(NULL, 0, POLL_MS);
+	if (!has_ended(program))
+		ereport(LOG, (errmsg("pg_replica kills process %d, which did not end within %d s when it was told to",
+							 (int) program->pid, TERM_LIMIT_MS / 1000)));
+	/* Stopped first, so that none of them starts a process that would be missed. */
+	(void) signal_all(program, SIGSTOP);
+	(void) signal_all(program, SIGKILL);
+}
+
 bool
 pgr_program_finish(PgrProgram *program, bool now)
 {
-	bool was_asked = now || program->is_stuck;
-	bool may_stay = was_asked;
-	int64 since = pgr_now_ms();
 	int status = 0;
-	pid_t ended;
 
-	if (was_asked)
-		(void) kill(program->pid, SIGTERM);
 	close(program->output);
-	while ((ended = waitpid(program->pid, &status, may_stay ? WNOHANG : 0)) == 0 || (ended < 0 && errno == EINTR))
-	{
-		if (may_stay && pgr_now_ms() - since > TERM_LIMIT_MS)
-		{
-			ereport(LOG, (errmsg("pg_replica kills process %d, which did not end within %d s when it was told to",
-								 (int) program->pid, TERM_LIMIT_MS / 1000)));
-			(void) kill(program->pid, SIGKILL);
-			may_stay = false;
-		}
-		else if (may_stay)
-			(void) poll(NULL, 0, POLL_MS);
-	}
-	return !was_asked && WIFEXITED(status) && WEXITSTATUS(status) == 0;
+	/* It may have closed its output long before its end. */
+	for (int pause_ms = 1; !now && !has_ended(program) && !is_stuck(program); pause_ms = Min(pause_ms + 1, POLL_MS))
+		(void) poll(NULL, 0, pause_ms);
+	if (now || program->is_stuck)
+		end_program(program);
+	while (waitpid(program->pid, &status, 0) < 0 && errno == EINTR)
+		continue;
+	return !now && !program->is_stuck && WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }

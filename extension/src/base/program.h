@@ -5,19 +5,23 @@
 #ifndef PGR_PROGRAM_H
 #define PGR_PROGRAM_H
 
-/* In the place of a time limit: it may do nothing for as long as it likes, or for ten minutes. */
-#define PGR_MAY_REST (-1)
+/* In the place of a time limit: it may do nothing for ten minutes. */
 #define PGR_MUST_WORK 0
 
 typedef struct PgrProgram
 {
+	int limit_ms;
 	bool is_stuck; /* result: it has passed its limit */
+
+	/* The caller sets this after the start if all other processes of its process group are the program's. */
+	bool has_group;
 
 	/* private */
 	pid_t pid;
 	int output;
-	int limit_ms;
 	int64 begun_ms;
+	int64 worked_ms; /* when it was last known to work */
+	int64 used_ms;	 /* its CPU time then */
 	char line[1024];
 } PgrProgram;
 

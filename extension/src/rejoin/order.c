@@ -143,10 +143,14 @@ pgr_order_note_pending(PgrWork work)
 const char *
 pgr_order_phase_name(PgrWorkPhase phase)
 {
-	static const char *const names[] = {
-		[PGR_PHASE_NONE] = "preparing",		 [PGR_PHASE_SAVING] = "looking for the fork",
-		[PGR_PHASE_REWINDING] = "rewinding", [PGR_PHASE_COPYING] = "copying",
-		[PGR_PHASE_SWAPPING] = "swapping",	 [PGR_PHASE_FINISHING] = "finishing"};
+	static const char *const names[] = {[PGR_PHASE_NONE] = "preparing",
+										[PGR_PHASE_SAVING] = "looking for the fork",
+										[PGR_PHASE_REWINDING] = "rewinding",
+										[PGR_PHASE_COPYING] = "copying",
+										[PGR_PHASE_SWAPPING] = "swapping",
+										[PGR_PHASE_FINISHING] = "finishing",
+										[PGR_PHASE_RESTORE_COMMAND] = "running restore_command",
+										[PGR_PHASE_CLONE_COMMAND] = "running clone_command"};
 	static char waiting[PGR_WHY_SIZE + 64];
 	char failure[PGR_WHY_SIZE];
 

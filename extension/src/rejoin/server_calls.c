@@ -113,12 +113,23 @@ query_call(char **word, StringInfo reply)
 }
 
 static bool
+finish_call(const char *reason_to_end, StringInfo reply)
+{
+	bool succeeded = pgr_program_finish(&program, reason_to_end[0] != '\0');
+
+	if (program.is_stuck && program.limit_ms != PGR_MUST_WORK)
+		return !REPLY("ended because it took more than %d s", program.limit_ms / 1000);
+	return REPLY("%s", program.is_stuck ? "ended because it did nothing for 10 minutes" : reason_to_end) && succeeded;
+}
+
+static bool
 start_call(char **word, StringInfo reply)
 {
 	const char *problem = pgr_service_file_begin(word + 2);
-	bool started = problem == NULL && pgr_program_start(&program, word + 2, pgr_data_lock_fd,
-														word[1][0] == 't' ? PGR_MAY_REST : PGR_MUST_WORK);
+	bool started = problem == NULL && pgr_program_start(&program, word + 2, pgr_data_lock_fd, atoi(word[1]) * 1000);
 
+	/* An operator's command works in the children of its shell.  The helper has a process group of its own. */
+	program.has_group = word[2][0] == '/';
 	if (!started)
 		(void) REPLY("%s", problem != NULL ? problem : strerror(errno));
 	pgr_service_file_end();
@@ -171,7 +182,6 @@ pgr_server_call(char **word, StringInfo reply)
 	if (IS("LINE"))
 		return (value = pgr_program_line(&program)) != NULL && REPLY("%s", value);
 	if (IS("FINISH"))
-		return REPLY("%s", program.is_stuck ? "ended because it did nothing for 10 minutes" : word[1]) &&
-			   pgr_program_finish(&program, word[1][0] != '\0');
+		return finish_call(word[1], reply);
 	return pgr_file_call(word, reply);
 }

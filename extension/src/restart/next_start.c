@@ -26,15 +26,18 @@
 #define AGAIN_MS 5000
 #define LATER_MS 60000
 
-/* The settings that pg_replica may raise, and where their values came from before. */
+/*
+ * The settings that pg_replica may raise, and where their values came from before.  It also takes restore_command from
+ * the server, and runs that command itself, right after a start has read the files.
+ */
 static struct
 {
 	const char *name;
 	GucSource source;
 	int number;
 } raised[] = {
-	{"wal_level"},		 {"max_wal_senders"},			{"max_replication_slots"},	  {"max_worker_processes"},
-	{"max_connections"}, {"max_prepared_transactions"}, {"max_locks_per_transaction"}};
+	{"wal_level"},		 {"max_wal_senders"},			{"max_replication_slots"},	   {"max_worker_processes"},
+	{"max_connections"}, {"max_prepared_transactions"}, {"max_locks_per_transaction"}, {"restore_command"}};
 
 static PgrNextStart found;
 static int64 due_ms = 0; /* of the next trial; 0: none is planned */

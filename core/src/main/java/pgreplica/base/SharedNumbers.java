@@ -95,6 +95,8 @@ public final class SharedNumbers {
         int COPYING = 4;
         int SWAPPING = 5;
         int FINISHING = 6;
+        int RESTORE_COMMAND = 7;
+        int CLONE_COMMAND = 8;
     }
 
     /** The progress of a rewind or clone, as the job file has it. */

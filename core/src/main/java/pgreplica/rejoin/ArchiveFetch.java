@@ -44,10 +44,10 @@ record ArchiveFetch(Job job) {
         if (2L * segments.size() * segmentSize > job.disk.bytes(Call.FREE_SPACE, Layout.WAL + "/."))
             throw new Failed(segments.size() + " WAL files would take more than half of the free space in pg_wal");
         job.disk.makeDirectory(FETCHED);
-        job.show(Job.Phase.COPYING);
+        job.show(Job.Phase.RESTORE_COMMAND);
         long done = 0;
         for (var name : segments) {
-            if (!MissingWal.fetch(job, command, FETCHED, name, segmentSize))
+            if (!MissingWal.fetch(job, command, ".", FETCHED, name, segmentSize))
                 throw new Failed("restore_command does not get WAL file " + name);
             job.disk.sync(FETCHED + "/" + name);
             done += segmentSize;

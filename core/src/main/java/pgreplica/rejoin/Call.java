@@ -103,7 +103,7 @@ public enum Call {
     DISCONNECT,
     /** Name, value. For the environment of programs. */
     SET_VARIABLE,
-    /** Whether it may do nothing for long, program, arguments. */
+    /** Time limit in seconds (0: it runs for as long as it works), program, arguments. */
     START,
     /** : the next line of the program. Fails behind the last one. */
     LINE,

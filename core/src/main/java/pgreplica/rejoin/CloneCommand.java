@@ -25,11 +25,12 @@ record CloneCommand(Job job, Source primary) {
         job.disk.removeTree(WAL + "/" + CLONE);
         job.disk.must(Call.MAKE_PRIVATE_DIRECTORY, "make directory", CLONE);
         setVariables();
-        job.show(Job.Phase.COPYING);
+        job.show(Job.Phase.CLONE_COMMAND);
         job.log("pg_replica takes the copy from pg_replica.clone_command");
         var shell = Program.shell(job, command);
         if (!shell.run()) throw failed("failed" + (shell.lastLine.isEmpty() ? "" : ": " + shell.lastLine));
         demandAbleToFollow();
+        job.show(Job.Phase.COPYING);
     }
 
     private static Failed failed(String what) {
@@ -93,9 +94,10 @@ record CloneCommand(Job job, Source primary) {
     private void completeWal(List<String> segments, long segmentSize) {
         var command = restoreCommand();
         int fetched = 0;
+        job.show(Job.Phase.RESTORE_COMMAND);
         for (var name : segments) {
             if (job.disk.exists(COPY_WAL + "/" + name)) continue;
-            if (command.isEmpty() || !MissingWal.fetch(job, command, COPY_WAL, name, segmentSize)) {
+            if (command.isEmpty() || !MissingWal.fetch(job, command, CLONE, WAL, name, segmentSize)) {
                 throw failed("brought data that lacks WAL file " + name + ", and "
                         + (command.isEmpty() ? "there is no restore_command in its postgresql.auto.conf"
                                 : "its restore_command does not get it"));

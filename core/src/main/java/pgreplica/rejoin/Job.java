@@ -8,7 +8,8 @@ import pgreplica.instance.CloneMethod;
 final class Job {
     enum Phase {
         SAVING(WorkPhase.SAVING), REWINDING(WorkPhase.REWINDING), COPYING(WorkPhase.COPYING),
-        SWAPPING(WorkPhase.SWAPPING);
+        SWAPPING(WorkPhase.SWAPPING), RESTORE_COMMAND(WorkPhase.RESTORE_COMMAND),
+        CLONE_COMMAND(WorkPhase.CLONE_COMMAND);
 
         private final int number;
 

@@ -19,7 +19,7 @@ final class Program {
     private final Job job;
     private final List<String> arguments;
     private boolean isLogged = true;
-    private boolean mayRest;
+    private long limitSeconds;
 
     /** The name is that of a program beside the server's, or a path. */
     Program(Job job, String name, List<String> arguments) {
@@ -28,11 +28,14 @@ final class Program {
         this.arguments = arguments;
     }
 
-    /** However long an operator's command does nothing, it is not taken for stuck. */
     static Program shell(Job job, String command) {
-        var shell = new Program(job, "/bin/sh", List.of("-c", command));
-        shell.mayRest = true;
-        return shell;
+        return new Program(job, "/bin/sh", List.of("-c", command));
+    }
+
+    /** Without a time limit, a program is ended only when it does nothing for long. */
+    Program within(long seconds) {
+        limitSeconds = seconds;
+        return this;
     }
 
     Program quietly() {
@@ -45,7 +48,7 @@ final class Program {
     }
 
     boolean run(Watcher watcher) {
-        var words = new ArrayList<>(List.of(mayRest ? "t" : "f", name));
+        var words = new ArrayList<>(List.of(Long.toString(limitSeconds), name));
         words.addAll(arguments);
         var reply = job.host.call(Call.START, words.toArray(new String[0]));
         if (!reply.isGood()) {

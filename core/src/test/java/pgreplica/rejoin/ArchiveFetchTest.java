@@ -58,6 +58,13 @@ class ArchiveFetchTest {
         assertThat(node.read("base/1/1")).isEqualTo("new");
     }
 
+    /** Commands leave %p unquoted, which only works if the name of the data directory is no part of it. */
+    @Test
+    void thePathIsRelativeToTheDataDirectory() {
+        node.succeeds("clone");
+        assertThat(node.ran).isNotEmpty().allMatch(line -> line.matches("/bin/sh -c get \\w+ pg_wal/\\S+"));
+    }
+
     @Test
     void walThatDidNotHelpIsNotFetchedAgain() throws IOException {
         node.succeeds("clone");

@@ -115,8 +115,8 @@ class CloneTest {
         node.answers.put("min(substr(name", List.of("0000000000000005"));
         node.programs.put("/bin/sh", arguments -> {
             var words = arguments.get(1).split(" ");
-            if (words[0].equals("'get'")) {
-                node.disk.put(words[2], "w".repeat(4096));
+            if (arguments.get(1).startsWith("cd ./" + Layout.CLONE + " || exit; 'get' ")) {
+                node.disk.put(Layout.CLONE + "/" + words[6], "w".repeat(4096));
                 return true;
             }
             node.fill(Layout.CLONE, "restored");
@@ -136,7 +136,7 @@ class CloneTest {
         node.succeeds("clone");
         assertThat(node.read("base/1/1")).isEqualTo("restored");
         assertThat(node.ran.subList(1, node.ran.size())).allMatch(line -> line.endsWith(" 5%"))
-                .map(line -> line.split(" ")[3])
+                .map(line -> line.split(" ")[7])
                 .containsExactly(FORKED, "000000020000000000000003", "000000030000000000000004");
     }
 
