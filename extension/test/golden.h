@@ -8,7 +8,9 @@
 #ifndef PGR_GOLDEN_H
 #define PGR_GOLDEN_H
 
+#ifndef GOLDEN_RELEASE
 #define GOLDEN_RELEASE "1.0.0"
+#endif
 
 #include <sys/stat.h>
 

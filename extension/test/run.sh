@@ -45,6 +45,10 @@ build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ..
 build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
 "$work/golden_test" "$work" "$PWD/goldens"
+build golden_files_test golden_files_test.c ../src/state/{state_directory,identity,consent,node_table}.c \
+    ../src/rejoin/{job_file,backup_label}.c ../src/wal/{timeline_history,standby_signal}.c ../src/settings/nodes.c \
+    ../src/base/{files,text,shared_text}.c ../src/peers/socket.c
+"$work/golden_files_test" "$work" "$PWD/goldens"
 build sync_test sync_test.c ../src/node/sync_setting.c ../src/base/text.c
 "$work/sync_test"
 build http_test http_test.c ../src/http/verdict.c
@@ -56,7 +60,7 @@ build segments_test segments_test.c ../src/wal/fork_segment.c ../src/base/files.
 build histories_test histories_test.c ../src/wal/timeline_history.c ../src/base/files.c "$(through read pread)"
 "$work/histories_test" "$work"
 # A test says how long a program may do nothing.
-build tool_test tool_test.c ../fuzz/host.c ../src/base/program.c \
+build tool_test tool_test.c ../fuzz/host.c ../src/base/{program,files}.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # If this test waited in vain, it would never end.
 timeout 60 "$work/tool_test"

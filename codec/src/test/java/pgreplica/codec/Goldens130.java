@@ -19,6 +19,7 @@ import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
 import pgreplica.raft.Entry;
 import pgreplica.raft.Log;
+import pgreplica.raft.Message;
 import pgreplica.raft.Payload;
 import pgreplica.raft.SnapshotImage;
 
@@ -35,6 +36,7 @@ final class Goldens130 {
         var ended = new Payload.Application(new ClusterCommand.RequireWal(Optional.empty()));
         var log = new Log(image(Optional.of(REQUIRED)),
                 List.of(ENTRY, new Entry(new LogPosition(new Term(7), 42), ended)));
+        var crowded = withRemovedNames(65);
         return List.of(new Golden("file-log-requires-wal", log, LogFile.whole(log), bytes -> LogFile.read(bytes).log()),
                 new Golden("message-status", status(), EnvelopeCodec.encode(status(), Format.SECOND),
                         EnvelopeCodec::decode),
@@ -47,8 +49,24 @@ final class Goldens130 {
                 message("adopt",
                         new PeerMessage.ForwardedRequest(7,
                                 new Request.Adopt(Optional.of("n2-5c1e08a2"), new Timeline(4)))),
+                message("raft-append-request", new PeerMessage.Raft(
+                        new Message.AppendRequest(new Term(7), log.base().last(), log.entries(), 41, 123_456_789,
+                                809))),
+                message("raft-install-snapshot", new PeerMessage.Raft(
+                        new Message.InstallSnapshot(new Term(7), log.base(), 41, 123_456_789, 809))),
+                new Golden("file-log-65-removed", crowded, LogFile.whole(crowded), bytes -> LogFile.read(bytes).log()),
                 message("catch-up", new PeerMessage.CatchUp()),
                 message("overloaded", new PeerMessage.Overloaded(5000, 600_000)));
+    }
+
+    /** Release 1.3.0 writes such a log, and cannot read it. */
+    private static Log withRemovedNames(int count) {
+        var image = image(Optional.empty());
+        var cluster = (ClusterState) image.snapshot();
+        for (int i = 0; cluster.removed().size() < count; i++) {
+            cluster = cluster.apply(image.last(), new ClusterCommand.SetRemoved(new NodeId("h" + i), true));
+        }
+        return new Log(new SnapshotImage(image.last(), image.configuration(), cluster), List.of());
     }
 
     private static Golden message(String name, PeerMessage message) {
