@@ -57,6 +57,16 @@ refuse_unreserved_timeline(const char *message)
 	proc_exit(1);
 }
 
+/*
+ * A crash in a promotion can leave a history file without any WAL of its timeline.  PostgreSQL would name that timeline
+ * as the parent of the new one.  The Raft log has no fork for it, so no standby would seem to have the primary's WAL.
+ */
+static void
+leave_out_empty_timelines(void)
+{
+	(void) GetXLogReplayRecPtr(&recoveryTargetTLI);
+}
+
 static void
 on_message(ErrorData *message)
 {
@@ -67,7 +77,10 @@ on_message(ErrorData *message)
 	if (strcmp(message->message_id, "pausing at the end of recovery") == 0)
 		pause_at_target();
 	if (strcmp(message->message_id, "selected new timeline ID: %u") == 0)
+	{
 		refuse_unreserved_timeline(message->message);
+		leave_out_empty_timelines();
+	}
 }
 
 void

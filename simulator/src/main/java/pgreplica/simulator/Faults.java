@@ -313,6 +313,7 @@ final class Faults {
     void heal() {
         active = false;
         world.slowPromotions = 0;
+        world.crashingPromotions = 0;
         world.slowWrites = 0;
         world.slowReadings = 0;
         world.network.heal();

@@ -361,10 +361,10 @@ final class Postgres {
             return;
         }
         world.promises.promotes(host, timeline);
-        promotion.begin(dice.between(50, 200), start, () -> becomePrimary(timeline));
+        promotion.begin(dice.between(50, 200), start, () -> beginTimeline(timeline), this::becomePrimary);
     }
 
-    private void becomePrimary(int timeline) {
+    private void beginTimeline(int timeline) {
         receiver.close();
         receiver.endWrite();
         data.wal.cutIncompleteRecord();
@@ -372,10 +372,13 @@ final class Postgres {
         data.wal.fork(branch);
         data.wal.write(100);
         data.pristine = false;
-        data.inProduction = true;
-        phase = Phase.PRIMARY;
         world.promises.promoted(host, branch);
         data.restored = false;
+    }
+
+    private void becomePrimary() {
+        data.inProduction = true;
+        phase = Phase.PRIMARY;
         observer.lookForAwaited();
     }
 

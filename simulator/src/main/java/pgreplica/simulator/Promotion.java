@@ -1,6 +1,6 @@
 package pgreplica.simulator;
 
-/** How the promotions of one server go: they take their time, may never end, or fail for want of room. */
+/** How the promotions of one server go: they take their time, may never end, crash, or fail for want of room. */
 final class Promotion {
     /** A start that lasted so long may be asked again for what failed before it, and each time later. */
     private static final long FAILURE_COUNTS_MILLIS = 10_000;
@@ -10,11 +10,13 @@ final class Promotion {
     private final Host host;
     private final World world;
     private final Dice dice;
+    private final Dice crashes;
 
     // These faults survive a restart.
     private boolean slow;
     private boolean hang;
     private boolean fail;
+    private boolean crashesNext;
     private String failure = "";
     private int failures;
 
@@ -25,6 +27,7 @@ final class Promotion {
         this.host = host;
         this.world = host.world;
         dice = new Dice(world.seed, "promotions of " + host.id);
+        crashes = new Dice(world.seed, "crashes in promotions of " + host.id);
     }
 
     boolean isUnderWay() {
@@ -46,6 +49,11 @@ final class Promotion {
     void slowDown() {
         world.say(host, "PROMOTES SLOWLY");
         slow = true;
+    }
+
+    /** The next promotion writes the first record of its timeline, and the server crashes before it opens. */
+    void crashAfterNextRecord() {
+        crashesNext = true;
     }
 
     /** Makes promotions fail. As soon as the cause is mended the server restarts, and forgets the failure. */
@@ -71,7 +79,7 @@ final class Promotion {
         });
     }
 
-    void begin(long usualMillis, int start, Runnable done) {
+    void begin(long usualMillis, int start, Runnable writeRecord, Runnable open) {
         underWay = true;
         long millis = dice.chance(world.slowPromotions) ? dice.between(200, SLOW_MILLIS) : usualMillis;
         postgres.after(slow ? SLOW_MILLIS : millis, start, () -> {
@@ -83,7 +91,17 @@ final class Promotion {
                 postgres.look();
                 return;
             }
-            done.run();
+            boolean crash = crashesNext || crashes.chance(world.crashingPromotions);
+            // A history file without the record counts as nothing: the host leaves that timeline out of the next one.
+            boolean writes = !crash || crashesNext || crashes.chance(0.5);
+            crashesNext = false;
+            if (writes) writeRecord.run();
+            if (crash) {
+                world.say(host, "CRASHES IN ITS PROMOTION, " + (writes ? "after" : "before") + " the first record");
+                postgres.crash();
+            } else {
+                open.run();
+            }
         });
     }
 }

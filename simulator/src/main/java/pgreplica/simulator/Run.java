@@ -44,6 +44,7 @@ final class Run {
         }
         if (nodes > 1 && new Dice(seed, "members").chance(0.15)) world.leaveOutTheLast();
         world.slowPromotions = 0.05;
+        world.crashingPromotions = 0.05;
         world.slowWrites = 0.001;
         world.slowReadings = new Dice(seed, "readings").chance(0.5) ? 0.04 : 0.002;
         world.busySeconds = new int[] {0, 0, 2, 6}[new Dice(seed, "commits").below(4)];

@@ -143,6 +143,7 @@ final class Scenario {
         switch (how) {
             case "hang" -> postgres.promotion.hang(true);
             case "fail" -> postgres.promotion.fail(true);
+            case "crash" -> postgres.promotion.crashAfterNextRecord();
             case "slow" -> postgres.promotion.slowDown();
             case "work" -> postgres.promotion.fail(false);
             default -> postgres.promotion.hang(false);

@@ -52,6 +52,8 @@ final class World {
     final boolean crossesBorder;
     /** Chance that a promotion takes seconds, or longer than anybody waits for it. */
     double slowPromotions;
+    /** Chance that a server crashes in its promotion. */
+    double crashingPromotions;
     /** Chance at each of its looks that a WAL receiver is long in writing what it has received. */
     double slowWrites;
     /** Chance that a process is long in reading the configuration, or in what follows from it. */
