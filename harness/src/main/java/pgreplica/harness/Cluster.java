@@ -6,6 +6,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
@@ -14,6 +15,7 @@ import java.util.function.Predicate;
 import java.util.function.ToIntFunction;
 import java.util.stream.Collectors;
 
+import pgreplica.harness.run.LoopDisk;
 import pgreplica.harness.run.PgInstall;
 import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.run.Ports;
@@ -37,6 +39,7 @@ public final class Cluster implements AutoCloseable {
     private final Blueprint blueprint;
     private final List<Node> nodes;
     private final List<Writer> writers = new java.util.concurrent.CopyOnWriteArrayList<>();
+    private final Map<String, LoopDisk> disks = new ConcurrentHashMap<>();
     private boolean closed;
 
     private Cluster(Blueprint blueprint) {
@@ -87,6 +90,19 @@ public final class Cluster implements AutoCloseable {
     /** Replaces the extension's files that all nodes share, as a package manager does: nothing is restarted. */
     public void install(Path build) {
         blueprint.serverCopy().install(PgInstall.find(blueprint.version()), build);
+    }
+
+    synchronized void mountDisks() {
+        for (var node : nodes) disks.put(node.name(), LoopDisk.at(node.files().home()));
+    }
+
+    /** Empty unless the cluster was built with {@link ClusterBuilder#ownDisks}. */
+    public Optional<LoopDisk> diskOf(Node node) {
+        return Optional.ofNullable(disks.get(node.name()));
+    }
+
+    public void syncDisks() {
+        disks.values().forEach(LoopDisk::sync);
     }
 
     public void startAll() {
@@ -265,6 +281,7 @@ public final class Cluster implements AutoCloseable {
         }
         keepLogs();
         keepTraces();
+        disks.values().forEach(LoopDisk::close);
         blueprint.network().remove();
         Ports.release(blueprint.home());
         Trees.delete(blueprint.home());

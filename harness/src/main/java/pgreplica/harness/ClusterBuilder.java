@@ -45,6 +45,7 @@ public final class ClusterBuilder {
     private Cluster lender;
     private Path otherBuild;
     private boolean namespaces;
+    private boolean ownDisks;
 
     ClusterBuilder(int count) {
         if (count < 1 || count > 9) throw new HarnessException("a cluster has 1 to 9 nodes, not " + count);
@@ -79,6 +80,12 @@ public final class ClusterBuilder {
 
     public ClusterBuilder checksums(boolean chosen) {
         checksums = chosen;
+        return this;
+    }
+
+    /** Each node's files are on a disk of its own, which can lose power. */
+    public ClusterBuilder ownDisks(boolean chosen) {
+        ownDisks = chosen;
         return this;
     }
 
@@ -179,6 +186,7 @@ public final class ClusterBuilder {
             if (lender != null) blueprint.serverCopy().shareWith(lender.blueprint().serverCopy());
             if (blueprint.needsExtension()) provideExtension(blueprint);
             network.create(count);
+            if (ownDisks) cluster.mountDisks();
             var secret = random();
             long identifier = FreshData.newIdentifier();
             // All end, also when one fails: what still writes cannot be removed.
@@ -191,6 +199,7 @@ public final class ClusterBuilder {
                     .toArray(CompletableFuture[]::new)).join();
             // Otherwise the first crash recovery would spend seconds on writing out what initdb left in memory.
             if (fsync) Exec.run(List.of("sync", "-f", place.toString()));
+            cluster.syncDisks();
             return cluster;
         } catch (RuntimeException failure) {
             cluster.close();

@@ -20,6 +20,7 @@ import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.LoopDisk;
 
 /** Random faults under load, one after the other, and in the end the question whether clients were told the truth. */
 public final class Chaos implements AutoCloseable {
@@ -54,7 +55,8 @@ public final class Chaos implements AutoCloseable {
         this.report = new ChaosReport(options);
         this.random = new Random(options.seed());
         var builder = Cluster.of(options.nodes()).version(options.version()).syncMode(options.syncMode())
-                .set("max_prepared_transactions", "64").set("max_connections", "200");
+                .set("max_prepared_transactions", "64").set("max_connections", "200")
+                .ownDisks(Fault.wantsPowerLoss(options.only()) && LoopDisk.isAvailable());
         this.cluster = (options.namespaces() ? builder.namespaces() : builder).start();
         this.board = new Board(cluster.nodes(), history, STYLES.size());
         this.disturber = new Disturber(board, options.seed() + 1);
@@ -123,6 +125,8 @@ public final class Chaos implements AutoCloseable {
         fault.last();
         long healed = System.nanoTime();
         operator.repair();
+        // A later loss of power is not to undo what the operator has written.
+        if (fault.kind().isMistake()) cluster.syncDisks();
         Fault.heal(cluster);
         operator.awaitSound();
         long whole = System.nanoTime();

@@ -24,6 +24,7 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
 
     enum Kind {
         KILL_ALL, KILL_POSTMASTER, KILL_BACKEND, KILL_WORKER,
+        POWER_LOSS, POWER_LOSS_EVERYWHERE,
         FREEZE_ALL,
         /** The watchdog continues the worker. */
         FREEZE_WORKER,
@@ -69,6 +70,14 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
             return word.equals(toString()) || word.equals(isMistake() ? "operator" : "machine");
         }
 
+        boolean isAmong(List<String> only) {
+            return only.isEmpty() || only.stream().anyMatch(this::isNamedBy);
+        }
+
+        boolean isPowerLoss() {
+            return this == POWER_LOSS || this == POWER_LOSS_EVERYWHERE;
+        }
+
         /** A second site is on the loopback interface, which no namespace reaches. */
         boolean isPossible(boolean namespaces) {
             return namespaces ? this != CALL_ON_WRONG_SITE : !name().startsWith("CUT_");
@@ -77,7 +86,7 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         /** Whether a second node may suffer the same at once, if that leaves a majority. */
         boolean maySpread() {
             return this == KILL_ALL || this == KILL_POSTMASTER || this == FREEZE_ALL || this == CUT_ALL
-                    || this == CUT_FROM_NODES;
+                    || this == CUT_FROM_NODES || this == POWER_LOSS;
         }
 
         boolean isAboutThePrimary() {
@@ -91,12 +100,18 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         }
     }
 
+    static boolean wantsPowerLoss(List<String> only) {
+        return Stream.of(Kind.values()).anyMatch(kind -> kind.isPowerLoss() && kind.isAmong(only));
+    }
+
     static Fault choose(Random random, Cluster cluster, Node primary, Chaos.Options options, int run) {
         var only = options.inOrder() ? List.of(options.only().get((run - 1) % options.only().size())) : options.only();
         var kinds = Stream.of(Kind.values()).filter(kind -> kind.isPossible(options.namespaces()))
-                .filter(kind -> only.isEmpty() || only.stream().anyMatch(kind::isNamedBy)).toList();
+                .filter(kind -> !kind.isPowerLoss() || cluster.diskOf(primary).isPresent())
+                .filter(kind -> kind.isAmong(only)).toList();
         if (kinds.isEmpty()) {
-            throw new HarnessException("no fault is of the kinds " + only + "; those that cut need --netns");
+            throw new HarnessException("no fault is of the kinds " + only
+                    + "; those that cut need --netns, a loss of power needs loop devices");
         }
         // Every number is drawn in every case, so that the same seed tells the same story a little longer.
         var kind = kinds.get(random.nextInt(kinds.size()));
@@ -122,6 +137,8 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
             case KILL_POSTMASTER -> victim.killPostmaster();
             case KILL_BACKEND -> killBackend(victim, random);
             case KILL_WORKER -> victim.killWorker();
+            case POWER_LOSS -> PowerLoss.of(cluster, victim);
+            case POWER_LOSS_EVERYWHERE -> PowerLoss.ofAll(cluster);
             case FREEZE_ALL -> victim.freeze();
             case FREEZE_WORKER -> victim.freezeWorker();
             case FREEZE_WORKER_AND_WATCHDOG -> {
