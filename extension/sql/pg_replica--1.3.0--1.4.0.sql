@@ -210,3 +210,77 @@ END
 $$;
 COMMENT ON PROCEDURE pg_replica.set(text, anynonarray, text) IS 'set() with a number or a boolean as the value';
 REVOKE ALL ON PROCEDURE pg_replica.set(text, anynonarray, text) FROM PUBLIC;
+
+-- This block comes last, after all routines are made. It takes back what ALTER DEFAULT PRIVILEGES has given on them and
+-- on the schema. Only on objects that existed before this command, a privilege that allows no more than reading stays.
+--
+-- It also corrects pg_init_privs, the extension's own privileges, which pg_dump leaves out. The updates of earlier
+-- releases have recorded users' grants on members() and switchover() there. These two began like status() and
+-- failover(), which therefore serve as their models.
+DO $privileges$
+DECLARE
+    object record;
+    given record;
+    present aclitem[];
+    set_acl text;
+BEGIN
+    FOR object IN
+        WITH objects AS (
+            SELECT objid, classid, initprivs, proname, (pg_identify_object(classid, objid, 0)).*,
+                coalesce(proowner, nspowner) AS owner, coalesce(proacl, nspacl) AS acl,
+                CASE WHEN proname IS NULL THEN 'nspacl' ELSE 'proacl' END AS acl_column,
+                d.xmin = e.xmin AS is_new,
+                coalesce(proname IN ('status', 'members', 'history', 'rules', 'check', 'url'), false) AS for_monitors
+            FROM pg_extension e
+            JOIN pg_depend d ON (refclassid, refobjid, deptype) = (e.tableoid, e.oid, 'e')
+            JOIN pg_init_privs ON (classoid, objoid) = (classid, objid)
+            LEFT JOIN pg_proc p ON (p.tableoid, p.oid) = (classid, objid)
+            LEFT JOIN pg_namespace n ON (n.tableoid, n.oid) = (classid, objid)
+            WHERE extname = 'pg_replica' AND (p.oid IS NOT NULL OR n.oid IS NOT NULL))
+        SELECT o.*, model.is_new AS quietly,
+            -- The update to 1.1.0 made switchover() again, under the same default privileges as restart().
+            model.initprivs || (SELECT initprivs FROM objects WHERE proname = 'restart' AND o.proname = 'switchover')
+                AS at_creation,
+            CASE o.type WHEN 'schema' THEN acldefault('n', o.owner)
+                ELSE ARRAY[makeaclitem(o.owner, o.owner, 'EXECUTE', false)] END || ARRAY(
+                SELECT makeaclitem(grantee, o.owner, privilege_type, is_grantable) FROM aclexplode(model.initprivs)
+                WHERE grantee NOT IN (grantor, o.owner) AND privilege_type <> 'CREATE'
+                    AND (grantee = 0 OR o.for_monitors AND grantee = 'pg_monitor'::regrole
+                        OR NOT model.is_new AND grantee IN (SELECT oid FROM pg_roles)
+                        AND (o.for_monitors OR 0 IN (SELECT grantee FROM aclexplode(model.initprivs))))) AS own
+        FROM objects o JOIN objects model ON CASE o.proname WHEN 'members' THEN model.proname = 'status'
+            WHEN 'switchover' THEN model.proname = 'failover' ELSE model.identity = o.identity END
+    LOOP
+        CONTINUE WHEN object.initprivs @> object.own AND object.own @> object.initprivs;
+        FOR given IN
+            SELECT privilege_type, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END AS role
+            FROM (SELECT grantee, privilege_type FROM aclexplode(object.acl)
+                INTERSECT SELECT grantee, privilege_type FROM aclexplode(object.initprivs)
+                INTERSECT SELECT grantee, privilege_type FROM aclexplode(object.at_creation) WHERE grantee <> grantor
+                EXCEPT SELECT grantee, privilege_type FROM aclexplode(object.own)) AS by_default
+        LOOP
+            EXECUTE format('REVOKE %s ON %s %s FROM %s CASCADE',
+                given.privilege_type, object.type, object.identity, given.role);
+            CONTINUE WHEN object.quietly;
+            RAISE WARNING 'revoked % on % % from %', given.privilege_type, object.type, object.identity, given.role
+                USING DETAIL = 'Default privileges had given it.', HINT = 'Grant it again if the role needs it.';
+        END LOOP;
+
+        -- ALTER EXTENSION ADD records the privileges of that moment in pg_init_privs, and since 17 in pg_shdepend.
+        EXECUTE format('SELECT %I FROM %s WHERE oid = $1', object.acl_column, object.classid::regclass)
+            INTO present USING object.objid;
+        set_acl := format('UPDATE %s SET %I = $1 WHERE oid = $2', object.classid::regclass, object.acl_column);
+        EXECUTE format('ALTER EXTENSION pg_replica DROP %s %s', object.type, object.identity);
+        EXECUTE set_acl USING object.own, object.objid;
+        EXECUTE format('ALTER EXTENSION pg_replica ADD %s %s', object.type, object.identity);
+        EXECUTE set_acl USING present, object.objid;
+    END LOOP;
+
+    FOR object IN SELECT p.oid::regprocedure AS routine, rolname FROM pg_proc p JOIN pg_roles r ON r.oid = proowner
+        WHERE pronamespace = 'pg_replica'::regnamespace AND NOT rolsuper
+    LOOP
+        RAISE WARNING '% belongs to %, who is not a superuser', object.routine, object.rolname
+            USING HINT = 'A superuser who calls it runs code of that role. Drop it, or check it and change its owner.';
+    END LOOP;
+END
+$privileges$;
