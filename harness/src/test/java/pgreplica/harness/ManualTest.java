@@ -87,7 +87,9 @@ class ManualTest {
 
     @Test
     void everyFunctionIsDescribed() throws IOException {
-        var functions = found(FUNCTION, text(files("extension/sql", ".sql")));
+        var scripts = text(files("extension/sql", ".sql"));
+        var functions = found(FUNCTION, scripts);
+        functions.removeIf(name -> scripts.contains("ALTER FUNCTION pg_replica." + name + "() RENAME TO"));
         assertThat(functions).hasSizeGreaterThan(10);
         var page = page("sql-functions.md");
         assertThat(functions).allSatisfy(name -> assertThat(page).contains(name + "("));
