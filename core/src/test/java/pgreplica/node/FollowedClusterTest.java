@@ -13,6 +13,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
+import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.facts.FollowedCluster;
@@ -112,6 +113,19 @@ class FollowedClusterTest {
         assertThat(ask("n1", "follow_cluster", "allow_loss").ok()).isTrue();
         cluster.run(10_000);
         assertThat(primary.upstream).as("however much it gives up").contains(FollowedCluster.PRIMARY);
+    }
+
+    @Test
+    void aCopyComesBackOnlyIfItWasSetUpAsAStandby() {
+        follow();
+        var node = cluster.member("n3");
+        for (boolean rebuilt : new boolean[] {false, true}) {
+            node.flags = new Observation.Flags(rebuilt, false, false, false, false, false, false, false, true);
+            node.identity = DataIdentity.NONE;
+            cluster.start("n3");
+            cluster.run(5000);
+            assertThat(node.upstream.isPresent()).isEqualTo(rebuilt);
+        }
     }
 
     @Test

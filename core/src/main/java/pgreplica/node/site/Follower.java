@@ -51,7 +51,14 @@ public final class Follower {
             case UNEXPLAINED ->
                 replace(turn, Event.Work.CLONE, "its data is not known to be on the other cluster's history");
             case OURS -> judgePosition(turn);
-            case UNKNOWN, UNCLAIMED, WORKING, WITNESS, REMOVED, RESTORED -> {}
+            case RESTORED -> {
+                // It cannot be kept as in a cluster with a primary: the other cluster compares no WAL with this one.
+                boolean isCovered = turn.observed.systemIdentifier() == turn.other.cluster().systemIdentifier()
+                        && turn.observed.endOfWalProven() && !isPast(turn, OwnData.end(turn));
+                if (isCovered && turn.observed.flags().rebuiltStandby())
+                    replace(turn, Event.Work.CLONE, "it was rebuilt from a base backup");
+            }
+            case UNKNOWN, UNCLAIMED, WORKING, WITNESS, REMOVED -> {}
         }
     }
 
