@@ -118,7 +118,11 @@ typedef struct PgrAssistantShared
 	pg_atomic_uint32 followed;			  /* the timeline that the WAL receiver was last about to receive */
 	pg_atomic_uint32 proc_index;		  /* of the assistant's PGPROC, plus 1 */
 	pg_atomic_uint64 probe_begun_ms;	  /* 0: none is running */
-	pg_atomic_uint64 probe_done_ms;		  /* end of the last one */
+	pg_atomic_uint64 probe_device;		  /* st_dev of the disk that it tries; 0: not known yet */
+	pg_atomic_uint64 wal_device;		  /* the same of pg_wal */
+	pg_atomic_uint64 probe_busy_ms;		  /* when that disk was last seen to finish other writes */
+	pg_atomic_uint64 probe_slow_end_ms;	  /* end of the last one that was slow */
+	pg_atomic_uint64 probe_slow_ms;		  /* how long that one took */
 	pg_atomic_uint32 probe_errno;		  /* of the last one; 0: it succeeded */
 	pg_atomic_uint32 probe_place;		  /* the disk that it tries: a tablespace's OID, or 0 for pg_wal */
 	pg_atomic_uint32 probe_errno_place;	  /* the one to which probe_errno belongs */
@@ -219,6 +223,17 @@ extern int pgr_slots_count_to_copy(void);
  * If "unread" is valid, only physical slots whose reader has not got past that position.
  */
 extern int pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread);
+
+typedef struct PgrDiskPace
+{
+	bool waits;	 /* a trial write is overdue, was so a moment ago, or has met an I/O error */
+	bool busy;	 /* it is overdue, and its disk finishes other writes */
+	int slow_ms; /* how long a recent one took that was slow; 0: none was */
+} PgrDiskPace;
+
+/* Called several times a second, so that a busy disk does not count as hung.  "flushed" is the WAL position, if known.
+ */
+extern PgrDiskPace pgr_disk_look(XLogRecPtr flushed);
 
 /* False when the last trial write failed, or one hangs.  The text says which. */
 extern bool pgr_assistant_disks_are_well(char *why, size_t why_size);

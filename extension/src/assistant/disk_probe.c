@@ -11,6 +11,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "access/xlog_internal.h"
@@ -22,22 +23,48 @@
 #include "base/disk_space.h"
 #include "base/files.h"
 #include "base/text.h"
+#include "settings/settings.h"
 #include "state/state_directory.h"
 
-#define PROBE_INTERVAL_MS 1500
+/* A disk that hangs must be noticed before standbys count as outdated, which takes five election timeouts. */
+#define PROBE_INTERVAL_MS Min(1500, 2 * pgr_election_timeout)
 #define PROBE_ANEW_EVERY 15
 #define PROBE_DATA_EVERY 3
 #define PROBE_SIZE (1024 * 1024)
 #define PROBE_BLOCK 8192
-#define PROBE_LIMIT_MS 5000 /* a write that takes longer hangs */
+#define PROBE_LIMIT_MS 5000 /* a disk that finishes no write for so long hangs */
+#define PROBE_SLOW_MS Max(250, pgr_election_timeout / 3)
+#define SLOW_REMEMBERED_MS 30000
+#define BUSY_SECTORS 512
+#define BUSY_LIMIT_MS 60000 /* a device may work for others, and hang for this server */
 
 #define PROBE_PATH(directory) pgr_sprintf("%s/" PGR_STORE_ROOM, directory)
 
 static void
+end_trial(void)
+{
+	int64 begun = pg_atomic_read_u64(&pgr_assistant->probe_begun_ms);
+	int64 now = pgr_now_ms();
+
+	if (begun != 0 && now - begun >= PROBE_SLOW_MS)
+	{
+		pg_atomic_write_u64(&pgr_assistant->probe_slow_ms, now - begun);
+		pg_atomic_write_u64(&pgr_assistant->probe_slow_end_ms, now);
+	}
+	pg_atomic_write_u64(&pgr_assistant->probe_begun_ms, 0);
+	pg_atomic_write_u64(&pgr_assistant->probe_device, 0);
+}
+
+static void
 begin_trial(const char *directory, Oid tablespace)
 {
+	struct stat status;
+
+	end_trial();
 	pg_atomic_write_u32(&pgr_assistant->probe_place, tablespace);
 	pg_atomic_write_u64(&pgr_assistant->probe_begun_ms, pgr_now_ms());
+	if (stat(directory, &status) == 0)
+		pg_atomic_write_u64(&pgr_assistant->probe_device, status.st_dev);
 	pgr_log_probe_along_with(directory);
 }
 
@@ -191,6 +218,7 @@ pgr_probe_loop(void)
 		bool with_data = result != 0 || round % PROBE_DATA_EVERY == 0;
 
 		begin_trial(XLOGDIR, InvalidOid);
+		pg_atomic_write_u64(&pgr_assistant->wal_device, pg_atomic_read_u64(&pgr_assistant->probe_device));
 		result = anew ? probe_anew(XLOGDIR) : probe_in_place(XLOGDIR);
 		if (result == 0 && (anew || !are_on_one_disk(XLOGDIR, pgr_state_dir)))
 			result = probe_state();
@@ -198,12 +226,79 @@ pgr_probe_loop(void)
 			result = probe_tablespaces();
 		pg_atomic_write_u32(&pgr_assistant->probe_errno_place, pg_atomic_read_u32(&pgr_assistant->probe_place));
 		pg_atomic_write_u32(&pgr_assistant->probe_errno, result);
-		pg_atomic_write_u64(&pgr_assistant->probe_done_ms, pgr_now_ms());
-		pg_atomic_write_u64(&pgr_assistant->probe_begun_ms, 0);
+		end_trial();
 		pgr_log_probe();
 		pgr_sessions_probe();
 		(void) nanosleep(&pause, NULL);
 	}
+}
+
+/* The sectors that a block device has finished writing; 0 for a file system without one, such as NFS. */
+static uint64
+sectors_written(dev_t device)
+{
+	char path[64];
+	char text[256] = "";
+	char *rest = text;
+	uint64 field = 0;
+	int fd;
+
+	snprintf(path, sizeof(path), "/sys/dev/block/%u:%u/stat", major(device), minor(device));
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd >= 0 && read(fd, text, sizeof(text) - 1) > 0)
+		for (int i = 0; i < 7; i++)
+			field = strtoull(rest, &rest, 10);
+	pgr_file_close(&fd);
+	return field;
+}
+
+/* A trial write can queue behind a checkpoint, and so can the WAL.  Then only the device shows that it works. */
+static void
+note_other_writes(int64 begun, XLogRecPtr flushed)
+{
+	static int64 trial = 0;
+	static uint64 sectors_before;
+	static XLogRecPtr flushed_before;
+	dev_t device = pg_atomic_read_u64(&pgr_assistant->probe_device);
+	uint64 sectors = sectors_written(device);
+	bool flushes = flushed > flushed_before && device == pg_atomic_read_u64(&pgr_assistant->wal_device);
+	bool writes = sectors >= sectors_before + BUSY_SECTORS && pgr_now_ms() - begun < BUSY_LIMIT_MS;
+
+	if (trial == begun && !flushes && !writes)
+		return;
+	if (trial == begun)
+		pg_atomic_write_u64(&pgr_assistant->probe_busy_ms, pgr_now_ms());
+	trial = begun;
+	sectors_before = sectors;
+	flushed_before = flushed;
+}
+
+static bool
+is_busy(int64 begun)
+{
+	int64 busy = pg_atomic_read_u64(&pgr_assistant->probe_busy_ms);
+
+	return begun != 0 && busy > begun && pgr_now_ms() - busy <= PROBE_LIMIT_MS;
+}
+
+PgrDiskPace
+pgr_disk_look(XLogRecPtr flushed)
+{
+	int64 now = pgr_now_ms();
+	int64 begun = pg_atomic_read_u64(&pgr_assistant->probe_begun_ms);
+	int64 slow = pg_atomic_read_u64(&pgr_assistant->probe_slow_ms);
+	int64 since_slow = now - (int64) pg_atomic_read_u64(&pgr_assistant->probe_slow_end_ms);
+	uint32 failure = pg_atomic_read_u32(&pgr_assistant->probe_errno);
+	bool overdue = begun != 0 && now - begun >= PROBE_SLOW_MS;
+
+	if (overdue)
+		note_other_writes(begun, flushed);
+	return (PgrDiskPace){
+		.waits = overdue || since_slow < PROBE_INTERVAL_MS / 3 || failure == EIO || failure == EROFS,
+		.busy = is_busy(begun),
+		/* One hiccup is forgotten soon. */
+		.slow_ms = since_slow < Min(10 * slow, SLOW_REMEMBERED_MS) ? (int) Min(slow, BUSY_LIMIT_MS) : 0,
+	};
 }
 
 bool
@@ -211,7 +306,7 @@ pgr_assistant_disks_are_well(char *why, size_t why_size)
 {
 	int64 begun = pg_atomic_read_u64(&pgr_assistant->probe_begun_ms);
 	uint32 failure = pg_atomic_read_u32(&pgr_assistant->probe_errno);
-	int64 running = begun == 0 ? 0 : pgr_now_ms() - begun;
+	int64 running = begun == 0 || is_busy(begun) ? 0 : pgr_now_ms() - begun;
 	Oid tablespace =
 		pg_atomic_read_u32(running > PROBE_LIMIT_MS ? &pgr_assistant->probe_place : &pgr_assistant->probe_errno_place);
 	const char *trial = tablespace == InvalidOid ? "a write to the disk of pg_wal or of the state directory"

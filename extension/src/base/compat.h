@@ -266,11 +266,13 @@ pgr_find_setting(const char *name)
 #define PgrSlotIsSynced(slot) (false)
 #endif
 
-/* The next OID that will be given out; needs access/transam.h. */
+/* The next OID that will be given out, and how many transactions with an ID have ended; need access/transam.h. */
 #if PG_VERSION_NUM >= 170000
 #define PgrNextOid() (TransamVariables->nextOid)
+#define PgrEndedTransactions() (TransamVariables->xactCompletionCount)
 #else
 #define PgrNextOid() (ShmemVariableCache->nextOid)
+#define PgrEndedTransactions() (ShmemVariableCache->xactCompletionCount)
 #endif
 
 /* A relation's file: tablespace, database and number, in this order. */

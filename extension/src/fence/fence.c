@@ -28,6 +28,7 @@
 #include "fence/fence.h"
 #include "fence/sleepers.h"
 #include "settings/settings.h"
+#include "state/wake.h"
 
 bool pgr_fence_function_has_written PGR_HOT_DATA = false;
 
@@ -66,7 +67,10 @@ after_commit(bool prepare)
 
 	/* Every backend reads this cache line, so it is written only for a change. */
 	if (pg_atomic_read_u32(&pgr_fence->committed) == 0)
+	{
 		pg_atomic_write_u32(&pgr_fence->committed, 1);
+		pgr_worker_wake();
+	}
 
 	if (!pgr_commit_is_confirmed(prepare))
 		pgr_fence_suppress_answer("The wait for a synchronous standby ended without its confirmation.");

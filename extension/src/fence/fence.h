@@ -37,6 +37,9 @@ typedef struct PgrFenceShared
 	/* when the node worker of this primary last stalled for lack of CPU time; 0: never */
 	pg_atomic_uint64 starved_ms;
 
+	/* when a lease that has run out was last expected to be renewed, in nanoseconds */
+	pg_atomic_uint64 expected;
+
 	/* ordinary users may read in a synchronous mode */
 	pg_atomic_uint32 reads;
 
@@ -75,6 +78,9 @@ extern bool pgr_fence_is_open(void);
 
 /* Whether the node worker has stalled for lack of CPU time lately.  It may then be late with the lease again. */
 extern bool pgr_fence_was_starved(void);
+
+/* While the node still leads, sessions wait for a lease that has run out.  It closes the fence when it gives up. */
+extern void pgr_fence_expect_renewal(void);
 
 /* Gives a lease that has run out a moment to be renewed, without serving interrupts.  True: the fence is open. */
 extern bool pgr_fence_reopens(void);

@@ -65,12 +65,29 @@ renewal_patience_ns(void)
 	return (int64) pgr_election_timeout * 1000000 * (pgr_fence_was_starved() ? 5 : 1);
 }
 
+void
+pgr_fence_expect_renewal(void)
+{
+	uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
+
+	if (deadline != 0 && !is_open_until(deadline))
+		pg_atomic_write_u64(&pgr_fence->expected, pgr_now_ns());
+}
+
+static int64
+patience_begins_ns(uint64 deadline)
+{
+	uint64 expected = pg_atomic_read_u64(&pgr_fence->expected);
+
+	return (int64) Max(deadline, expected);
+}
+
 bool
 pgr_fence_stays_closed(void)
 {
 	uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
 
-	return deadline == 0 || (int64) deadline + renewal_patience_ns() < pgr_now_ns();
+	return deadline == 0 || patience_begins_ns(deadline) + renewal_patience_ns() < pgr_now_ns();
 }
 
 void
@@ -175,7 +192,7 @@ wait_for_renewal(bool interruptible)
 		pgr_sleepers_expect(PGR_NEWS_OF_LEASE);
 		deadline = pg_atomic_read_u64(&pgr_fence->deadline);
 		now = pgr_now_ns();
-		until = Max((int64) deadline + patience, begin + least_wait);
+		until = Max(patience_begins_ns(deadline) + patience, begin + least_wait);
 		if (deadline == 0 || (int64) deadline > now || now > until)
 			break;
 		pgr_sleepers_sleep((until - now) / 1000000 + 1, wait_event != 0 ? wait_event : PG_WAIT_EXTENSION);
@@ -208,7 +225,7 @@ pgr_fence_note_role(void)
 static void
 refuse_unless_renewed(int sqlstate_at_the_end)
 {
-	char why[PGR_REASON_SIZE] = "this server has given up its role as the primary in a planned handover";
+	char why[PGR_REASON_SIZE] = "this server has given up its role as the primary in a switchover";
 
 	/* on a standby Postgres itself refuses, and says so better */
 	if (RecoveryInProgress())

@@ -86,6 +86,7 @@ put_facts(PgrWriter *to, const PgrHttpFacts *facts)
 	pgr_put_u8(to, facts->worker_alive);
 	pgr_put_i64(to, facts->heartbeat_age_ms);
 	pgr_put_i64(to, facts->worker_starts);
+	pgr_put_i64(to, facts->leader_silence_ms);
 	pgr_put_i64(to, facts->findings_age_ms);
 }
 

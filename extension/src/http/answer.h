@@ -33,6 +33,7 @@ typedef struct PgrHttpFacts
 	int64 heartbeat_age_ms; /* of the node worker */
 	bool worker_alive;
 	uint32 worker_starts;
+	int64 leader_silence_ms;
 	uint64 weaker_commits;
 
 	uint32 timeline;

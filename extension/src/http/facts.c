@@ -47,6 +47,7 @@ look_at_worker(PgrHttpFacts *facts)
 	facts->heartbeat_age_ms = Max(age, 0);
 	facts->worker_alive = facts->heartbeat_age_ms <= limit;
 	facts->worker_starts = pg_atomic_read_u32(&pgr_worker->starts);
+	facts->leader_silence_ms = (int64) pg_atomic_read_u64(&pgr_worker->leader_silence_ms);
 }
 
 static void

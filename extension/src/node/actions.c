@@ -412,6 +412,9 @@ run(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_PrimaryIsAt:
 			pg_atomic_write_u64(&pgr_worker->primary_lsn, (uint64) action->PrimaryIsAt.position);
 			break;
+		case PGR_ACTION_Remember:
+			pgr_loop_remember(action->Remember.followed, action->Remember.timeline, action->Remember.commits_end);
+			break;
 		case PGR_ACTION_Reply:
 			pgr_mailbox_answer(action->Reply.request_id, action->Reply.ok, action->Reply.text);
 			break;

@@ -339,6 +339,24 @@ pgr_event_overloaded(PgrWriter *to, int stalled_ms)
 }
 
 static inline void
+pgr_event_writes_seen(PgrWriter *to, XLogRecPtr commits_end, bool disk_waits, int slow_write_ms)
+{
+	pgr_event_begin(to, 30);
+	pgr_put_i64(to, (int64) commits_end);
+	pgr_put_u8(to, disk_waits);
+	pgr_put_u32(to, slow_write_ms);
+}
+
+static inline void
+pgr_event_recalled(PgrWriter *to, TimeLineID followed, TimeLineID timeline, int64 commits_end)
+{
+	pgr_event_begin(to, 31);
+	pgr_put_u32(to, followed);
+	pgr_put_u32(to, timeline);
+	pgr_put_i64(to, commits_end);
+}
+
+static inline void
 pgr_event_commits_seen(PgrWriter *to)
 {
 	pgr_event_begin(to, 23);
@@ -419,7 +437,8 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(32, GoOnStopping, )                                                                       \
 	ACTION(33, ShutDown, STR(receiver))                                                              \
 	ACTION(34, HurryReplay, I64(until_ms))                                                           \
-	ACTION(35, PrimaryIsAt, I64(position))
+	ACTION(35, PrimaryIsAt, I64(position))                                                           \
+	ACTION(38, Remember, U32(followed) U32(timeline) I64(commits_end))
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

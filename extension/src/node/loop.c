@@ -67,6 +67,7 @@ tell_observation(PgrLoop *loop, int64 now)
 		pgr_sync_look(&sync);
 	}
 	pgr_observe(&seen);
+	pgr_loop_tell_writes(loop, &seen);
 	loop->observed_ms = now;
 	news = !pgr_sync_looks_the_same(&sync, &loop->sync);
 	if (loop->tell_anyway || news || !pgr_observed_the_same(&seen, &loop->seen))
@@ -86,6 +87,7 @@ tell_commits(PgrLoop *loop, int64 now)
 	if (loop->child || now < loop->commits_ms + COMMITS_EVERY_MS || !pg_atomic_exchange_u32(&pgr_fence->committed, 0))
 		return;
 	loop->commits_ms = now;
+	loop->observed_ms = 0;
 	pgr_event_commits_seen(&loop->event);
 	pgr_loop_step(loop);
 }
@@ -165,6 +167,7 @@ tell_network(PgrLoop *loop)
 				pgr_event_lost(&loop->event, event.name, event.refused_ms);
 				break;
 			case PGR_NET_MESSAGE:
+				pgr_loop_measure_silence(loop, event.name);
 				pgr_event_message(&loop->event, event.name, event.payload, event.length);
 				break;
 		}
@@ -396,6 +399,7 @@ turn(PgrLoop *loop)
 	pgr_loop_tell_overload(loop);
 	/* Early, so that a heartbeat of this turn asks for a short promise already. */
 	tell_commits(loop, now);
+	pgr_loop_measure_silence(loop, NULL);
 	more = tell_network(loop);
 	tell_answers(loop);
 	tell_requests(loop);
@@ -473,6 +477,7 @@ pgr_loop_run(bool child, PgrLoopGoesOn goes_on, char *problem, size_t size)
 		pgr_actions_resume(&loop);
 	}
 	pgr_loop_step(&loop);
+	pgr_loop_tell_recalled(&loop);
 	if (!loop.broken)
 		pgr_finding_set(PGR_FINDING_CORE, "");
 	while (!loop.broken && goes_on())

@@ -113,6 +113,13 @@ extern void pgr_actions_run(PgrLoop *loop, const uint8 *actions, int32 length);
 /* node/loop_overload.c: at each turn. */
 extern void pgr_loop_tell_overload(PgrLoop *loop);
 
+/* node/loop_overload.c: at each turn with NULL, and for each message with its sender. */
+extern void pgr_loop_measure_silence(const PgrLoop *loop, const char *sender);
+
+/* node/loop_writes.c: before an observation is told, and after the first step. */
+extern void pgr_loop_tell_writes(PgrLoop *loop, const PgrObservation *seen);
+extern void pgr_loop_tell_recalled(PgrLoop *loop);
+
 /* node/loop_state.c: marks the loop as broken, with this problem. */
 extern void pgr_loop_fail(PgrLoop *loop, const char *problem);
 

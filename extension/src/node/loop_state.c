@@ -1,6 +1,6 @@
 /*
  * node/loop_state.c
- *		How the loop shows that it turns, or that it has to end.
+ *		How the loop shows that it turns, or that it has to end, and what it leaves to the next one.
  */
 #include "postgres.h"
 
@@ -11,7 +11,18 @@
 #include "node/worker.h"
 
 PgrWorkerShared *pgr_worker = NULL;
+volatile PgrWorkerMemory *pgr_worker_memory = NULL;
 int pgr_stuck_fd = -1;
+
+void
+pgr_loop_remember(uint32 followed, uint32 timeline, int64 commits_end)
+{
+	pgr_worker_memory->whole = false;
+	pgr_worker_memory->followed = followed;
+	pgr_worker_memory->timeline = timeline;
+	pgr_worker_memory->commits_end = commits_end;
+	pgr_worker_memory->whole = true;
+}
 
 /* A worker with a short lease turns ten times a second, and has to be woken before that lease ends. */
 int

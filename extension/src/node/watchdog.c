@@ -19,9 +19,11 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 
+#include "assistant/assistant.h"
 #include "base/clock.h"
 #include "fence/fence.h"
 #include "node/worker.h"
+#include "runtime/shared_numbers.h"
 #include "settings/settings.h"
 
 /* A disk may take its time; a loop may not. */
@@ -82,6 +84,14 @@ escalate(Watch *watch, int64 now, int64 period)
 		tell_to_leave(watch, now);
 }
 
+static bool
+was_starved(int64 now)
+{
+	int64 stalled_ms = (int64) pg_atomic_read_u64(&pgr_worker->stalled_ms);
+
+	return pgr_fence_was_starved() || (stalled_ms != 0 && now - stalled_ms < PGR_MILLIS_OVERLOAD_REMEMBERED);
+}
+
 /*
  * When to look again, in milliseconds.  The timer of a worker that turns wakes
  * the watchdog when it is needed.
@@ -96,6 +106,12 @@ look(Watch *watch, int64 begun)
 	bool storing = pg_atomic_read_u32(&pgr_worker->storing) != 0;
 	int64 limit = storing ? Max(PATIENCE_WITH_DISK_MS, period) : pgr_loop_stuck_after_ms(heartbeat);
 
+	/* The next worker would wait for the same disk. */
+	if (storing && pgr_disk_look(InvalidXLogRecPtr).busy)
+	{
+		pgr_fence_expect_renewal();
+		return period;
+	}
 	pg_read_barrier();
 	pid = pg_atomic_read_u32(&pgr_worker->pid);
 	/* Only one that has turned since then is judged: a number may be left over from before a crash. */
@@ -109,7 +125,7 @@ look(Watch *watch, int64 begun)
 	watch->pid = pid;
 	watch->heartbeat_ms = heartbeat;
 	/* A worker that lacks CPU time is slow, not stuck.  If it were ended, the others would elect at once. */
-	escalate(watch, now, pgr_fence_was_starved() ? STARVED_PERIODS * period : period);
+	escalate(watch, now, was_starved(now) ? STARVED_PERIODS * period : period);
 	return watch->thawed_ms == 0 ? CONFIRM_MS : period / 2;
 }
 

@@ -51,6 +51,7 @@ void
 pgr_worker_init(void)
 {
 	pgr_worker = pgr_shared_part(sizeof(PgrWorkerShared));
+	pgr_worker_memory = pgr_shared_lasting_part(sizeof(PgrWorkerMemory));
 	pgr_stuck_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
 	if (pgr_stuck_fd < 0)
 		ereport(FATAL,

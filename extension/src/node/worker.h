@@ -9,18 +9,32 @@
 
 #include "settings/settings.h"
 
-/* It survives the worker and crash restarts. */
+/* It survives the worker. */
 typedef struct PgrWorkerShared
 {
-	pg_atomic_uint32 pid;		   /* 0: no worker runs */
-	pg_atomic_uint64 heartbeat_ms; /* CLOCK_BOOTTIME of the loop's last turn */
-	pg_atomic_uint32 storing;	   /* 1 while the worker waits for its disk */
-	pg_atomic_uint32 leave_now;	   /* SIGTERM means: leave from wherever you are */
-	pg_atomic_uint32 starts;	   /* worker starts since the postmaster started */
-	pg_atomic_uint32 failures;	   /* in quick succession, for the back-off */
-	pg_atomic_uint64 primary_lsn;  /* of the action PrimaryIsAt */
-	pg_atomic_uint32 promotes_to;  /* the timeline of the last action Promote */
+	pg_atomic_uint32 pid;				/* 0: no worker runs */
+	pg_atomic_uint64 heartbeat_ms;		/* CLOCK_BOOTTIME of the loop's last turn */
+	pg_atomic_uint32 storing;			/* 1 while the worker waits for its disk */
+	pg_atomic_uint32 leave_now;			/* SIGTERM means: leave from wherever you are */
+	pg_atomic_uint32 starts;			/* worker starts since the postmaster started */
+	pg_atomic_uint32 failures;			/* in quick succession, for the back-off */
+	pg_atomic_uint64 primary_lsn;		/* of the action PrimaryIsAt */
+	pg_atomic_uint32 promotes_to;		/* the timeline of the last action Promote */
+	pg_atomic_uint64 stalled_ms;		/* when a standby's worker last stalled for lack of CPU time; 0: never */
+	pg_atomic_uint64 leader_silence_ms; /* the longest one lately */
 } PgrWorkerShared;
+
+/* The last action Remember.  Unlike all other shared memory of the worker, a crash of the server does not reset it. */
+typedef struct PgrWorkerMemory
+{
+	bool whole; /* false: there was none, or the worker was killed while it wrote here */
+	uint32 followed;
+	uint32 timeline;
+	int64 commits_end;
+} PgrWorkerMemory;
+
+extern volatile PgrWorkerMemory *pgr_worker_memory;
+extern void pgr_loop_remember(uint32 followed, uint32 timeline, int64 commits_end);
 
 extern PgrWorkerShared *pgr_worker;
 

@@ -60,6 +60,11 @@ final class FaultyDisk implements AutoCloseable {
         return instant;
     }
 
+    /** The block device, as major:minor. */
+    String device() {
+        return Exec.run(List.of("mountpoint", "-d", mount.toString())).trim();
+    }
+
     void goOn() {
         Exec.run(List.of("fsfreeze", "-u", mount.toString()));
     }

@@ -151,6 +151,12 @@ public final class HostActionCodec {
                 out.u8(34);
                 out.i64(untilMillis);
             }
+            case Action.Remember(var followed, var timeline, var commitsEnd) -> {
+                out.u8(38);
+                Words.writeTimeline(out, followed);
+                Words.writeTimeline(out, timeline);
+                Words.writeLsn(out, commitsEnd);
+            }
             case Action.PrimaryIsAt(var position) -> {
                 out.u8(35);
                 Words.writeLsn(out, position);
@@ -291,6 +297,7 @@ public final class HostActionCodec {
             case 33 -> new Action.ShutDown(in.str());
             case 34 -> new Action.HurryReplay(in.i64());
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
+            case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             default -> throw new Malformed("unknown action " + tag);
         };
     }

@@ -75,6 +75,8 @@ public final class HostEventCodec {
             case 26 -> new Event.Overloaded(in.number());
             case 27 -> new Event.ZoneConfigured(in.str());
             case 28 -> new Event.WallClockSet(in.i64());
+            case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number());
+            case 31 -> new Event.Recalled(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -419,6 +421,18 @@ public final class HostEventCodec {
             case Event.RoomIsShort room -> {
                 begin(out, 21, now);
                 writeRoom(out, room);
+            }
+            case Event.WritesSeen(var commitsEnd, var diskWaits, var slowWriteMillis) -> {
+                begin(out, 30, now);
+                Words.writeLsn(out, commitsEnd);
+                out.bool(diskWaits);
+                out.u32(slowWriteMillis);
+            }
+            case Event.Recalled(var followed, var timeline, var commitsEnd) -> {
+                begin(out, 31, now);
+                Words.writeTimeline(out, followed);
+                Words.writeTimeline(out, timeline);
+                Words.writeLsn(out, commitsEnd);
             }
             case Event.Overloaded(var stalledMillis) -> {
                 begin(out, 26, now);

@@ -41,7 +41,7 @@ public final class HttpCodec {
         return new Facts(new Facts.Names(text(in), text(in), text(in), text(in)), in.i64(),
                 new Facts.Server(in.bool(), in.bool(), in.bool(), in.bool(), in.bool(), in.bool(), in.i64(), in.i64()),
                 new Facts.Wal(in.i64(), new Lsn(in.i64()), new Lsn(in.i64()), in.i64()),
-                new Facts.Worker(in.bool(), in.i64(), in.i64()), in.i64(), tables(in));
+                new Facts.Worker(in.bool(), in.i64(), in.i64(), in.i64()), in.i64(), tables(in));
     }
 
     /** Each page of shared memory is empty, or holds tables as the action Publish has them. */

@@ -59,6 +59,13 @@ final class StateCodec {
         out.i64(state.overload().untilMillis());
         out.bool(state.overload().elsewhere());
         out.i64(state.overload().hereAtMillis());
+        out.i64(state.overload().silenceMillis());
+        out.i64(state.overload().late().silenceMillis());
+        out.i64(state.overload().late().untilMillis());
+        out.optional(state.overload().postponed(), (to, postponed) -> {
+            RaftCodec.writeMessage(to, postponed.request());
+            to.i64(postponed.sinceMillis());
+        });
     }
 
     static void writeLeaving(ByteWriter out, Leaving leaving) {
@@ -211,6 +218,11 @@ final class StateCodec {
         Words.writeTimeline(out, server.followed());
         out.u32(server.failoverSlots());
         out.str(server.zone());
+        Words.writeLsn(out, server.writes().commitsEnd());
+        out.bool(server.writes().diskWaits());
+        out.u32(server.writes().slowWriteMillis());
+        Words.writeTimeline(out, server.commits().timeline());
+        Words.writeLsn(out, server.commits().end());
         Words.writeLsn(out, server.told().floor());
         out.i64(server.told().floorAtMillis());
         out.bool(server.told().identity());

@@ -66,6 +66,10 @@ final class VerbMessages {
             }
             case PeerMessage.Overloaded(var silence, var millis) ->
                 request(out, NO_ID, "overloaded", List.of(Long.toString(silence), Long.toString(millis)));
+            case PeerMessage.AnswersLate(var millis) ->
+                request(out, NO_ID, "answers_late", List.of(Long.toString(millis)));
+            case PeerMessage.CommitsEnd(var timeline, var end) ->
+                request(out, NO_ID, "commits_end", List.of(timeline.toString(), Long.toString(end.value())));
             case PeerMessage.CatchUp() -> request(out, NO_ID, "catch_up", words);
             default -> throw new IllegalArgumentException("this message has a number of its own");
         }
@@ -98,6 +102,9 @@ final class VerbMessages {
             case "slots_of_others" -> new PeerMessage.SlotsOfOthers(slots(words));
             case "overloaded" ->
                 new PeerMessage.Overloaded(Words.number(word(words, 0), 10), Words.number(word(words, 1), 10));
+            case "answers_late" -> new PeerMessage.AnswersLate(Words.number(word(words, 0), 10));
+            case "commits_end" ->
+                new PeerMessage.CommitsEnd(Words.timeline(word(words, 0)), new Lsn(Words.number(word(words, 1), 10)));
             case "catch_up" -> new PeerMessage.CatchUp();
             default -> new PeerMessage.ForwardedRequest(id, RequestCodec.of(verb, words));
         };

@@ -54,7 +54,8 @@ class BorderTest {
 
         var host = new TreeMap<Integer, String>();
         var definitions = definitions();
-        var loop = source("loop.c") + source("loop_news.c") + source("loop_prepare.c") + source("loop_overload.c");
+        var loop = source("loop.c") + source("loop_news.c") + source("loop_prepare.c") + source("loop_overload.c")
+                + source("loop_writes.c");
         definitions.forEach((name, body) -> {
             for (var begin : matches("pgr_event_begin\\(to, (\\d+)\\)", body)) {
                 host.put(Integer.valueOf(begin.group(1)), bytesOf(body, definitions));

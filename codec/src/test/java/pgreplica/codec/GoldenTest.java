@@ -36,6 +36,7 @@ class GoldenTest {
     static final List<Golden> OF_1_1_0 = Goldens110.all();
     static final List<Golden> OF_1_2_0 = Goldens120.all();
     static final List<Golden> OF_1_3_0 = Goldens130.all();
+    static final List<Golden> OF_1_4_0 = Goldens140.all();
 
     @ParameterizedTest
     @FieldSource("OF_1_0_0")
@@ -71,6 +72,13 @@ class GoldenTest {
         assertThat(golden.written()).isEqualTo(golden.kept("1.3.0"));
     }
 
+    @ParameterizedTest
+    @FieldSource("OF_1_4_0")
+    void laterVerbsAreReadAndWrittenUnchanged(Golden golden) throws IOException {
+        assertThat(golden.decoded(golden.kept("1.4.0"))).isEqualTo(golden.meaning());
+        assertThat(golden.written()).isEqualTo(golden.kept("1.4.0"));
+    }
+
     @Test
     void aNodeOfAnOlderReleaseGetsAStatusWithoutTheNewField() throws IOException {
         var older = OF_1_0_0.stream().filter(one -> one.name().equals("message-status")).findFirst().orElseThrow();
@@ -100,6 +108,7 @@ class GoldenTest {
         for (var golden : OF_1_1_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_2_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_3_0) collect(golden.meaning(), kinds);
+        for (var golden : OF_1_4_0) collect(golden.meaning(), kinds);
         for (var family : List.of(PeerMessage.class, PeerMessage.Directive.class, Message.class, Payload.class,
                 ClusterCommand.class, Request.class, WalFinding.class)) {
             for (var kind : Anything.recordsOf(family)) assertThat(kinds).contains(kind.getName());

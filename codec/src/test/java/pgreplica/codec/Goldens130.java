@@ -69,7 +69,7 @@ final class Goldens130 {
         return new Log(new SnapshotImage(image.last(), image.configuration(), cluster), List.of());
     }
 
-    private static Golden message(String name, PeerMessage message) {
+    static Golden message(String name, PeerMessage message) {
         var envelope = Goldens100.envelope(message);
         return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope, Format.SECOND),
                 EnvelopeCodec::decode);

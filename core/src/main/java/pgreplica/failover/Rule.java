@@ -79,7 +79,8 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     v -> text(v.returned())),
             new Rule(84, View::standsIn, Decision.WAIT,
                     "failover is paused",
-                    "the last primary is waited for; pg_replica.resume() lets another node take over"),
+                    "the last primary is waited for; pg_replica.resume() lets another node take over",
+                    Rule::atStake),
             new Rule(85, v -> v.reportsMissing() > 0 && v.successor().isPresent()
                     && (v.ahead() || v.selfObstacle().isPresent()), Decision.HAND_OVER_TO_SUCCESSOR,
                     "a member of the sync set is ahead of this node",
@@ -89,7 +90,8 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
             new Rule(REPORTS_MISSING, v -> v.reportsMissing() > 0, Decision.WAIT,
                     "too few members of the sync set have reported",
                     "a commit that was acknowledged may be only on a node that has not reported",
-                    v -> v.reportsMissing() + " missing; failover(allow_loss => true) does without" + v.heldBack()),
+                    v -> v.reportsMissing() + " missing; failover(allow_loss => true) does without; " + atStake(v)
+                            + v.heldBack()),
             new Rule(OLD_DATA, v -> v.oldData().isPresent() && !hasCandidate(v), Decision.WAIT,
                     "the nodes that answer have old data",
                     "a node with more WAL is waited for; failover(allow_loss => true) accepts the data loss",
@@ -98,7 +100,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "the nodes that answer have started since they followed the last primary",
                     "the last primary may have more WAL, and is waited for up to last_primary_wait; "
                             + "failover(allow_loss => true) does without",
-                    v -> text(v.awaitedPrimary())),
+                    v -> text(v.awaitedPrimary()) + "; " + atStake(v)),
             new Rule(100, v -> v.better().isPresent() && v.lossAllowed(), Decision.HAND_OVER_TO_BETTER,
                     "another node is better",
                     "a reachable node holds more WAL, or as much and has the higher priority or less to replay",
@@ -114,7 +116,8 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     v -> "this node: " + v.selfObstacle().orElse("") + v.heldBack()),
             new Rule(130, v -> !v.lossAllowed(), Decision.WAIT,
                     "more would be lost than max_failover_lag allows",
-                    "the last known position of the lost primary is too far ahead of every reachable node",
+                    "the last known position of the lost primary is too far ahead of every reachable node; "
+                            + "failover(allow_loss => true) accepts the data loss",
                     v -> v.lossBytes() == 0 ? "not known: it was not heard of since this node started"
                             : v.lossBytes() + " bytes"),
             new Rule(140, v -> true, Decision.APPOINT,
@@ -141,6 +144,12 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
 
     private static boolean hasCandidate(View view) {
         return view.selfObstacle().isEmpty() || view.successor().isPresent();
+    }
+
+    private static String atStake(View view) {
+        long bytes = hasCandidate(view) ? view.lossBytes() : 0;
+        return bytes == 0 ? "it is not known whether WAL is missing"
+                : "at least " + bytes + " bytes of WAL are missing";
     }
 
     private static String text(Optional<NodeId> node) {

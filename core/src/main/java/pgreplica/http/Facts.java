@@ -30,7 +30,7 @@ public record Facts(Names names, long nowMillis, Server server, Wal wal, Worker 
     public record Wal(long timeline, Lsn flushed, Lsn replayed, long lagBytes) {}
 
     /** The node worker. */
-    public record Worker(boolean alive, long heartbeatAgeMillis, long starts) {}
+    public record Worker(boolean alive, long heartbeatAgeMillis, long starts, long leaderSilenceMillis) {}
 
     Table table(String name) {
         return tables.getOrDefault(name, Table.NONE);

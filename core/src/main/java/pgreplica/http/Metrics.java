@@ -100,6 +100,8 @@ final class Metrics {
         flag("worker_alive", worker.alive(), "Whether the node worker turns its loop.");
         seconds("worker_heartbeat_age_seconds", worker.heartbeatAgeMillis(),
                 "Since when the node worker has not turned its loop.");
+        seconds("leader_silence_max_seconds", worker.leaderSilenceMillis(),
+                "The longest time without a message from the leader in the last 5 to 10 minutes.");
         number("worker_starts_total", worker.starts(), "Starts of the node worker since the server started.");
     }
 

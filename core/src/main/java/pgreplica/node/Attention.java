@@ -60,7 +60,7 @@ final class Attention {
             case PeerMessage.Status(var status) -> turn.statusBefore(from)
                     .filter(before -> before.state() == status.state() && before.reason().equals(status.reason()))
                     .isPresent();
-            case PeerMessage.SlotsOfOthers _ -> true;
+            case PeerMessage.SlotsOfOthers _, PeerMessage.CommitsEnd _ -> true;
             default -> false;
         };
     }
@@ -71,7 +71,7 @@ final class Attention {
             boolean daily = action instanceof Action.Send || action instanceof Action.SetLease
                     || action instanceof Action.Publish || action instanceof Action.EnsureSlots
                     || action instanceof Action.NoteFloor || action instanceof Action.CopySlots
-                    || action instanceof Action.PrimaryIsAt;
+                    || action instanceof Action.PrimaryIsAt || action instanceof Action.Remember;
             if (!daily) return false;
         }
         return true;

@@ -7,6 +7,7 @@ import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.Peers;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.consensus.SlowDisk;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
@@ -18,6 +19,7 @@ import pgreplica.node.membership.SetBack;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.SlotsOfOthers;
 import pgreplica.node.server.WalComparison;
@@ -67,6 +69,8 @@ final class Inbox {
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
+            case PeerMessage.AnswersLate(var millis) -> Overloads.answersLate(turn, millis);
+            case PeerMessage.CommitsEnd commits -> LastCommit.heard(turn, commits);
             case PeerMessage.Overloaded(var silence, var millis) -> Overloads.heard(turn, silence, millis);
         }
     }
@@ -80,7 +84,7 @@ final class Inbox {
         if (message instanceof Message.TimeoutNow(var term, _) && term.equals(turn.term())) {
             Leading.toldToLead(turn, from.node(), term.next());
         }
-        Consensus.feed(turn, new Input.Received(from, message));
+        Consensus.feed(turn, new Input.Received(from, SlowDisk.pass(turn, from, message)));
     }
 
     private static void status(Turn turn, Envelope envelope, NodeStatus status) {

@@ -9,6 +9,7 @@ import pgreplica.node.consensus.Lease;
 import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.Peers;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.consensus.SlowDisk;
 import pgreplica.node.handover.Drain;
 import pgreplica.node.handover.HealthCheck;
 import pgreplica.node.handover.PendingRestarts;
@@ -31,6 +32,7 @@ import pgreplica.node.message.StoredFiles;
 import pgreplica.node.report.Gossip;
 import pgreplica.node.report.Publisher;
 import pgreplica.node.server.FormerPrimary;
+import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.Rejoining;
 import pgreplica.node.server.SlotsOfNodes;
@@ -75,6 +77,7 @@ public final class Node {
                 Peers.connected(turn, node);
                 WalComparison.forget(turn, node);
                 SetBack.tell(turn, node);
+                LastCommit.tell(turn, node);
                 Gossip.tellStatus(turn, node);
                 PendingRestarts.tell(turn, node);
                 Overloads.tell(turn, node);
@@ -83,6 +86,8 @@ public final class Node {
             case Event.PeerLost(var node, var refusedMillis) -> Consensus.lost(turn, node, refusedMillis);
             case Event.CommitsSeen() -> Consensus.commitsSeen(turn);
             case Event.Overloaded(var stalledMillis) -> Overloads.here(turn, stalledMillis);
+            case Event.WritesSeen writes -> OwnServer.writesSeen(turn, writes);
+            case Event.Recalled memory -> LastCommit.recalled(turn, memory);
             case Event.Observed(var observation, var sync) -> OwnServer.observe(turn, observation, sync);
             case Event.Sealed(var term, var closed, var observation) ->
                 OwnServer.sealed(turn, term, closed, observation);
@@ -144,9 +149,11 @@ public final class Node {
         Lease.openOrClose(turn);
         Drain.holdOrRelease(turn);
         Overloads.forgetIfDue(turn);
+        SlowDisk.storeIfDue(turn);
         Consensus.compact(turn);
         OwnServer.warnOfCollation(turn);
         Gossip.broadcastStatus(turn);
+        LastCommit.broadcast(turn);
         Publisher.publish(turn);
         Expectation.tell(turn);
         turn.act(Attention.wakeAt(turn, nextWake(turn), routine));

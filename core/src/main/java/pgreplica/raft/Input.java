@@ -11,6 +11,9 @@ public sealed interface Input {
 
     record Received(VoterId from, Message message) implements Input {}
 
+    /** The entries of a request that was received without them. It is not answered, and is no heartbeat. */
+    record TakeEntries(Message.AppendRequest request) implements Input {}
+
     /** The node can be spoken to, for the first time or again. */
     record Reached(NodeId node) implements Input {}
 

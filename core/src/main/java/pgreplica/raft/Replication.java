@@ -198,6 +198,11 @@ final class Replication {
         reply(turn, leader, true, match, request.sentAtMillis());
     }
 
+    static void onLateEntries(Turn turn, Message.AppendRequest late) {
+        boolean fits = late.term().equals(turn.state.term()) && turn.state.log().contains(late.previous());
+        if (fits && isWellFormed(late)) takeEntries(turn, late.entries());
+    }
+
     private static void reply(Turn turn, VoterId leader, boolean success, long matchIndex, long sentAtMillis) {
         turn.send(leader, new Message.AppendReply(turn.state.term(), success, matchIndex, sentAtMillis));
     }

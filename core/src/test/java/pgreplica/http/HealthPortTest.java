@@ -36,7 +36,7 @@ class HealthPortTest {
         var facts = new Facts(new Facts.Names("n1", "1.0.0", "15.1 (\"own\" build)", "quorum"), 1_700_000_000_042L,
                 new Facts.Server(false, standby, true, fenceOpen, standby, standby, 700, 0),
                 new Facts.Wal(3, new Lsn(0x200000001L), new Lsn(-2), standby ? 16 : 0),
-                new Facts.Worker(workerAlive, 5, 1), 61_500, tables);
+                new Facts.Worker(workerAlive, 5, 1, 412), 61_500, tables);
         return new HealthPort(verdict, YES, facts, new Page("<script nonce=\"NONCE\">", "c0ffee")).respond(bytes);
     }
 
@@ -209,6 +209,7 @@ class HealthPortTest {
         assertThat(get("/metrics")).contains("Content-Type: text/plain; version=0.0.4",
                 "# TYPE pg_replica_primary gauge\npg_replica_primary 1\n",
                 "# TYPE pg_replica_weaker_commits_total counter\n", "server_version=\"15.1 (\\\"own\\\" build)\"",
+                "\npg_replica_leader_silence_max_seconds 0.412\n",
                 "\npg_replica_lease_left_seconds 0.700\n", "\npg_replica_flushed_lsn_bytes 8589934593\n",
                 "\npg_replica_replayed_lsn_bytes 18446744073709551614\n",
                 "\npg_replica_member_last_heard_seconds{member=\"n1\"} 0\n",

@@ -200,7 +200,8 @@ class OldDataTest {
     @Test
     void afterAStartOfAllServersTheLastPrimaryIsWaitedFor() {
         bootTheStandbys();
-        assertThat(whyNoPrimary("n3")).contains("rule 97", "last_primary_wait", "(n1)");
+        assertThat(whyNoPrimary("n3")).contains("rule 97", "last_primary_wait",
+                "(n1; it is not known whether WAL is missing)");
         cluster.start("n1");
         cluster.run(3000);
         assertThat(cluster.open()).contains(N1);

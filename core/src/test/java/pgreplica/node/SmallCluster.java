@@ -386,7 +386,7 @@ final class SmallCluster {
             case Action.Restart restart -> restart(member, restart);
             case Action.WriteIdentity(var identity) -> member.identity = identity;
             case Action.Log(_, var text) -> log.add(now + " " + text);
-            case Action.NoteFloor _, Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _,
+            case Action.NoteFloor _, Action.Remember _, Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _,
                     Action.PersistInstance _,
                     Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _,
                     Action.StartAfter _, Action.TryAgain _,

@@ -259,7 +259,8 @@ class StatusTest {
     @Test
     void theReportIsVoidBeforeTheFirstObservation() {
         var turn = turn("n2");
-        turn.server = new Watch(false, true, 0, "", "", Timeline.NONE, 0, "", turn.server.told());
+        turn.server = new Watch(false, true, 0, "", "", Timeline.NONE, 0, "", turn.server.told(), turn.server.writes(),
+                turn.server.commits());
         assertThat(OwnData.report(turn).voidReason()).isEqualTo("Postgres was not looked at yet");
     }
 }

@@ -263,6 +263,7 @@ final class Host {
                 world.lastPrimaryWaitMillis, world.sync, witness, "15.1",
                 collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
+        postgres.observer.recall();
         if (!asVoterChild) planned.tell();
     }
 
@@ -478,6 +479,7 @@ final class Host {
             case Action.HurryReplay _ -> load.hurryReplay();
             case Action.GoOnStopping() -> planned.goOnStopping();
             case Action.ShutDown(var receiver) -> planned.shutDown(receiver);
+            case Action.Remember memory -> postgres.observer.memory = Optional.of(memory);
             case Action.ForUsers _ -> {}
             case Action.FlushWal() -> postgres.flushWal();
             case Action.ListNodes(var nodes) -> take(nodes);

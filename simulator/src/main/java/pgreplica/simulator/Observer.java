@@ -2,8 +2,10 @@ package pgreplica.simulator;
 
 import java.util.Optional;
 import java.util.function.Supplier;
+import pgreplica.base.Lsn;
 import pgreplica.instance.Observation;
 import pgreplica.instance.SyncReading;
+import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 
 /** Tells a node's core what has changed in its server, a few milliseconds late. */
@@ -21,6 +23,11 @@ final class Observer {
     private long commitsToldMillis;
     /** The end of the frequent looks that the core asked for, by true time. */
     long oftenUntilMillis;
+    /** Outlasts a crash inside the postmaster, and no other start. */
+    Optional<Action.Remember> memory = Optional.empty();
+    long commitsEnd;
+    private long commitsEndSeen;
+    private Event.WritesSeen lastWrites = Event.WritesSeen.NONE;
 
     Observer(Host host, Dice dice, SyncRep sync, Supplier<Observation> server) {
         this.host = host;
@@ -60,6 +67,8 @@ final class Observer {
             return;
         }
         if (host.isStuck()) return;
+        if (host.world.tellsWrites) lookAtWrites();
+        if (!host.isRunning() || host.isStuck()) return;
         if (lastReadIn != host.life) lastRead = SyncReading.NONE;
         lastReadIn = host.life;
         var read = Optional.of(sync.readers.look()).filter(news -> !news.equals(lastRead));
@@ -70,8 +79,28 @@ final class Observer {
         host.give(new Event.Observed(seen, read));
     }
 
+    /** As node/loop_writes.c. */
+    private void lookAtWrites() {
+        long end = !host.postgres.isPrimary() ? 0
+                : commitsEnd == commitsEndSeen || commitsEnd == host.postgres.wal().branch().start() ? commitsEnd
+                        : Long.MAX_VALUE;
+        commitsEndSeen = commitsEnd;
+        var writes = new Event.WritesSeen(new Lsn(end), host.storage.waits(), host.storage.slowWriteMillis());
+        if (writes.equals(lastWrites)) return;
+        lastWrites = writes;
+        host.give(writes);
+    }
+
+    /** A new process of the core has started. */
+    void recall() {
+        if (!host.world.tellsWrites) return;
+        lastWrites = Event.WritesSeen.NONE;
+        memory.ifPresent(kept -> host.give(new Event.Recalled(kept.followed(), kept.timeline(), kept.commitsEnd())));
+    }
+
     /** A client has committed. */
-    void committed() {
+    void committed(long end) {
+        commitsEnd = end;
         long now = host.world.nowMillis;
         if (now % 6000 >= host.world.busySeconds * 1000 || now < commitsToldMillis + 250) return;
         commitsToldMillis = now;

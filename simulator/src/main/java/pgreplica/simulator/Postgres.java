@@ -163,6 +163,7 @@ final class Postgres {
     // ---- life --------------------------------------------------------------------------------
 
     void start() {
+        observer.memory = Optional.empty();
         start(0);
     }
 
@@ -370,6 +371,7 @@ final class Postgres {
         data.wal.cutIncompleteRecord();
         var branch = new Wal.Branch(world.nextBranch(), timeline, data.wal.timeline(), data.wal.end(), new TreeSet<>());
         data.wal.fork(branch);
+        observer.commitsEnd = branch.start();
         data.wal.write(100);
         data.pristine = false;
         world.promises.promoted(host, branch);
@@ -454,7 +456,7 @@ final class Postgres {
         if (dice.chance(0.02)) buffers.write((int) dice.between(30, 200));
         if (!isOpen() || host.load.isIdle || !dice.chance(0.7)) return;
         buffers.write((int) dice.between(40, 3000));
-        observer.committed();
+        observer.committed(buffers.endBehind(data.wal));
         if (!sync.isDemanded() && buffers.isNotWaitedFor()) {
             world.promises.acknowledged(host, data.wal.branch(), buffers.endBehind(data.wal), false);
             return;

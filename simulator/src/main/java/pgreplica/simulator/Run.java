@@ -51,6 +51,7 @@ final class Run {
         var patience = new Dice(seed, "patience");
         if (patience.chance(0.5)) world.hosts.forEach(host -> host.planned.patienceMillis = 1000);
         world.hostsRest = seed % 2 == 0;
+        world.tellsWrites = true;
         var libraries = new Dice(seed, "libraries");
         if (libraries.chance(0.3)) world.hosts.forEach(host -> host.upgradesAtBoot = 0.3);
     }
@@ -106,7 +107,21 @@ final class Run {
         loseTheMajority(new Dice(world.seed, "majority"));
         beClumsy(new Dice(world.seed, "clumsy operator"));
         restoreABackup(new Dice(world.seed, "restore"));
+        stall(new Dice(world.seed, "stalls"));
         overload(new Dice(world.seed, "overload"));
+    }
+
+    private void stall(Dice dice) {
+        boolean possible = world.hosts.size() > 2 && world.everyHostVotes() && world.other.isEmpty()
+                && world.sync.mode() == SyncWish.Mode.OFF
+                && world.hosts.stream().allMatch(host -> host.powered && host.upgradesAtBoot == 0);
+        if (!possible) return;
+        // Operators may still restart servers for the faults before.
+        world.runUntil(world.nowMillis + 10_000);
+        recoverWithin(RECOVERY_MILLIS, "before a stall");
+        var primary = world.hosts.stream().filter(host -> host.postgres.isOpen()).findFirst().orElseThrow();
+        new Stalls(world, dice, primary).strike(dice.below(Stalls.KINDS));
+        recoverWithin(RECOVERY_MILLIS, "after a stall");
     }
 
     /** Where the others can go on without the restored node. */

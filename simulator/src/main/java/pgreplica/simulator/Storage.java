@@ -3,6 +3,7 @@ package pgreplica.simulator;
 /** Pauses of one host's storage, and what the trial writes of assistant/disk_probe.c find. */
 final class Storage {
     private static final long TRIAL_EVERY_MILLIS = 1500;
+    private static final long SLOW_MILLIS = 333;
     private static final long HANGS_AFTER_MILLIS = 5000;
 
     private final Host host;
@@ -28,6 +29,18 @@ final class Storage {
 
     boolean isPaused() {
         return host.world.nowMillis < pausedUntilMillis;
+    }
+
+    /** A trial write is overdue, or was a moment ago. */
+    boolean waits() {
+        long now = host.world.nowMillis;
+        return pausedUntilMillis > 0 && now > trialBeginsMillis + SLOW_MILLIS
+                && now < pausedUntilMillis + TRIAL_EVERY_MILLIS / 3;
+    }
+
+    int slowWriteMillis() {
+        long millis = Math.max(latencyMillis, host.disk.slowestMillis);
+        return millis < SLOW_MILLIS ? 0 : (int) millis;
     }
 
     boolean hangs() {

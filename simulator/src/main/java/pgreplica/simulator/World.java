@@ -60,6 +60,8 @@ final class World {
     double slowReadings;
     /** On an idle host, messages that call for no answer wait until it wakes up, as on a real one. */
     boolean hostsRest;
+    /** Hosts send the events WritesSeen and Recalled, as real ones do. Written conversations do without them. */
+    boolean tellsWrites;
     /** In so many of each six seconds a primary's host tells its core that clients commit, which shortens the lease. */
     long busySeconds;
     long nowMillis;

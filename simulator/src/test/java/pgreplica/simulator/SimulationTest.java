@@ -32,6 +32,51 @@ class SimulationTest {
         assertThatNoException().isThrownBy(new Run(7000504, false, line -> {})::go);
     }
 
+    @Test
+    void noStallCausesANeedlessWait() {
+        for (int kind = 0; kind < Stalls.KINDS; kind++) {
+            var world = running();
+            new Stalls(world, new Dice(kind, "stalls"), primaryOf(world)).strike(kind);
+            assertThat(world.downtime.millisByRule).doesNotContainKeys(95, 97);
+        }
+    }
+
+    /** The standbys have every commit, and cannot know it after a power failure. */
+    @Test
+    void aNeedlessWaitIsMeasured() {
+        var world = running();
+        var primary = primaryOf(world);
+        primary.load.isIdle = true;
+        world.runUntil(13_000);
+        world.hosts.forEach(Host::losePower);
+        world.hosts.stream().filter(host -> host != primary).forEach(Host::boot);
+        world.runUntil(45_000);
+        assertThat(world.downtime.millisByRule.get(97)).isBetween(19_000L, 21_000L);
+        assertThat(world.downtime.soundFailovers).isZero();
+    }
+
+    /** Only the messages of the primary are held back, which the measure does not take for a fault. */
+    @Test
+    void aNeedlessFailoverIsCounted() {
+        var world = running();
+        for (var host : world.hosts) world.network.hold(primaryOf(world), host);
+        world.runUntil(20_000);
+        assertThat(world.downtime.soundFailovers).isOne();
+    }
+
+    private static World running() {
+        var world = new World(1, 3, false, line -> {});
+        world.tellsWrites = true;
+        for (var host : world.hosts) host.boot();
+        world.start();
+        world.runUntil(10_000);
+        return world;
+    }
+
+    private static Host primaryOf(World world) {
+        return world.hosts.stream().filter(host -> host.postgres.isOpen()).findFirst().orElseThrow();
+    }
+
     /** Twice the same seed is twice the same: otherwise no failure could be replayed. */
     @Test
     void aSeedIsTheWholeStory() {

@@ -7,8 +7,10 @@ import pgreplica.base.VoterId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.message.Action;
+import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Turn;
@@ -112,6 +114,9 @@ public final class Consensus {
 
     public static void compact(Turn turn) {
         var log = turn.raft.log();
+        // No heartbeat is sent or answered during the write, so it waits for a quicker moment of the disk.
+        boolean canWait = turn.server.writes().isSlow() && Membership.allRead(turn, Format.SECOND);
+        if (canWait && log.entries().size() < 2 * COMPACT_AT_ENTRIES) return;
         boolean longEnough = log.entries().size() > COMPACT_AT_ENTRIES;
         if ((longEnough || hasEndedRequirement(turn)) && turn.applied.index() > log.base().last().index()) {
             feed(turn, new Input.Compact(turn.applied.index(), turn.cluster));

@@ -19,43 +19,88 @@ public final class Overloads {
     private static final long MARGIN = 4;
     private static final long LEAST_TIMEOUTS = 5;
     private static final long MOST_TIMEOUTS = 30;
+    private static final long FOLLOWER_REMEMBERED_MILLIS = 60_000;
 
     private Overloads() {}
 
     public static void here(Turn turn, int stalledMillis) {
-        long least = LEAST_TIMEOUTS * turn.settings.electionTimeoutMillis();
-        remember(turn, stalledMillis == 0 ? 0 : Math.max(least, MARGIN * stalledMillis), REMEMBERED_MILLIS);
-        turn.overload = new Overload(turn.overload.untilMillis(), turn.overload.elsewhere(), turn.now);
+        if (!turn.observed.isPrimary()) {
+            onStandby(turn, stalledMillis);
+            return;
+        }
+        remember(turn, stalledMillis == 0 ? 0 : silenceAfter(turn, stalledMillis), REMEMBERED_MILLIS, true);
         for (var node : turn.peers.keySet()) tell(turn, node);
+    }
+
+    /** Announces the stall that a write to the Raft log causes on a slow disk. Messages leave before the write. */
+    public static void beforeWrite(Turn turn) {
+        if (turn.server.writes().slowWriteMillis() > 0) here(turn, turn.server.writes().slowWriteMillis());
+    }
+
+    /** Only the leader is told, so that a busy standby does not make all nodes slow to replace a lost primary. */
+    private static void onStandby(Turn turn, long stalledMillis) {
+        if (turn.raft.isLeader() || turn.leaderNode().isEmpty()) return;
+        turn.send(turn.leaderNode().get(), new PeerMessage.AnswersLate(stalledMillis));
+        // This node's own stall is no silence of the leader.
+        long timeout = turn.settings.electionTimeoutMillis();
+        if (2 * stalledMillis >= timeout) bearAlone(turn, timeout + 2 * stalledMillis, LEAST_TIMEOUTS * timeout);
+    }
+
+    public static void answersLate(Turn turn, long millis) {
+        if (turn.raft.isLeader()) bearAlone(turn, silenceAfter(turn, millis), FOLLOWER_REMEMBERED_MILLIS);
+    }
+
+    private static void bearAlone(Turn turn, long silenceMillis, long forMillis) {
+        long silence = Math.max(turn.overload.late().silenceMillis(), limited(turn, silenceMillis));
+        turn.overload = turn.overload.with(new Overload.Late(silence, turn.now + forMillis));
+        tellRaft(turn);
+    }
+
+    private static long silenceAfter(Turn turn, long stalledMillis) {
+        return Math.max(LEAST_TIMEOUTS * turn.settings.electionTimeoutMillis(), MARGIN * limited(turn, stalledMillis));
+    }
+
+    private static long limited(Turn turn, long silenceMillis) {
+        return Math.max(0, Math.min(silenceMillis, MOST_TIMEOUTS * turn.settings.electionTimeoutMillis()));
+    }
+
+    private static void tellRaft(Turn turn) {
+        long silence = Math.max(turn.overload.silenceMillis(), turn.overload.late().silenceMillis());
+        Consensus.feed(turn, new Input.BearSilence(silence));
     }
 
     /** Also for each new connection: a node that has restarted has forgotten it. */
     public static void tell(Turn turn, NodeId node) {
         long left = turn.overload.untilMillis() - turn.now;
         if (left <= 0 || !turn.peer(node).connected() || turn.peer(node).format() < Format.SECOND) return;
-        turn.send(node, new PeerMessage.Overloaded(turn.raft.settings().silenceMillis(), left));
+        turn.send(node, new PeerMessage.Overloaded(turn.overload.silenceMillis(), left));
     }
 
     public static void heard(Turn turn, long silenceMillis, long forMillis) {
-        remember(turn, silenceMillis, Math.min(forMillis, REMEMBERED_MILLIS));
-        turn.overload = new Overload(turn.overload.untilMillis(), true, turn.overload.hereAtMillis());
+        remember(turn, silenceMillis, Math.min(forMillis, REMEMBERED_MILLIS), false);
     }
 
-    private static void remember(Turn turn, long silenceMillis, long forMillis) {
+    private static void remember(Turn turn, long silenceMillis, long forMillis, boolean here) {
         var known = turn.overload;
         long until = Math.max(known.untilMillis(), turn.now + forMillis);
-        turn.overload = new Overload(until, known.elsewhere(), known.hereAtMillis());
-        long silence = Math.min(silenceMillis, MOST_TIMEOUTS * turn.settings.electionTimeoutMillis());
-        if (silence <= turn.raft.settings().silenceMillis()) return;
-        Consensus.feed(turn, new Input.BearSilence(silence));
-        turn.log(Action.Level.WARNING, "a primary has stalled for lack of CPU time; a silent primary is now replaced "
-                + "only after " + silence + " ms");
+        long silence = Math.max(known.silenceMillis(), limited(turn, silenceMillis));
+        turn.overload = known.ofPrimary(until, known.elsewhere() || !here, here ? turn.now : known.hereAtMillis(),
+                silence);
+        if (silence <= Math.max(known.silenceMillis(), turn.settings.electionTimeoutMillis())) return;
+        tellRaft(turn);
+        turn.log(Action.Level.WARNING, "a primary has stalled for lack of CPU time or on a slow disk; a silent primary "
+                + "is now replaced only after " + silence + " ms");
     }
 
     public static void forgetIfDue(Turn turn) {
+        long lateUntil = turn.overload.late().untilMillis();
+        if (lateUntil != 0 && (turn.now >= lateUntil || turn.raft.leader().isEmpty())) {
+            turn.overload = turn.overload.with(Overload.Late.NONE);
+            tellRaft(turn);
+        }
         if (turn.overload.untilMillis() == 0 || turn.now < turn.overload.untilMillis()) return;
-        turn.overload = Overload.NONE;
-        Consensus.feed(turn, new Input.BearSilence(0));
+        turn.overload = turn.overload.ofPrimary(0, false, 0, 0);
+        tellRaft(turn);
         turn.log("no primary has been overloaded lately; pg_replica.election_timeout applies as it is set");
     }
 }

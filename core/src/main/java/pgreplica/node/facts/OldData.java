@@ -3,11 +3,15 @@ package pgreplica.node.facts;
 import java.util.ArrayList;
 import java.util.Optional;
 import java.util.SortedMap;
+import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
+import pgreplica.cluster.Appointment;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.WalReport;
+import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
+import pgreplica.node.message.PeerMessage.CommitsEnd;
 import pgreplica.node.state.Turn;
 
 /** Answers which data is known to be old, and whether that cannot be known (B22). */
@@ -30,29 +34,65 @@ public final class OldData {
     /** Names the nodes that have good but old data, and what they lack; empty if there is none. */
     public static Optional<String> words(Turn turn) {
         var old = new ArrayList<NodeId>();
+        var best = Lsn.ZERO;
         for (var report : reports(turn).entrySet()) {
-            if (report.getValue().isValid() && isOld(turn, report.getValue())) old.add(report.getKey());
+            if (!report.getValue().isValid() || !isOld(turn, report.getValue())) continue;
+            old.add(report.getKey());
+            best = best.max(report.getValue().end());
         }
         if (old.isEmpty()) return Optional.empty();
         var required = turn.cluster.required().get();
         return Optional.of(
                 required.primary() + " had WAL up to " + required.end() + " on timeline " + required.timeline() + ", "
-                        + Texts.list(old) + (old.size() == 1 ? " has" : " have") + " less");
+                        + Texts.list(old) + (old.size() == 1 ? " has" : " have") + " less, by at least "
+                        + Math.max(1, required.end().bytesAfter(best)) + " bytes");
     }
 
     /**
-     * The last primary, if no node that could replace it has been its standby since its own start, as after a start of
-     * all servers. Then any of them may have been away while it took commits.
+     * The last primary, if no node that could replace it has been its standby since its own start, or is known to have
+     * its commits. So it is after a start of all servers: any of them may have been away while it took commits.
      */
     public static Optional<NodeId> unheardPrimary(Turn turn) {
         var last = turn.cluster.lastServing();
         if (last.isEmpty() || hasLostItsData(turn, last.get().node())) return Optional.empty();
         for (var report : reports(turn).entrySet()) {
             var node = report.getKey();
-            boolean knows = node.equals(last.get().node()) || hasFollowed(turn, node, last.get().timeline());
+            boolean knows = node.equals(last.get().node()) || hasFollowed(turn, node, last.get().timeline())
+                    || hasWhatWasHeard(turn, last.get(), report.getValue());
             if (knows && report.getValue().isValid()) return Optional.empty();
         }
         return Optional.of(last.get().node());
+    }
+
+    /** A primary that answers will say itself what it has. */
+    private static boolean hasWhatWasHeard(Turn turn, Appointment primary, WalReport report) {
+        var heard = turn.server.commits();
+        return heard.timeline().equals(primary.timeline()) && !Membership.answers(turn, primary.node())
+                && includes(turn, report.timeline(), report.end(), heard);
+    }
+
+    /** Whether WAL that ends here has these commits. Those of a primary that has taken none end at its fork. */
+    public static boolean includes(Turn turn, Timeline timeline, Lsn end, CommitsEnd commits) {
+        if (commits.end().isAfter(end)) return false;
+        return timeline.equals(commits.timeline()) || turn.cluster.appointmentOf(commits.timeline())
+                .filter(its -> its.parent().equals(timeline) && its.fork().equals(Optional.of(commits.end())))
+                .isPresent();
+    }
+
+    /** Where the flushed commits of the primary here end at most. */
+    public static CommitsEnd ownCommits(Turn turn) {
+        var told = turn.server.writes().commitsEnd();
+        var flushed = turn.observed.flushed();
+        return new CommitsEnd(turn.observed.timeline(),
+                told.equals(Lsn.ZERO) || told.isAfter(flushed) ? flushed : told);
+    }
+
+    /**
+     * A crash loses postponed entries, which may call this node outdated. It must not count as a recent standby then.
+     */
+    public static Action.Remember memory(Turn turn) {
+        var followed = turn.overload.postponed().isEmpty() ? turn.server.followed() : Timeline.NONE;
+        return new Action.Remember(followed, turn.server.commits().timeline(), turn.server.commits().end());
     }
 
     /** An older release does not say, and would not wait itself. */
@@ -65,7 +105,8 @@ public final class OldData {
 
     private static boolean hasLostItsData(Turn turn, NodeId node) {
         if (turn.cluster.removed().contains(node)) return true;
-        var data = Membership.answers(turn, node) ? OwnStatus.of(turn, node).data() : DataCondition.UNKNOWN;
+        if (!Membership.answers(turn, node)) return false;
+        var data = node.equals(turn.self()) ? OwnData.condition(turn) : turn.peer(node).status().get().data();
         return data != DataCondition.OURS && data != DataCondition.UNKNOWN;
     }
 

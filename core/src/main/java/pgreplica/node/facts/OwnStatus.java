@@ -71,8 +71,9 @@ public final class OwnStatus {
         if (!turn.operation.progress().isEmpty()) return turn.operation.progress();
         if (!turn.server.hold().isEmpty()) return turn.server.hold();
         // A failure comes before its consequences: it explains why this node is no primary any more, or never will be.
-        if (turn.observed.fails()) return turn.observed.failure();
-        if (turn.observed.flags().ails()) return turn.observed.flags().ailment().get();
+        if (turn.observed.fails()) return turn.observed.failure() + UnhealthyPrimary.whyItStays(turn);
+        if (turn.observed.flags().ails())
+            return turn.observed.flags().ailment().get() + UnhealthyPrimary.whyItStays(turn);
         if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
         if (FollowedCluster.isFollowed(turn) && !turn.settings.witness())
             return FollowedCluster.obstacle(turn).orElse("");

@@ -31,14 +31,16 @@ public final class SwitchoverTarget {
         return heir;
     }
 
-    /** Why the node cannot take over from the primary, as far as is known here; empty if it can. */
+    /** Why another node cannot take over from the primary, as far as is known here; empty if it can. */
     public static Optional<String> obstacle(Turn turn, NodeId node) {
+        return obstacleOf(turn, node, Membership.answers(turn, node) ? turn.peer(node).status() : Optional.empty());
+    }
+
+    /** The same for any node, given its present status. */
+    public static Optional<String> obstacleOf(Turn turn, NodeId node, Optional<NodeStatus> status) {
         if (turn.settings.listedNode(node).isEmpty()) return Optional.of("it is not in pg_replica.nodes");
         if (FollowedCluster.isFollowed(turn)) return Optional.of("the cluster follows another one");
-        if (node.equals(turn.self())) return obstacle(turn, node, OwnStatus.status(turn));
-        var peer = turn.peer(node);
-        boolean reachable = peer.isFresh(turn.now, turn.settings.electionTimeoutMillis());
-        return reachable ? obstacle(turn, node, peer.status().get()) : Optional.of("it is not reachable");
+        return status.isPresent() ? obstacle(turn, node, status.get()) : Optional.of("it is not reachable");
     }
 
     private static Optional<String> obstacle(Turn turn, NodeId node, NodeStatus status) {

@@ -22,7 +22,7 @@ import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
-import pgreplica.node.facts.SwitchoverTarget;
+import pgreplica.node.facts.UnhealthyPrimary;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Peer;
@@ -91,19 +91,13 @@ public final class LeaderView implements View {
         // If all disks fill up at once, the heir's does as well, and the heir needs a moment to find that out.
         boolean lasts = turn.now - turn.server.ailingSinceMillis() >= turn.settings.electionTimeoutMillis() * 2L;
         var flags = turn.observed.flags();
-        boolean byLoad = !flags.probeFailed() && !flags.logBlocked() && turn.overload.followsThePrimary(turn.now);
+        boolean byLoad = UnhealthyPrimary.isOnlyOverloaded(turn);
         return lasts && !byLoad ? flags.ailment() : Optional.empty();
     }
 
     @Override
     public Optional<NodeId> heir() {
-        return SwitchoverTarget.best(turn).filter(node -> !OldData.isOld(turn, positionOf(node)));
-    }
-
-    /** How far a standby has come since its report. */
-    private WalReport positionOf(NodeId standby) {
-        var said = turn.peer(standby).status().get();
-        return new WalReport("", said.incarnation(), said.timeline(), said.replayed(), false, false);
+        return UnhealthyPrimary.heir(turn);
     }
 
     @Override
@@ -273,7 +267,14 @@ public final class LeaderView implements View {
         if (primary.isEmpty()) return 0;
         var other = selfObstacle().isEmpty() ? better() : successor();
         var report = other.isPresent() ? Reports.of(turn).get(other.get()) : OwnData.report(turn);
-        return Math.max(0, Primary.lastKnownEndOf(turn, primary.get()).bytesAfter(report.end()));
+        return Math.max(0, knownEndOf(primary.get()).bytesAfter(report.end()));
+    }
+
+    /** A node that has restarted knows only what it recalls, or what others have told it. */
+    private Lsn knownEndOf(Appointment primary) {
+        var heard = turn.server.commits();
+        var end = Primary.lastKnownEndOf(turn, primary);
+        return heard.timeline().equals(primary.timeline()) ? end.max(heard.end()) : end;
     }
 
     /**
@@ -296,7 +297,7 @@ public final class LeaderView implements View {
         if (primary.isEmpty()) return true;
         var node = primary.get().node();
         return node.equals(turn.self()) || turn.cluster.removed().contains(node)
-                || Primary.lastKnownEndOf(turn, primary.get()).isAfter(Lsn.ZERO);
+                || knownEndOf(primary.get()).isAfter(Lsn.ZERO);
     }
 
     /**

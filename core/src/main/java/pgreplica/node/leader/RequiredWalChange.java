@@ -8,16 +8,20 @@ import pgreplica.cluster.RequiredWal;
 import pgreplica.failover.Rule;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.Overloads;
+import pgreplica.node.consensus.SlowDisk;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Peer;
 import pgreplica.node.state.Turn;
+import pgreplica.raft.Entry;
 
 /**
- * Notes in the Raft log how much WAL a node needs to be promoted, while a standby is known to lack WAL that it does not
- * receive (B22). A standby that streams always has that much, however far it lags.
+ * Notes in the Raft log how much WAL a node needs to be promoted, while a standby is known to lack commits that it does
+ * not receive (B22). A standby that streams always has that much, however far it lags.
  */
 public final class RequiredWalChange {
     /** A standby that comes back after a long time is promoted only when it lags by this much at most. */
@@ -29,15 +33,24 @@ public final class RequiredWalChange {
         if (!mayPropose(turn)) return;
         boolean watches = turn.fence.untilMillis() > 0 && turn.handover().isEmpty()
                 && !turn.cluster.sync().waits();
-        var next = watches ? forAbsentStandbys(turn) : Optional.<RequiredWal>empty();
+        // WAL senders hang with the disk here, which is not the fault of the standbys.
+        boolean blames = watches && !turn.server.writes().diskWaits()
+                && uncommitted(turn).size() < SlowDisk.MOST_ENTRIES;
+        var next = blames ? forAbsentStandbys(turn) : Optional.<RequiredWal>empty();
         if (next.isPresent()) require(turn, next.get());
-        else if (isVoid(turn)) Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.empty()));
+        else if (turn.knowsWhatWasDecided() && isVoid(turn))
+            Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.empty()));
     }
 
-    /** One entry at a time. */
+    /** One entry at a time, except behind those that followers may have postponed. */
     private static boolean mayPropose(Turn turn) {
         return turn.raft.isLeader() && turn.raft.mayPropose() && turn.raft.committedOwnTerm()
-                && turn.knowsWhatWasDecided();
+                && SlowDisk.canWait(uncommitted(turn));
+    }
+
+    private static List<Entry> uncommitted(Turn turn) {
+        return turn.knowsWhatWasDecided() ? List.of()
+                : turn.raft.log().from(turn.raft.commitIndex() + 1, Integer.MAX_VALUE);
     }
 
     /** A disk that takes no writes would not take the entry, and the node worker would end. */
@@ -45,9 +58,10 @@ public final class RequiredWalChange {
         return Membership.allRead(turn, Format.SECOND) && !turn.observed.flags().probeFailed();
     }
 
-    /** Does nothing while another entry is not committed. */
+    /** Does nothing while it has to wait for another entry. */
     public static void require(Turn turn, RequiredWal wal) {
         if (mayPropose(turn) && canRequire(turn)) {
+            if (!wal.stopped()) Overloads.beforeWrite(turn);
             Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.of(wal)));
         }
     }
@@ -58,16 +72,26 @@ public final class RequiredWalChange {
         var end = turn.observed.flushed();
         var standbys = standbys(turn);
         for (var standby : standbys) {
-            if (isAbsent(turn, standby)) continue;
+            if (isAbsent(turn, standby)) {
+                // The entry about another standby must not exclude one that has every commit.
+                var commits = OldData.ownCommits(turn).end();
+                if (!lacksCommits(turn, standby) && end.isAfter(commits)) end = commits;
+                continue;
+            }
             // What a standby has flushed may end within a record, and so beyond what it would report.
             var replayed = standby.status().filter(said -> said.timeline().equals(timeline)).map(NodeStatus::replayed);
             if (replayed.isEmpty()) return Optional.empty();
             if (end.isAfter(replayed.get())) end = replayed.get();
         }
-        var next = new RequiredWal(turn.self(), timeline, end, false);
+        // max_failover_lag must not come to allow the loss of what a stop has noted.
+        boolean strict = turn.settings.maxFailoverLagBytes() >= 0
+                && turn.cluster.required().filter(RequiredWal::stopped).isPresent();
+        var next = new RequiredWal(turn.self(), timeline, end, strict);
+        var proposed = turn.knowsWhatWasDecided() ? turn.cluster : Consensus.everythingKnown(turn);
         for (var standby : standbys) {
-            boolean excluded = turn.cluster.required().filter(noted -> excludes(noted, standby, next)).isPresent();
-            if (isAbsent(turn, standby) && !hasReached(standby, next) && !excluded) return Optional.of(next);
+            boolean excluded = proposed.required().filter(noted -> excludes(noted, standby, next)).isPresent();
+            if (isAbsent(turn, standby) && lacksCommits(turn, standby) && !hasReached(standby, next) && !excluded)
+                return Optional.of(next);
         }
         return Optional.empty();
     }
@@ -93,18 +117,22 @@ public final class RequiredWalChange {
                 && turn.observed.flushed().isAfter(standby.reached().on(turn.observed.timeline()));
     }
 
+    private static boolean lacksCommits(Turn turn, Peer standby) {
+        return !OldData.includes(turn, standby.reached().timeline(), standby.reached().end(), OldData.ownCommits(turn));
+    }
+
     /** Whether an operator accepts the loss, all standbys have the WAL, or a node cannot read the entry. */
     private static boolean isVoid(Turn turn) {
         var required = turn.cluster.required();
         if (required.isEmpty()) return false;
         if (!Primary.servesHere(turn)) return turn.leadership.lossAllowed() && turn.leadership.rule() == Rule.OLD_DATA;
-        for (var request : turn.requests.values()) {
-            if (request.handsOver() && request.lossAllowed() && request.refusal().isEmpty()) return true;
-        }
+        if (isLossAccepted(turn)) return true;
         for (var member : turn.raft.configuration().members()) {
             var peer = turn.peer(member.node());
             if (peer.status().isPresent() && peer.format() < Format.SECOND) return true;
         }
+        // A position that all standbys have does no harm, and is not worth a stall.
+        if (turn.server.writes().isSlow() && !required.get().stopped()) return false;
         for (var standby : standbys(turn)) {
             var status = standby.status().filter(said -> said.data() == DataCondition.OURS);
             if (status.isEmpty() || !required.get().isMetBy(status.get().timeline(), status.get().replayed())) {
@@ -112,6 +140,14 @@ public final class RequiredWalChange {
             }
         }
         return true;
+    }
+
+    /** Whether a handover runs whose request allows a loss. */
+    public static boolean isLossAccepted(Turn turn) {
+        for (var request : turn.requests.values()) {
+            if (request.handsOver() && request.lossAllowed() && request.refusal().isEmpty()) return true;
+        }
+        return false;
     }
 
     private static List<Peer> standbys(Turn turn) {

@@ -2,6 +2,7 @@ package pgreplica.node.message;
 
 import java.util.List;
 import java.util.Optional;
+import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
@@ -136,12 +137,30 @@ public sealed interface Event {
     record HandoverSeen(int patienceMillis, boolean drained, boolean stopWaits) implements Event {}
 
     /**
-     * The primary here cannot cope with its load. Repeated while that lasts.
+     * The server here cannot cope with its load. Repeated while that lasts.
      *
      * @param stalledMillis how long the node worker has just waited for a CPU; 0: it has not, but the postmaster works
      *                      and lets no new session in, for lack of time, processes or memory
      */
     record Overloaded(int stalledMillis) implements Event {}
+
+    /**
+     * Told before an observation, when one of its values has changed.
+     *
+     * @param commitsEnd      no commit of the primary here lies beyond it; {@link Lsn#ZERO}: not known
+     * @param diskWaits       a trial write is overdue, was so a moment ago, or has met an I/O error
+     * @param slowWriteMillis how long a recent trial write took that was slow; 0: none was
+     */
+    record WritesSeen(Lsn commitsEnd, boolean diskWaits, int slowWriteMillis) implements Event {
+        public static final WritesSeen NONE = new WritesSeen(Lsn.ZERO, false, 0);
+
+        public boolean isSlow() {
+            return diskWaits || slowWriteMillis > 0;
+        }
+    }
+
+    /** Right after the start: the last {@link Action.Remember} of an earlier node worker of this postmaster. */
+    record Recalled(Timeline followed, Timeline timeline, Lsn commitsEnd) implements Event {}
 
     /** What a rewind or clone has done to the data so far. */
     enum Reached {

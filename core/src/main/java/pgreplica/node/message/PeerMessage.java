@@ -62,6 +62,18 @@ public sealed interface PeerMessage {
     /** A primary was overloaded. For {@code forMillis} more, the sender bears so long a silence of the leader. */
     record Overloaded(long silenceMillis, long forMillis) implements PeerMessage {}
 
+    /** The sender, a follower, lacks CPU time or is about to wait for its disk. It may be silent for about so long. */
+    record AnswersLate(long millis) implements PeerMessage {}
+
+    /** No commit of this timeline's primary lies beyond {@code end}, as far as the sender has heard. */
+    record CommitsEnd(Timeline timeline, Lsn end) implements PeerMessage {
+        public static final CommitsEnd UNKNOWN = new CommitsEnd(Timeline.NONE, Lsn.ZERO);
+
+        public boolean isAfter(CommitsEnd other) {
+            return timeline.equals(other.timeline) ? end.isAfter(other.end) : timeline.isAfter(other.timeline);
+        }
+    }
+
     sealed interface Directive {
         /** Stream from {@code upstream}: the node's WAL was found to be a prefix of this history (A1). */
         record Follow(NodeId upstream, Timeline timeline, Ancestry ancestry) implements Directive {}

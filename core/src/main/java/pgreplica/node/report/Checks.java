@@ -103,11 +103,16 @@ public final class Checks {
         String open = Primary.takingWrites(turn).map(NodeId::name).orElse("");
         // The row "cluster" speaks for a node that is not in one.
         boolean outside = Membership.isBlank(turn) || turn.cluster.removed().contains(turn.self());
+        var unhealthy = Primary.takingWrites(turn).map(node -> OwnStatus.of(turn, node))
+                .filter(said -> !said.reason().isEmpty() && said.report().filter(it -> !it.isValid()).isPresent());
+        if (unhealthy.isPresent() && !outside) {
+            return row("primary", open, unhealthy.get().reason(), "See pg_replica.check() on " + open + ".");
+        }
         if (!open.isEmpty() || outside) return row("primary", open, "", "");
         var leader = turn.leaderNode().filter(node -> node.equals(turn.self()) || turn.peer(node).status().isPresent());
         if (leader.isEmpty()) {
             return row("primary", "", Membership.whyNoLeader(turn),
-                    "Start the servers that are missing, or mend the network or what other rows name. If they are "
+                    "Start the servers that are missing, or fix the network or what other rows name. If they are "
                             + "lost for good, pg_replica.force_new_cluster() says what it costs to go on alone.");
         }
         if (FollowedCluster.isFollowed(turn)) return row("primary", "in another cluster", "", "");

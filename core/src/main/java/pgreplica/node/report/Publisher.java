@@ -129,7 +129,10 @@ public final class Publisher {
             var row = new ArrayList<>(member);
             var node = new NodeId(member.getFirst());
             boolean primary = Primary.node(turn).equals(Optional.of(node));
-            String obstacle = primary ? "" : SwitchoverTarget.obstacle(turn, node).orElse("");
+            Optional<NodeStatus> status = !primary && Membership.answers(turn, node)
+                    ? Optional.of(OwnStatus.of(turn, node))
+                    : Optional.empty();
+            String obstacle = primary ? "" : SwitchoverTarget.obstacleOf(turn, node, status).orElse("");
             row.add(primary ? "" : Boolean.toString(obstacle.isEmpty()));
             row.add(obstacle);
             row.add(Texts.list(turn.restarts.server(node).waiting()));

@@ -18,14 +18,17 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.SyncReading;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Lease;
+import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.consensus.Peers;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.CopySource;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Names;
+import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.UnhealthyPrimary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage.Directive;
@@ -59,6 +62,11 @@ public final class OwnServer {
         if (firstLook && observation.isPrimaryOrRecoveringPrimary()) {
             Consensus.feed(turn, new pgreplica.raft.Input.Campaign());
         }
+    }
+
+    public static void writesSeen(Turn turn, Event.WritesSeen writes) {
+        turn.server = turn.server.with(writes, turn.server.commits());
+        if (turn.observed.isPrimary() && UnhealthyPrimary.hasBusyDisk(turn)) Overloads.here(turn, 0);
     }
 
     public static void sealed(Turn turn, Term term, boolean closed, Observation observation) {
@@ -125,6 +133,9 @@ public final class OwnServer {
         finishWork(turn);
         giveUpIfDeposed(turn);
         noteFloor(turn);
+        // When all storage has paused, a standby's disk may only be the first to answer again.
+        boolean hangs = turn.observed.flags().probeFailed() && turn.server.writes().diskWaits();
+        if (hangs && UnhealthyPrimary.heir(turn).isEmpty()) turn.server = turn.server.observed(false, turn.now);
     }
 
     /** Once a second: data that later ends before this position was exchanged for older data (A9). */
@@ -314,6 +325,7 @@ public final class OwnServer {
     public static void openGate(Turn turn, NodeId upstream, Timeline timeline, Ancestry ancestry) {
         turn.remember(turn.instance.explaining(ancestry.timelines()));
         turn.server = turn.server.following(timeline);
+        turn.act(OldData.memory(turn));
         OwnWal.openTo(turn, upstream, timeline);
     }
 

@@ -26,6 +26,10 @@ public final class Cgroups implements AutoCloseable {
         return Files.isWritable(top("cpu")) && Files.isWritable(top("pids"));
     }
 
+    public static boolean canLimitWrites() {
+        return Files.isWritable(top("blkio"));
+    }
+
     private static Path top(String controller) {
         return VERSION_2 ? ROOT : ROOT.resolve(controller);
     }
@@ -39,7 +43,13 @@ public final class Cgroups implements AutoCloseable {
         limit("pids", "pids.max", most, pids);
     }
 
-    private void limit(String controller, String file, int value, List<Long> pids) {
+    /** @param device as major:minor */
+    public void limitWrites(List<Long> pids, String device, int bytesPerSecond) {
+        limit("blkio", VERSION_2 ? "io.max" : "blkio.throttle.write_bps_device",
+                device + (VERSION_2 ? " wbps=" : " ") + bytesPerSecond, pids);
+    }
+
+    private void limit(String controller, String file, Object value, List<Long> pids) {
         var group = top(controller).resolve("pg_replica-" + pids.getFirst());
         try {
             groups.add(Files.createDirectory(group));

@@ -38,7 +38,7 @@ final class Actions {
                 case Action.Log _, Action.Reply _, Action.AllowReplication _, Action.EnsureSlots _, Action.WakeAt _,
                         Action.NoteFloor _, Action.FlushWal _, Action.CompareWal _, Action.ListNodes _,
                         Action.ReadFiles _,
-                        Action.LookOften _, Action.ForUsers _ ->
+                        Action.LookOften _, Action.Remember _, Action.ForUsers _ ->
                     false;
                 default -> true;
             };
@@ -90,7 +90,7 @@ final class Actions {
             case Action.EnsureSlots _, Action.NoteFloor _, Action.Reply _, Action.Log _, Action.WakeAt _,
                     Action.FlushWal _, Action.CompareWal _, Action.StartAfter _, Action.TryAgain _, Action.ListNodes _,
                     Action.ReadFiles _, Action.LookOften _, Action.HoldWrites _,
-                    Action.GoOnStopping _, Action.HurryReplay _, Action.ForUsers _ ->
+                    Action.GoOnStopping _, Action.HurryReplay _, Action.Remember _, Action.ForUsers _ ->
                 {}
         }
     }

@@ -1,0 +1,168 @@
+package pgreplica.clustertests;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P13;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Executors;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.Writer;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Cgroups;
+import pgreplica.harness.run.ProcessTable;
+
+/** Faults of an asynchronous cluster in which waiting, or a failover, would save nothing. */
+@Tag("cluster")
+@Timeout(180)
+class NeedlessWaitTest {
+    private static final Duration LIMIT = Duration.ofSeconds(40);
+
+    @Test
+    @Tag("turn")
+    @Guards(P11)
+    void standbysThatCrashAsThePrimaryIsLostDoNotWaitForIt() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var victims = cluster.others(primary).stream()
+                    .flatMap(standby -> standby.processesTitled("checkpointer").stream()).toList();
+            primary.freeze();
+            ProcessTable.signal("KILL", victims);
+            primary.kill();
+
+            assertThat(cluster.awaitPrimaryOtherThan(primary).log()).contains("terminated by signal 9");
+        }
+    }
+
+    @Test
+    @Tag("turn")
+    @Guards(P11)
+    void aStandbyThatHasMissedOnlyACheckpointTakesOver() {
+        try (var cluster = Cluster.of(3).set("autovacuum", "off").create()) {
+            var standby = cluster.node("n2");
+            cluster.node("n3").reconfigure(Map.of("pg_replica.witness", "on"));
+            cluster.startAll();
+            var primary = cluster.awaitPrimary();
+            primary.sql("create extension pg_replica");
+            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            primary.sql("create table orders as select 1");
+            awaitMember(primary, standby, "received_lsn >= pg_current_wal_insert_lsn()");
+            standby.stop();
+            primary.sql("checkpoint");
+            awaitMember(primary, standby, "last_heard_ms > 7000");
+            primary.kill();
+            standby.start();
+
+            assertThat(cluster.awaitPrimaryOtherThan(primary).sql("table orders").single()).isEqualTo("1");
+        }
+    }
+
+    @Test
+    @Tag("long")
+    @Guards(P11)
+    void writesGoOnWhileTheStandbysCannotWrite() throws IOException {
+        assumeTrue(Account.isRoot(), "mounting needs root");
+        try (var cluster = Cluster.of(3).create();
+                var second = FaultyDisk.under(cluster.node("n2"), cluster.node("n2").files().state(), "64M");
+                var third = FaultyDisk.under(cluster.node("n3"), cluster.node("n3").files().state(), "64M")) {
+            cluster.startAll();
+            var primary = cluster.awaitWhole().awaitPrimary();
+            cluster.prepareLedger();
+            var writer = cluster.startWriter(Writer.Options.pinnedTo(primary)).awaitRows(10);
+            long mark = primary.logMark();
+            for (var standby : cluster.others(primary)) standby.freezeTitled("walreceiver");
+            second.hang();
+            long hung = third.hang();
+
+            writer.awaitRowAfter(hung + Duration.ofSeconds(12).toNanos(), node -> true, LIMIT);
+            assertThat(primary.logSince(mark)).doesNotContain("writes are refused");
+            second.goOn();
+            third.goOn();
+            primary.awaitLog("no node is promoted that lacks WAL up to", mark, LIMIT);
+        }
+    }
+
+    @Test
+    @Tag("long")
+    @Guards({P11, P13})
+    void aCheckpointOnACappedVolumeIsNoHang() throws IOException {
+        assumeTrue(Account.isRoot() && Cgroups.canLimitWrites(), "needs the right to mount and to make cgroups");
+        try (var cluster = Cluster.of(3).set("checkpoint_flush_after", "0").create();
+                var disk = FaultyDisk.under(cluster.node("n1"), cluster.node("n1").files().data(), "1G");
+                var limits = new Cgroups()) {
+            cluster.startAll();
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("create table bulk as select repeat('x', 900) from generate_series(1, 30000)");
+            limits.limitWrites(pids(primary), disk.device(), 2 << 20);
+            long began = System.nanoTime();
+            primary.sql("postgres", "checkpoint", LIMIT);
+
+            assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(Duration.ofSeconds(9));
+            assertThat(primary.log()).doesNotContain("rule 27");
+        }
+    }
+
+    @Test
+    @Tag("long")
+    @Guards(P11)
+    void reportsThatExhaustTheStandbysFenceNoPrimary() {
+        assumeTrue(Cgroups.areAvailable(), "needs the right to make cgroups");
+        try (var cluster = Cluster.of(3).set("max_connections", "60").start(); var limits = new Cgroups()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            long mark = primary.logMark();
+            for (var standby : cluster.others(primary)) limits.limitCpu(pids(standby), 20);
+            try (var clients = Executors.newCachedThreadPool()) {
+                for (int i = 0; i < 80; i++) {
+                    var standby = cluster.others(primary).get(i % 2);
+                    clients.execute(() -> standby.sql("postgres",
+                            "do $$ begin while clock_timestamp() < now() + '25 s' loop end loop; end $$", LIMIT));
+                }
+            }
+
+            assertThat(primary.logSince(mark)).doesNotContain("writes are refused");
+        }
+    }
+
+    /** The times of docs/clients.md. The client does not know the lost host, so none of its timeouts counts. */
+    @Test
+    @Tag("long")
+    @Guards(P11)
+    void aShortNetworkBreakIsBorneAndALostHostIsReplaced() {
+        assumeTrue(Account.isRoot(), "network namespaces need root");
+        try (var cluster = Cluster.of(3).namespaces().start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            cluster.prepareLedger();
+            var pinned = cluster.startWriter(Writer.Options.pinnedTo(primary)).awaitRows(50);
+            long mark = primary.logMark();
+            long mended = cluster.isolateCompletely(primary) + Duration.ofMillis(400).toNanos();
+            Await.condition("the break ends", LIMIT, () -> System.nanoTime() > mended, () -> "");
+            cluster.heal();
+            pinned.awaitRowAfter(mended + Duration.ofSeconds(2).toNanos(), node -> true, LIMIT);
+            assertThat(primary.logSince(mark)).doesNotContain("writes are refused");
+
+            var writer = cluster.startWriter(Writer.Options.following(cluster.others(primary)));
+            long lost = cluster.isolateCompletely(primary);
+            assertThat(Duration.ofNanos(writer.awaitRowAfter(lost, node -> true, LIMIT).nanos() - lost))
+                    .isLessThan(Duration.ofSeconds(2));
+        }
+    }
+
+    private static List<Long> pids(Node node) {
+        return node.processes().stream().map(ProcessTable.Entry::pid).toList();
+    }
+
+    private static void awaitMember(Node primary, Node node, String condition) {
+        var query = "select from pg_replica.members() where node = '" + node + "' and " + condition;
+        Await.condition(node + ": " + condition, LIMIT, () -> !primary.sql(query).values().isEmpty(),
+                primary::describe);
+    }
+}

@@ -1,0 +1,48 @@
+package pgreplica.node.server;
+
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OldData;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage.CommitsEnd;
+import pgreplica.node.state.Turn;
+
+/**
+ * The primary tells all nodes, witnesses too, where its last commit ends. They pass that on to a node that has
+ * restarted, so that it need not wait for a lost primary whose commits it has (rule 97).
+ */
+public final class LastCommit {
+    private LastCommit() {}
+
+    /** Sends a new position along with the status, or at once if a standby has just stopped streaming. */
+    public static void broadcast(Turn turn) {
+        if (turn.server.writes().commitsEnd().equals(Lsn.ZERO) || !Primary.servesHere(turn)) return;
+        var own = OldData.ownCommits(turn);
+        if (!own.isAfter(turn.server.commits())) return;
+        boolean urgent = turn.cluster.required().isEmpty() && !turn.cluster.sync().waits()
+                && turn.observed.receivers().size() < Membership.standbys(turn).size();
+        if (!urgent && turn.reported.statusAtMillis() != turn.now) return;
+        heard(turn, own);
+        for (var node : turn.peers.keySet()) tell(turn, node);
+    }
+
+    /** Releases before 1.4.0 would answer with a refusal. */
+    public static void tell(Turn turn, NodeId node) {
+        var peer = turn.peer(node);
+        if (!peer.connected() || peer.runsOtherThan(turn.settings.version())) return;
+        if (!turn.server.commits().equals(CommitsEnd.UNKNOWN)) turn.send(node, turn.server.commits());
+    }
+
+    public static void heard(Turn turn, CommitsEnd commits) {
+        if (!commits.isAfter(turn.server.commits())) return;
+        turn.server = turn.server.with(turn.server.writes(), commits);
+        turn.act(OldData.memory(turn));
+    }
+
+    public static void recalled(Turn turn, Event.Recalled memory) {
+        turn.server = turn.server.following(memory.followed());
+        heard(turn, new CommitsEnd(memory.timeline(), memory.commitsEnd()));
+    }
+}
