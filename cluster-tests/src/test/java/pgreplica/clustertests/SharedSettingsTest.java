@@ -226,9 +226,10 @@ class SharedSettingsTest {
             var passwords = Files.readString(standby.files().passfile());
             Files.writeString(standby.files().passfile(), "*:*:*:*:wrong\n");
             standby.start().awaitAccepting(LIMIT);
-            Await.condition("the standby has read the rows", LIMIT, () -> catchThrowable(
-                    () -> standby.sql("alter system set work_mem = '7MB'")) instanceof Throwable refusal
-                    && refusal.getMessage().contains("is shared"), standby::describe);
+            Await.condition("the standby has read the rows", LIMIT,
+                    () -> String.valueOf(catchThrowable(() -> standby.sql("alter system set work_mem = '7MB'")))
+                            .contains("is shared"),
+                    standby::describe);
             assertThat(standby.sql("table pg_replica.settings").values().toString()).contains("revoked");
             assertThat(Files.readString(standby.files().hba())).doesNotContain("revoked");
             Files.writeString(standby.files().passfile(), passwords);
