@@ -18,7 +18,6 @@
 #include "base/files.h"
 #include "base/guard.h"
 #include "base/text.h"
-#include "receiver/failover_slots.h"
 #include "settings/settings.h"
 #include "state/state_directory.h"
 

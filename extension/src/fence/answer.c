@@ -34,9 +34,6 @@ static PQcommMethods watched PGR_HOT_DATA;
 /* The transaction status in a ReadyForQuery that is still in the send buffer, or 0. */
 static char ready PGR_HOT_DATA = 0;
 
-/* The SQLSTATE of a refused write that is to end this session, or 0. */
-static int refusal PGR_HOT_DATA = 0;
-
 /*
  * pgr_fence_suppress_answer
  *		The transaction is durable here, but its client must not be told.  End
@@ -70,12 +67,6 @@ look_again(void)
 	}
 }
 
-void
-pgr_fence_end_when_idle(int sqlstate)
-{
-	refusal = sqlstate;
-}
-
 /*
  * libpq reports an error's SQLSTATE only if ReadyForQuery follows, and a ROLLBACK that fails would hide the error, too.
  * So the session ends after both.  Other drivers take this message for the answer to their next statement.
@@ -83,9 +74,9 @@ pgr_fence_end_when_idle(int sqlstate)
 static void
 end_refused_session(void)
 {
-	int sqlstate = refusal;
+	int sqlstate = pgr_fence_refusal;
 
-	refusal = 0;
+	pgr_fence_refusal = 0;
 	if (!pgr_fence_is_open())
 		ereport(FATAL, (errcode(sqlstate), errmsg("terminating connection because this server no longer takes writes"),
 						errhint("Connect again, to the server that takes writes.")));
@@ -103,7 +94,7 @@ watched_flush(void)
 	if (ready != 0)
 		pgr_drain_answered(idle);
 	ready = 0;
-	if (idle && refusal != 0)
+	if (idle && pgr_fence_refusal != 0)
 		end_refused_session();
 	return result;
 }

@@ -98,8 +98,8 @@ extern void pgr_fence_watch_answer(void);
 /* At the login of a session. */
 extern void pgr_fence_watch_connection(void);
 
-/* Ends the session with this SQLSTATE, once its client has been told that its transaction is over. */
-extern void pgr_fence_end_when_idle(int sqlstate);
+/* The SQLSTATE of a refused write, which ends this session after its transaction; or 0. */
+extern int pgr_fence_refusal;
 
 /* ERROR unless this server may write now.  A session that has known it as the primary ends after that transaction. */
 extern void pgr_fence_require(void);

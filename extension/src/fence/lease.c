@@ -20,6 +20,7 @@
 #include "state/shared_memory.h"
 
 PgrFenceShared *pgr_fence PGR_HOT_DATA = NULL;
+int pgr_fence_refusal PGR_HOT_DATA = 0;
 
 /* The client of this session may take the server for the primary. */
 static bool known_as_primary = false;
@@ -237,7 +238,7 @@ refuse_unless_renewed(int sqlstate_at_the_end)
 	if (pg_atomic_read_u32(&pgr_fence->handed_over) == 0)
 		pgr_fence_reason(why, sizeof(why));
 	if (known_as_primary)
-		pgr_fence_end_when_idle(sqlstate_at_the_end);
+		pgr_fence_refusal = sqlstate_at_the_end;
 	ereport(ERROR, (errcode(known_as_primary ? sqlstate_at_the_end : ERRCODE_READ_ONLY_SQL_TRANSACTION),
 					errmsg("cannot write: %s", why),
 					errhint("pg_replica.members() says which server takes writes, or why none does.")));

@@ -22,6 +22,7 @@
 #include "peers/connections.h"
 #include "peers/other_cluster.h"
 #include "receiver/gate.h"
+#include "receiver/recovery_target.h"
 #include "receiver/replay.h"
 #include "rejoin/order.h"
 #include "restart/restart.h"
@@ -235,7 +236,7 @@ promote(PgrLoop *loop, const PgrPromoteAction *action)
 	bool anew = false;
 
 	pgr_other_follow(false);
-	pg_atomic_write_u32(&pgr_worker->promotes_to, action->timeline);
+	pgr_recovery_allow_timeline(action->timeline);
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
 	if (pgr_config.restored && !pgr_restored_note_promotion(action->timeline))
 		ordered = pgr_fail(error, sizeof(error), "could not write to the data directory: %s", strerror(errno));

@@ -10,9 +10,6 @@
 
 #include "replication/slot.h"
 
-/* It exists where the extension pg_failover_slots is loaded, which copies logical slots on 15 and 16. */
-#define PGR_SLOT_EXTENSION_SETTING "pg_failover_slots.version"
-
 /* Whether PostgreSQL or pg_failover_slots copies this logical slot from the primary to the standbys. */
 extern bool pgr_is_failover_slot(const ReplicationSlot *slot);
 

@@ -12,13 +12,13 @@
 #include "storage/ipc.h"
 #include "storage/standby.h"
 
-#include "node/worker.h"
 #include "receiver/recovery_target.h"
 #include "settings/settings.h"
 #include "state/shared_memory.h"
 
 static emit_log_hook_type former_log_hook = NULL;
 static pg_atomic_uint32 *reached = NULL;
+static pg_atomic_uint32 *allowed_timeline = NULL;
 
 static void
 pause_at_target(void)
@@ -31,6 +31,12 @@ pause_at_target(void)
 	/* The next history file names this timeline as its parent, which has to be the one that was replayed last. */
 	(void) GetXLogReplayRecPtr(&recoveryTargetTLI);
 	pg_atomic_write_u32(reached, 1);
+}
+
+void
+pgr_recovery_allow_timeline(uint32 timeline)
+{
+	pg_atomic_write_u32(allowed_timeline, timeline);
 }
 
 /*
@@ -47,7 +53,7 @@ refuse_unreserved_timeline(const char *message)
 	if (pgr_config.restored && !PromoteIsTriggered())
 		ereport(FATAL, (errmsg("the recovery could not pause at its target"),
 						errhint("Restore the backup again, with a later target.")));
-	if (selected == pg_atomic_read_u32(&pgr_worker->promotes_to))
+	if (selected == pg_atomic_read_u32(allowed_timeline))
 		return;
 	ereport(LOG, (errmsg("pg_replica refuses this promotion, and restarts the server as a standby"),
 				  errdetail("PostgreSQL selected new timeline ID %u, which the cluster has not given to this node.",
@@ -87,6 +93,7 @@ void
 pgr_recovery_target_init(void)
 {
 	reached = pgr_shared_part(sizeof(*reached));
+	allowed_timeline = pgr_shared_part(sizeof(*allowed_timeline));
 	former_log_hook = emit_log_hook;
 	emit_log_hook = on_message;
 }

@@ -430,9 +430,8 @@ pgr_settings_force(void)
 		force_for_failover_slots(&changes);
 	else
 		force(&changes, "primary_conninfo", "host=pg_replica.invalid");
-	/* The slot sync worker and pg_failover_slots need it.  An invalid name would keep the server from starting. */
-	force(&changes, "primary_slot_name",
-		  pgr_is_node_name(pgr_node_name) ? psprintf(PGR_SLOT_PREFIX "%s", pgr_node_name) : "");
+	/* The slot sync worker and pg_failover_slots need it.  Only a name in the list is known to be valid. */
+	force(&changes, "primary_slot_name", pgr_config.self >= 0 ? psprintf(PGR_SLOT_PREFIX "%s", pgr_node_name) : "");
 	force(&changes, "wal_receiver_create_temp_slot", "off");
 	if (pgr_config.restored)
 		force_for_restored_data(&changes);

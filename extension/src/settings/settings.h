@@ -116,6 +116,9 @@ extern bool pgr_settings_allow_failover_slots(void);
 
 extern const char *pgr_settings_sync_mode_name(void);
 
+/* It exists where the extension pg_failover_slots is loaded, which copies logical slots on 15 and 16. */
+#define PGR_SLOT_EXTENSION_SETTING "pg_failover_slots.version"
+
 /* Whether a node may have this name. */
 extern bool pgr_is_node_name(const char *name);
 
