@@ -39,6 +39,13 @@
       <version>5.1.0</version>
       <scope>test</scope>
     </dependency>
+    <!-- ./dev clients fetches the engine itself: clients/debezium. -->
+    <dependency>
+      <groupId>io.debezium</groupId>
+      <artifactId>debezium-api</artifactId>
+      <version>3.2.2.Final</version>
+      <scope>test</scope>
+    </dependency>
     <!-- Without a logger HikariCP prints a warning. -->
     <dependency>
       <groupId>org.slf4j</groupId>

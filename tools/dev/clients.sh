@@ -33,4 +33,10 @@ clients() {
     fi
     say "NOT TESTED: Npgsql, which neither Debian nor conda-forge has"
     cluster_tests -Dtest=DriversTest,ClientRecipesTest "${properties[@]}"
+    if [ "$EUID" = 0 ] && (servers 17 >/dev/null); then
+        quiet_maven -f clients/debezium/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/debezium"
+        cluster_tests --pg 17 -Dtest=DebeziumTest -Dpgreplica.debezium="$work/debezium"
+    else
+        say "NOT TESTED: Debezium, without root and PostgreSQL 17"
+    fi
 }

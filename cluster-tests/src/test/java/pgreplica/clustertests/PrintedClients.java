@@ -73,7 +73,7 @@ final class PrintedClients implements AutoCloseable {
                     NODE + "/test/writers.js", "pg"));
             names.add(NODE_POOL);
         }
-        haproxy();
+        python("HAProxy", "postgresql://app@127.0.0.1:" + startHaproxy() + "/app");
         pgbouncer("PgBouncer behind HAProxy", blocks("PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
         pgbouncerWithoutErrors();
@@ -117,11 +117,12 @@ final class PrintedClients implements AutoCloseable {
                 cluster::describe);
     }
 
-    private void haproxy() throws IOException {
+    /** Returns its port. */
+    int startHaproxy() throws IOException {
         var config = String.join("\n", blocks("HAProxy")).replace("*:5000", "127.0.0.1:" + ports.getFirst());
         for (var node : cluster.nodes()) config = config.replace("db" + node.spec().number() + ":5432", at(node));
         run("haproxy", List.of("haproxy", "-db", "-f", write("haproxy.cfg", config + "\n").toString()));
-        python("HAProxy", "postgresql://app@127.0.0.1:" + ports.getFirst() + "/app");
+        return ports.getFirst();
     }
 
     private void pgbouncer(String name, List<String> printed, int port) throws IOException {
