@@ -10,6 +10,7 @@ import static pgreplica.clustertests.Guarantee.P8;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -327,25 +328,22 @@ class LayoutsTest {
             for (var node : cluster.nodes())
                 recipes.get(2).with("/var/lib/postgresql/pg_replica", node.files().state().toString())
                         .followOn(cluster, node);
-            last.reconfigure(Map.of("shared_preload_libraries", ""));
-            recipes.get(3).followOn(cluster, last);
-            assertOrdinary(last);
+            for (var node : cluster.nodes()) {
+                node.reconfigure(Map.of("shared_preload_libraries", ""));
+                var lines = recipes.get(3).with("ANY 1 (db1, db2, db3)", "")
+                        .with("host=db1", "host=" + last.spec().host() + " port=" + last.spec().port())
+                        .with("/etc/postgresql/pg_replica.passfile", node.files().passfile().toString());
+                Files.write(node.files().data().resolve("postgresql.auto.conf"),
+                        lines.steps().stream().map(Recipe.Step::command).toList(), StandardOpenOption.APPEND);
+            }
+            recipes.get(4).followOn(cluster, last);
+            recipes.get(5).followOn(cluster, last);
             // Without pg_replica wal_keep_size is 0, so only the slots keep this WAL for the standbys.
             for (int segment = 0; segment < 3; segment++) {
                 last.sql("create table meanwhile" + segment + " (); select pg_switch_wal()");
                 Checks.checkpoint(last);
             }
-            for (var other : cluster.others(last)) {
-                var ordinary = new HashMap<>(Map.of("shared_preload_libraries", ""));
-                for (var step : recipes.get(4).steps()) {
-                    var setting = step.command().split(" = ", 2);
-                    ordinary.put(setting[0], setting[1].replace("'", "")
-                            .replace("host=db1", "host=" + last.spec().host() + " port=" + last.spec().port())
-                            .replaceAll("passfile=\\S+", "passfile=" + other.files().passfile()));
-                }
-                other.reconfigure(ordinary);
-                recipes.get(5).followOn(cluster, other);
-            }
+            for (var other : cluster.others(last)) recipes.get(5).followOn(cluster, other);
             last.sql("app", "create table after_all (i int)");
             for (var other : cluster.others(last)) {
                 Await.condition(other + " is an ordinary standby", LIMIT, () -> other.sql("app",
@@ -357,6 +355,8 @@ class LayoutsTest {
                 assertThat(node.sql("select count(*) from pg_replication_slots").single()).as("slots that hold WAL")
                         .isEqualTo("0");
             }
+            recipes.get(7).followOn(cluster, last);
+            assertOrdinary(last);
         }
     }
 

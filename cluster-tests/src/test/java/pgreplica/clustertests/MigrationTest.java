@@ -23,10 +23,13 @@ import pgreplica.harness.run.Exec;
  */
 @Tag("cluster")
 @Tag("long")
-@Timeout(600)
+@Timeout(900)
 class MigrationTest extends OnMachines {
     private static final String DATA = "/var/lib/postgresql/15/main";
     private static final String REPMGR = "repmgr -f /etc/postgresql/15/main/repmgr.conf ";
+    private static final String SUBSCRIBER = "psql -h /tmp -p 5440 -XAtc ";
+    private static final String PARAMETERS = "{wal_level: logical, archive_mode: \"on\", archive_command: \"cp %p /tmp/archived.%f\"}";
+    private static final String SYNCHRONOUS_STANDBYS = "select count(*) from pg_stat_replication where sync_state = 'sync' and application_name ~ '^db'";
 
     /** A client that notes each acknowledged commit in a file. */
     private static final String WRITER = """
@@ -35,6 +38,7 @@ class MigrationTest extends OnMachines {
                 psql -qXAtc "insert into ledger values ($i)" \\
                     "postgresql://client@db1,db2,db3/postgres?target_session_attrs=read-write&connect_timeout=2" &&
                     echo $i >>/tmp/acknowledged
+                sleep 0.1
             done
             touch /tmp/stopped
             """;
@@ -60,11 +64,18 @@ class MigrationTest extends OnMachines {
         aRestartBySystemdHandsOver(writer);
         assertNothingWasLost(writer);
         backToPlainReplication();
+        for (var machine : machines) {
+            assertThat(ask(machine, "show shared_preload_libraries"))
+                    .isEqualTo("auto_explain, \"$libdir/pg_stat_statements\"");
+            assertThat(ask(machine, "select count(*) from pg_replication_slots")).isEqualTo("0");
+        }
+        assertThat(asPostgres(db1, Recipe.blocksIn("../README.md", "Install").get(1).getFirst())).as("once more")
+                .contains("This server, db1, keeps its data");
     }
 
     @Test
     @Guards({P7, P11})
-    void fromPatroni() throws IOException {
+    void fromPatroniAndBack() throws IOException {
         bootMachines();
         installManagers();
         for (var machine : machines)
@@ -79,19 +90,57 @@ class MigrationTest extends OnMachines {
             asRoot(machine, "printf 'etcd3:\\n  hosts: db1:2379,db2:2379,db3:2379\\n' >/etc/patroni/dcs.yml"
                     + " && sed -i 's/loop_wait: 10/loop_wait: 2/; s/retry_timeout: 10/retry_timeout: 3/'"
                     + " /etc/patroni/config.yml.in && pg_createconfig_patroni --network=10.0.0.0/24 --hostip="
-                    + network.addressOf(machine.name().charAt(2) - '0') + " 15 main"
-                    + " && systemctl enable --now patroni@15-main");
+                    + network.addressOf(machine.name().charAt(2) - '0') + " 15 main");
+            asRoot(machine,
+                    "sed -i '/^      pg_hba:/a\\      - host postgres client,replicator,postgres 10.0.0.0/24 trust' /etc/patroni/15-main.yml");
+            asRoot(machine, "sed -i 's|^      parameters:|& " + PARAMETERS + "|' /etc/patroni/15-main.yml");
+            asRoot(machine, "echo 'tags: {nofailover: " + machine.name().equals("db3")
+                    + "}' >>/etc/patroni/15-main.yml && systemctl enable --now patroni@15-main");
             awaitRunning(machine);
         }
 
-        var page = Recipe.blocksIn("migration.md", "From Patroni");
+        var db1 = machines.getFirst();
+        var edit = "patronictl -c /etc/patroni/15-main.yml edit-config --force";
+        asRoot(db1, edit + " -s synchronous_mode=true -s synchronous_mode_strict=true");
+        awaitAnswer(db1, SYNCHRONOUS_STANDBYS, "1");
+        ask(db1, "create publication everything for tables in schema public");
+        asRoot(db1, edit
+                + " -s 'slots={barman: {type: physical}, cdc: {type: logical, database: postgres, plugin: pgoutput}}'");
+        // Patroni does not copy it to a member with the tag nofailover.
+        for (var machine : machines.subList(0, 2))
+            awaitAnswer(machine, "select count(*) from pg_replication_slots where slot_name = 'cdc'", "1");
         var writer = startWriter();
-        asRoot(machines.getFirst(), page.get(0).getFirst());
+        subscribe();
+        awaitSubscriber();
+
+        var page = Recipe.blocksIn("migration.md", "From Patroni");
+        asRoot(db1, page.get(0).getFirst());
         for (var machine : machines) page.get(1).forEach(line -> asRoot(machine, line));
-        assertThat(asPostgres(machines.getFirst(), "psql -XAtc 'select count(*) from pg_stat_replication'"))
+        assertThat(ask(db1, "select count(*) from pg_stat_replication where application_name ~ '^db'"))
                 .as("the servers go on").isEqualTo("2");
+        SlotExtension.build(version, home.resolve("shared/slots"));
+        for (var machine : machines) {
+            asRoot(machine, "cp /shared/slots/pg_failover_slots.so /usr/lib/postgresql/15/lib");
+            append(machine, "postgresql.conf", SlotExtension.settings().stream()
+                    .map(line -> line.replace("=replicator", "=node_replicator")).toList());
+        }
+        append(machines.getLast(), "postgresql.conf", page.get(3));
         adopt(page.get(2), "db2", "db3");
+        aRestartBySystemdHandsOver(writer);
+        awaitSubscriber();
+        assertThat(asRoot(db1, "cat /var/log/postgresql/*")).as("nofailover").contains("following db2")
+                .doesNotContain("following db3");
+        for (var machine : machines)
+            awaitAnswer(machine, "select count(*) from pg_replication_slots where slot_name in ('cdc', 'barman')", "2");
+        awaitOutput(db1, "ls /tmp/archived." + ask(db1, "select pg_walfile_name(pg_switch_wal())"));
+
+        backToPlainReplication();
+        awaitRows(writer, 20);
+        backToPatroni();
         assertNothingWasLost(writer);
+        awaitSubscriber();
+        assertThat(ask(db1, "select count(*) from ledger where waits_for = ''")).as("asynchronous commits")
+                .isEqualTo("0");
     }
 
     @Test
@@ -177,15 +226,15 @@ class MigrationTest extends OnMachines {
         var arguments = asPostgres(db1, page.get(1)).replaceAll("(?s).*pg_replica.join\\((.*?)\\).*", "$1");
         for (var standby : standbys())
             awaitOutput(standby, page.get(2).replace("'db1, db2, db3', 'SECRET'", arguments));
-        for (var machine : machines) restart.forEach(line -> asRoot(machine, line));
+        for (var machine : machines.reversed()) restart.forEach(line -> asRoot(machine, line));
         Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
         for (var slot : slots) asPostgres(db1, page.get(4).replace("standby_2", slot));
         for (var machine : machines) {
             assertThat(asRoot(machine, "systemctl is-active postgresql@15-main")).isEqualTo("active");
             assertThat(asRoot(machine, "cat /var/log/postgresql/*")).as("what " + machine.name() + " did")
                     .doesNotContain("cloning from").doesNotContain("rewinding to");
-            assertThat(asPostgres(machine, "psql -XAtc 'select setting, problem from pg_replica.check() where not ok'"))
-                    .isEmpty();
+            assertThat(ask(machine, "select setting, problem from pg_replica.check() where not ok"
+                    + " and problem !~ '^db3 lacks 1 '")).as("but for the copy that Patroni did not make").isEmpty();
         }
     }
 
@@ -202,8 +251,7 @@ class MigrationTest extends OnMachines {
 
     private Machine startWriter() throws IOException {
         var db1 = machines.getFirst();
-        asPostgres(db1, "psql -c 'create table ledger (i int)' -c 'create role client login'"
-                + " -c 'grant all on ledger to client'");
+        ask(db1, "create table ledger (i int, waits_for text default current_setting('synchronous_standby_names')); create role client login replication; grant all on ledger to client");
         for (var machine : machines) {
             append(machine, "pg_hba.conf", List.of("host postgres client 10.0.0.0/24 trust"));
             asPostgres(machine, "psql -c 'select pg_reload_conf()'");
@@ -235,27 +283,74 @@ class MigrationTest extends OnMachines {
                 .containsAll(acknowledged);
     }
 
+    /** With Debian's commands in place of pg_ctl. */
     private void backToPlainReplication() throws IOException {
-        var page = Recipe.blocksIn("migration.md", "Back to plain streaming replication");
+        var page = Recipe.blocksIn("operations.md", "Stop using pg_replica").stream()
+                .map(block -> String.join("\n", block).replace("pg_ctl ", "pg_ctlcluster 15 main ").replace("$PGDATA",
+                        DATA))
+                .toList();
         var db1 = machines.getFirst();
-        for (var machine : machines) page.get(0).forEach(line -> asPostgres(machine, line));
-        for (var standby : standbys()) page.get(1).forEach(line -> asPostgres(standby, line));
-        for (var machine : machines.reversed()) page.get(2).forEach(line -> asRoot(machine, line));
-        page.get(3).forEach(line -> asRoot(db1, line));
-        for (var machine : machines) page.get(4).forEach(line -> asRoot(machine, line));
-        for (var machine : machines) page.get(5).forEach(line -> asPostgres(machine, line));
-        page.get(6).forEach(line -> asPostgres(db1, line));
-        asPostgres(db1, "psql -c 'create table afterwards as select * from ledger'");
-        for (var standby : standbys()) {
-            assertThat(awaitOutput(standby, "psql -XAtc 'select pg_is_in_recovery() from afterwards limit 1'"))
-                    .isEqualTo("t");
-        }
+        var user = ask(db1, "show pg_replica.replication_user");
+        for (var standby : standbys()) asPostgres(standby, page.get(0));
+        for (var machine : machines.reversed()) asRoot(machine, page.get(1));
         for (var machine : machines) {
-            assertThat(asPostgres(machine, "psql -XAtc 'show shared_preload_libraries'"))
-                    .isEqualTo("auto_explain, \"$libdir/pg_stat_statements\"");
-            assertThat(asPostgres(machine, "psql -XAtc 'select count(*) from pg_replication_slots'")).isEqualTo("0");
+            asPostgres(machine, page.get(2).replace("/var/lib/postgresql/pg_replica", DATA + ".pg_replica/state"));
+            asPostgres(machine,
+                    "sed -Ei '/^pg_replica[.]|standby_slot_names/d; /^shared_preload/s/, pg_replica|pg_replica, //' /etc/postgresql/15/main/postgresql.conf "
+                            + DATA + "/postgresql.auto.conf");
+            asPostgres(machine,
+                    "cat >>" + DATA + "/postgresql.auto.conf <<'END'\n"
+                            + page.get(3).replace("=db2", "=" + machine.name()).replace("=replicator", "=" + user)
+                                    .replace("/etc/postgresql/pg_replica.passfile", DATA + ".pg_replica/passfile")
+                            + "\nEND");
         }
-        assertThat(asPostgres(db1, Recipe.blocksIn("../README.md", "Install").get(1).getFirst())).as("once more")
-                .contains("This server, db1, keeps its data");
+        asPostgres(db1, page.get(4));
+        for (var machine : machines) asRoot(machine, page.get(5));
+        awaitAnswer(db1, "select count(*) from pg_stat_replication where sync_state = 'quorum'", "2");
+        for (var machine : machines) asPostgres(machine, page.get(6));
+        asPostgres(db1, page.get(7));
+        asPostgres(db1, "psql -c 'create view afterwards as select * from ledger'");
+        for (var standby : standbys()) awaitAnswer(standby, "select pg_is_in_recovery() from afterwards limit 1", "t");
+    }
+
+    private void backToPatroni() throws IOException {
+        var page = Recipe.blocksIn("migration.md", "Go back");
+        var db1 = machines.getFirst();
+        for (var machine : machines) {
+            page.get(0).forEach(line -> asRoot(machine, line));
+            awaitRunning(machine);
+        }
+        asRoot(db1, page.get(1).getFirst());
+        for (var machine : machines) asPostgres(machine, page.get(2).getFirst());
+        awaitAnswer(db1, SYNCHRONOUS_STANDBYS, "1");
+    }
+
+    /** A second server on db3 subscribes to the ledger, through Patroni's permanent slot. */
+    private void subscribe() {
+        var programs = "/usr/lib/postgresql/15/bin/";
+        asPostgres(machines.getLast(), programs + "initdb -N /tmp/subscriber && " + programs
+                + "pg_ctl -D /tmp/subscriber -l /tmp/subscriber.log -o '-p 5440 -k /tmp' start && "
+                + SUBSCRIBER
+                + "'create table ledger (i int, waits_for text)' -c \"create subscription cdc connection 'host=db1,db2,db3 port=5432 user=client dbname=postgres"
+                + " target_session_attrs=read-write' publication everything with (create_slot = false)\"");
+    }
+
+    private void awaitSubscriber() {
+        var rows = ask(machines.getFirst(), "select i from ledger").lines().toList();
+        Await.condition("the subscriber has all rows", LIMIT,
+                () -> asPostgres(machines.getLast(), SUBSCRIBER + "'select i from ledger'").lines().toList()
+                        .containsAll(rows),
+                () -> asPostgres(machines.getLast(), "tail /tmp/subscriber.log") + logs());
+    }
+
+    private String ask(Machine machine, String sql) {
+        return awaitOutput(machine, "psql -XAtc \"" + sql + "\"");
+    }
+
+    private void awaitAnswer(Machine machine, String sql, String answer) {
+        Await.condition(sql + " is " + answer + " on " + machine.name(), LIMIT.multipliedBy(2),
+                () -> ask(machine, sql).equals(answer),
+                () -> ask(machine, sql) + machine.attempt("root", "/", "journalctl -n 15 -u 'patroni@*'").output()
+                        + logs());
     }
 }
