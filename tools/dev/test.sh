@@ -188,6 +188,9 @@ stages_of_prove() {
     for version in $(fetched 17); do stage differential --pg "$version"; done
     stage differential cassert
     on_others "$SUPPORTED" --essential
+    stage cluster-tests --essential -Dpgreplica.production=true
+    on_others 17 --essential -Dpgreplica.production=true
+    on_others 16 -Dtest=SlotExtensionTest
     on_others "$SUPPORTED" -Dtest=RetractRoundsTest
 }
 

@@ -47,7 +47,7 @@ class RejoinTest {
     @Tag("essential")
     @Tag("turn")
     void aDivergedPrimaryIsRewound() throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var former = cluster.awaitPrimary();
             var files = Checks.dataFileIdentity(former);
             Checks.commitUnreplicated(former, 20);

@@ -139,7 +139,7 @@ class TimelineTest {
     @Tag("turn")
     void aPromotionNobodyHeardOfKeepsItsTimelineForItself() throws IOException {
         assumeTrue(Account.isRoot(), "network namespaces need root");
-        try (var cluster = Cluster.of(3).namespaces().start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").namespaces().start()) {
             var founder = cluster.awaitPrimary();
             cluster.startWriter().awaitRows(20).stop();
             var survivors = cluster.others(founder);

@@ -209,11 +209,16 @@ public final class ClusterBuilder {
 
     /** A running cluster: every node is up, one is the primary, the others stream from it. */
     public Cluster start() {
-        var cluster = create(cloned || plain ? 1 : count);
+        boolean production = ProductionSetup.IS_WANTED && !plain;
+        if (production)
+            ProductionSetup.settings(home != null ? home : Homes.ofName(name), count).forEach(settings::putIfAbsent);
+        var cluster = create(cloned || plain || production ? 1 : count);
         try {
+            if (production) ProductionSetup.beforeStart(cluster);
             cluster.startAll();
             cluster.awaitWhole();
             cluster.prepareLedger();
+            if (production) ProductionSetup.afterStart(cluster);
             return cluster;
         } catch (RuntimeException failure) {
             cluster.close();

@@ -46,6 +46,7 @@ final class NodeSetup {
     /** A data directory as initdb makes it, with our configuration. */
     void withFreshData() {
         FreshData.create(files.data(), blueprint, List.of(), FreshData.newIdentifier());
+        ProductionSetup.placeTablespace(files);
         configure();
     }
 
