@@ -79,7 +79,7 @@ can_start(void)
 	pgr_restart_failure_set(InvalidXLogRecPtr, text);
 	if (strcmp(text, before) != 0)
 		ereport(LOG, (errmsg("pg_replica votes, and %s", text),
-					  errhint("Mend that, and the server starts by itself. Or stop it, and start it by hand.")));
+					  errhint("Fix that, and the server starts by itself. Or stop it, and start it by hand.")));
 	return false;
 }
 
@@ -256,7 +256,7 @@ pgr_before_start_run(void)
 	}
 	else if (!pgr_job_file_read(&job, &found, problem, sizeof(problem)))
 		ereport(FATAL, (errmsg("pg_replica cannot tell whether work on this data directory is unfinished: %s", problem),
-						errhint("Mend or remove the file; without it a rewind or clone is not finished, and the server "
+						errhint("Fix or remove the file; without it a rewind or clone is not finished, and the server "
 								"must not use data that is half replaced.")));
 	pgr_nodes_recall();
 	if (found)

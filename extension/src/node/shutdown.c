@@ -165,7 +165,7 @@ pgr_shutdown_fork_last_voter(void)
 	fflush(NULL);
 	pid = fork();
 	if (pid < 0)
-		ereport(LOG, (errmsg("pg_replica could not fork to finish the handover: %m"),
+		ereport(LOG, (errmsg("pg_replica could not fork to finish the switchover: %m"),
 					  errdetail("The other nodes elect the next primary.")));
 	else if (pid > 0)
 		pg_atomic_write_u32(&pgr_restart->last_voter, pid);

@@ -58,16 +58,16 @@ static const struct
 	{PGR_FINDING_CORE, "node worker",
 	 "The worker starts anew from disk; if this stays, report it together with the server log."},
 	{PGR_FINDING_NAMES, "pg_replica.nodes",
-	 "Correct the name and restart the server, or mend the name service: getent ahosts shows what it says."},
+	 "Correct the name and restart the server, or fix the name service: getent ahosts shows what it says."},
 	{PGR_FINDING_UPSTREAM, "pg_replica.replication_user",
-	 "Mend what it names. The other rows, here and on that node, may say how."},
+	 "Fix what it names. The other rows, here and on that node, may say how."},
 	{PGR_FINDING_VERSION, "protocol", "Install the same release of pg_replica on all nodes, one after the other."},
 	{PGR_FINDING_TWIN, "copy of a node",
 	 "Stop the copy. If it is to replace the node, stop both, and start it after ten seconds."},
 	{PGR_FINDING_IS_TWIN, "pg_replica.node_name",
 	 "If this server is a copy, stop it, or give it a secret and pg_replica.nodes of its own."},
 	{PGR_FINDING_SESSIONS, "new sessions",
-	 "Mend what it names, and restart the server if that is not enough. A postmaster that does not answer may be "
+	 "Fix what it names, and restart the server if that is not enough. A postmaster that does not answer may be "
 	 "stopped, or the machine can start no processes."},
 	{PGR_FINDING_UNCHECKED, "comparison of the nodes",
 	 "See the server log. If no background worker was free, raise max_worker_processes and restart the server."},
@@ -184,7 +184,7 @@ report_replay(PgrReport *to)
 		(void) pgr_restart_failure_get(failure, sizeof(failure));
 	if (failure[0] != '\0')
 		pgr_check_report(to, "replay", "stopped", false, failure,
-						 "Mend what it names. The server goes on by itself, or when it is restarted.");
+						 "Fix what it names. The server goes on by itself, or when it is restarted.");
 	else
 		pgr_check_judge(to, "replay", well ? "not paused" : "paused", well,
 						"the server cannot follow another primary, and commits may wait for it",
@@ -212,7 +212,7 @@ report_next_start(PgrReport *to)
 	bool well = !pgr_next_start_get(0, &next) || next.obstacle[0] == '\0';
 
 	pgr_check_judge(to, "next start", "", well, next.obstacle,
-					"Mend it, or take the change back, before the server restarts.");
+					"Fix it, or take the change back, before the server restarts.");
 }
 
 /* A server keeps what it had as a primary, and as a standby it may keep WAL for nobody. */
@@ -367,15 +367,14 @@ pgr_check_report_all(PgrReport *to)
 		report_judgement(to, "health check", pgr_assistant_health_is_well,
 						 "The server log says how the command ended.");
 	if (pgr_worker != NULL && pgr_role_change_command[0] != '\0')
-		report_judgement(
-			to, "role change command", pgr_role_command_is_well,
-			"The server log has what it wrote to standard error. Mend it, and reload: it then runs again.");
+		report_judgement(to, "role change command", pgr_role_command_is_well,
+						 "The server log has what it wrote to standard error. Fix it, and reload: it then runs again.");
 	if (pgr_node_name != NULL)
 	{
 		report_rewound(to);
 		report_unarchived(to);
 		report_judgement(to, "archiving", pgr_archiver_keeps_up,
-						 "See the server log for what the command says, and make room in the archive or mend "
+						 "See the server log for what the command says, and make room in the archive or fix "
 						 "archive_command. The server then goes on by itself.");
 	}
 	for (int i = 0; pgr_node_name != NULL && i < lengthof(settings); i++)

@@ -105,7 +105,7 @@ report_connection(PgrReport *to, const char *name, int node)
 					: encryption[0] == '\0' ? "not encrypted"
 											: encryption,
 					query.refusal != PGR_REFUSAL_DENIED, psprintf("%s %s", name, query.problem),
-					"Mend what it names: should that node be the primary, this one could not follow it.");
+					"Fix what it names: should that node be the primary, this one could not follow it.");
 	return facts;
 }
 

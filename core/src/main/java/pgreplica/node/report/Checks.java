@@ -66,8 +66,9 @@ public final class Checks {
         for (var node : Membership.standbys(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(lacks::add);
         return row("failover slots", Integer.toString(turn.server.failoverSlots()), Texts.list(lacks),
                 lacks.isEmpty() ? ""
-                        : "A slot is lost if a node that lacks it becomes primary. Set sync_replication_slots and "
-                                + "hot_standby_feedback on all nodes, and let the slot's reader receive a change.");
+                        : "A slot is lost if a node that lacks it becomes primary. Set sync_replication_slots (before "
+                                + "17: pg_failover_slots) and hot_standby_feedback on all nodes, and let the slot's "
+                                + "reader receive a change.");
     }
 
     private static List<String> collations(Turn turn) {
