@@ -71,8 +71,13 @@ final class Actions {
                         .in(Phase.STOPPING));
                 draft.queue.removeIf(item -> item.value instanceof Item.Promoting(var to) && to == index);
                 draft.look(index);
-                draft.enqueue(new Item.Restarting(index));
+                boolean stops = draft.member(index).state().leaving().stopWaits();
+                draft.enqueue(stops ? new Item.Stopping(index) : new Item.Restarting(index));
             }
+            case Action.HoldWrites(var untilMillis) -> {
+                if (untilMillis > 0) draft.enqueue(new Item.Draining(index));
+            }
+            case Action.GoOnStopping() -> draft.enqueue(new Item.Stopping(index));
             case Action.Checkpoint() -> draft.enqueue(new Item.Checkpointing(index));
             case Action.ShutDown _ -> draft.enqueue(new Item.ShuttingDown(index));
             case Action.WriteIdentity(var identity) -> {
@@ -81,7 +86,8 @@ final class Actions {
             }
             case Action.AllowReplication(var names) -> {
                 draft.put(index, server.admitting(names));
-                draft.flowFrom(index);
+                // A standby that lags does not catch up because another one has gone.
+                if (!draft.machine.leaves || !server.admitted().containsAll(names)) draft.flowFrom(index);
             }
             case Action.SetSync(var setting, _) -> {
                 draft.put(index, server.with(new Server.Sync(setting, true, server.sync().demanded())));
@@ -89,8 +95,8 @@ final class Actions {
             }
             case Action.EnsureSlots _, Action.NoteFloor _, Action.Reply _, Action.Log _, Action.WakeAt _,
                     Action.FlushWal _, Action.CompareWal _, Action.StartAfter _, Action.TryAgain _, Action.ListNodes _,
-                    Action.ReadFiles _, Action.LookOften _, Action.HoldWrites _,
-                    Action.GoOnStopping _, Action.HurryReplay _, Action.Remember _, Action.ForUsers _ ->
+                    Action.ReadFiles _, Action.LookOften _,
+                    Action.HurryReplay _, Action.Remember _, Action.ForUsers _ ->
                 {}
         }
     }

@@ -40,6 +40,10 @@ record Choice(Kind kind, int a, int b) {
         FLOW,
         /** An operator asks for a failover. */
         REQUEST,
+        /** An operator tells node {@code a} to stop. */
+        STOP,
+        /** A client writes on node {@code a}, and only {@code b} standbys receive that at once. */
+        LAG,
         /** Node {@code a} reads another sync mode, the {@code b}th of {@link Machine#WISHES}. */
         CONFIGURE,
         /** The data directory is lost and made anew. */
@@ -79,11 +83,12 @@ record Choice(Kind kind, int a, int b) {
             case TICK -> "heartbeat and status of " + first;
             case TIMEOUT -> "timeout " + first;
             case CUT -> "cut " + first + " n" + (b + 1);
+            case LAG -> "write " + first + ", which " + b + " standbys receive";
             case JOIN -> "join";
             case CONFIGURE -> "configure " + first + " " + Machine.WISHES.get(b);
             case ISOLATE, FREEZE, THAW, POWER_OFF, BOOT, KILL_POSTMASTER, CRASH_BACKEND, KILL_WORKER, START_WORKER,
                     WRITE, SHORTEN, FLOW,
-                    REQUEST, LOSE_DATA, LOSE_STATE ->
+                    REQUEST, STOP, LOSE_DATA, LOSE_STATE ->
                 kind.name().toLowerCase(Locale.ROOT).replace('_', ' ') + " " + first;
         };
     }

@@ -6,7 +6,6 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Event;
-import pgreplica.node.message.Request;
 import pgreplica.simulator.explore.Interner.Unique;
 
 /** A cluster in the making: one choice is carried out, and what must hold is checked on the way. */
@@ -85,7 +84,12 @@ final class Draft {
             case WRITE -> write(a);
             case SHORTEN -> step(a, new Event.CommitsSeen(), 0);
             case FLOW -> enqueue(new Item.Flow(a));
-            case REQUEST -> step(a, new Event.Requested(1, new Request.Failover(false, false)), 0);
+            case REQUEST -> Stops.request(this, a);
+            case STOP -> Stops.stop(this, a);
+            case LAG -> {
+                write(a);
+                queue.removeAll(queue.stream().filter(item -> item.value instanceof Item.Flow).skip(choice.b()).toList());
+            }
             case CONFIGURE -> step(a, new Event.Configured(Machine.WISHES.get(choice.b()), false), 0);
             case LOSE_DATA -> loseData(a);
             case LOSE_STATE -> loseState(a);
@@ -299,7 +303,7 @@ final class Draft {
         items.removeIf(item -> item.value.to() == index && switch (item.value) {
             case Item.Said _, Item.PeerCame _, Item.PeerWent _, Item.Timer _, Item.Look _, Item.Sealing _ -> true;
             case Item.Flow _, Item.Promoting _, Item.Checkpointing _, Item.Restarting _, Item.Starting _,
-                    Item.Working _, Item.Recovering _, Item.ShuttingDown _ ->
+                    Item.Working _, Item.Recovering _, Item.ShuttingDown _, Item.Draining _, Item.Stopping _ ->
                 false;
         });
     }
@@ -414,7 +418,8 @@ final class Draft {
         if (ledger.written().size() == ledger.acknowledged().size()) return;
         for (int i = 0; i < members.size(); i++) {
             var server = server(i);
-            if (!isAwake(i) || !server.isPrimary() || !server.isOpen()) continue;
+            if (!isAwake(i) || !server.isPrimary()) continue;
+            if (!(machine.leaves ? Stops.mustKeepCommits(this, i) : server.isOpen())) continue;
             var receivers = Happening.receivers(this, i);
             for (var commit : ledger.written()) {
                 boolean own = commit.branch().equals(server.wal().branch()) && commit.end() <= server.wal().end();

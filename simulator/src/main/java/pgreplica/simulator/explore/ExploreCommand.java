@@ -19,10 +19,10 @@ public final class ExploreCommand implements Callable<Integer> {
     private static final long SHORT_STATES = 45_000;
     private static final Map<String, Long> SHORT_STATES_OF_RULE = Map.of("A10", 220_000L, "A11", 220_000L);
     /** Their planted bugs lie deep, and unit tests catch them as well. With --short they run only if they are named. */
-    private static final List<String> DEEP_RULES = List.of("A2", "A4", "A7", "A8");
+    private static final List<String> DEEP_RULES = List.of("A2", "A4", "A7", "A8", "P16");
 
     @Parameters(index = "0..*",
-            description = "split-brain (P2), durability (P3): all within bounds, then random walks; "
+            description = "split-brain (P2), durability (P3), leaving (P16): all within bounds, then random walks; "
                     + "setting: the processes of one server that read synchronous_standby_names (A13); "
                     + "directed: that, and the searches of simulator/src/explorations.txt; all if none is named")
     private List<String> what;

@@ -42,6 +42,8 @@ final class Happening {
                 draft.step(index, new Event.TaskDone(Task.CHECKPOINT, true, ""), 0);
             }
             case Item.ShuttingDown _ -> draft.step(index, new Event.TaskDone(Task.SHUTDOWN, true, ""), 0);
+            case Item.Draining _ -> Stops.tell(draft, index, true, false);
+            case Item.Stopping _ -> draft.stopServer(index);
             case Item.Restarting _ -> {
                 draft.stopServer(index);
                 draft.enqueue(new Item.Starting(index));
@@ -78,7 +80,7 @@ final class Happening {
             }
             case Item.Sealing(_, var term) -> Optional.of(new Event.Sealed(term, true, observed(draft, index)));
             case Item.Flow _, Item.Promoting _, Item.Checkpointing _, Item.Restarting _, Item.Starting _,
-                    Item.Working _, Item.Recovering _, Item.ShuttingDown _ ->
+                    Item.Working _, Item.Recovering _, Item.ShuttingDown _, Item.Draining _, Item.Stopping _ ->
                 Optional.empty();
         };
     }

@@ -32,6 +32,12 @@ sealed interface Item {
     /** The shutdown of a planned handover ends. It writes no WAL here. */
     record ShuttingDown(int to) implements Item {}
 
+    /** The open transactions end. */
+    record Draining(int to) implements Item {}
+
+    /** The server goes down and stays so. */
+    record Stopping(int to) implements Item {}
+
     /** The server goes down to come up again. */
     record Restarting(int to) implements Item {}
 

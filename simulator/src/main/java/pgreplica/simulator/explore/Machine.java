@@ -27,6 +27,8 @@ final class Machine {
             new SyncWish(SyncWish.Mode.QUORUM, 3), new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0));
 
     final Clock clock;
+    /** Whether servers are stopped and drained, and only the commits of a primary that leaves must be kept. */
+    final boolean leaves;
     private final SyncWish sync;
     final Steps steps;
     final Interner<Item> items = new Interner<>();
@@ -37,10 +39,15 @@ final class Machine {
     private final List<ListedNode> listed = new ArrayList<>();
 
     Machine(int nodes, Property property) {
-        this(nodes, property.clock, property.sync);
+        this(nodes, property.clock, property.sync, property == Property.LEAVING);
     }
 
     Machine(int nodes, Clock clock, SyncWish sync) {
+        this(nodes, clock, sync, false);
+    }
+
+    private Machine(int nodes, Clock clock, SyncWish sync, boolean leaves) {
+        this.leaves = leaves;
         this.clock = clock;
         this.sync = sync;
         steps = new Steps(clock);

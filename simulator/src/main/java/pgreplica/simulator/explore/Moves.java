@@ -37,6 +37,7 @@ final class Moves {
         var moves = new Moves(machine, bounds, cluster, cost);
         if (cluster.isQuiet()) moves.quiet();
         else moves.busy();
+        if (machine.leaves) moves.operators();
         return moves.moves;
     }
 
@@ -55,6 +56,18 @@ final class Moves {
 
     private void add(Choice choice, boolean deviation) {
         if (deviation == deviates) moves.add(choice);
+    }
+
+    /** A stop or a request may come at any node after each step that matters, and so in each stage of a handover. */
+    private void operators() {
+        if (!cluster.isQuiet() && cluster.last() < 0) return;
+        for (int i = 0; i < cluster.size(); i++) {
+            if (isDown(i)) continue;
+            deviation(Kind.STOP, i);
+            deviation(Kind.REQUEST, i);
+            for (int level = 0; level <= 1 && mayWrite(i); level++)
+                add(new Choice(Kind.LAG, i, level), true);
+        }
     }
 
     // ---- while something is under way --------------------------------------------------------
@@ -81,7 +94,8 @@ final class Moves {
 
     /** Whether Postgres may take its time for this item. */
     private static boolean isSlow(Item item) {
-        return item instanceof Item.Recovering || item instanceof Item.Promoting || item instanceof Item.Sealing;
+        return item instanceof Item.Recovering || item instanceof Item.Promoting || item instanceof Item.Sealing
+                || item instanceof Item.Draining;
     }
 
     /** Whether a message asks for something, answers, or carries an entry; the others are repeated all the time. */
@@ -178,7 +192,7 @@ final class Moves {
         for (int i = 0; i < cluster.size(); i++) {
             var member = cluster.member(i);
             if (!member.isRunning() || member.frozen()) continue;
-            free(Kind.TICK, i);
+            if (!machine.leaves || member.state().raft().isLeader()) free(Kind.TICK, i);
             if (member.state().raft().isLeader()) continue;
             add(Choice.of(Kind.TIMEOUT, i), hearsLeader(i));
         }
@@ -207,7 +221,7 @@ final class Moves {
     private void clients(int index) {
         var member = cluster.member(index);
         if (!member.powered() || member.frozen()) return;
-        if (mayWrite(index)) free(Kind.WRITE, index);
+        if (mayWrite(index) && !machine.leaves) free(Kind.WRITE, index);
         if (member.isRunning() && member.state().raft().isLeader() && member.postgres().isPrimary()
                 && member.state().leaving() instanceof Staying) {
             deviation(Kind.REQUEST, index);
@@ -217,7 +231,9 @@ final class Moves {
                 if (another && bounds.writes() > 0) add(new Choice(Kind.CONFIGURE, index, wish), true);
             }
         }
-        if (mayFlow(index)) free(Kind.FLOW, index);
+        // Standbys that lag catch up in the order of their names, or five nodes could not be searched.
+        boolean waits = machine.leaves && moves.stream().anyMatch(move -> move.kind() == Kind.FLOW);
+        if (mayFlow(index) && !waits) free(Kind.FLOW, index);
     }
 
     private boolean mayWrite(int index) {

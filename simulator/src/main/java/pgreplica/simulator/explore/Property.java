@@ -9,7 +9,10 @@ enum Property {
     SPLIT_BRAIN(Clock.SHARED, SyncWish.OFF, 0),
 
     /** P3: no acknowledged commit is lost. It hangs on no clock, so there is none, and no lease ever ends. */
-    DURABILITY(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM, 0), 1);
+    DURABILITY(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM, 0), 1),
+
+    /** P16: with asynchronous replication, no commit of a primary that is stopped or hands over is lost. */
+    LEAVING(Clock.NONE, SyncWish.OFF, 1);
 
     final Clock clock;
     @SuppressWarnings("ImmutableEnumChecker") // A SyncWish is a record of plain values.
