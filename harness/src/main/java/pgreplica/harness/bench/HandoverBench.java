@@ -2,11 +2,17 @@ package pgreplica.harness.bench;
 
 import java.io.BufferedReader;
 import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.LocalDateTime;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.BiConsumer;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Pool;
 import pgreplica.harness.run.Exec;
@@ -43,48 +49,98 @@ public final class HandoverBench {
     /** What makes the primary hand over. */
     public enum Case { switchover, stop }
 
+    private static final String SLOWEST = "the slowest write, with its retries";
+    /** Beside another build, each cluster is replaced after so many runs, so that both meet the same machine. */
+    private static final int RUNS_OF_A_TURN = 5;
+
     private HandoverBench() {}
 
-    public static Report run(Case how, boolean pooled, int runs, String syncMode, String version) {
+    public static Report run(Case how, boolean pooled, int runs, String syncMode, String version,
+            Optional<Path> against) {
         var report = new Report("handover", version);
         report.condition("case", how);
         report.condition("sync_mode", syncMode);
         report.condition("client", "psycopg, a write each 5 ms, repeated after 100 ms"
                 + (pooled ? ", through PgBouncer" : ", knows all three nodes"));
-        try (var cluster = Cluster.of(3).version(version).syncMode(syncMode).untraced().start();
+        against.ifPresent(build -> report.condition("other build", build.toString()));
+        var values = new TreeMap<String, List<Double>>();
+        BiConsumer<String, Double> note = (what, value) -> values.computeIfAbsent(what, _ -> new ArrayList<>())
+                .add(value);
+        int most = against.isPresent() ? RUNS_OF_A_TURN : runs;
+        for (int left = runs; left > 0; left -= most) {
+            int turn = Math.min(left, most);
+            measure(Cluster.of(3).version(version).syncMode(syncMode), how, pooled, turn, note);
+            against.ifPresent(build -> measure(Cluster.of(3).version(version).syncMode(syncMode).build(build), how,
+                    pooled, turn, (what, value) -> note.accept(what + ", other build", value)));
+        }
+        values.forEach(
+                (what, all) -> report.add(new Statistics(what, what.startsWith("retries") ? "per run" : "ms", all)));
+        return report;
+    }
+
+    private static void measure(ClusterBuilder builder, Case how, boolean pooled, int runs,
+            BiConsumer<String, Double> note) {
+        try (var cluster = builder.untraced().start();
                 var pool = pooled ? Pool.before(cluster) : null) {
             var command = List.of("/usr/bin/python3", "-c", CLIENT, pooled ? pool.uri() : cluster.uri());
             var client = Exec.builder(command, Map.of()).redirectError(ProcessBuilder.Redirect.INHERIT).start();
             try (var answers = client.inputReader()) {
-                measure(cluster, how, runs, client, answers, report);
+                measure(cluster, how, runs, client, answers, note);
             } finally {
                 client.destroyForcibly();
             }
         } catch (IOException failure) {
             throw new HarnessException("the client or the pool has failed: " + failure.getMessage(), failure);
         }
-        return report;
     }
 
     private static void measure(Cluster cluster, Case how, int runs, Process client, BufferedReader answers,
-            Report report) throws IOException {
-        var slowest = new ArrayList<Double>();
-        var retries = new ArrayList<Double>();
+            BiConsumer<String, Double> note) throws IOException {
         for (int run = 1; run <= runs; run++) {
             var primary = cluster.awaitPrimary();
             ask(client, answers);
+            long mark = primary.logMark();
             if (how == Case.stop) primary.restart();
             else primary.sql("select pg_replica.switchover('" + cluster.others(primary).getFirst() + "')");
             var next = cluster.awaitPrimaryOtherThan(primary);
             cluster.awaitWhole();
             var seen = ask(client, answers);
-            slowest.add(Double.valueOf(seen[0]));
-            retries.add(Double.valueOf(seen[1]));
+            note.accept(SLOWEST, Double.valueOf(seen[0]));
+            note.accept("retries", Double.valueOf(seen[1]));
+            profile(primary.logSince(mark), next.log(), note);
             System.out.printf("run %d: %s -> %s, slowest write %.0f ms, %s retries%n", run, primary, next,
-                    slowest.getLast(), seen[1]);
+                    Double.valueOf(seen[0]), seen[1]);
         }
-        report.add(new Statistics("the slowest write, with its retries", "ms", slowest));
-        report.add(new Statistics("retries", "per run", retries));
+    }
+
+    /** Divides the pause by the logs of both primaries. Before release 1.3.0 there is no shutdown in it. */
+    private static void profile(String former, String next, BiConsumer<String, Double> note) {
+        var closed = lastLogged(former, "writes are refused here");
+        var shutdown = lastLogged(former, "shutting Postgres down");
+        var elected = lastLogged(next, "rule 10:");
+        var opened = lastLogged(next, "writes are accepted here");
+        var checkpoint = lastLogged(former, "checkpoint starting: shutdown");
+        between(closed, opened, "pause: from the closed fence to the open one", note);
+        between(closed, elected, "part 1: until the successor is elected", note);
+        between(closed, shutdown, "part 1a: until the shutdown begins", note);
+        if (shutdown.isPresent()) {
+            var written = lastLogged(former, "checkpoint complete");
+            between(shutdown, checkpoint, "part 1b: sessions and WAL senders stop", note);
+            between(checkpoint, written, "part 1c: the shutdown checkpoint", note);
+            between(written, elected, "part 1d: it is sent, and the election", note);
+        }
+        between(elected, opened, "part 2: appointment and promotion", note);
+    }
+
+    private static Optional<LocalDateTime> lastLogged(String log, String words) {
+        return log.lines().filter(line -> line.contains(words)).reduce((_, later) -> later)
+                .map(line -> line.split(" ", 3)).map(fields -> LocalDateTime.parse(fields[0] + "T" + fields[1]));
+    }
+
+    private static void between(Optional<LocalDateTime> from, Optional<LocalDateTime> to, String what,
+            BiConsumer<String, Double> note) {
+        if (from.isPresent() && to.isPresent())
+            note.accept(what, (double) Duration.between(from.get(), to.get()).toMillis());
     }
 
     private static String[] ask(Process client, BufferedReader answers) throws IOException {

@@ -5,15 +5,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
-
 import java.util.stream.Stream;
-import pgreplica.harness.bench.SiteBench;
-import picocli.CommandLine.Command;
-import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
-
 import pgreplica.harness.bench.CommitBench;
 import pgreplica.harness.bench.FailoverBench;
 import pgreplica.harness.bench.FootprintBench;
@@ -21,7 +13,13 @@ import pgreplica.harness.bench.HandoverBench;
 import pgreplica.harness.bench.OverheadBench;
 import pgreplica.harness.bench.RejoinBench;
 import pgreplica.harness.bench.Report;
+import pgreplica.harness.bench.SiteBench;
 import pgreplica.harness.bench.StallsBench;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Spec;
 
 /** Measurements. Each prints every run, a summary, and on request JSON with all values. */
 @Command(name = "bench", mixinStandardHelpOptions = true, description = "Measure.",
@@ -113,6 +111,9 @@ public final class BenchCommand {
         @Option(names = "--pool", description = "through PgBouncer, which the cluster pauses")
         private boolean pooled;
 
+        @Option(names = "--against", paramLabel = "BUILD", description = "another release's build, measured in turns")
+        private Path against;
+
         @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
         private int runs;
 
@@ -122,7 +123,7 @@ public final class BenchCommand {
 
         @Override
         Report measure() {
-            return HandoverBench.run(how, pooled, runs, syncMode, version);
+            return HandoverBench.run(how, pooled, runs, syncMode, version, Optional.ofNullable(against));
         }
     }
 
