@@ -372,6 +372,12 @@ pgr_event_handover_seen(PgrWriter *to, int patience_ms, bool drained, bool stop_
 }
 
 static inline void
+pgr_event_smart_shutdown_seen(PgrWriter *to)
+{
+	pgr_event_begin(to, 34);
+}
+
+static inline void
 pgr_event_failover_slots_seen(PgrWriter *to, int count)
 {
 	pgr_event_begin(to, 25);

@@ -100,6 +100,7 @@ pgr_loop_tell_handover(PgrLoop *loop)
 {
 	static int patience = 0;
 	static bool stop_waits = false;
+	static bool smart = false;
 	bool drained;
 	bool confirmed;
 
@@ -109,6 +110,12 @@ pgr_loop_tell_handover(PgrLoop *loop)
 	if (pgr_shutdown_has_news(&confirmed))
 	{
 		pgr_event_task(&loop->event, PGR_TASK_SHUTDOWN, confirmed, confirmed ? "" : "it does not stream any more");
+		pgr_loop_step(loop);
+	}
+	if (!smart && pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGTERM)
+	{
+		smart = true;
+		pgr_event_smart_shutdown_seen(&loop->event);
 		pgr_loop_step(loop);
 	}
 	drained = pgr_role_lets_drain() && pgr_drain_advance();

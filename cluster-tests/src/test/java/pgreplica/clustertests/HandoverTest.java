@@ -14,11 +14,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
-
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -113,7 +111,7 @@ class HandoverTest {
 
             next.sql("select pg_replica.pause()");
             next.stop();
-            assertThat(next.log()).contains("without waiting for a handover: automatic failover is paused");
+            assertThat(next.log()).contains("without waiting for a switchover: automatic failover is paused");
             assertThat(Exec.run(next.command("pg_controldata", next.files().data().toString())))
                     .containsPattern("state: +shut down\n");
             next.start();
@@ -124,6 +122,48 @@ class HandoverTest {
                 cluster.nodes().forEach(node -> node.signalPostmaster("INT"));
                 cluster.nodes().forEach(HandoverTest::awaitDown);
             }
+        }
+    }
+
+    /** The checkpoint keeps the call waiting, while the standby replays the removal of a row that it could see. */
+    @Test
+    @Guards(P11)
+    void aCallOnAStandbyIsNotCanceledByReplay() throws Exception {
+        try (var cluster = Cluster.of(3).set("hot_standby_feedback", "off")
+                .set("max_standby_streaming_delay", "0").start()) {
+            var former = cluster.awaitPrimary();
+            var next = cluster.others(former).getFirst();
+            former.sql("postgres", "create table pruned as select 1 as n");
+            former.freezeTitled("checkpointer");
+            var call = CompletableFuture.supplyAsync(() -> next.sql("postgres",
+                    "select pg_replica.switchover('" + next + "') || ', '"
+                            + " || (table_to_xml('pg_am'::text::regclass, true, true, '') is not null)",
+                    LIMIT));
+            former.awaitLog("switchover on request", 0, LIMIT);
+            former.sql("postgres", "update pruned set n = 2");
+            former.sql("postgres", "vacuum pruned");
+            former.thaw();
+            assertThat(call.join().single()).isEqualTo("node " + next + " is primary, true");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void membersSaysThatASmartShutdownWaitsForSessions() throws Exception {
+        try (var cluster = start("off")) {
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            try (var _ = begin(primary, "select 1")) {
+                primary.signalPostmaster("TERM");
+                Await.condition("members() says why", LIMIT,
+                        () -> standby.sql("select count(*) from pg_replica.members() where node = '" + primary
+                                + "' and reason like '%the shutdown waits for all sessions%'").single().equals("1"),
+                        cluster::describe);
+                primary.signalPostmaster("INT");
+            }
+            cluster.awaitPrimaryOtherThan(primary);
+            awaitDown(primary);
         }
     }
 

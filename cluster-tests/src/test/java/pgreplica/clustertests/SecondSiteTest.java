@@ -206,12 +206,16 @@ class SecondSiteTest {
             awaitRows(first, 3);
 
             insert(second, 4);
+            var leaving = second.awaitPrimary();
+            long mark = leaving.logMark();
             follow("Planned switchover between sites", 0, second);
             follow("Planned switchover between sites", 1, first);
             assertThat(rows(first.awaitPrimary())).isEqualTo(4);
             awaitFollowing(second, first);
             insert(first, 5);
             awaitRows(second, 5);
+            assertThat(leaving.logSince(mark)).contains("received fast shutdown request", "was shut down at")
+                    .doesNotContain("immediate shutdown", "rewinding to ");
         }
     }
 

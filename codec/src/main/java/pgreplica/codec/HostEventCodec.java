@@ -77,6 +77,7 @@ public final class HostEventCodec {
             case 28 -> new Event.WallClockSet(in.i64());
             case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number());
             case 31 -> new Event.Recalled(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
+            case 34 -> new Event.SmartShutdownSeen();
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -443,6 +444,7 @@ public final class HostEventCodec {
                 out.i64(waitedMillis);
                 out.str(why);
             }
+            case Event.SmartShutdownSeen() -> begin(out, 34, now);
             case Event.HandoverSeen(var patienceMillis, var drained, var stopWaits) -> {
                 begin(out, 24, now);
                 out.u32(patienceMillis);

@@ -71,7 +71,10 @@ final class StateCodec {
     static void writeLeaving(ByteWriter out, Leaving leaving) {
         out.str(leaving.stage().name());
         out.i64(leaving.holdsUntilMillis());
-        if (leaving instanceof Leaving.NotingEnd(var since)) out.i64(since);
+        if (leaving instanceof Leaving.NotingEnd(var since, var written)) {
+            out.i64(since);
+            Words.writeLsn(out, written);
+        }
         if (leaving instanceof Leaving.StopWaiting(var since, var handoverBegun)) {
             out.i64(since);
             out.bool(handoverBegun);

@@ -122,6 +122,7 @@ public final class Node {
                 Drain.told(turn, patienceMillis, drained);
                 if (stopWaits) Stop.told(turn);
             }
+            case Event.SmartShutdownSeen() -> Stop.awaitsSessions(turn);
             case Event.HealthChecked(var passedAt, var failingSince, var graceMillis) ->
                 HealthCheck.told(turn, passedAt, failingSince, graceMillis);
         }

@@ -202,9 +202,10 @@ final class OperatorCommands {
 
     private static void expire(Turn turn) {
         for (var key : turn.requests.keySet()) {
-            long drain = turn.requests.get(key).asked().handsOver() ? turn.patienceMillis : 0;
+            boolean changesSite = turn.requests.get(key).asked() instanceof Request.FollowCluster;
+            long drain = changesSite || turn.requests.get(key).asked().handsOver() ? turn.patienceMillis : 0;
             // The leader may prepare the handover for a while. Without a leader nobody does.
-            if (turn.requests.get(key).handsOver() && turn.raft.leader().isPresent())
+            if ((changesSite || turn.requests.get(key).handsOver()) && turn.raft.leader().isPresent())
                 drain += Stage.CHECKPOINTING.limit.millis();
             boolean old = turn.now - turn.requests.get(key).sinceMillis()
                     - drain > turn.settings.electionTimeoutMillis() * 8L;

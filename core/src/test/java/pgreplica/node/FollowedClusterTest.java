@@ -289,7 +289,14 @@ class FollowedClusterTest {
                 .startsWith("the other cluster has not received everything in time");
         assertThat(cluster.open()).contains(new NodeId("n1"));
         cluster.more = List.of(behind, level);
+        assertThat(ask("n1", "follow_cluster").ok()).as("the only server that has it all may fail").isFalse();
+        cluster.more = List.of(behind, level, new Observation.Receiver("follower_b3", primary.end));
+        cluster.give("n1", new Event.HandoverSeen(500, false, false));
         assertThat(ask("n1", "follow_cluster").ok()).isTrue();
+        cluster.run(100);
+        assertThat(cluster.last("n1", Action.HoldWrites.class)).isPresent();
+        assertThat(cluster.last("n1", Action.ShutDown.class)).contains(new Action.ShutDown("follower_b2"));
+        assertThat(cluster.last("n1", Action.Restart.class)).map(Action.Restart::immediate).contains(false);
         cluster.run(AGES);
         assertThat(cluster.open()).isEmpty();
         assertThat(primary.phase).isEqualTo(Phase.STANDBY);

@@ -4,17 +4,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.node.Calls.request;
 
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation;
+import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Turn;
 
-/** A primary that is stopped without a handover loses no commit (P16). */
+/** A primary that leaves loses no commit (P16). */
 class LastPositionTest {
     private static final NodeId N1 = new NodeId("n1");
 
@@ -60,6 +63,97 @@ class LastPositionTest {
         cluster.start("n1");
         cluster.run(5000);
         assertThat(cluster.open()).contains(N1);
+    }
+
+    private static void isWaitedFor(SmallCluster cluster) {
+        cluster.kill("n1");
+        cluster.run(20_000);
+        assertThat(cluster.open()).isEmpty();
+        cluster.start("n1");
+        cluster.run(5000);
+        assertThat(cluster.open()).contains(N1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"stop", "failover"})
+    void aPrimaryThatIsKilledWhileStandbysCatchUpIsWaitedFor(String how) {
+        cluster.give("n1", new Event.HandoverSeen(200, false, how.equals("stop")));
+        if (!how.equals("stop")) cluster.give("n1", request(1, how));
+        cluster.run(100);
+        standbysLag();
+        cluster.run(200);
+        isWaitedFor(cluster);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aStopThatIsKilledBeforeTheFenceClosesKeepsTheEarlierCommits(boolean inCheckpoint) {
+        cluster.member("n1").ignores = action -> inCheckpoint && action instanceof Action.Checkpoint;
+        standbysLag();
+        cluster.run(10);
+        tellToStop(2000);
+        cluster.run(100);
+        assertThat(cluster.open()).contains(N1);
+        assertThat(reason()).startsWith("the shutdown waits for " + (inCheckpoint ? "a checkpoint" : "open trans"));
+        isWaitedFor(cluster);
+    }
+
+    @Test
+    void theLossOfTheSuccessorLosesNothing() {
+        var five = SmallCluster.founded(5);
+        five.member("n1").ignores = action -> action instanceof Action.ShutDown;
+        five.give("n1", new Event.HandoverSeen(200, false, false));
+        five.give("n1", request(1, "switchover", "n2"));
+        five.run(100);
+        for (var node : List.of("n3", "n4", "n5")) five.member(node).stalled = true;
+        five.member("n1").end = new Lsn(five.member("n1").end.value() + 1000);
+        five.run(300);
+        assertThat(five.last("n1", Action.ShutDown.class)).isPresent();
+        five.kill("n2");
+        isWaitedFor(five);
+    }
+
+    @Test
+    void aNodeThatThePrimaryHasNeverHeardDoesNotKeepItFromNoting() {
+        var five = SmallCluster.founded(5);
+        five.kill("n5");
+        five.restartWorker("n1");
+        five.run(3000);
+        assertThat(five.open()).contains(N1);
+        for (var node : List.of("n2", "n3", "n4")) five.member(node).stalled = true;
+        five.member("n1").end = new Lsn(five.member("n1").end.value() + 1000);
+        five.give("n1", new Event.HandoverSeen(0, false, true));
+        five.run(100);
+        isWaitedFor(five);
+    }
+
+    @Test
+    void anEntryOfAHandoverThatWasGivenUpDoesNotCoverLaterCommits() {
+        standbysLag();
+        cluster.give("n1", request(2, "failover"));
+        cluster.run(3200);
+        assertThat(cluster.open()).contains(N1);
+        add("n1", 1000);
+        pause();
+        tellToStop(0);
+        cluster.run(100);
+        assertThat(cluster.member("n2").state.cluster().required().orElseThrow().end())
+                .isEqualTo(cluster.member("n1").end);
+    }
+
+    private String reason() {
+        return OwnStatus.reason(new Turn(cluster.member("n1").state, cluster.now), true);
+    }
+
+    @Test
+    void aSmartShutdownSaysWhatItWaitsForAndHandsOverAfterwards() {
+        cluster.give("n1", new Event.SmartShutdownSeen());
+        cluster.run(20_000);
+        assertThat(cluster.open()).contains(N1);
+        assertThat(reason()).startsWith("the shutdown waits for all sessions to end");
+        tellToStop(0);
+        cluster.run(500);
+        assertThat(cluster.open()).isPresent().isNotEqualTo(Optional.of(N1));
     }
 
     @Test

@@ -428,7 +428,7 @@ class RequestsTest {
         cluster.member("n2").confirms = flushed -> new Lsn(1);
         cluster.give("n1", request(1, "failover"));
         cluster.give("n1", request(2, "failover"));
-        assertThat(cluster.member("n1").state.requests().get(2L).refusal()).contains("a handover to n2 runs");
+        assertThat(cluster.member("n1").state.requests().get(2L).refusal()).contains("a switchover to n2 runs");
     }
 
     /** Each request gets its own answer: forwarded ones are numbered apart from those of clients here. */

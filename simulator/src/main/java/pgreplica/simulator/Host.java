@@ -289,7 +289,7 @@ final class Host {
     /** An operator calls a function of the extension. */
     void ask(long request, String verb, List<String> arguments) {
         if (!isRunning()) return;
-        boolean handsOver = verb.equals("failover") || verb.equals("switchover");
+        boolean handsOver = verb.equals("failover") || verb.equals("switchover") || verb.equals("follow_cluster");
         world.answers.asked(this, request, arguments.contains("allow_loss"), handsOver);
         give(new Event.Requested(request, RequestCodec.of(verb, arguments)));
     }

@@ -19,7 +19,7 @@ public final class Names {
         return FOLLOWER + node;
     }
 
-    static boolean isOfFollower(String name) {
+    public static boolean isOfFollower(String name) {
         return name.startsWith(FOLLOWER);
     }
 

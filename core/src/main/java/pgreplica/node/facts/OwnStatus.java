@@ -12,6 +12,7 @@ import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.message.Settings;
+import pgreplica.node.state.Leaving.Staying;
 import pgreplica.node.state.Turn;
 
 /** This node's status, as other nodes and operators see it. */
@@ -62,8 +63,25 @@ public final class OwnStatus {
     /** Why this node is not a healthy primary or standby; empty if it is. */
     public static String reason(Turn turn, boolean forPeople) {
         String reason = ownReason(turn, forPeople);
+        String awaited = awaitedByShutdown(turn);
+        if (!awaited.isEmpty()) return (reason.isEmpty() ? "" : reason + "; ") + "the shutdown waits for " + awaited;
         return reason.isEmpty() ? Collations.obstacle(turn).map(why -> "it is not promoted: " + why).orElse("")
                 : reason;
+    }
+
+    /** What an operator's stop of the primary here waits for; empty if there is none. */
+    private static String awaitedByShutdown(Turn turn) {
+        if (!turn.observed.isPrimary() || turn.leaving.stop() instanceof Staying) return "";
+        return switch (turn.leaving.stage()) {
+            case AWAITING_SESSIONS ->
+                "all sessions to end, and new ones are refused (smart shutdown); a fast shutdown switches over now";
+            case CHECKPOINTING, SHUTTING_DOWN -> "a checkpoint";
+            case AWAITING_REPLAY -> "a standby to replay its WAL";
+            case DRAINING -> "open transactions, up to pg_replica.handover_patience";
+            case SENDING, NOTING_END -> "standbys to receive the rest of the WAL";
+            case TRANSFERRING, STOP_WAITING -> "another node to take over";
+            case STAYING, STOPPING -> "";
+        };
     }
 
     private static String ownReason(Turn turn, boolean forPeople) {

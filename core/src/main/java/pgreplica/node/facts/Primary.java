@@ -71,7 +71,6 @@ public final class Primary {
         if (FollowedCluster.replacedBy(turn).isPresent()) return Obstacle.REPLACED;
         if (!turn.leaving.stage().leavesFenceOpen())
             return turn.handover().isPresent() ? Obstacle.HANDS_OVER : Obstacle.SHUTS_DOWN;
-        if (!turn.leaving.stop().stage().leavesFenceOpen()) return Obstacle.SHUTS_DOWN;
         if (turn.now < turn.raft.othersLeaseOverAtMillis()) return Obstacle.EARLIER_LEASE;
         return turn.raft.leaseUntilMillis() <= turn.now ? Obstacle.LEASE_RAN_OUT : Obstacle.NONE;
     }

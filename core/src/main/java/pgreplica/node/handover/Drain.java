@@ -31,7 +31,7 @@ public final class Drain {
 
     static void endIfDue(Turn turn) {
         if (turn.leaving.stage() != Stage.DRAINING || !Stages.isOverdue(turn, turn.leaving)) return;
-        turn.log("transactions are still open after pg_replica.handover_patience; the handover goes on without them");
+        turn.log("transactions are still open after pg_replica.handover_patience; the switchover goes on without them");
         end(turn);
     }
 

@@ -15,13 +15,37 @@ import pgreplica.node.state.Leaving.NotingEnd;
 import pgreplica.node.state.Turn;
 
 /**
- * A primary that stops without a handover first commits to the Raft log where its WAL ends, unless all standbys have it
- * (P16). It also stays while a standby still receives that WAL, because the next election ends the streams.
+ * A primary that leaves commits to the Raft log where its WAL ends, unless all standbys have it. From then on no node
+ * with less is promoted, whatever becomes of this one and of its successor (P16).
  */
 final class LastPosition {
     private LastPosition() {}
 
-    /** Returns whether the stop has to wait. */
+    /** While clients still commit: a stop may be killed before it has come to close the fence. */
+    static void noteSoFar(Turn turn) {
+        note(turn, turn.observed.flushed());
+    }
+
+    /** Proposes the entry for the WAL up to {@code end} if one is needed. Returns whether it has to be waited for. */
+    static boolean note(Turn turn, Lsn end) {
+        if (!canBeNoted(turn) || !isAtRisk(turn, end)) return false;
+        var timeline = turn.observed.timeline();
+        boolean noted = turn.cluster.required()
+                .filter(wal -> wal.stopped() && wal.timeline().equals(timeline) && !end.isAfter(wal.end())).isPresent();
+        if (!noted) RequiredWalChange.require(turn, new RequiredWal(turn.self(), timeline, end, true));
+        return !noted;
+    }
+
+    private static boolean isAtRisk(Turn turn, Lsn end) {
+        // Every election meets a commit that a quorum has confirmed (P3). What still waits was never acknowledged.
+        if (turn.cluster.sync().waits() && !turn.observed.flags().weakerCommits()) return false;
+        return !lacking(turn, end).isEmpty();
+    }
+
+    /**
+     * Returns whether a stop without a handover has to wait: for the entry, and then while a standby still receives the
+     * WAL, because the next election ends the streams.
+     */
     static boolean advance(Turn turn, NotingEnd noting) {
         if (!canBeNoted(turn)) return false;
         if (!turn.fence.closedSeen()) {
@@ -29,24 +53,17 @@ final class LastPosition {
             if (turn.now == noting.sinceMillis() || turn.observedAnew()) OwnWal.flushWal(turn);
             return !Stages.isOverdue(turn, noting);
         }
-        // Every election meets a commit that a quorum has confirmed (P3). What still waits was never acknowledged.
-        if (turn.cluster.sync().waits() && !turn.observed.flags().weakerCommits()) return false;
-        var timeline = turn.observed.timeline();
-        var noted = turn.cluster.required().filter(wal -> wal.stopped() && wal.timeline().equals(timeline));
-        var end = noted.map(RequiredWal::end).orElse(turn.observed.replayed());
-        var lacking = lacking(turn, end);
-        if (lacking.isEmpty()) return false;
+        var end = noting.written().isAfter(Lsn.ZERO) ? noting.written() : turn.observed.replayed();
+        Stages.moveStop(turn, new NotingEnd(noting.sinceMillis(), end));
+        if (!isAtRisk(turn, end)) return false;
         if (turn.observedAnew() && end.isAfter(turn.observed.flushed())) OwnWal.flushWal(turn);
-        if (noted.isEmpty()) {
-            RequiredWalChange.require(turn, new RequiredWal(turn.self(), timeline, end, true));
-            return !Stages.isOverdue(turn, noting);
-        }
+        if (note(turn, end)) return !Stages.isOverdue(turn, noting);
         long progress = 0;
-        for (var node : lacking) {
+        for (var node : lacking(turn, end)) {
             boolean streams = confirmed(turn, node).isAfter(Lsn.ZERO);
             if (streams) progress = Math.max(progress, turn.peer(node).confirmedAtMillis());
         }
-        Stages.moveStop(turn, new NotingEnd(progress));
+        Stages.moveStop(turn, new NotingEnd(progress, end));
         return progress > 0 && !Stages.isOverdue(turn, turn.leaving.stop());
     }
 
@@ -66,6 +83,7 @@ final class LastPosition {
     }
 
     private static boolean canBeNoted(Turn turn) {
-        return Primary.servesHere(turn) && RequiredWalChange.canRequire(turn) && !Membership.standbys(turn).isEmpty();
+        return Primary.servesHere(turn) && RequiredWalChange.canRequire(turn, true)
+                && !RequiredWalChange.isLossAccepted(turn) && !Membership.standbys(turn).isEmpty();
     }
 }

@@ -1,5 +1,6 @@
 package pgreplica.node.handover;
 
+import java.util.ArrayList;
 import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.cluster.ClusterCommand;
@@ -7,11 +8,11 @@ import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Names;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Request;
 import pgreplica.node.state.Leaving.Cause;
 import pgreplica.node.state.Leaving.HandingOver;
-import pgreplica.node.state.Leaving.Sending;
 import pgreplica.node.state.Turn;
 
 /** The planned switchover between sites: the target of the handover is the cluster that follows this one. */
@@ -22,23 +23,39 @@ public final class OtherSite {
     public static Optional<String> begin(Turn turn) {
         if (!Primary.servesHere(turn))
             return Optional.of("neither cluster has a primary; the other one " + turn.other.cluster().words());
+        if (!Stages.mayBegin(turn)) return Optional.of(turn.self() + " shuts down");
         if (FollowedCluster.confirmed(turn).equals(Lsn.ZERO)) {
             return Optional.of(
                     "no server of the other cluster receives WAL from here, and it " + turn.other.cluster().words());
         }
         turn.log("follow_cluster() on request: the other cluster gets everything");
-        Stages.begin(turn, Cause.OTHER_SITE, FollowedCluster.PRIMARY, Sending.holding(0));
+        Preparation.begin(turn, Cause.OTHER_SITE, FollowedCluster.PRIMARY);
         return Optional.empty();
     }
 
+    static boolean isTarget(Turn turn) {
+        return turn.leaving instanceof HandingOver handover && handover.cause() == Cause.OTHER_SITE;
+    }
+
     /**
-     * Writes are refused. When a server of the other cluster has all that was written, this one gives its primary up.
+     * Writes are refused. This cluster gives its primary up when most of the other one's servers that stream have all
+     * that was written, so that the loss of one of them loses nothing. Then the server shuts down.
      */
     static void leave(Turn turn, HandingOver leaving, Lsn written) {
+        var level = new ArrayList<String>();
+        int lagging = 0;
+        for (var receiver : turn.observed.receivers()) {
+            if (!Names.isOfFollower(receiver.applicationName())) continue;
+            if (written.isAfter(receiver.flushed())) lagging++;
+            else level.add(receiver.applicationName());
+        }
+        if (FollowedCluster.isFollowed(turn)) {
+            if (!turn.operation.restarting()) Shutdown.begin(turn, level.isEmpty() ? "" : level.getFirst());
+            return;
+        }
         boolean settled = turn.raft.lastPosition().index() == turn.raft.commitIndex();
         if (!settled) return; // An uncommitted entry may still take effect.
-        long missing = written.bytesAfter(FollowedCluster.confirmed(turn));
-        boolean whole = written.isAfter(Lsn.ZERO) && missing <= 0;
+        boolean whole = written.isAfter(Lsn.ZERO) && level.size() > lagging;
         if (whole) {
             Consensus.propose(turn,
                     new ClusterCommand.FollowAnother(turn.observed.systemIdentifier(), turn.observed.timeline()));

@@ -36,6 +36,7 @@ public final class Preparation {
             return;
         }
         turn.act(new Action.Checkpoint());
+        LastPosition.noteSoFar(turn);
         for (var node : awaited(turn, target)) askToCatchUp(turn, node);
     }
 
@@ -69,9 +70,11 @@ public final class Preparation {
         if ((checkpoints || !awaited.isEmpty()) && !ails(turn)) {
             if (!Stages.isOverdue(turn, handover)) return;
             turn.log((checkpoints ? "the checkpoint here" : "replay on " + Texts.list(awaited))
-                    + " takes long; the handover goes on, and writes may pause for longer than usual");
+                    + " takes long; the switchover goes on, and writes may pause for longer than usual");
         }
-        Drain.begin(turn, ails(turn) ? handover.with(Cause.ILL_HEALTH, handover.otherwise()) : handover);
+        if (!ails(turn)) LastPosition.noteSoFar(turn);
+        boolean unhealthy = ails(turn) && !OtherSite.isTarget(turn);
+        Drain.begin(turn, unhealthy ? handover.with(Cause.ILL_HEALTH, handover.otherwise()) : handover);
     }
 
     /** A server that ails may never end a checkpoint. It hands over without one, and ends afterwards. */
@@ -93,6 +96,7 @@ public final class Preparation {
             else missing--;
         }
         if (missing <= 0) late.clear();
+        if (OtherSite.isTarget(turn)) return List.of();
         if (streams(turn, target) && replaysLate(turn, target)) late.add(target);
         return late;
     }

@@ -172,7 +172,7 @@ public final class RollingRestart {
 
     /** The primary's own turn is a failover on request, which answers the operator and may be given up as any other. */
     private static void handOverInOwnTurn(Turn turn, Round round) {
-        if (turn.handover().isPresent()) return;
+        if (!Stages.mayBegin(turn)) return;
         var target = SwitchoverTarget.best(turn);
         if (round.toldMillis() > 0) {
             end(turn, false, turn.self() + " could not hand over");

@@ -6,7 +6,6 @@ import pgreplica.node.message.Action;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.state.Leaving.HandingOver;
 import pgreplica.node.state.Leaving.ShuttingDown;
-import pgreplica.node.state.Leaving.Staying;
 import pgreplica.node.state.Leaving.Transferring;
 import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
@@ -37,12 +36,14 @@ public final class Shutdown {
         if (!turn.leaving.stage().shutsDown() || turn.operation.restarting()) return;
         if (turn.leaving.stage() == Stage.SHUTTING_DOWN) {
             if (!Stages.isOverdue(turn, turn.leaving) && turn.handover().isPresent()) return;
-            turn.log(Action.Level.WARNING, "the handover goes on before the shutdown has ended; this node may be "
+            turn.log(Action.Level.WARNING, "the switchover goes on before the shutdown has ended; this node may be "
                     + "rewound at its next start");
             waitNoLonger(turn);
         }
-        if (hasFailed(turn)) {
-            if (turn.leaving.stop() instanceof Staying)
+        if (OtherSite.isTarget(turn)) {
+            OwnServer.restart(turn, false, "the cluster follows another one");
+        } else if (hasFailed(turn)) {
+            if (!turn.leaving.isToldToStop())
                 OwnServer.restart(turn, false, "it has shut down, and no other node has taken over");
         } else if (turn.raft.isLeader() && !turn.raft.released() && turn.raft.handover().isEmpty()) {
             var voter = Membership.voterOf(turn, turn.handover().get().target());

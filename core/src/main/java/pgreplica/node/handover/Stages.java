@@ -19,8 +19,13 @@ import pgreplica.node.state.Turn;
 public final class Stages {
     private Stages() {}
 
+    /** One handover runs at a time, and none begins on a server that is on its way down. */
+    static boolean mayBegin(Turn turn) {
+        return turn.leaving.stage().next().contains(Stage.CHECKPOINTING);
+    }
+
     static void begin(Turn turn, Cause cause, NodeId target, Leaving.Step first) {
-        check(turn.handover().isEmpty(), "one handover runs at a time");
+        check(mayBegin(turn), "a handover may begin in this stage");
         Leading.noteTried(turn, target);
         enter(turn, new HandingOver(cause, target, turn.term(), first, turn.now, turn.leaving.stop()));
     }
@@ -39,7 +44,6 @@ public final class Stages {
     static void getOn(Turn turn, HandingOver handover, Leaving.Step step) {
         enter(turn, handover.at(step, turn.now));
         if (turn.leaving.stop() instanceof StopWaiting(_, var begun)) moveStop(turn, new StopWaiting(turn.now, begun));
-        if (turn.leaving.stop() instanceof NotingEnd) moveStop(turn, new NotingEnd(turn.now));
     }
 
     static void moveStop(Turn turn, WithoutHandover next) {
@@ -62,9 +66,9 @@ public final class Stages {
         long within = limit.millis() + limit.timeouts() * turn.settings.electionTimeoutMillis()
                 + limit.patiences() * turn.patienceMillis;
         return switch (leaving) {
-            case Staying _, Stopping _ -> Long.MAX_VALUE;
+            case Staying _, Leaving.AwaitingSessions _, Stopping _ -> Long.MAX_VALUE;
             case StopWaiting(var since, _) -> since + within;
-            case NotingEnd(var since) -> since + within;
+            case NotingEnd(var since, _) -> since + within;
             case HandingOver handover -> handover.sinceMillis() + within;
         };
     }

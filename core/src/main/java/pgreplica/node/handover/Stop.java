@@ -1,10 +1,12 @@
 package pgreplica.node.handover;
 
 import java.util.Optional;
+import pgreplica.base.Lsn;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.message.Action;
+import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Leaving.Cause;
 import pgreplica.node.state.Leaving.HandingOver;
 import pgreplica.node.state.Leaving.NotingEnd;
@@ -21,8 +23,12 @@ import pgreplica.node.state.Turn;
 public final class Stop {
     private Stop() {}
 
+    public static void awaitsSessions(Turn turn) {
+        if (turn.leaving.stop() instanceof Staying) Stages.moveStop(turn, new Leaving.AwaitingSessions());
+    }
+
     public static void told(Turn turn) {
-        if (turn.leaving.stop() instanceof Staying) Stages.moveStop(turn, new StopWaiting(turn.now, false));
+        if (!turn.leaving.isToldToStop()) Stages.moveStop(turn, new StopWaiting(turn.now, false));
     }
 
     public static void advance(Turn turn) {
@@ -57,6 +63,7 @@ public final class Stop {
             return Optional.of("the other nodes that answer are no majority");
         if (Shutdown.hasFailed(turn)) return Optional.of("no other node has taken over");
         if (begun && isOutOfHand(turn) || turn.leaving.stage().shutsDown()) return Optional.empty();
+        if (OtherSite.isTarget(turn)) return Optional.empty();
         if (!Primary.servesHere(turn)) return Optional.of("no primary serves here");
         if (turn.cluster.paused() && !isRequested(turn)) return Optional.of("automatic failover is paused");
         if (turn.handover().isPresent())
@@ -80,9 +87,9 @@ public final class Stop {
     }
 
     private static void giveUp(Turn turn, String why) {
-        turn.log("the server stops without waiting for a handover: " + why);
+        turn.log("the server stops without waiting for a switchover: " + why);
         if (turn.handover().isPresent() && !isOutOfHand(turn)) Switchover.stay(turn, "the server stops", "");
-        Stages.moveStop(turn, new NotingEnd(turn.now));
+        Stages.moveStop(turn, new NotingEnd(turn.now, Lsn.ZERO));
     }
 
     private static void goOn(Turn turn, NotingEnd noting) {

@@ -56,14 +56,15 @@ public final class Switchover {
 
     /** An unhealthy primary refuses writes from now on, and the target gets the WAL that it lacks. */
     public static void beginAtOnce(Turn turn, NodeId target) {
-        if (!turn.leaving.stage().shutsDown()) Stages.begin(turn, Cause.ILL_HEALTH, target, Sending.holding(0));
+        if (Stages.mayBegin(turn)) Stages.begin(turn, Cause.ILL_HEALTH, target, Sending.holding(0));
     }
 
     /** Why a handover could not begin now; empty if it could. */
     public static Optional<String> obstacle(Turn turn, Waiting request) {
         if (turn.handover().isPresent())
-            return Optional.of("a handover to " + turn.handover().get().target() + " runs");
-        if (!Primary.servesHere(turn) || turn.leaving.stage().shutsDown()) {
+            return Optional.of("a switchover to " + turn.handover().get().target() + " runs");
+        if (!Stages.mayBegin(turn)) return Optional.of(turn.self() + " shuts down");
+        if (!Primary.servesHere(turn)) {
             return Optional
                     .of("no primary serves on the leader, so there is nothing to hand over; see pg_replica.status()"
                             + (turn.cluster.paused()
@@ -74,7 +75,7 @@ public final class Switchover {
         if (wouldStayDown(turn, request)) {
             return Optional.of(
                     turn.self() + " would not come back as a standby: " + turn.restarts.server(turn.self()).obstacle()
-                            + "; mend that, or stop the server, which hands over as well");
+                            + "; fix that, or stop the server, which hands over as well");
         }
         if (request.asked() instanceof Request.Failover) {
             return SwitchoverTarget.best(turn).isPresent() ? Optional.empty()
@@ -133,6 +134,9 @@ public final class Switchover {
         var sending = noteWritten(turn, leaving, begun);
         var written = sending.written();
         var target = leaving.target();
+        // An unhealthy primary may hand over to a standby that lacks WAL, which the entry would keep from serving.
+        boolean losesNothing = leaving.cause() != Cause.ILL_HEALTH || leaving.stopWaits();
+        boolean awaitsEntry = losesNothing && LastPosition.note(turn, written);
         if (leaving.cause() == Cause.OTHER_SITE) {
             OtherSite.leave(turn, leaving, written);
             return;
@@ -148,18 +152,20 @@ public final class Switchover {
         boolean clean = whole && missingBytes(turn.observed.replayed(), confirmed.get()) == 0;
         boolean allThereWillBe = isAllThereWillBe(turn, confirmed);
         boolean enough = clean || allThereWillBe || whole && since >= CLEAN_WITHIN_MILLIS
-                || waited && mayLose(turn, missing);
+                || waited && mayLose(turn, losesNothing, missing);
         if (Stages.isOverdue(turn, turn.leaving)) {
             if (voter.isEmpty()) {
                 stay(turn, target + " is no voter any more", "");
             } else if (enough) {
-                stay(turn, target + " does not take leadership", "");
+                stay(turn, awaitsEntry ? "no majority has stored where the WAL ends"
+                        : target + " does not take leadership", "");
             } else {
                 stay(turn, target + (missing.isEmpty() ? " does not stream any more"
                         : " still lacks " + missing.get() + " bytes of WAL"),
                         "; failover(allow_loss => true) does without it");
             }
         } else if (voter.isPresent() && enough) {
+            if (awaitsEntry) return;
             boolean shutsDown = whole && leaving.cause() != Cause.ILL_HEALTH;
             // A shutdown cannot be taken back, so it waits until nothing else keeps the target from leading.
             if (shutsDown && !turn.raft.hasWholeLog(voter.get())) return;
@@ -224,14 +230,14 @@ public final class Switchover {
      * loss (P4), and for a stop never. An unhealthy primary checks {@code max_failover_lag} itself, because its
      * successor does not.
      */
-    private static boolean mayLose(Turn turn, Optional<Long> missing) {
+    private static boolean mayLose(Turn turn, boolean losesNothing, Optional<Long> missing) {
         boolean atAnyPrice = false;
         for (var request : turn.requests.values()) {
             if (!request.handsOver() || !request.refusal().isEmpty()) continue;
             if (!request.lossAllowed()) return false;
             atAnyPrice = true;
         }
-        if (turn.leaving.stopWaits()) return atAnyPrice;
+        if (losesNothing) return atAnyPrice;
         long most = turn.settings.maxFailoverLagBytes();
         boolean little = most < 0 || turn.cluster.sync().waits() || missing.isPresent() && missing.get() <= most;
         return atAnyPrice || little;

@@ -53,14 +53,18 @@ public final class RequiredWalChange {
                 : turn.raft.log().from(turn.raft.commitIndex() + 1, Integer.MAX_VALUE);
     }
 
-    /** A disk that takes no writes would not take the entry, and the node worker would end. */
-    public static boolean canRequire(Turn turn) {
-        return Membership.allRead(turn, Format.SECOND) && !turn.observed.flags().probeFailed();
+    /**
+     * A disk that takes no writes would not take the entry, and the node worker would end. A primary that leaves cannot
+     * wait to learn the release of a node that is down.
+     */
+    public static boolean canRequire(Turn turn, boolean leaves) {
+        boolean readable = leaves ? !hasOlderMember(turn) : Membership.allRead(turn, Format.SECOND);
+        return readable && !turn.observed.flags().probeFailed();
     }
 
     /** Does nothing while it has to wait for another entry. */
     public static void require(Turn turn, RequiredWal wal) {
-        if (mayPropose(turn) && canRequire(turn)) {
+        if (mayPropose(turn) && canRequire(turn, wal.stopped())) {
             if (!wal.stopped()) Overloads.beforeWrite(turn);
             Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.of(wal)));
         }
@@ -127,10 +131,9 @@ public final class RequiredWalChange {
         if (required.isEmpty()) return false;
         if (!Primary.servesHere(turn)) return turn.leadership.lossAllowed() && turn.leadership.rule() == Rule.OLD_DATA;
         if (isLossAccepted(turn)) return true;
-        for (var member : turn.raft.configuration().members()) {
-            var peer = turn.peer(member.node());
-            if (peer.status().isPresent() && peer.format() < Format.SECOND) return true;
-        }
+        if (hasOlderMember(turn)) return true;
+        // Clients that wait for the next primary are not to wait for this entry as well.
+        if (turn.handover().isPresent() || turn.fence.untilMillis() == 0 && !turn.leaving.isToldToStop()) return false;
         // A position that all standbys have does no harm, and is not worth a stall.
         if (turn.server.writes().isSlow() && !required.get().stopped()) return false;
         for (var standby : standbys(turn)) {
@@ -146,6 +149,14 @@ public final class RequiredWalChange {
     public static boolean isLossAccepted(Turn turn) {
         for (var request : turn.requests.values()) {
             if (request.handsOver() && request.lossAllowed() && request.refusal().isEmpty()) return true;
+        }
+        return false;
+    }
+
+    private static boolean hasOlderMember(Turn turn) {
+        for (var member : turn.raft.configuration().members()) {
+            var peer = turn.peer(member.node());
+            if (peer.status().isPresent() && peer.format() < Format.SECOND) return true;
         }
         return false;
     }

@@ -136,6 +136,9 @@ public sealed interface Event {
      */
     record HandoverSeen(int patienceMillis, boolean drained, boolean stopWaits) implements Event {}
 
+    /** An operator has asked for a smart shutdown, which waits for all sessions to end. */
+    record SmartShutdownSeen() implements Event {}
+
     /**
      * The server here cannot cope with its load. Repeated while that lasts.
      *

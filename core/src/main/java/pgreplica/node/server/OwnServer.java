@@ -32,6 +32,7 @@ import pgreplica.node.facts.UnhealthyPrimary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage.Directive;
+import pgreplica.node.state.Leaving.Cause;
 import pgreplica.node.state.PendingOperation;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Watch;
@@ -228,7 +229,10 @@ public final class OwnServer {
         boolean never = latest.isPresent() && !superseded && !turn.cluster.isAppointed(turn.self(), timeline)
                 && turn.knowsWhatWasDecided();
         if (FollowedCluster.isFollowed(turn)) {
-            restart(turn, true, "the cluster follows another one");
+            // A planned switchover between sites ends with a clean shutdown, if the server is fit for one.
+            boolean planned = turn.raft.isLeader() && !turn.observed.flags().ails()
+                    && turn.handover().filter(begun -> begun.cause() == Cause.OTHER_SITE).isPresent();
+            if (!planned) restart(turn, true, "the cluster follows another one");
         } else if (superseded) {
             restart(turn, true, "timeline " + latest.get().timeline() + " was given to " + latest.get().node()
                     + ", this primary is on timeline " + timeline);

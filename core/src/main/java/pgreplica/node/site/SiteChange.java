@@ -37,7 +37,7 @@ public final class SiteChange {
         var leaving = turn.handover();
         if (leaving.isPresent()) {
             return leaving.get().cause() == Cause.OTHER_SITE ? Optional.empty()
-                    : Optional.of("a handover to " + leaving.get().target() + " runs");
+                    : Optional.of("a switchover to " + leaving.get().target() + " runs");
         }
         var obstacle = obstacle(turn);
         if (obstacle.isPresent()) return obstacle;

@@ -18,11 +18,17 @@ public sealed interface Leaving {
 
     record Staying() implements WithoutHandover {}
 
+    /** A smart shutdown: no new session is accepted, and the others go on. */
+    record AwaitingSessions() implements WithoutHandover {}
+
     /** @param sinceMillis when the server was told to stop, or when its handover last got on */
     record StopWaiting(long sinceMillis, boolean handoverBegun) implements WithoutHandover {}
 
-    /** @param sinceMillis the beginning until the end of the WAL is in the Raft log, then a standby's last progress */
-    record NotingEnd(long sinceMillis) implements WithoutHandover {}
+    /**
+     * @param sinceMillis the beginning until the end of the WAL is in the Raft log, then a standby's last progress
+     * @param written     as in {@link Sending}
+     */
+    record NotingEnd(long sinceMillis, Lsn written) implements WithoutHandover {}
 
     record Stopping() implements WithoutHandover {}
 
@@ -70,6 +76,7 @@ public sealed interface Leaving {
     default Stage stage() {
         return switch (this) {
             case Staying _ -> Stage.STAYING;
+            case AwaitingSessions _ -> Stage.AWAITING_SESSIONS;
             case StopWaiting _ -> Stage.STOP_WAITING;
             case NotingEnd _ -> Stage.NOTING_END;
             case Stopping _ -> Stage.STOPPING;
@@ -87,6 +94,11 @@ public sealed interface Leaving {
     /** How far an operator's stop has come, whether or not a handover runs. */
     default WithoutHandover stop() {
         return this instanceof HandingOver handover ? handover.otherwise() : (WithoutHandover) this;
+    }
+
+    /** Whether the postmaster holds a stop back, or has done so. */
+    default boolean isToldToStop() {
+        return stopWaits() || stop() instanceof Stopping;
     }
 
     default boolean stopWaits() {

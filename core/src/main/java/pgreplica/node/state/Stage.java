@@ -12,7 +12,8 @@ public enum Stage {
     SENDING(Writes.HELD_OR_REFUSED, true, Limit.THREE_TIMEOUTS),
     SHUTTING_DOWN(Writes.REFUSED, false, Limit.SHUTDOWN),
     TRANSFERRING(Writes.REFUSED, false, Limit.THREE_TIMEOUTS),
-    STOP_WAITING(Writes.ACCEPTED, false, Limit.STOP),
+    AWAITING_SESSIONS(Writes.ACCEPTED, false, Limit.NONE),
+    STOP_WAITING(Writes.REFUSED, false, Limit.STOP),
     NOTING_END(Writes.REFUSED, false, Limit.THREE_TIMEOUTS),
     STOPPING(Writes.REFUSED, false, Limit.NONE);
 
@@ -43,16 +44,16 @@ public enum Stage {
     /** The stages that may follow, unless a handover is given up. */
     public List<Stage> next() {
         return switch (this) {
-            case STAYING -> List.of(CHECKPOINTING, SENDING, STOP_WAITING);
+            case STAYING -> List.of(CHECKPOINTING, SENDING, AWAITING_SESSIONS, STOP_WAITING);
             case CHECKPOINTING -> List.of(AWAITING_REPLAY, DRAINING, SENDING);
             case AWAITING_REPLAY -> List.of(DRAINING, SENDING);
             case DRAINING -> List.of(SENDING);
             case SENDING -> List.of(SHUTTING_DOWN);
             case SHUTTING_DOWN -> List.of(TRANSFERRING);
-            case TRANSFERRING -> List.of();
+            case TRANSFERRING, STOPPING -> List.of();
+            case AWAITING_SESSIONS -> List.of(CHECKPOINTING, SENDING, STOP_WAITING);
             case STOP_WAITING -> List.of(CHECKPOINTING, SENDING, NOTING_END);
-            case NOTING_END -> List.of(CHECKPOINTING, SENDING, STOPPING);
-            case STOPPING -> List.of(CHECKPOINTING, SENDING);
+            case NOTING_END -> List.of(STOPPING);
         };
     }
 

@@ -180,7 +180,7 @@ public final class Turn {
                 || server.failoverSlots() != before.server().failoverSlots()
                 || !server.zone().equals(before.server().zone())
                 || !raft.term().equals(before.raft().term()) || !raft.leader().equals(before.raft().leader())
-                || leadership.rule() != before.leadership().rule()
+                || leaving != before.leaving() || leadership.rule() != before.leadership().rule()
                 || !leadership.ruleText().equals(before.leadership().ruleText())
                 || !fence.why().equals(before.fence().why());
     }

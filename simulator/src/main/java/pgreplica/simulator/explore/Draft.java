@@ -88,7 +88,8 @@ final class Draft {
             case STOP -> Stops.stop(this, a);
             case LAG -> {
                 write(a);
-                queue.removeAll(queue.stream().filter(item -> item.value instanceof Item.Flow).skip(choice.b()).toList());
+                queue.removeAll(
+                        queue.stream().filter(item -> item.value instanceof Item.Flow).skip(choice.b()).toList());
             }
             case CONFIGURE -> step(a, new Event.Configured(Machine.WISHES.get(choice.b()), false), 0);
             case LOSE_DATA -> loseData(a);

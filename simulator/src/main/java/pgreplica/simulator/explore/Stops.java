@@ -31,8 +31,9 @@ final class Stops {
     }
 
     /**
-     * Whether the commits of this primary may not be lost any more: it shuts down for a successor, or it refuses writes,
-     * has nothing left to do, and a majority has answered all that it asked. This does not look at what it asked.
+     * Whether the commits of this primary may not be lost any more: it shuts down for a successor, or it refuses
+     * writes, has nothing left to do, and a majority has answered all that it asked. This does not look at what it
+     * asked.
      */
     static boolean mustKeepCommits(Draft draft, int index) {
         if (!draft.isLeader(index) || draft.server(index).isOpen()) return false;

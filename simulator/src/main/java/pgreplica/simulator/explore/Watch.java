@@ -96,7 +96,8 @@ final class Watch {
     private static void hasAllAcknowledged(Draft draft, int index, Wal wal) {
         for (var commit : draft.ledger.acknowledged()) {
             if (commit.branch().timeline() <= wal.branch().timeline() && !wal.contains(commit)) {
-                draft.breaks((draft.machine.leaves ? "P16: " : "P3: ") + draft.machine.id(index) + " opens with " + wal + ", without " + commit
+                draft.breaks((draft.machine.leaves ? "P16: " : "P3: ") + draft.machine.id(index) + " opens with " + wal
+                        + ", without " + commit
                         + ", which was acknowledged");
             }
         }
@@ -115,7 +116,8 @@ final class Watch {
     static void acknowledged(Draft draft, int index, Wal.Commit commit) {
         for (var later : draft.ledger.opened().entrySet()) {
             if (later.getKey() > commit.branch().timeline() && !later.getValue().contains(commit)) {
-                draft.breaks((draft.machine.leaves ? "P16: " : "P3: ") + draft.machine.id(index) + " acknowledges " + commit + ", which the primary on "
+                draft.breaks((draft.machine.leaves ? "P16: " : "P3: ") + draft.machine.id(index) + " acknowledges "
+                        + commit + ", which the primary on "
                         + "timeline " + later.getKey() + " opened without");
             }
         }
