@@ -9,10 +9,13 @@
 
 #include "base/compat.h"
 
+#include "access/xlog.h"
 #include "common/string.h"
 #include "fmgr.h"
 #include "lib/stringinfo.h"
+#include "tcop/pquery.h"
 #include "utils/builtins.h"
+#include "utils/snapmgr.h"
 
 #include "fence/fence.h"
 #include "node/worker.h"
@@ -41,11 +44,43 @@ PG_FUNCTION_INFO_V1(pgr_sql_follow_cluster);
 PG_FUNCTION_INFO_V1(pgr_sql_discard_and_follow);
 PG_FUNCTION_INFO_V1(pgr_sql_promote_cluster);
 
+/*
+ * A standby cancels a statement whose snapshot holds replay up, and a handover hurries replay.  So the client's own
+ * statement waits without a snapshot, if it reads no table.  Returns that statement, or NULL.
+ */
+static QueryDesc *
+give_up_snapshot(FunctionCallInfo fcinfo)
+{
+	QueryDesc *query = ActivePortal != NULL ? ActivePortal->queryDesc : NULL;
+	bool called_by_query = query != NULL && query->estate != NULL && fcinfo->flinfo != NULL &&
+						   fcinfo->flinfo->fn_mcxt == query->estate->es_query_cxt;
+
+	if (!RecoveryInProgress() || !called_by_query || query->plannedstmt->relationOids != NIL || !ActiveSnapshotSet() ||
+		GetActiveSnapshot() != query->snapshot || CurrentResourceOwner != ActivePortal->resowner)
+		return NULL;
+	UnregisterSnapshot(query->estate->es_snapshot);
+	UnregisterSnapshot(query->snapshot);
+	query->snapshot = query->estate->es_snapshot = InvalidSnapshot;
+	PopActiveSnapshot();
+	InvalidateCatalogSnapshot();
+	return query;
+}
+
+/* Functions that the statement calls afterwards may read tables. */
+static void
+take_new_snapshot(QueryDesc *query)
+{
+	query->snapshot = RegisterSnapshot(GetTransactionSnapshot());
+	query->estate->es_snapshot = RegisterSnapshot(query->snapshot);
+	PushActiveSnapshot(query->snapshot);
+}
+
 static Datum
-request_within(int timeout_ms, const char *verb, int n_arguments, const char **arguments)
+request_within(FunctionCallInfo fcinfo, int timeout_ms, const char *verb, int n_arguments, const char **arguments)
 {
 	char reply[PGR_REPLY_SIZE];
 	char *missing = pgr_worker_is_missing();
+	QueryDesc *query;
 
 	if (missing != NULL)
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -54,17 +89,22 @@ request_within(int timeout_ms, const char *verb, int n_arguments, const char **a
 	/* In "SELECT pg_switch_wal(), failover()" the write comes before the handover, and is no reason for an error. */
 	if (pgr_fence_is_open())
 		pgr_fence_function_has_written = false;
+	query = give_up_snapshot(fcinfo);
 	if (!pgr_mailbox_ask(verb, n_arguments, arguments, timeout_ms, reply, sizeof(reply)))
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("%s was refused: %s", verb, reply)));
+	if (query != NULL)
+		take_new_snapshot(query);
 	return PointerGetDatum(cstring_to_text(reply));
 }
 
 static Datum
-request(const char *verb, int n_arguments, const char **arguments)
+request(FunctionCallInfo fcinfo, const char *verb, int n_arguments, const char **arguments)
 {
-	bool hands_over = strcmp(verb, "failover") == 0 || strcmp(verb, "switchover") == 0;
+	bool hands_over =
+		strcmp(verb, "failover") == 0 || strcmp(verb, "switchover") == 0 || strcmp(verb, "follow_cluster") == 0;
 
-	return request_within(PGR_REQUEST_WITHIN_MS + (hands_over ? PGR_MILLIS_PREPARATION : 0) + pgr_handover_patience,
+	return request_within(fcinfo,
+						  PGR_REQUEST_WITHIN_MS + (hands_over ? PGR_MILLIS_PREPARATION : 0) + pgr_handover_patience,
 						  verb, n_arguments, arguments);
 }
 
@@ -110,7 +150,7 @@ is_true(FunctionCallInfo fcinfo, int argument)
 Datum
 pgr_sql_failover(PG_FUNCTION_ARGS)
 {
-	return request("failover", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"allow_loss"});
+	return request(fcinfo, "failover", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"allow_loss"});
 }
 
 Datum
@@ -123,7 +163,7 @@ pgr_sql_follow_cluster(PG_FUNCTION_ARGS)
 		options[n++] = "allow_loss";
 	if (!pgr_user_tables_exist())
 		options[n++] = "no_tables";
-	return request("follow_cluster", n, options);
+	return request(fcinfo, "follow_cluster", n, options);
 }
 
 Datum
@@ -134,13 +174,13 @@ pgr_sql_discard_and_follow(PG_FUNCTION_ARGS)
 	if (!pg_is_ascii(option) || strlen(option) >= PGR_ARGUMENTS_SIZE)
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 						errmsg("this is no cluster_id as pg_replica.status() shows it")));
-	return request("follow_cluster", 1, &option);
+	return request(fcinfo, "follow_cluster", 1, &option);
 }
 
 Datum
 pgr_sql_promote_cluster(PG_FUNCTION_ARGS)
 {
-	return request("promote_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"allow_loss"});
+	return request(fcinfo, "promote_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"allow_loss"});
 }
 
 Datum
@@ -150,8 +190,8 @@ pgr_sql_switchover(PG_FUNCTION_ARGS)
 	bool dry_run = PG_NARGS() > 2 && is_true(fcinfo, 2); /* 1.0.0 has two arguments */
 
 	if (dry_run)
-		return pgr_logical_slots_append(request("can_take_over", 1, arguments));
-	return request("switchover", is_true(fcinfo, 1) ? 2 : 1, arguments);
+		return pgr_logical_slots_append(request(fcinfo, "can_take_over", 1, arguments));
+	return request(fcinfo, "switchover", is_true(fcinfo, 1) ? 2 : 1, arguments);
 }
 
 /* It waits for as long as servers need to start; the core gives up one that does not come back. */
@@ -174,7 +214,7 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 		options[n++] = "dry_run";
 	if (is_true(fcinfo, 1) || lowers)
 		options[n++] = "all";
-	reply = request_within(RESTARTS_WITHIN_MS, "restart", n, options);
+	reply = request_within(fcinfo, RESTARTS_WITHIN_MS, "restart", n, options);
 	return is_true(fcinfo, 0) ? pgr_logical_slots_append(reply) : reply;
 }
 
@@ -182,7 +222,7 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_pause(PG_FUNCTION_ARGS)
 {
-	Datum reply = request("pause", 0, NULL);
+	Datum reply = request(fcinfo, "pause", 0, NULL);
 
 	pgr_check_warn_of_unlogged_tables();
 	return reply;
@@ -191,13 +231,13 @@ pgr_sql_pause(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_resume(PG_FUNCTION_ARGS)
 {
-	return request("resume", 0, NULL);
+	return request(fcinfo, "resume", 0, NULL);
 }
 
 Datum
 pgr_sql_reinit(PG_FUNCTION_ARGS)
 {
-	return request("reinit", PG_NARGS() > 1 && is_true(fcinfo, 1) ? 2 : 1,
+	return request(fcinfo, "reinit", PG_NARGS() > 1 && is_true(fcinfo, 1) ? 2 : 1,
 				   (const char *[]){node_named(fcinfo, 0), "in_place"});
 }
 
@@ -209,7 +249,7 @@ request_about_member(const char *verb, FunctionCallInfo fcinfo)
 
 	if (!pgr_is_node_name(node))
 		node = node_named(fcinfo, 0);
-	return request(verb, 1, &node);
+	return request(fcinfo, verb, 1, &node);
 }
 
 Datum
@@ -227,7 +267,7 @@ pgr_sql_add_node(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_force_new_cluster(PG_FUNCTION_ARGS)
 {
-	return request("force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"carry_out"});
+	return request(fcinfo, "force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"carry_out"});
 }
 
 Datum
@@ -241,5 +281,5 @@ pgr_sql_adopt(PG_FUNCTION_ARGS)
 						errmsg("this is no consent as pg_replica.adopt() shows it")));
 	options[0] = psprintf("archived=%u", pgr_archived_timelines_fetch());
 	options[1] = psprintf("consent=%s", consent);
-	return request("adopt", PG_ARGISNULL(0) ? 1 : 2, options);
+	return request(fcinfo, "adopt", PG_ARGISNULL(0) ? 1 : 2, options);
 }
