@@ -9,7 +9,6 @@ import java.util.Random;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
@@ -37,6 +36,10 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         STOP_WHILE_STANDBYS_LAG,
         /** The same, but their streams have ended, and they go on only after the stop. */
         STOP_WHILE_STANDBYS_HANG,
+        /** Such a stop is killed, or turns immediate, while it waits for the standbys. */
+        STOP_IS_CUT_SHORT,
+        /** An operator stops the primary, and at once the only standby that receives. */
+        STOP_WITH_THE_SUCCESSOR,
         /** An operator stops the primary after its pg_hba.conf has locked the standbys out, and mends the file. */
         STOP_WHILE_STANDBYS_ARE_LOCKED_OUT,
         /** An operator stops a standby, and then the primary. */
@@ -158,6 +161,21 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
                 freezeReceivers(cluster, victim);
                 stopWithoutSenders(victim);
             }
+            case STOP_IS_CUT_SHORT -> {
+                beginStopAheadOf(victim, cluster.others(victim));
+                pause(random.nextLong(1000, 2500));
+                if (random.nextBoolean()) victim.kill();
+                else victim.postmaster().ifPresent(pid -> ProcessTable.signal("QUIT", List.of(pid)));
+                awaitDown(victim);
+                cluster.others(victim).forEach(Node::thaw);
+            }
+            case STOP_WITH_THE_SUCCESSOR -> {
+                var standbys = cluster.others(victim);
+                beginStopAheadOf(victim, standbys.subList(1, standbys.size()));
+                standbys.getFirst().stop();
+                awaitDown(victim);
+                standbys.forEach(Node::thaw);
+            }
             case STOP_WHILE_STANDBYS_ARE_LOCKED_OUT -> {
                 var mend = Edits.withoutReplication(victim).make();
                 try {
@@ -236,6 +254,19 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         ProcessTable.signal("TERM", primary.processesTitled("walsender"));
         pause(300);
         primary.stop();
+    }
+
+    /** Returns when the primary refuses writes, and has commits that these standbys lack. */
+    private static void beginStopAheadOf(Node primary, List<Node> lagging) {
+        for (var standby : lagging) {
+            ProcessTable.signal("STOP", standby.processesTitled("walreceiver"));
+            primary.sql("select pg_terminate_backend(active_pid) from pg_replication_slots where slot_name like '%"
+                    + standby + "'");
+        }
+        pause(1000);
+        long mark = primary.logMark();
+        primary.signalPostmaster("INT");
+        primary.awaitLog("writes are refused here", mark, Cluster.WHOLE_LIMIT);
     }
 
     private static void awaitDown(Node node) {
