@@ -123,6 +123,19 @@ class NeedlessWaitTest {
         assertThat(hasWrittenItsLog("n2")).as("a disk that stays slow takes it in the end").isTrue();
     }
 
+    @Test
+    void aFollowerThatIsEndedDuringASlowWriteWaitsForThePrimary() {
+        stallTheStandbys();
+        disk("n3", true, 0);
+        commit(5000, 7000);
+
+        var untilTheWrite = cluster.done.stream().filter(done -> done.node().name().equals("n3"))
+                .map(SmallCluster.Done::action).takeWhile(action -> !(action instanceof Action.PersistEntries))
+                .filter(Action.Remember.class::isInstance).map(Action.Remember.class::cast).toList();
+        assertThat(untilTheWrite.getLast().followed().number()).isZero();
+        assertThat(memoryOf("n3").followed()).isEqualTo(cluster.member("n1").timeline);
+    }
+
     /** n3 is down and the disk of n2 pauses, so no entry is committed. Then n1 is lost. */
     private void commitWhileNoFollowerCanWrite() {
         cluster.kill("n3");

@@ -35,7 +35,8 @@ public final class SlowDisk {
         long since = turn.overload.postponed().map(Postponed::sinceMillis).orElse(turn.now);
         boolean isNext = request.term().equals(turn.term()) && turn.raft.leader().equals(Optional.of(from))
                 && request.previous().equals(turn.raft.lastPosition());
-        if (!isNext || !canWait(request.entries()) || !mustWait(turn, since)) return message;
+        if (!isNext || !canWait(request.entries()) || !turn.server.writes().isSlow()) return message;
+        // Also if they are written in this same step: the worker may be ended during that write.
         keep(turn, Optional.of(new Postponed(request, since)));
         return new Message.AppendRequest(request.term(), request.previous(), List.of(), request.commitIndex(),
                 request.sentAtMillis(), request.promiseMillis());
