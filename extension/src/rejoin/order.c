@@ -8,6 +8,9 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+
 #include "base/process.h"
 #include "base/text.h"
 #include "peers/other_cluster.h"
@@ -112,6 +115,12 @@ pgr_order_give(PgrWork work, PgrMethod method, const char *source, const char *s
 		return pgr_fail(error, error_size, "the server is down, and the job file belongs to the helper");
 	strlcpy(job.standby, standby, sizeof(job.standby));
 	job.method = method;
+	/*
+	 * pg_rewind takes a standby's minimum recovery point for the end of its WAL.  Records that change no page, such as
+	 * the first one of a timeline, do not move that point.  This does.
+	 */
+	if (work == PGR_WORK_REWIND && RecoveryInProgress())
+		XLogFlush(GetXLogReplayRecPtr(NULL));
 	if (!pgr_job_file_write(&job, error, error_size))
 		return false;
 	pending = work;

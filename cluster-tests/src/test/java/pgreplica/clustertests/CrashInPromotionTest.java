@@ -1,6 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P7;
 
@@ -20,6 +21,7 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
 
 /** All servers die while one of them is being promoted. Whichever becomes the primary then, no node is cloned. */
 @Tag("cluster")
@@ -29,12 +31,13 @@ class CrashInPromotionTest {
 
     @BeforeEach
     void up() {
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "strace true")).ok(), "no strace");
         cluster = Cluster.of(3).syncMode("quorum").set("archive_mode", "on").set("archive_command", "true").start();
     }
 
     @AfterEach
     void down() {
-        cluster.close();
+        if (cluster != null) cluster.close();
     }
 
     @Test
@@ -48,6 +51,17 @@ class CrashInPromotionTest {
         assertThat(history).exists();
         goOn(target, true);
         assertThat(cluster.awaitPrimary()).isSameAs(target);
+        Checks.allNodesIdentical(cluster);
+    }
+
+    @Test
+    @Guards({P7, P11})
+    @Tag("essential")
+    @Tag("turn")
+    void aNodeWithOnlyTheFirstRecordOfItsTimelineIsRewound() throws IOException {
+        var target = cluster.others(cluster.awaitPrimary()).getFirst();
+        assertThat(crashes(target, "--inject=fdatasync:signal=STOP")).isTrue();
+        goOn(target, false);
         Checks.allNodesIdentical(cluster);
     }
 
@@ -112,6 +126,8 @@ class CrashInPromotionTest {
         cluster.awaitPrimary().sql("select pg_logical_emit_message(true, '', '')");
         if (!returnsFirst) target.start();
         var primary = cluster.awaitWhole().awaitPrimary();
+        // WAL that a rewind has brought does not count as received.
+        primary.sql("select pg_logical_emit_message(true, '', '')");
         cluster.others(primary).forEach(standby -> Checks.awaitReceived(standby, primary));
         for (int i = 0; i < marks.size(); i++) {
             assertThat(cluster.nodes().get(i).logSince(marks.get(i)))

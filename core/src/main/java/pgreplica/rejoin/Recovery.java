@@ -4,6 +4,7 @@ import static pgreplica.rejoin.Layout.REWIND;
 
 import java.util.ArrayList;
 import java.util.List;
+import pgreplica.base.SharedNumbers.Step;
 
 /** pg_rewind wants data that was shut down. So a single-user server finishes the recovery of data that was not. */
 final class Recovery {
@@ -11,11 +12,22 @@ final class Recovery {
 
     static void finish(Job job) {
         var control = Control.of(job.disk, REWIND);
-        if (control.isShutDown()) return;
+        // pg_rewind 15 reads the WAL on the timeline of the last checkpoint. The recovery writes one on the latest.
+        boolean lacksCheckpoint = job.versionDirectory.startsWith("PG_15_")
+                && control.minRecoveryTimeline() > control.timeline();
+        if (control.isShutDown() && !lacksCheckpoint) return;
+        // Unlike pg_rewind, this recovery ignores a standby's minimum recovery point, and erases it. So only a clone
+        // may follow until that point is known to be reached.
+        if (control.isShutDown()) job.reach(Step.REWINDING);
         job.disk.must(Call.WRITE, "write", REWIND + "/postgresql.conf", settings(job) + control.limits());
         var server = new Program(job, "postgres",
                 List.of("--single", "-D", job.dataDirectory + "/" + REWIND, "template1"));
         if (!server.quietly().run()) throw new Failed("the recovery before a rewind failed: " + server.lastLine);
+        if (control.minRecoveryPoint().isAfter(Control.of(job.disk, REWIND).checkpoint())) {
+            job.reach(Step.REWINDING);
+            throw new Failed("its WAL ends before " + control.minRecoveryPoint() + ", where its data is consistent");
+        }
+        if (control.isShutDown()) job.reach(Step.STAGED);
     }
 
     /**

@@ -164,6 +164,30 @@ class RewindTest {
         assertThat(node.read("postgresql.conf")).isEqualTo("nothing");
     }
 
+    @Test
+    void aStandbyOf15GetsACheckpointOnItsLatestTimeline() throws IOException {
+        recoveryOfAStandbyEndsAt("0/9");
+        node.succeeds("rewind");
+        assertThat(node.ran).hasSize(2).first().asString().startsWith("postgres --single");
+    }
+
+    @Test
+    void aStandbyThatWasNotConsistentIsNotRewoundAfterItsRecovery() throws IOException {
+        recoveryOfAStandbyEndsAt("0/8");
+        assertThat(node.fails("rewind")).contains("its WAL ends before 0/9");
+        assertThat(node.fails("rewind")).contains("ended half-way");
+    }
+
+    /** Its last checkpoint is on timeline 1, and its minimum recovery point at 0/9 on timeline 2. */
+    private void recoveryOfAStandbyEndsAt(String end) throws IOException {
+        node.disk.put(Layout.CONTROL, "1 0 3 1 0/4 0/4 20000 2 0/9");
+        node.programs.put("postgres", _ -> {
+            Files.writeString(node.disk.data.resolve(Layout.REWIND + "/" + Layout.CONTROL),
+                    "1 0 3 2 " + end + " " + end + " 20000 0 0/0");
+            return true;
+        });
+    }
+
     private void failsSaying(String... lines) {
         node.programs.put("pg_rewind", _ -> !node.output.addAll(List.of(lines)));
         node.fails("rewind");
