@@ -168,19 +168,29 @@ record Swap(Disk disk) {
 
     /**
      * The old entry of this name moves into "from", and is removed with it. If the old one is a link to a directory, or
-     * a mount point, others may have files there: the new content is copied over it.
+     * has a mount point, others may have files there: the new content is copied over it. A mounted file stays.
      */
     private void replace(String from, String name) {
         var path = from + "/" + name;
         var old = from + "/pg_replica.old";
-        if (disk.isLink(name) && disk.isDirectory(name) && disk.isDirectory(path)) {
-            copyOver(path, name);
+        boolean areDirectories = disk.isDirectory(name) && disk.isDirectory(path);
+        if (areDirectories && disk.isLink(name) || hasMountPoint(name)) {
+            if (areDirectories) copyOver(path, name);
             return;
         }
         disk.removeTree(old);
         boolean isMounted = disk.exists(name) && disk.change(Call.RENAME, "move", List.of(Disk.BUSY), name, old) != 0;
-        if (isMounted) copyOver(path, name);
-        else move(path, name);
+        if (!isMounted) move(path, name);
+    }
+
+    /** A bind mount has no device number of its own, so this asks rmdir(), which also removes empty directories. */
+    private boolean hasMountPoint(String path) {
+        if (!disk.isDirectory(path) || disk.isLink(path)) return false;
+        if (disk.host().call(Call.REMOVE_DIRECTORY, path).error() == Disk.BUSY) return true;
+        for (var name : disk.ifAny(Call.LIST, path)) {
+            if (hasMountPoint(path + "/" + name)) return true;
+        }
+        return false;
     }
 
     private void copyOver(String from, String to) {

@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -150,12 +151,12 @@ class SwapTest {
     void filesOfOthersStayBehindLinksAndMountPoints(String work) throws IOException {
         node.link("dumps", node.home.resolve("disk"));
         node.link("pg_stat_tmp", node.home.resolve("ram"));
-        node.disk.mounts.add(node.disk.data.resolve("mounted"));
-        var others = List.of("../disk/daily/monday", "../ram/1", "mounted/monday");
+        for (var name : List.of("mounted", "exports/nfs", "key")) node.disk.mounts.add(node.disk.data.resolve(name));
+        var others = List.of("../disk/daily/monday", "../ram/1", "mounted/monday", "exports/nfs/monday", "key");
         for (var name : others) node.disk.put(name, "own");
-        var common = List.of("dumps/daily/tuesday", "mounted/tuesday");
+        var common = List.of("dumps/daily/tuesday", "mounted/tuesday", "exports/tuesday");
         for (var name : common) node.disk.put(name, "old");
-        sourceHas(common);
+        sourceHas(Stream.concat(common.stream(), Stream.of("key")).toList());
         node.succeeds(work);
         hasTheSourcesData();
         for (var name : others) assertThat(node.read(name)).as(name).isEqualTo("own");
