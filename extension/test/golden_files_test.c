@@ -28,6 +28,7 @@
 /* Stand-ins for the rest of the host and for the server. */
 char *DataDir = "/var/lib/my data";
 int PostPortNumber = 5433;
+bool IsUnderPostmaster = false;
 char *pgr_node_name = "n1";
 char *pgr_nodes = "n1=10.0.0.1";
 char *pgr_state_dir = "state";

@@ -153,7 +153,8 @@ is_earlier_generation(const Note *present, const Note *note)
 {
 	bool is_comparable = present->generation > 0 || (present->generation == 0 && present->identity == note->identity);
 
-	return is_comparable && present->system == note->system && present->generation < note->generation;
+	return is_comparable && strcmp(present->node, note->node) == 0 && present->system == note->system &&
+		   present->generation < note->generation;
 }
 
 bool
@@ -187,18 +188,25 @@ pgr_own_directory_recognize(void)
 	return is_unchanged;
 }
 
+static void
+write_generation(long long generation)
+{
+	char text[32];
+
+	(void) pgr_file_write(GENERATION_FILE, text, snprintf(text, sizeof(text), "%lld\n", generation));
+}
+
 void
 pgr_own_directory_next_generation(void)
 {
 	long long generation = read_generation();
-	char text[32];
 
 	if (generation >= 0 && has_identity())
-		(void) pgr_file_write(GENERATION_FILE, text, snprintf(text, sizeof(text), "%lld\n", generation + 1));
+		write_generation(generation + 1);
 }
 
-void
-pgr_own_directory_note(bool has_stopped)
+static void
+write_note(bool has_stopped)
 {
 	Note note = describe_present(has_stopped);
 	char *before = read_state_file(PGR_STORE_DATA_DIRECTORY);
@@ -209,10 +217,25 @@ pgr_own_directory_note(bool has_stopped)
 				 HEAD "node %s\nport %d\ninode %llu\nidentity %08x\nstopped %s\npath %s\n"
 					  "system %llu\ngeneration %lld\n",
 				 note.node, note.port, note.inode, note.identity, note.stop, note.path, note.system, note.generation);
-	/* Other data becomes the node's when a rewind or clone begins. */
-	bool is_own = has_identity() || pgr_file_exists(pgr_sprintf("%s/" PGR_STORE_WORK, pgr_state_dir));
 
-	if (is_own && (before == NULL || strcmp(before, text) != 0))
+	if (before == NULL || strcmp(before, text) != 0)
 		(void) pgr_state_directory_replace(PGR_STORE_DATA_DIRECTORY, text, length, problem, sizeof(problem));
 	free(before);
+}
+
+/*
+ * Other data becomes the node's when a rewind or clone begins, or when the node worker gives it an identity.  It
+ * continues the count of generations, so that copies of the former data are still known to be older.
+ */
+void
+pgr_own_directory_note(bool has_stopped)
+{
+	bool has_job = pgr_file_exists(pgr_sprintf("%s/" PGR_STORE_WORK, pgr_state_dir));
+	Note former;
+
+	if (!has_job && !has_identity())
+		return;
+	if ((has_job || IsUnderPostmaster) && read_note(&former) && read_generation() < former.generation)
+		write_generation(former.generation + 1);
+	write_note(has_stopped);
 }

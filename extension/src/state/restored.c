@@ -55,10 +55,22 @@ is_set(const char *setting)
 	return GetConfigOption(setting, false, false)[0] != '\0';
 }
 
+/*
+ * A copy has the settings and the identity of the node on which it was taken.  If the data is no copy, or the operator
+ * has set another name, it is the state directory that is in the wrong place.
+ */
+static bool
+has_copied_name(bool has_foreign_label)
+{
+	uint8 identity[PGR_IDENTITY_MAX];
+
+	return pgr_identity_read_unbound(identity, sizeof(identity)) > 0 &&
+		   (has_foreign_label || pgr_identity_is_foreign());
+}
+
 void
 pgr_restored_look(bool has_foreign_label)
 {
-	uint8 identity[PGR_IDENTITY_MAX];
 	const char *node = NULL;
 
 	is_first_start = has_foreign_label && pgr_file_may_exist(RECOVERY_SIGNAL_FILE) && is_set("restore_command");
@@ -68,10 +80,9 @@ pgr_restored_look(bool has_foreign_label)
 	/* PostgreSQL alone would not leave such a backup as it is either. */
 	is_rebuilt_standby = pgr_file_exists(STANDBY_SIGNAL_FILE) && recoveryTarget == RECOVERY_TARGET_UNSET &&
 						 (is_set("primary_conninfo") || is_set("restore_command"));
-	/* A copy has the settings of the node on which it was taken.  Without a label, its identity has that name, too. */
-	if (pgr_config.restored || has_foreign_label || pgr_identity_read_unbound(identity, sizeof(identity)) > 0)
+	if (pgr_config.restored || has_copied_name(has_foreign_label))
 		node = pgr_own_directory_node();
-	is_renamed = node != NULL && (pgr_config.restored || pgr_node_name[0] != '\0') && strcmp(node, pgr_node_name) != 0;
+	is_renamed = node != NULL && strcmp(node, pgr_node_name) != 0;
 	if (is_renamed)
 		SetConfigOption(NODE_NAME, node, PGC_POSTMASTER, PGC_S_FILE);
 }

@@ -105,10 +105,18 @@ class CopiesTest {
             asServer("cp", "-a", node.files().data().toString(), leftBehind(node).toString());
             node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
             primary.sql("app", "insert into kept values (2)");
+            var spare = node.files().home().resolve("spare").toString();
+            asServer("cp", "-a", leftBehind(node).toString(), spare);
             node.kill();
             putBack(node);
             assertLeftAsItIs(cluster, node.start().awaitAccepting(Cluster.PRIMARY_LIMIT));
             assertThat(Checks.logOfRenewal(cluster, primary, node)).contains(CLONES);
+
+            // The clone must not have taken the generation of the copy that it replaced.
+            node.kill();
+            asServer("mv", spare, leftBehind(node).toString());
+            putBack(node);
+            assertLeftAsItIs(cluster, node.start().awaitAccepting(Cluster.PRIMARY_LIMIT));
         }
     }
 
@@ -142,6 +150,49 @@ class CopiesTest {
                     .isEqualTo("3");
             assertThat(node.logSince(mark)).contains("the data here is kept").doesNotContain(CLONES);
         }
+    }
+
+    /** As after volumes were mixed up, or a state directory was copied for its secret. */
+    @Test
+    @Guards({P1, P11})
+    @Tag("turn")
+    void theStateDirectoryOfAnotherNodeChangesNeitherNameNorData() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var node = cluster.others(primary).getFirst();
+            var other = cluster.others(primary).getLast();
+            // Its data gets a later generation than the node's.
+            other.restart();
+            other.awaitStreaming(Cluster.WHOLE_LIMIT).stop();
+            node.stop();
+            long mark = node.logMark();
+            assertRefusesStateOf(other, node);
+            node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            assertThat(node.logSince(mark)).doesNotContain(CLONES);
+
+            other.start();
+            cluster.awaitWhole();
+            backUp(primary, node, "--write-recovery-conf");
+            other.stop();
+            node.stop();
+            putBack(node);
+            assertRefusesStateOf(other, node);
+        }
+    }
+
+    private static void assertRefusesStateOf(Node other, Node node) throws IOException {
+        var state = node.files().state();
+        var own = Files.move(state, state.resolveSibling("own-state"));
+        asServer("cp", "-a", other.files().state().toString(), state.toString());
+        // On hosts of their own, the nodes would have the same paths.
+        var note = state.resolve("data_directory");
+        Files.writeString(note,
+                Files.readString(note).replace(other.files().data().toString(), node.files().data().toString()));
+        long mark = node.logMark();
+        node.start().awaitLog("it belongs to node " + other + ", this is node " + node, mark, Cluster.PRIMARY_LIMIT);
+        node.stop();
+        Trees.delete(state);
+        Files.move(own, state);
     }
 
     private static void backUp(Node source, Node node, String option) {
