@@ -28,8 +28,10 @@ class MigrationTest extends OnMachines {
     private static final String DATA = "/var/lib/postgresql/15/main";
     private static final String REPMGR = "repmgr -f /etc/postgresql/15/main/repmgr.conf ";
     private static final String SUBSCRIBER = "psql -h /tmp -p 5440 -XAtc ";
-    private static final String PARAMETERS = "{wal_level: logical, archive_mode: \"on\", archive_command: \"cp %p /tmp/archived.%f\"}";
-    private static final String SYNCHRONOUS_STANDBYS = "select count(*) from pg_stat_replication where sync_state = 'sync' and application_name ~ '^db'";
+    private static final String PARAMETERS = "{wal_level: logical, archive_mode: \"on\", "
+            + "archive_command: \"cp %p /tmp/archived.%f\"}";
+    private static final String SYNCHRONOUS_STANDBYS = "select count(*) from pg_stat_replication "
+            + "where sync_state = 'sync' and application_name ~ '^db'";
 
     /** A client that notes each acknowledged commit in a file. */
     private static final String WRITER = """
@@ -92,7 +94,8 @@ class MigrationTest extends OnMachines {
                     + " /etc/patroni/config.yml.in && pg_createconfig_patroni --network=10.0.0.0/24 --hostip="
                     + network.addressOf(machine.name().charAt(2) - '0') + " 15 main");
             asRoot(machine,
-                    "sed -i '/^      pg_hba:/a\\      - host postgres client,replicator,postgres 10.0.0.0/24 trust' /etc/patroni/15-main.yml");
+                    "sed -i '/^      pg_hba:/a\\      - host postgres client,replicator,postgres 10.0.0.0/24 trust' "
+                            + "/etc/patroni/15-main.yml");
             asRoot(machine, "sed -i 's|^      parameters:|& " + PARAMETERS + "|' /etc/patroni/15-main.yml");
             asRoot(machine, "echo 'tags: {nofailover: " + machine.name().equals("db3")
                     + "}' >>/etc/patroni/15-main.yml && systemctl enable --now patroni@15-main");
@@ -251,7 +254,8 @@ class MigrationTest extends OnMachines {
 
     private Machine startWriter() throws IOException {
         var db1 = machines.getFirst();
-        ask(db1, "create table ledger (i int, waits_for text default current_setting('synchronous_standby_names')); create role client login replication; grant all on ledger to client");
+        ask(db1, "create table ledger (i int, waits_for text default current_setting('synchronous_standby_names')); "
+                + "create role client login replication; grant all on ledger to client");
         for (var machine : machines) {
             append(machine, "pg_hba.conf", List.of("host postgres client 10.0.0.0/24 trust"));
             asPostgres(machine, "psql -c 'select pg_reload_conf()'");
@@ -296,7 +300,8 @@ class MigrationTest extends OnMachines {
         for (var machine : machines) {
             asPostgres(machine, page.get(2).replace("/var/lib/postgresql/pg_replica", DATA + ".pg_replica/state"));
             asPostgres(machine,
-                    "sed -Ei '/^pg_replica[.]|standby_slot_names/d; /^shared_preload/s/, pg_replica|pg_replica, //' /etc/postgresql/15/main/postgresql.conf "
+                    "sed -Ei '/^pg_replica[.]|standby_slot_names/d; /^shared_preload/s/, pg_replica|pg_replica, //' "
+                            + "/etc/postgresql/15/main/postgresql.conf "
                             + DATA + "/postgresql.auto.conf");
             asPostgres(machine,
                     "cat >>" + DATA + "/postgresql.auto.conf <<'END'\n"
@@ -331,7 +336,8 @@ class MigrationTest extends OnMachines {
         asPostgres(machines.getLast(), programs + "initdb -N /tmp/subscriber && " + programs
                 + "pg_ctl -D /tmp/subscriber -l /tmp/subscriber.log -o '-p 5440 -k /tmp' start && "
                 + SUBSCRIBER
-                + "'create table ledger (i int, waits_for text)' -c \"create subscription cdc connection 'host=db1,db2,db3 port=5432 user=client dbname=postgres"
+                + "'create table ledger (i int, waits_for text)' -c \"create subscription cdc "
+                + "connection 'host=db1,db2,db3 port=5432 user=client dbname=postgres"
                 + " target_session_attrs=read-write' publication everything with (create_slot = false)\"");
     }
 

@@ -386,8 +386,8 @@ final class SmallCluster {
             case Action.Restart restart -> restart(member, restart);
             case Action.WriteIdentity(var identity) -> member.identity = identity;
             case Action.Log(_, var text) -> log.add(now + " " + text);
-            case Action.NoteFloor _, Action.Remember _, Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _,
-                    Action.PersistInstance _,
+            case Action.NoteFloor _, Action.Remember _, Action.PersistBallot _, Action.PersistEntries _,
+                    Action.PersistLog _, Action.PersistInstance _,
                     Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _,
                     Action.StartAfter _, Action.TryAgain _,
                     Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.HoldWrites _,
