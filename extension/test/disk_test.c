@@ -16,6 +16,7 @@ static PgrAssistantShared assistant;
 PgrAssistantShared *pgr_assistant = &assistant;
 PgrConfig pgr_config;
 char *pgr_state_dir = "state";
+int pgr_election_timeout = 1000;
 
 int
 s_lock(volatile slock_t *lock, const char *file, int line, const char *func)

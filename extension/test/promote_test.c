@@ -82,6 +82,10 @@ pgr_finding_set(PgrFinding which, const char *text)
 {
 }
 void
+pgr_recovery_allow_timeline(uint32 timeline)
+{
+}
+void
 pgr_fence_reset(void)
 {
 }

@@ -33,6 +33,7 @@ public enum Stage {
 
     private final Writes writes;
     public final boolean canBeGivenUp;
+    @SuppressWarnings("ImmutableEnumChecker") // A record of numbers.
     public final Limit limit;
 
     Stage(Writes writes, boolean canBeGivenUp, Limit limit) {
