@@ -63,7 +63,7 @@ build histories_test histories_test.c ../src/wal/timeline_history.c ../src/base/
 build tool_test tool_test.c ../fuzz/host.c ../src/base/{program,files}.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # If this test waited in vain, it would never end.
-timeout 60 "$work/tool_test"
+timeout 60 "$work/tool_test" "$work"
 build query_test query_test.c ../src/peers/query.c
 "$work/query_test"
 build conninfo_test conninfo_test.c ../fuzz/host.c

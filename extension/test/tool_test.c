@@ -9,6 +9,7 @@
 
 #include <limits.h>
 #include <poll.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -29,6 +30,7 @@ static PgrProgram program;
 static char said[100];
 static int64 took_ms;
 static bool has_group;
+static const char *directory;
 
 /* The script is told to end when it says "now". */
 static bool
@@ -42,6 +44,7 @@ run(char *script, int limit_ms)
 	if (!pgr_program_start(&program, (char *[]){"sh", "-c", script, NULL}, -1, limit_ms))
 		abort();
 	program.has_group = has_group;
+	program.directory = directory;
 	while ((line = pgr_program_line(&program)) != NULL && strcmp(line, "now") != 0)
 		snprintf(said + strlen(said), sizeof(said) - strlen(said), "[%s]", line);
 	good = pgr_program_finish(&program, line != NULL);
@@ -94,11 +97,29 @@ counts_with_what_it_starts(void)
 	has_group = setpgid(0, 0) == 0;
 	CHECK_OR_SAY(is_ended_whole("(trap '' TERM; sleep 30) | cat", 300), " at its time limit");
 	CHECK_OR_SAY(is_ended_whole("exec >&- 2>&-; sleep 30; true", 300), " without its output");
+	CHECK_OR_SAY(is_ended_whole("timeout 30 sh -c \"trap '' TERM; sleep 30\"; true", 300), " in another group");
 	CHECK_OR_SAY(run("sleep 30 & echo done", SOON_MS) && strcmp(said, "[done]") == 0, " before its daemon");
 	stall_limit_ms = 1000;
 	CHECK_OR_SAY(run("(for i in $(seq 150); do sleep 0.02; done); true", PGR_MUST_WORK), " while its child works");
 	stall_limit_ms = 300;
 	CHECK_OR_SAY(is_ended_whole("sleep 30 | cat", PGR_MUST_WORK), " while its children sleep");
+}
+
+/* As when a backup server sends the files, while the command only waits for its answer. */
+static void
+goes_on_while_its_directory_grows(const char *path)
+{
+	pid_t sender = fork();
+
+	if (sender == 0)
+		_exit(execlp("sh", "sh", "-c", "for i in $(seq 1000); do echo >>\"$0/sent\"; sleep 0.02; done", path, NULL));
+	directory = path;
+	stall_limit_ms = 1000;
+	CHECK_OR_SAY(run("exec sleep 3", PGR_MUST_WORK), " while files arrive");
+	CHECK_OR_SAY(sender > 0 && kill(sender, SIGKILL) == 0, " for the sender");
+	stall_limit_ms = 300;
+	CHECK_OR_SAY(!run("exec sleep 100", PGR_MUST_WORK) && program.is_stuck, " when no more arrive");
+	stall_limit_ms = INT_MAX;
 }
 
 static void
@@ -109,11 +130,12 @@ is_killed_otherwise(void)
 }
 
 int
-main(void)
+main(int argc, char **argv)
 {
 	ends_by_itself();
 	ends_when_it_is_told();
 	is_ended_only_when_it_does_nothing();
+	goes_on_while_its_directory_grows(argv[1]);
 	is_killed_otherwise();
 	counts_with_what_it_starts();
 	return verdict("tool_test");

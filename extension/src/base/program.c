@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -87,6 +88,32 @@ used_ms(pid_t pid)
 	return (int64) used.tv_sec * 1000 + used.tv_nsec / 1000000;
 }
 
+/* 0 if the process is gone, or has no parent. */
+static pid_t
+parent_of(pid_t pid)
+{
+	char path[32];
+	char text[256] = "";
+	int fd;
+	const char *name_end;
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", (int) pid);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	/* "pid (name) S parent ..." */
+	name_end = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
+	pgr_file_close(&fd);
+	return name_end == NULL ? 0 : atoi(name_end + strlen(") S"));
+}
+
+/* Whether it or an ancestor is in our process group.  Wrappers such as timeout(1) make a group of their own. */
+static bool
+is_ours(pid_t pid)
+{
+	while (pid > 0 && getpgid(pid) != getpid())
+		pid = parent_of(pid);
+	return pid > 0;
+}
+
 /* Sends a signal to the program, and to what it has started if that is known.  Returns their CPU time. */
 static int64
 signal_all(const PgrProgram *program, int signal_number)
@@ -99,8 +126,7 @@ signal_all(const PgrProgram *program, int signal_number)
 		{
 			pid_t pid = atoi(entry.name);
 
-			if (pid > 0 && pid != getpid() && pid != program->pid && getpgid(pid) == getpid() &&
-				kill(pid, signal_number) == 0)
+			if (pid != getpid() && pid != program->pid && is_ours(pid) && kill(pid, signal_number) == 0)
 				used += used_ms(pid);
 		}
 	return used;
@@ -114,8 +140,10 @@ is_stuck(PgrProgram *program)
 	else if (!program->is_stuck && pgr_now_ms() - program->worked_ms > STALL_LIMIT_MS)
 	{
 		int64 used = signal_all(program, 0);
+		uint64 bytes = program->directory == NULL ? 0 : pgr_file_tree_size(program->directory);
 
-		program->is_stuck = used == program->used_ms;
+		program->is_stuck = used == program->used_ms && bytes == program->bytes;
+		program->bytes = bytes;
 		program->worked_ms = pgr_now_ms();
 		program->used_ms = used;
 	}
@@ -177,6 +205,8 @@ end_program(const PgrProgram *program)
 {
 	int64 since = pgr_now_ms();
 
+	/* So that a process whose parent ends first is still found. */
+	(void) prctl(PR_SET_CHILD_SUBREAPER, (long) program->has_group);
 	(void) signal_all(program, SIGTERM);
 	while (!has_ended(program) && pgr_now_ms() - since <= TERM_LIMIT_MS)
 		(void) poll(NULL, 0, POLL_MS);
@@ -186,6 +216,7 @@ end_program(const PgrProgram *program)
 	/* Stopped first, so that none of them starts a process that would be missed. */
 	(void) signal_all(program, SIGSTOP);
 	(void) signal_all(program, SIGKILL);
+	(void) prctl(PR_SET_CHILD_SUBREAPER, 0L);
 }
 
 bool

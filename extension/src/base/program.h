@@ -13,8 +13,11 @@ typedef struct PgrProgram
 	int limit_ms;
 	bool is_stuck; /* result: it has passed its limit */
 
-	/* The caller sets this after the start if all other processes of its process group are the program's. */
+	/* The caller sets this after the start if all other processes of its group, or below it, are the program's. */
 	bool has_group;
+
+	/* Likewise, or NULL: it works while the size of this directory changes, as when another host fills it. */
+	const char *directory;
 
 	/* private */
 	pid_t pid;
@@ -22,6 +25,7 @@ typedef struct PgrProgram
 	int64 begun_ms;
 	int64 worked_ms; /* when it was last known to work */
 	int64 used_ms;	 /* its CPU time then */
+	uint64 bytes;	 /* the size of the directory then */
 	char line[1024];
 } PgrProgram;
 

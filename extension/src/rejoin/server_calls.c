@@ -130,6 +130,7 @@ start_call(char **word, StringInfo reply)
 
 	/* An operator's command works in the children of its shell.  The helper has a process group of its own. */
 	program.has_group = word[2][0] == '/';
+	program.directory = program.has_group ? PGR_CLONE_DIRECTORY : NULL;
 	if (!started)
 		(void) REPLY("%s", problem != NULL ? problem : strerror(errno));
 	pgr_service_file_end();
