@@ -193,6 +193,39 @@ class NeedlessWaitTest {
     }
 
     @Test
+    void aSlowWitnessSoonStoresThatTheStandbyIsOutdated() {
+        makeAWitness();
+        disk("n3", false, 400);
+        cluster.member("n2").stalled = true;
+        cluster.member("n2").up = false;
+        commit(5000, 9000);
+        cluster.kill("n1");
+        cluster.kill("n3");
+        cluster.start("n3");
+        makeAWitness();
+        cluster.member("n2").up = true;
+        cluster.run(10_000);
+
+        assertThat(cluster.open()).isEmpty();
+        assertThat(required()).isPresent();
+    }
+
+    @Test
+    void maxFailoverLagIsNotMeasuredByAWitnessThatWasCutOff() {
+        makeAWitness();
+        cluster.loses = (from, sent) -> from.equals(N1) && sent.to().name().equals("n3");
+        cluster.member("n2").stalled = true;
+        commit(5000, 2000);
+        cluster.kill("n1");
+        cluster.kill("n2");
+        cluster.start("n2");
+        for (var name : List.of("n2", "n3")) cluster.give(name, new Event.FailoverConfigured(100, 5000, 1000, 20_000));
+        cluster.run(10_000);
+        assertThat(cluster.open()).isEmpty();
+        assertThat(problem()).contains("rule 97");
+    }
+
+    @Test
     void aWitnessHearsAtOnceOfACommitThatTheStandbyMisses() {
         makeAWitness();
         cluster.kill("n2");

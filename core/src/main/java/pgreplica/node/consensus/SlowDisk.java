@@ -23,6 +23,8 @@ public final class SlowDisk {
     public static final int MOST_ENTRIES = 31;
     /** A disk that stays slow takes the entries in the end, because other changes of the cluster wait behind them. */
     private static final long MOST_TIMEOUTS = 60;
+    /** Another follower that can store the entries has done so in the time of this many writes here. */
+    private static final long OTHERS_WRITES = 4;
 
     private SlowDisk() {}
 
@@ -46,7 +48,7 @@ public final class SlowDisk {
         if (turn.overload.postponed().isEmpty()) return;
         var postponed = turn.overload.postponed().get();
         boolean overtaken = !postponed.request().previous().equals(turn.raft.lastPosition());
-        if (overtaken || !mustWait(turn, postponed.sinceMillis())) store(turn);
+        if (overtaken || !mustWait(turn, postponed)) store(turn);
     }
 
     /** Whether no client or operator waits for any of the entries. */
@@ -58,10 +60,26 @@ public final class SlowDisk {
         return entries.size() <= MOST_ENTRIES;
     }
 
-    private static boolean mustWait(Turn turn, long sinceMillis) {
+    private static boolean mustWait(Turn turn, Postponed postponed) {
         if (!turn.server.writes().isSlow() || !isNeeded(turn)) return false;
-        boolean overdue = turn.now - sinceMillis > MOST_TIMEOUTS * turn.settings.electionTimeoutMillis();
+        long most = MOST_TIMEOUTS * turn.settings.electionTimeoutMillis();
+        if (isOnlyInMemory(turn, postponed.request()))
+            most = Math.min(most, OTHERS_WRITES * turn.server.writes().slowWriteMillis());
+        boolean overdue = turn.now - postponed.sinceMillis() > most;
         return turn.server.writes().diskWaits() || !overdue && Primary.takingWrites(turn).isPresent();
+    }
+
+    /** Whether no majority has stored yet that a standby is outdated, so that a reboot here would let it win. */
+    private static boolean isOnlyInMemory(Turn turn, Message.AppendRequest request) {
+        boolean required = turn.cluster.required().isPresent();
+        long index = request.previous().index();
+        for (var entry : request.entries()) {
+            boolean requires = entry.payload() instanceof Payload.Application(ClusterCommand.RequireWal(var wal))
+                    && wal.isPresent();
+            if (++index > request.commitIndex() && requires && !required) return true;
+            required = requires;
+        }
+        return false;
     }
 
     /** The first followers, by name, keep the lease alive. The others write at once, however long that takes. */

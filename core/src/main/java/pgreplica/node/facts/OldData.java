@@ -64,8 +64,12 @@ public final class OldData {
         return Optional.of(last.get().node());
     }
 
-    /** A primary that answers will say itself what it has. */
+    /**
+     * A primary that answers will say itself what it has. The node that heard it may have been cut off since, so what
+     * it heard does not prove that a loss stays within max_failover_lag.
+     */
     private static boolean hasWhatWasHeard(Turn turn, Appointment primary, WalReport report) {
+        if (turn.settings.maxFailoverLagBytes() >= 0) return false;
         var heard = turn.server.commits();
         return heard.timeline().equals(primary.timeline()) && !Membership.answers(turn, primary.node())
                 && includes(turn, report.timeline(), report.end(), heard);

@@ -296,8 +296,9 @@ public final class LeaderView implements View {
         var primary = Primary.last(turn);
         if (primary.isEmpty()) return true;
         var node = primary.get().node();
-        return node.equals(turn.self()) || turn.cluster.removed().contains(node)
-                || knownEndOf(primary.get()).isAfter(Lsn.ZERO);
+        boolean followed = !primary.get().timeline().isAfter(turn.server.followed());
+        var end = followed ? knownEndOf(primary.get()) : Primary.lastKnownEndOf(turn, primary.get());
+        return node.equals(turn.self()) || turn.cluster.removed().contains(node) || end.isAfter(Lsn.ZERO);
     }
 
     /**
