@@ -15,7 +15,8 @@ find_cluster() {
     NEW_BIN=/usr/lib/postgresql/$NEW/bin NEW_CONFIG=/etc/postgresql/$NEW/$NAME
 }
 
-server() { pg_ctlcluster --mode fast "$1" "$NAME" "$2"; }
+# After its default of a minute pg_ctl would fail, and leave a server that still seems to run and then stops.
+server() { PGCTLTIMEOUT=3600 pg_ctlcluster --mode fast "$1" "$NAME" "$2"; }
 boot_setting() { as_owner cat "$OLD_CONFIG/start.conf"; }
 set_boot() {
     step put "/etc/postgresql/$1/$NAME/start.conf" && { [ ! -d /run/systemd/system ] || systemctl daemon-reload; }

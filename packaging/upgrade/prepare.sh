@@ -154,7 +154,8 @@ make_data_directory() {
 # The catalogs are there three times at most: in the new data directory, in the archive, and in pg_upgrade's dump.
 look_at_room() {
     local needed free
-    needed=$(find -L "$OLD_DATA"/{base,global,pg_xact,pg_multixact,pg_tblspc} -type f -regextype posix-extended \
+    needed=$(find -L "$OLD_DATA"/{base,global,pg_xact,pg_multixact,pg_tblspc/*/PG_"$OLD"_*} \
+        -type f -regextype posix-extended \
         ! -regex '.*/(base|PG_[^/]*)/[0-9]+/([0-9]{6,}|[2-9][0-9]{4}|1[7-9][0-9]{3}|2613)([._].*)?' -printf '%k\n' \
         2>/dev/null | awk '{ kb += $1 } END { printf "%d", 3 * kb / 1024 + 128 }') || true
     free=$(df -m --output=avail "$NEW_DATA" | tail -n 1)

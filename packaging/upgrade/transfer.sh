@@ -71,7 +71,8 @@ upgrade() {
 
 # The archive has all that pg_upgrade has made, and the names of the relations that it has only linked.
 pack() {
-    local skip=(\( -path "*/PG_${OLD}_*" -o -name pg_upgrade_output.d \) -prune -o)
+    # The location of a tablespace may also hold files of the operator, or of another server.
+    local skip=(\( -path '*pg_tblspc/*/*' ! -path "*/PG_${NEW}_*" -o -name pg_upgrade_output.d \) -prune -o)
     echo "pg_replica.nodes = '$NODES'" >nodes
     cd "$NEW_DATA" || exit 1
     find -L base pg_tblspc "${skip[@]}" -type f -links +1 -regex '.*/[0-9]+' -print >"$WORK/relations"
