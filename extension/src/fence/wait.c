@@ -32,6 +32,7 @@
 #include "replication/walsender_private.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
+#include "tcop/pquery.h"
 #include "utils/guc.h"
 #include "utils/wait_event.h"
 
@@ -173,10 +174,13 @@ pgr_wait_ends(void)
 	if (commit.counted)
 		pg_atomic_fetch_sub_u32(&pgr_fence->commits, 1);
 
-	/* The wait has used up the cancel, which must still stop a procedure that commits in a loop. */
+	/*
+	 * The wait has used up the cancel, which must still stop a procedure that commits in a loop.  When the statement is
+	 * over, a cancel could only raise an ERROR for a commit that has succeeded.
+	 */
 	if (commit.canceled)
 	{
-		QueryCancelPending = true;
+		QueryCancelPending = ActivePortal != NULL;
 		InterruptPending = true;
 		SetLatch(MyLatch);
 	}

@@ -26,6 +26,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
@@ -113,6 +114,35 @@ class CommitSignalsTest {
                     assertThat(SentStatement.send(primary, session, loop).await()).isNotEqualTo(Outcome.ACKNOWLEDGED);
                 }
             }
+        }
+    }
+
+    /** Logging the statement's duration serves a pending cancel. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aCanceledCommitThatIsConfirmedInTimeGetsNoError() throws Exception {
+        try (var cluster = Quorums.of(3).set("log_min_duration_statement", "1").start()) {
+            prepare(cluster);
+            var outcome = Outcome.UNKNOWN;
+            for (int i = 0; i < 30 && outcome == Outcome.UNKNOWN; i++) outcome = cancelAndConfirm();
+            assertThat(outcome).isEqualTo(Outcome.ACKNOWLEDGED);
+        }
+    }
+
+    private Outcome cancelAndConfirm() throws IOException, SqlFailure {
+        var receivers = standbys[0].processesTitled("walreceiver");
+        Quorums.stopReceiving(standbys);
+        try (var session = SentStatement.open(primary)) {
+            var commit = SentStatement.send(primary, session, "insert into orders values (0)").awaitWaiting();
+            commit.cancel();
+            // The signal wakes the backend. When it sleeps again, its wait has seen the cancel.
+            var status = Path.of("/proc/" + session.backendPid() + "/status");
+            while (!Files.readString(status).contains("(sleeping)")) Thread.onSpinWait();
+            ProcessTable.signal("CONT", receivers);
+            return commit.await();
+        } finally {
+            Quorums.thaw(standbys);
         }
     }
 
