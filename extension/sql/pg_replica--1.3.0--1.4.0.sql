@@ -31,7 +31,10 @@ BEGIN
             MESSAGE = 'pg_replica.settings was not made by set(), or its owner is not a superuser',
             HINT = 'If set() has made it, check its rows and give it to a superuser. Otherwise drop it.';
     ELSIF present.relkind = 'r' THEN
-        IF present.has_grants THEN
+        -- Row security hides the table's rows from pg_read_all_data, and a catalog has none.
+        IF present.has_grants OR NOT EXISTS (SELECT FROM pg_publication WHERE puballtables) AND EXISTS (
+            SELECT FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.member
+            WHERE roleid = 'pg_read_all_data'::regrole AND NOT rolsuper AND NOT rolbypassrls) THEN
             RAISE dependent_objects_still_exist;
         END IF;
         LOCK pg_replica.settings;
@@ -78,7 +81,8 @@ BEGIN
     WHERE classid = 'pg_user_mapping'::regclass AND objid = umid AND srvname = 'pg_replica_settings' AND deptype = 'n';
 EXCEPTION WHEN dependent_objects_still_exist THEN
     RAISE WARNING 'pg_replica.settings stays a table, which logical replication publishes'
-        USING HINT = 'Remove the grants on it and the objects that depend on it. The next set() then makes it a view.';
+        USING DETAIL = 'It has grants or dependent objects, or it hides its rows from members of pg_read_all_data.',
+            HINT = 'Remove those grants, objects or memberships. The next set() then makes it a view.';
 END
 $$;
 COMMENT ON PROCEDURE pg_replica.prepare_settings() IS 'creates pg_replica.settings for set()';
@@ -200,16 +204,6 @@ BEGIN
     END LOOP;
 END
 $$;
-
-CREATE PROCEDURE pg_replica.set(name text, value anynonarray, node text DEFAULT NULL)
-LANGUAGE plpgsql
-AS $$
-BEGIN
-    CALL pg_replica.set(name, value::pg_catalog.text, node);
-END
-$$;
-COMMENT ON PROCEDURE pg_replica.set(text, anynonarray, text) IS 'set() with a number or a boolean as the value';
-REVOKE ALL ON PROCEDURE pg_replica.set(text, anynonarray, text) FROM PUBLIC;
 
 -- This block comes last, after all routines are made. It takes back what ALTER DEFAULT PRIVILEGES has given on them and
 -- on the schema. Only on objects that existed before this command, a privilege that allows no more than reading stays.

@@ -84,6 +84,37 @@ class SettingsViewTest {
     @Test
     @Guards(P11)
     @Tag("turn")
+    void theNameOfSetNeedsNoArgumentTypes() {
+        try (var cluster = Cluster.of(1).start()) {
+            cluster.prepareLedger();
+            var node = cluster.awaitPrimary();
+            node.sql("grant execute on procedure pg_replica.set to app; comment on routine pg_replica.set is 'mine'");
+            assertThat(node.sql("select obj_description('pg_replica.set'::regproc)").single()).isEqualTo("mine");
+        }
+    }
+
+    @Test
+    @Guards(P12)
+    @Tag("turn")
+    void theUpdateShowsNoValueToAReaderOfAllData() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(1).start()) {
+            cluster.prepareLedger();
+            var node = cluster.awaitPrimary();
+            node.sql(FORMER + "; grant pg_read_all_data to app");
+            set(node, "work_mem", "77MB");
+            assertThat(ask(node, "alter extension pg_replica update")).anyMatch(it -> it.contains("stays a table"));
+            set(node, "work_mem", "78MB");
+            assertThat(node.sql("table pg_user_mapping").values()).isEmpty();
+
+            ask(node, "create publication everything for all tables");
+            set(node, "work_mem", "79MB");
+            assertThat(node.sql(KIND).single()).isEqualTo("v");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
     @Tag("essential")
     void aValueIsTakenAsItWasMeantOrRefused() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(1).start()) {
@@ -92,9 +123,9 @@ class SettingsViewTest {
             for (var good : """
                     archive_cleanup_command|$$ 'echo ''%r''' # as in the file$$|echo '%r'
                     archive_cleanup_command|$$'/my dir/clean' '%r'$$|'/my dir/clean' '%r'
-                    random_page_cost|1.5|1.5
-                    work_mem|8192, node => 'n1'|8MB
-                    enable_sort|false|off
+                    random_page_cost|'1.5'|1.5
+                    work_mem|'8192', node => 'n1'|8MB
+                    enable_sort|'false'|off
                     default_transaction_read_only|'on'::varchar|on
                     default_transaction_read_only|NULL|off""".lines().toList()) {
                 var parts = good.split("\\|");

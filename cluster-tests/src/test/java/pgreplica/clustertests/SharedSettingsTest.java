@@ -171,7 +171,7 @@ class SharedSettingsTest {
             assertThat(next.sql("select has_table_privilege('app', 'pg_replica.settings', 'trigger')").single())
                     .isEqualTo("f");
             next.sql("grant pg_read_all_data, pg_write_all_data to app; alter role app bypassrls");
-            next.sql("grant execute on all procedures in schema pg_replica to app");
+            next.sql("grant execute on procedure pg_replica.set, pg_replica.prepare_settings to app");
             set(next, "jit", "off");
             try (var session = Session.open(app, LIMIT)) {
                 assertThat(session.query("table pg_replica.settings", LIMIT).values()).isEmpty();
