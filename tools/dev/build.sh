@@ -84,7 +84,7 @@ build_extension() {
     fi
     remove_orphans "$out/extension"
     if ! make_extension "$out" "$pg_config" "${@:3}" -q all; then
-        say "compiling C for $server (up to two minutes after a translation)"
+        say "compiling C for $server (about a minute after a translation)"
         make_extension "$out" "$pg_config" "${@:3}" all
     fi
     put "$out" extension/pg_replica.control extension/sql/*.sql "$out/extension/pg_replica.so"
