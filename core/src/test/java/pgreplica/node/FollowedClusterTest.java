@@ -302,6 +302,44 @@ class FollowedClusterTest {
         assertThat(primary.phase).isEqualTo(Phase.STANDBY);
     }
 
+    private void changeSitesWhileStandbysLag() {
+        other.phase = Phase.STANDBY;
+        cluster.run(500);
+        for (var name : List.of("n2", "n3")) cluster.member(name).stalled = true;
+        var primary = cluster.member("n1");
+        primary.end = new Lsn(primary.end.value() + 1000);
+        cluster.more = List.of(new Observation.Receiver("follower_b1", primary.end));
+        assertThat(ask("n1", "follow_cluster").ok()).isTrue();
+    }
+
+    /** P16 */
+    @ParameterizedTest
+    @CsvSource({"false", "true"})
+    void aPlannedChangeThatIsCanceledWaitsForTheFormerPrimary(boolean allowsLoss) {
+        changeSitesWhileStandbysLag();
+        cluster.kill("n1");
+        cluster.run(3000);
+        cluster.give("n2", request(8, "promote_cluster"));
+        cluster.run(AGES);
+        assertThat(cluster.open()).isEmpty();
+        if (allowsLoss) cluster.give("n2", request(9, "promote_cluster", "allow_loss"));
+        else cluster.start("n1");
+        cluster.run(5000);
+        assertThat(cluster.open().map(new NodeId("n1")::equals)).contains(!allowsLoss);
+    }
+
+    @Test
+    void theEndOfTheWalIsForgottenWhenAllNodesHaveItFromTheOtherCluster() {
+        changeSitesWhileStandbysLag();
+        cluster.inside("n2", turn -> assertThat(turn.cluster.required()).isPresent());
+        other.phase = Phase.PRIMARY;
+        other.end = new Lsn(cluster.member("n1").end.value() + 1000);
+        replace();
+        cluster.members.values().forEach(member -> member.stalled = false);
+        cluster.run(AGES);
+        cluster.inside("n2", turn -> assertThat(turn.cluster.required()).isEmpty());
+    }
+
     /** P5: the other cluster has used up more numbers than this one was told when it began to follow. */
     @Test
     void aForcedClusterTakesATimelineAboveTheOtherClusters() {

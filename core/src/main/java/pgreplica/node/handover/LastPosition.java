@@ -2,6 +2,7 @@ package pgreplica.node.handover;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.RequiredWal;
@@ -34,6 +35,12 @@ final class LastPosition {
                 .filter(wal -> wal.stopped() && wal.timeline().equals(timeline) && !end.isAfter(wal.end())).isPresent();
         if (!noted) RequiredWalChange.require(turn, new RequiredWal(turn.self(), timeline, end, true));
         return !noted;
+    }
+
+    /** The entry for the WAL up to {@code end} if a standby lacks some of it, in any {@code sync_mode}. */
+    static Optional<RequiredWal> ifLacked(Turn turn, Lsn end) {
+        if (!canBeNoted(turn) || lacking(turn, end).isEmpty()) return Optional.empty();
+        return Optional.of(new RequiredWal(turn.self(), turn.observed.timeline(), end, true));
     }
 
     private static boolean isAtRisk(Turn turn, Lsn end) {

@@ -57,8 +57,11 @@ public final class OtherSite {
         if (!settled) return; // An uncommitted entry may still take effect.
         boolean whole = written.isAfter(Lsn.ZERO) && level.size() > lagging;
         if (whole) {
+            var required = LastPosition.ifLacked(turn, written);
             Consensus.propose(turn,
                     new ClusterCommand.FollowAnother(turn.observed.systemIdentifier(), turn.observed.timeline()));
+            // That entry ends the sync set and the required WAL, and promote_cluster() here may cancel the switchover.
+            if (required.isPresent()) Consensus.propose(turn, new ClusterCommand.RequireWal(required));
         } else if (Stages.isOverdue(turn, leaving)) {
             String why = "the other cluster has not received everything in time";
             turn.log("follow_cluster() given up: " + why);

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.cluster.ClusterCommand;
+import pgreplica.cluster.Following;
 import pgreplica.cluster.RequiredWal;
 import pgreplica.failover.Rule;
 import pgreplica.instance.DataCondition;
@@ -12,9 +13,11 @@ import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.SlowDisk;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OldData;
+import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.Request;
 import pgreplica.node.state.Peer;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Entry;
@@ -129,6 +132,12 @@ public final class RequiredWalChange {
     private static boolean isVoid(Turn turn) {
         var required = turn.cluster.required();
         if (required.isEmpty()) return false;
+        if (turn.cluster.following() == Following.YES) {
+            boolean lacksHere = OwnData.condition(turn) != DataCondition.WITNESS
+                    && !required.get().isMetBy(turn.observed.timeline(), turn.observed.replayed());
+            return !lacksHere && allStandbysHave(turn, required.get());
+        }
+        if (turn.cluster.following() == Following.ENDS && isPromotedWithLoss(turn)) return true;
         if (!Primary.servesHere(turn)) return turn.leadership.lossAllowed() && turn.leadership.rule() == Rule.OLD_DATA;
         if (isLossAccepted(turn)) return true;
         if (hasOlderMember(turn)) return true;
@@ -136,9 +145,20 @@ public final class RequiredWalChange {
         if (turn.handover().isPresent() || turn.fence.untilMillis() == 0 && !turn.leaving.isToldToStop()) return false;
         // A position that all standbys have does no harm, and is not worth a stall.
         if (turn.server.writes().isSlow() && !required.get().stopped()) return false;
+        return allStandbysHave(turn, required.get());
+    }
+
+    private static boolean isPromotedWithLoss(Turn turn) {
+        for (var request : turn.requests.values()) {
+            if (request.asked() instanceof Request.PromoteCluster promote && promote.allowsLoss()) return true;
+        }
+        return false;
+    }
+
+    private static boolean allStandbysHave(Turn turn, RequiredWal wal) {
         for (var standby : standbys(turn)) {
             var status = standby.status().filter(said -> said.data() == DataCondition.OURS);
-            if (status.isEmpty() || !required.get().isMetBy(status.get().timeline(), status.get().replayed())) {
+            if (status.isEmpty() || !wal.isMetBy(status.get().timeline(), status.get().replayed())) {
                 return false;
             }
         }
