@@ -33,10 +33,6 @@ public final class OtherSite {
         return Optional.empty();
     }
 
-    static boolean isTarget(Turn turn) {
-        return turn.leaving instanceof HandingOver handover && handover.cause() == Cause.OTHER_SITE;
-    }
-
     /**
      * Writes are refused. This cluster gives its primary up when most of the other one's servers that stream have all
      * that was written, so that the loss of one of them loses nothing. Then the server shuts down.

@@ -73,7 +73,7 @@ public final class Preparation {
                     + " takes long; the switchover goes on, and writes may pause for longer than usual");
         }
         if (!ails(turn)) LastPosition.noteSoFar(turn);
-        boolean unhealthy = ails(turn) && !OtherSite.isTarget(turn);
+        boolean unhealthy = ails(turn) && !Stages.goesToOtherSite(turn);
         Drain.begin(turn, unhealthy ? handover.with(Cause.ILL_HEALTH, handover.otherwise()) : handover);
     }
 
@@ -96,7 +96,7 @@ public final class Preparation {
             else missing--;
         }
         if (missing <= 0) late.clear();
-        if (OtherSite.isTarget(turn)) return List.of();
+        if (Stages.goesToOtherSite(turn)) return List.of();
         if (streams(turn, target) && replaysLate(turn, target)) late.add(target);
         return late;
     }

@@ -40,7 +40,7 @@ public final class Shutdown {
                     + "rewound at its next start");
             waitNoLonger(turn);
         }
-        if (OtherSite.isTarget(turn)) {
+        if (Stages.goesToOtherSite(turn)) {
             OwnServer.restart(turn, false, "the cluster follows another one");
         } else if (hasFailed(turn)) {
             if (!turn.leaving.isToldToStop())

@@ -24,6 +24,10 @@ public final class Stages {
         return turn.leaving.stage().next().contains(Stage.CHECKPOINTING);
     }
 
+    static boolean goesToOtherSite(Turn turn) {
+        return turn.leaving instanceof HandingOver handover && handover.cause() == Cause.OTHER_SITE;
+    }
+
     static void begin(Turn turn, Cause cause, NodeId target, Leaving.Step first) {
         check(mayBegin(turn), "a handover may begin in this stage");
         Leading.noteTried(turn, target);

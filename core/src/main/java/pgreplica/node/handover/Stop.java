@@ -63,7 +63,7 @@ public final class Stop {
             return Optional.of("the other nodes that answer are no majority");
         if (Shutdown.hasFailed(turn)) return Optional.of("no other node has taken over");
         if (begun && isOutOfHand(turn) || turn.leaving.stage().shutsDown()) return Optional.empty();
-        if (OtherSite.isTarget(turn)) return Optional.empty();
+        if (Stages.goesToOtherSite(turn)) return Optional.empty();
         if (!Primary.servesHere(turn)) return Optional.of("no primary serves here");
         if (turn.cluster.paused() && !isRequested(turn)) return Optional.of("automatic failover is paused");
         if (turn.handover().isPresent())
