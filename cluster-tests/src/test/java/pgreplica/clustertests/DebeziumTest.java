@@ -78,7 +78,8 @@ class DebeziumTest {
                 """.formatted(home, password) + printed.replace("=proxy", "=127.0.0.1").replace("=5000", "=" + port));
         return new ChangeReader(cluster,
                 List.of(System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1", "-cp",
-                        "target/test-classes:" + Files.readString(Path.of(LIBRARIES)).strip(),
+                        Path.of("target/test-classes").toAbsolutePath() + ":"
+                                + Files.readString(Path.of(LIBRARIES)).strip(),
                         DebeziumMain.class.getName(), properties.toString()),
                 "\"after\":\\{\"connection\":(-?\\d+),\"id\":(\\d+),");
     }
