@@ -41,6 +41,17 @@ class SimulationTest {
         }
     }
 
+    /** With four nodes, no entry is committed without one of the followers that keep the lease alive. */
+    @Test
+    void noStallFencesThePrimaryOfFourNodes() {
+        for (int kind = 0; kind < Stalls.KINDS; kind++) {
+            var world = running(4);
+            var stalls = new Stalls(world, new Dice(kind, "stalls"), primaryOf(world));
+            int each = kind;
+            assertThatNoException().isThrownBy(() -> stalls.strike(each));
+        }
+    }
+
     /** The standbys have every commit, and cannot know it after a power failure. */
     @Test
     void aNeedlessWaitIsMeasured() {
@@ -65,7 +76,11 @@ class SimulationTest {
     }
 
     private static World running() {
-        var world = new World(1, 3, false, line -> {});
+        return running(3);
+    }
+
+    private static World running(int nodes) {
+        var world = new World(1, nodes, false, line -> {});
         world.tellsWrites = true;
         for (var host : world.hosts) host.boot();
         world.start();

@@ -64,7 +64,7 @@ public final class SlowDisk {
         if (!turn.server.writes().isSlow() || !isNeeded(turn)) return false;
         long most = MOST_TIMEOUTS * turn.settings.electionTimeoutMillis();
         if (isOnlyInMemory(turn, postponed.request()))
-            most = Math.min(most, OTHERS_WRITES * turn.server.writes().slowWriteMillis());
+            most = Math.min(most, place(turn) * OTHERS_WRITES * turn.server.writes().slowWriteMillis());
         boolean overdue = turn.now - postponed.sinceMillis() > most;
         return turn.server.writes().diskWaits() || !overdue && Primary.takingWrites(turn).isPresent();
     }
@@ -86,10 +86,22 @@ public final class SlowDisk {
     private static boolean isNeeded(Turn turn) {
         int answering = 1;
         for (var voter : turn.raft.configuration().voters()) {
-            boolean before = voter.compareTo(turn.raft.self()) < 0 && !turn.raft.leader().equals(Optional.of(voter));
-            if (before && Membership.answers(turn, voter.node())) answering++;
+            if (isFollowerBefore(turn, voter) && Membership.answers(turn, voter.node())) answering++;
         }
         return answering < turn.raft.configuration().majority();
+    }
+
+    /** The followers that keep the lease alive write one after the other, by name. The first one has place 1. */
+    private static int place(Turn turn) {
+        int place = 1;
+        for (var voter : turn.raft.configuration().voters()) {
+            if (isFollowerBefore(turn, voter)) place++;
+        }
+        return Math.min(place, turn.raft.configuration().majority() - 1);
+    }
+
+    private static boolean isFollowerBefore(Turn turn, VoterId voter) {
+        return voter.compareTo(turn.raft.self()) < 0 && !turn.raft.leader().equals(Optional.of(voter));
     }
 
     private static void store(Turn turn) {
