@@ -155,7 +155,6 @@ class CopiesTest {
     /** As after volumes were mixed up, or a state directory was copied for its secret. */
     @Test
     @Guards({P1, P11})
-    @Tag("turn")
     void theStateDirectoryOfAnotherNodeChangesNeitherNameNorData() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
