@@ -55,6 +55,16 @@ class ForceNewClusterTest {
     }
 
     @Test
+    void theAnswerSaysThatAPauseEnds() {
+        cluster.give("n1", request(6, "pause"));
+        cluster.run(1000);
+        loseTheOthers();
+        assertThat(ask("n3").text()).contains("the pause ends");
+        assertThat(ask("n3", "carry_out").text()).contains("the pause ends");
+        assertThat(cluster.member("n3").state.cluster().paused()).isFalse();
+    }
+
+    @Test
     void aConnectedNodeIsNotGivenUp() {
         cluster.loses = (from, sent) -> from.equals(new NodeId("n2"));
         cluster.kill("n1");

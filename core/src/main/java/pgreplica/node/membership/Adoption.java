@@ -55,8 +55,7 @@ public final class Adoption {
             return false;
         }
         String price = " the data of " + turn.self() + ", with WAL up to " + OwnData.end(turn) + " on timeline "
-                + turn.observed.timeline() + "; " + price(turn, followers)
-                + (turn.cluster.paused() ? "; the pause ends, so automatic failover is on again" : "");
+                + turn.observed.timeline() + "; " + price(turn, followers) + ForceNewCluster.endOfPause(turn);
         if (asked.consent().isEmpty()) {
             turn.act(new Action.Reply(requestId, true,
                     "the cluster would adopt" + price + "; to do so: SELECT pg_replica.adopt('" + consent + "')"));

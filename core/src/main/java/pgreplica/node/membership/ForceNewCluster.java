@@ -85,7 +85,12 @@ public final class ForceNewCluster {
             others.append(others.isEmpty() ? "" : ", ").append(member.node());
         }
         return "with its WAL up to " + OwnData.end(turn) + " on timeline " + turn.observed.timeline()
-                + "; given up: " + others + loss(turn);
+                + "; given up: " + others + loss(turn) + endOfPause(turn);
+    }
+
+    /** A new cluster is not paused. */
+    static String endOfPause(Turn turn) {
+        return turn.cluster.paused() ? "; the pause ends, so automatic failover is on again" : "";
     }
 
     private static String loss(Turn turn) {
