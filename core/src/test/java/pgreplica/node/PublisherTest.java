@@ -5,7 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import pgreplica.base.LogPosition;
 import pgreplica.base.Lsn;
+import pgreplica.cluster.ClusterCommand;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
@@ -128,5 +130,30 @@ class PublisherTest {
             Publisher.publish(turn);
         });
         assertThat(table(cluster, "n2", "checks").getFirst().get(2)).isEqualTo("true");
+    }
+
+    @Test
+    void aHistoryOfLongReasonsFitsTheHostsPage() {
+        var cluster = SmallCluster.founded(3);
+        var why = "w".repeat(750);
+        cluster.inside("n2", turn -> {
+            var at = new LogPosition(turn.term(), 1);
+            for (int i = 0; i < 200; i++) {
+                var parent = turn.cluster.latest().orElseThrow().timeline();
+                var next = turn.cluster.nextTimeline();
+                turn.cluster = turn.cluster.apply(at, new ClusterCommand.Appoint(turn.self(), next, parent, "", i, why))
+                        .apply(at, new ClusterCommand.RecordFork(next, parent, new Lsn(Long.MAX_VALUE)));
+            }
+            Publisher.publish(turn);
+        });
+        var tables = cluster.last("n2", Action.Publish.class, it -> it.page() == Action.Page.SETTLED).orElseThrow()
+                .tables();
+        var history = tables.getFirst().rows();
+        assertThat(history).hasSize(200);
+        assertThat(history.getFirst().getLast()).endsWith("w...");
+        assertThat(history.getLast().getLast()).isEqualTo(why);
+        int bytes = tables.stream().flatMap(table -> table.rows().stream())
+                .mapToInt(row -> 4 + 4 * row.size() + String.join("", row).length()).sum();
+        assertThat(bytes).as("of 128 kB, with room for longer names and for check()").isLessThan(100_000);
     }
 }
