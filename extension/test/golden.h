@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 
 static const char *golden_folder;
+static const char *golden_release = GOLDEN_RELEASE;
 
 /* The kept bytes; what this version writes is kept first if it may be and nothing is there. */
 static size_t
@@ -24,7 +25,7 @@ golden_kept(const char *name, const void *written, size_t length, void *out, siz
 	size_t found = 0;
 	FILE *file;
 
-	snprintf(path, sizeof(path), "%s/%s/%s", golden_folder, GOLDEN_RELEASE, name);
+	snprintf(path, sizeof(path), "%s/%s/%s", golden_folder, golden_release, name);
 	file = fopen(path, "r");
 	if (file == NULL && getenv("PGR_GOLDENS") != NULL)
 	{

@@ -1,6 +1,6 @@
 /*
  * golden_files_test.c
- *		The host's small files, as release 1.3.0 wrote them, mean what they meant.
+ *		The host's small files, as releases 1.3.0 and 1.4.0 wrote them, mean what they meant.
  *
  * A plain program that needs no server; see run.sh and golden.h beside it.  It has the sources inside whose readers
  * are static.
@@ -9,11 +9,13 @@
 #include "../src/state/restored.c"
 #include "../src/peers/address_file.c"
 #include "../src/assistant/copied_slots.c"
+#include "../src/restart/single_user.c"
 
 #include <fcntl.h>
 
 #include "rejoin/work.h"
 #include "state/consent.h"
+#include "state/machine_crash.h"
 #include "state/node_table.h"
 #include "wal/standby_signal.h"
 
@@ -67,6 +69,13 @@ stat(const char *path, struct stat *status)
 	status->st_ino = INODE;
 	status->st_mtime += is_start ? 100 : 0;
 	return result;
+}
+
+/* The kernel's boot identifier comes from a file of the test. */
+int
+open(const char *path, int flags, ...)
+{
+	return openat(AT_FDCWD, strcmp(path, "/proc/sys/kernel/random/boot_id") == 0 ? "boot_id" : path, flags, 0600);
 }
 
 /* Replaces a file that this version has just written by its golden. */
@@ -205,6 +214,47 @@ test_nodes_and_addresses(void)
 	CHECK(pgr_address_text(&found[1].addresses[0], text, sizeof(text)) && strcmp(text, "10.0.0.2") == 0);
 }
 
+static void
+test_boot(void)
+{
+	CHECK(pgr_file_write("boot_id", "11111111-2222-4333-8444-555555555555\n", 37));
+	pgr_machine_note_boot();
+	put_golden("pg_replica.boot");
+	CHECK(!pgr_machine_crashed());
+	CHECK(pgr_file_write("boot_id", "11111111-2222-4333-8444-555555555556\n", 37) && pgr_machine_crashed());
+}
+
+/* These files are empty, so the name is all that has to stay. */
+static void
+test_markers(void)
+{
+	CHECK(pgr_file_write("state/stopped_paused", "", 0) && pgr_file_exists(PAUSED_FILE));
+	CHECK(pgr_file_write("pg_replica.identity", "", 0));
+	CHECK(pgr_own_directory_is_copy() && !pgr_identity_is_of_rebuilt_standby());
+}
+
+static void
+test_generation(void)
+{
+	played_control.system_identifier = UINT64CONST(7000000000000000001);
+	CHECK(pgr_identity_write((const uint8 *) "own", 3, why, sizeof(why)));
+	write_generation(12);
+	pgr_own_directory_note(true);
+	put_golden("pg_replica.generation");
+	put_golden("state/data_directory");
+	CHECK(read_generation() == 12 && pgr_own_directory_recognize());
+	write_generation(11);
+	CHECK(!pgr_own_directory_recognize() && pgr_own_directory_is_copy());
+}
+
+static void
+test_rebuilt_standby(void)
+{
+	CHECK(pgr_identity_mark_copy(true));
+	put_golden("pg_replica.identity");
+	CHECK(pgr_identity_is_of_rebuilt_standby() && !pgr_identity_names_a_node());
+}
+
 int
 main(int argc, char **argv)
 {
@@ -219,5 +269,10 @@ main(int argc, char **argv)
 	test_consent_and_label();
 	test_copied_slots();
 	test_nodes_and_addresses();
+	test_boot();
+	test_markers();
+	golden_release = "1.4.0";
+	test_generation();
+	test_rebuilt_standby();
 	return verdict("golden_files_test");
 }

@@ -45,7 +45,7 @@ build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ..
 build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
 "$work/golden_test" "$work" "$PWD/goldens"
-build golden_files_test golden_files_test.c ../src/state/{state_directory,identity,consent,node_table}.c \
+build golden_files_test golden_files_test.c ../src/state/{state_directory,identity,consent,node_table,machine_crash}.c \
     ../src/rejoin/{job_file,backup_label}.c ../src/wal/{timeline_history,standby_signal}.c ../src/settings/nodes.c \
     ../src/base/{files,text,shared_text}.c ../src/peers/socket.c
 "$work/golden_files_test" "$work" "$PWD/goldens"
