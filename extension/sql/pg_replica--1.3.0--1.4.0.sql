@@ -8,7 +8,8 @@ SET LOCAL search_path = pg_catalog, pg_temp;
 --
 -- A table is a part of each publication FOR ALL TABLES, logical decoding shows its rows, and pg_write_all_data can
 -- change them. None of that holds for a system catalog. So the rows are an option of a user mapping, where PostgreSQL
--- keeps the passwords of foreign servers, and pg_replica.settings is a view.
+-- keeps the passwords of foreign servers, and pg_replica.settings is a view. sql/mapping_access.c keeps pg_read_all_data
+-- from reading the option. It is padded to over 64 kB, so that ANALYZE does not copy it into pg_statistic.
 CREATE PROCEDURE pg_replica.prepare_settings()
 LANGUAGE plpgsql
 SET search_path = pg_catalog, pg_temp
@@ -31,13 +32,17 @@ BEGIN
             MESSAGE = 'pg_replica.settings was not made by set(), or its owner is not a superuser',
             HINT = 'If set() has made it, check its rows and give it to a superuser. Otherwise drop it.';
     ELSIF present.relkind = 'r' THEN
-        -- Row security hides the table's rows from pg_read_all_data, and a catalog has none.
-        IF present.has_grants OR NOT EXISTS (SELECT FROM pg_publication WHERE puballtables) AND EXISTS (
-            SELECT FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.member
-            WHERE roleid = 'pg_read_all_data'::regrole AND NOT rolsuper AND NOT rolbypassrls) THEN
+        LOCK pg_replica.settings;
+        -- DROP TABLE would silently take along what users have added: triggers, policies, indexes, columns and the like.
+        IF present.has_grants
+            OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = present.oid AND NOT attisdropped
+                AND (attnum > 3 OR attacl <> '{}'))
+            OR EXISTS (SELECT classid, objid FROM pg_depend
+                WHERE refclassid = 'pg_class'::regclass AND refobjid = present.oid AND deptype = 'a'
+                EXCEPT SELECT tableoid, oid FROM pg_constraint
+                WHERE contype IN ('p', 'n') OR conname = 'only_superusers_write') THEN
             RAISE dependent_objects_still_exist;
         END IF;
-        LOCK pg_replica.settings;
         SELECT coalesce(jsonb_agg(s), '[]') INTO kept FROM pg_replica.settings s;
         ALTER EXTENSION pg_replica DROP TABLE pg_replica.settings;
         DROP TABLE pg_replica.settings;
@@ -73,7 +78,7 @@ BEGIN
     IF NOT EXISTS (SELECT FROM pg_user_mappings WHERE srvname = 'pg_replica_settings' AND umuser = 0) THEN
         CREATE USER MAPPING FOR PUBLIC SERVER pg_replica_settings;
         -- Not in the statement above, whose text can reach the log.
-        UPDATE pg_user_mapping SET umoptions = ARRAY['rows=' || kept::text]
+        UPDATE pg_user_mapping SET umoptions = ARRAY['rows=' || kept::text || repeat(' ', 65536)]
         WHERE umuser = 0 AND umserver = (SELECT oid FROM pg_foreign_server WHERE srvname = 'pg_replica_settings');
     END IF;
     -- A user mapping cannot be a member of an extension, and DROP EXTENSION would need CASCADE.
@@ -81,8 +86,8 @@ BEGIN
     WHERE classid = 'pg_user_mapping'::regclass AND objid = umid AND srvname = 'pg_replica_settings' AND deptype = 'n';
 EXCEPTION WHEN dependent_objects_still_exist THEN
     RAISE WARNING 'pg_replica.settings stays a table, which logical replication publishes'
-        USING DETAIL = 'It has grants or dependent objects, or it hides its rows from members of pg_read_all_data.',
-            HINT = 'Remove those grants, objects or memberships. The next set() then makes it a view.';
+        USING DETAIL = 'It has grants, added columns, or dependent objects such as views, triggers or policies.',
+            HINT = 'Remove them. The next set() then makes it a view.';
 END
 $$;
 COMMENT ON PROCEDURE pg_replica.prepare_settings() IS 'creates pg_replica.settings for set()';
@@ -131,6 +136,21 @@ BEGIN
     END IF;
     -- A value in quotes, as in postgresql.conf, perhaps with the comment that follows it there.
     quoted := substring(value FROM $re$^\s*'((?:[^'\\]|''|\\.)*)'\s*(?:#.*)?\Z$re$);
+    -- The quotes of '/my dir/script' are for the shell, and stay. Only the files tell it from '/bin/script argument'.
+    IF name ~ '_command$' AND quoted ~ '^[^ ]*/' AND quoted ~ '[^[:alnum:]_./-]' THEN
+        BEGIN
+            IF NOT (pg_stat_file(quoted, true)).isdir THEN
+                quoted := NULL;
+            ELSIF quoted !~ '[%''"$;|<>=~]| [-/]'
+                AND (pg_stat_file(split_part(quoted, ' ', 1), true)).isdir IS NOT false THEN
+                RAISE WARNING 'the primary has no such program, so the whole text in quotes is taken as its path'
+                    USING HINT = 'If the text includes arguments, repeat the call without the quotes.';
+                quoted := NULL;
+            END IF;
+        EXCEPTION WHEN insufficient_privilege OR wrong_object_type OR system_error OR internal_error THEN
+            NULL; -- not a path that the server could run, such as one that is too long
+        END;
+    END IF;
     IF strpos(quoted, E'\\') > 0 OR name ~ '_command$' AND value ~ '^ *"[^"]* [-%][^"]*" *$' THEN
         RAISE invalid_parameter_value USING MESSAGE = 'write this value as SHOW prints it, without the quotes around it';
     END IF;
@@ -158,7 +178,9 @@ BEGIN
         DELETE FROM pg_replica.settings s WHERE s.name = name AND s.node = node;
         INSERT INTO pg_replica.settings SELECT name, node, value WHERE value IS NOT NULL;
     ELSE
-        UPDATE pg_user_mapping SET umoptions = ARRAY(SELECT 'rows=' || coalesce(jsonb_agg(wanted), '[]')::text
+        -- ANALYZE does not copy an array of over 64 kB into pg_statistic.
+        UPDATE pg_user_mapping SET umoptions = ARRAY(
+            SELECT 'rows=' || coalesce(jsonb_agg(wanted), '[]')::text || repeat(' ', 65536)
             FROM (SELECT * FROM pg_replica.settings s WHERE (s.name, s.node) <> (name, node)
                 UNION ALL SELECT name, node, value WHERE value IS NOT NULL) wanted)
         WHERE umuser = 0 AND umserver = (SELECT f.oid FROM pg_foreign_server f WHERE srvname = 'pg_replica_settings');

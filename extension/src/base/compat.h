@@ -244,6 +244,17 @@ pgr_find_setting(const char *name)
 #define PGR_EXECUTOR_RUN_VALUES query, direction, count, execute_once
 #endif
 
+/* The arguments of ExecutorCheckPerms_hook, and an element of "permissions". */
+#if PG_VERSION_NUM >= 160000
+#define PGR_CHECK_PERMS_ARGUMENTS List *range_table, List *permissions, bool raises
+#define PGR_CHECK_PERMS_VALUES range_table, permissions, raises
+#define PgrPermission RTEPermissionInfo
+#else
+#define PGR_CHECK_PERMS_ARGUMENTS List *permissions, bool raises
+#define PGR_CHECK_PERMS_VALUES permissions, raises
+#define PgrPermission RangeTblEntry
+#endif
+
 /* The beginnings of the names of functions that a standby refuses because it cannot decode WAL. */
 #if PG_VERSION_NUM >= 160000
 #define PGR_FUNCTIONS_THAT_DECODE

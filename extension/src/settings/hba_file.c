@@ -91,6 +91,16 @@ pgr_hba_block(const char *text)
 	return end == NULL ? "" : pnstrdup(begin, end - begin);
 }
 
+bool
+pgr_hba_rejects_after_block(const char *text)
+{
+	const char *begin = strstr(text, BLOCK_BEGIN);
+	const char *end = begin == NULL ? NULL : end_of_block(begin);
+
+	return end != NULL &&
+		   pgr_session_value("SELECT 'yes' WHERE $1 ~ '(?n)^[ \t]*host[^#]*[ \t]reject[[:>:]]'", end) != NULL;
+}
+
 static char *
 block_of(Oid table, const char *rules)
 {

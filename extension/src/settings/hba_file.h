@@ -20,6 +20,9 @@ extern bool pgr_hba_has_block(const char *text, Oid table);
 /* The block of shared rules with its two marks, or an empty text. */
 extern char *pgr_hba_block(const char *text);
 
+/* Whether a "reject" rule for TCP follows the block, so that a shared rule can override it.  Needs a transaction. */
+extern bool pgr_hba_rejects_after_block(const char *text);
+
 /*
  * The file's text with these shared rules, or without any if "rules" is NULL.  Raises an error for a rule that may not
  * be shared.  Needs a transaction.

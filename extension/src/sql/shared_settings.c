@@ -40,6 +40,7 @@
 #include "settings/hba_file.h"
 #include "settings/raised.h"
 #include "sql/installation.h"
+#include "sql/mapping_access.h"
 #include "sql/shared_settings.h"
 #include "state/facts.h"
 #include "state/node_table.h"
@@ -399,6 +400,9 @@ apply_here(const char *name, const char **answer)
 	/* Reading the view marks the settings that need a restart, in this process. */
 	(void) pgr_session_value("SELECT count(*) FROM pg_file_settings", NULL);
 	answer[0] = answer[1][0] != '\0' ? "refused" : strcmp(name, HBA) == 0 ? "in effect" : pgr_next_start_state_of(name);
+	if (answer[1][0] == '\0' && strcmp(name, HBA) == 0 && pgr_hba_rejects_after_block(pgr_hba_read()))
+		answer[1] =
+			"the shared rules come before this node's own \"reject\" rules; move those above them if they must win";
 }
 
 /* apply_setting(name, node): runs with its owner's rights, and every role has EXECUTE. */
@@ -471,4 +475,5 @@ pgr_shared_settings_init(void)
 							 &shares_settings, true, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	previous_object_access = object_access_hook_str;
 	object_access_hook_str = refuse_alter_system;
+	pgr_mapping_access_init();
 }

@@ -27,6 +27,18 @@ import pgreplica.harness.wire.SqlFailure;
 class SettingsViewTest {
     private static final String KIND = "select relkind from pg_class where oid = 'pg_replica.settings'::regclass";
     private static final String FORMER = "drop extension pg_replica; create extension pg_replica version '1.3.0'";
+    /** Gives a notice for each table or view in which the role finds the secret. */
+    private static final String SEARCH_AS_APP = """
+            analyze pg_user_mapping; set role app;
+            do $$ declare relation regclass; has_it boolean; begin
+                for relation in select oid from pg_class where relkind in ('r', 'v') loop
+                    begin
+                        execute format('select bool_or(r::text ~ ''marked[_]secret'') from %s r', relation) into has_it;
+                        if has_it then raise notice '%', relation; end if;
+                    exception when insufficient_privilege or feature_not_supported then null;
+                    end;
+                end loop;
+            end $$""";
 
     @Test
     @Guards(P12)
@@ -95,20 +107,78 @@ class SettingsViewTest {
 
     @Test
     @Guards(P12)
-    @Tag("turn")
-    void theUpdateShowsNoValueToAReaderOfAllData() throws IOException, SqlFailure {
+    @Tag("essential")
+    void aReaderOfAllDataFindsNoValue() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(1).start()) {
             cluster.prepareLedger();
             var node = cluster.awaitPrimary();
             node.sql(FORMER + "; grant pg_read_all_data to app");
-            set(node, "work_mem", "77MB");
-            assertThat(ask(node, "alter extension pg_replica update")).anyMatch(it -> it.contains("stays a table"));
-            set(node, "work_mem", "78MB");
-            assertThat(node.sql("table pg_user_mapping").values()).isEmpty();
-
-            ask(node, "create publication everything for all tables");
-            set(node, "work_mem", "79MB");
+            set(node, "my.password", "marked_secret");
+            ask(node, "set role app; table pg_user_mapping");
+            ask(node, "alter extension pg_replica update");
             assertThat(node.sql(KIND).single()).isEqualTo("v");
+            assertThat(ask(node, SEARCH_AS_APP)).isEmpty();
+
+            node.sql("drop extension pg_replica; create extension pg_replica");
+            set(node, "my.password", "marked_secret");
+            assertThat(ask(node, SEARCH_AS_APP)).isEmpty();
+            for (var read : List.of("select umoptions from pg_user_mapping", "copy pg_user_mapping to stdout",
+                    "select from pg_user_mapping where umoptions[1]::int = 0", "table pg_toast.pg_toast_1418",
+                    "select from information_schema._pg_user_mappings where umoptions[1]::int = 0",
+                    "create temp view mine as table pg_user_mapping; table mine")) {
+                assertThatThrownBy(() -> ask(node, "set role app; " + read), read)
+                        .hasMessageContaining("permission denied for the options");
+            }
+            ask(node, "set role app; select oid, umuser, umserver from pg_user_mapping; table pg_user_mappings;"
+                    + " table information_schema.user_mapping_options");
+            node.sql("alter role app bypassrls");
+            assertThat(ask(node, SEARCH_AS_APP)).singleElement().asString().endsWith("pg_user_mapping");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    @Tag("essential")
+    void theTableStaysWithWhatUsersHaveAddedToIt() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(1).start()) {
+            cluster.prepareLedger();
+            var node = cluster.awaitPrimary();
+            for (var added : List.of("create policy mine on %s using (true)", "create index on %s (node)",
+                    "create trigger mine before update on %s for each row"
+                            + " execute function suppress_redundant_updates_trigger()",
+                    "alter table %s add check (name <> 'fsync')", "alter table %s add note text",
+                    "grant select (name) on %s to app")) {
+                node.sql(FORMER);
+                set(node, "work_mem", "77MB");
+                node.sql(added.formatted("pg_replica.settings"));
+                assertThat(ask(node, "alter extension pg_replica update")).as(added)
+                        .anyMatch(it -> it.contains("stays a table"));
+                assertThat(set(node, "work_mem", "78MB")).anyMatch(it -> it.endsWith("in effect"));
+                assertThat(node.sql(KIND).single()).isEqualTo("r");
+            }
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    @Tag("essential")
+    void thePathOfAProgramKeepsItsQuotes() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(1).start()) {
+            cluster.prepareLedger();
+            var node = cluster.awaitPrimary();
+            var script = Files.createFile(node.files().data().resolve("my - script"));
+            var call = "call pg_replica.set('archive_cleanup_command', $$'%s'$$)";
+            for (var path : List.of(script.toString(), "./my - script", "/not here/script")) {
+                assertThat(ask(node, call.formatted(path))).as(path).hasSize(path.startsWith("/not") ? 2 : 1);
+                awaitValue(List.of(node), "archive_cleanup_command", "'" + path + "'");
+            }
+            for (var command : List.of("/bin/true", "/bin/true dir/file", "/missing/clean %r", "exit 0",
+                    "/bin/true " + "x".repeat(300))) {
+                assertThat(ask(node, call.formatted(command))).as(command).hasSize(1);
+                awaitValue(List.of(node), "archive_cleanup_command", command);
+            }
         }
     }
 
@@ -152,6 +222,10 @@ class SettingsViewTest {
             }
             assertThat(set(node, "my.text", "x".repeat(16000))).hasSize(1);
             assertThat(set(node, "pg_hba.conf", "\n".repeat(500_000))).singleElement().asString().endsWith("in effect");
+            Files.writeString(node.files().hba(),
+                    Files.readString(node.files().hba()) + "host all app 192.0.2.1/32 reject\n");
+            assertThat(set(node, "pg_hba.conf", "host all all 192.0.2.0/24 md5")).singleElement().asString()
+                    .contains("in effect: the shared rules come before");
 
             set(node, "pg_replica.last_primary_wait", "300");
             assertThat(node.sql("select fix from pg_replica.check()").column(0)).contains("Write 300s or 300ms.");
