@@ -145,6 +145,8 @@ class DifferentialTest {
             side.note("pg_promote()", Side.outcome(session, "select pg_promote()"));
             side.setEverywhere("lock_timeout", "1h");
             side.note("ALTER SYSTEM of a shared setting", Side.outcome(session, "alter system reset lock_timeout"));
+            side.note("pg_read_all_data reads pg_user_mapping", Side.outcome(session,
+                    "do $$ begin set local role pg_read_all_data; perform umoptions from pg_user_mapping; end $$"));
         }
         for (var name : List.of("backup", "n2_i1_t3")) {
             side.noteSuccess("replication connection named " + name, Side.client(primary, "psql", "-Xc",
