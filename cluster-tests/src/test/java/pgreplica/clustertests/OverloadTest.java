@@ -50,8 +50,40 @@ class OverloadTest {
             assertThat(load.failoversWithin(LOADED)).as(cluster::describe).isLessThanOrEqualTo(1);
             assertThat(load.commits()).isPositive();
             assertThat(cluster.nodes()).anyMatch(node -> node.log().contains("could not fork new process"));
-            assertThat(load.killPrimary()).isLessThan((double) Cluster.PRIMARY_LIMIT.toMillis());
+            var primary = load.lastPromoted();
+            if (primary.processesTitled("walsender").isEmpty()) expectWaitForCommitsOf(primary, cluster);
+            else assertThat(load.killPrimary()).isLessThan((double) Cluster.PRIMARY_LIMIT.toMillis());
         }
+    }
+
+    /** The standbys can lose the race for the processes of a new primary. Here they are made to. */
+    @Test
+    @Guards(P11)
+    void aPrimaryWithNoProcessLeftForWalSendersIsWaitedFor() {
+        try (var cluster = Cluster.of(3).start();
+                var load = new FollowingLoad(cluster, FollowingLoad.Limit.PROCESSES)) {
+            var first = load.lastPromoted();
+            Await.comesTrue(LOADED, () -> !load.lastPromoted().equals(first));
+            var primary = load.lastPromoted();
+            Await.condition("clients have all processes", Duration.ofMinutes(2), () -> {
+                primary.processesTitled("walsender")
+                        .forEach(sender -> ProcessHandle.of(sender).ifPresent(ProcessHandle::destroy));
+                return !Await.comesTrue(Duration.ofSeconds(8), () -> !primary.processesTitled("walsender").isEmpty());
+            }, cluster::describe);
+            expectWaitForCommitsOf(primary, cluster);
+        }
+    }
+
+    /** Clients have left no process for a WAL sender, so their commits are on the primary alone. */
+    private static void expectWaitForCommitsOf(Node primary, Cluster cluster) {
+        var standbys = cluster.others(primary);
+        assertThat(primary.log()).contains("could not fork new process", "no node is promoted that lacks WAL up to");
+        primary.kill();
+        Await.condition("the standbys wait for its commits", Cluster.PRIMARY_LIMIT,
+                () -> standbys.stream().anyMatch(node -> node.log().contains("(" + primary + " had WAL up to")),
+                cluster::describe);
+        long mark = primary.logMark();
+        primary.start().awaitLog("writes are accepted here", mark, Cluster.WHOLE_LIMIT);
     }
 
     private static boolean complains(Node node) {

@@ -100,7 +100,8 @@ public final class FollowingLoad implements AutoCloseable {
         return (System.nanoTime() - instant) / 1e6;
     }
 
-    private Node lastPromoted() {
+    /** The primary, found without a session. */
+    public Node lastPromoted() {
         return Collections.max(cluster.nodes(), Comparator.comparingInt(node -> PROMOTION.matcher(node.log()).results()
                 .mapToInt(found -> Integer.parseInt(found.group(1))).max().orElse(0)));
     }
