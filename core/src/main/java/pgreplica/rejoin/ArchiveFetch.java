@@ -18,15 +18,18 @@ record ArchiveFetch(Job job) {
         if (command.isEmpty() || control == null) return false;
         // If the primary does not answer, the attempt fails, and the next one asks again.
         var missing = MissingWal.askOf(new Source(job, job.source));
+        var begin = RecoveryStart.of(job.disk, "backup_label", control);
         try {
-            if (String.join("", job.disk.ifAny(Call.READ, LAST_TIME)).equals(control.redo().toString()))
+            if (!control.systemIdentifier().equals(missing.systemIdentifier()))
+                throw new Failed("its data has another system identifier");
+            if (String.join("", job.disk.ifAny(Call.READ, LAST_TIME)).equals(begin.redo().toString()))
                 throw new Failed("the WAL that it fetched before did not help");
-            if (!missing.leadsThrough(control.timeline(), control.redo()))
+            if (!missing.leadsThrough(begin.timeline(), begin.redo()))
                 throw new Failed("the primary's history lacks its last checkpoint");
-            var segments = missing.segments(control.redo(), control.checkpoint(), control.segmentSize());
+            var segments = missing.segments(begin.redo(), begin.checkpoint(), control.segmentSize());
             fetch(command, segments, control.segmentSize());
             moveIn(segments);
-            job.disk.must(Call.WRITE, "write", LAST_TIME, control.redo().toString());
+            job.disk.must(Call.WRITE, "write", LAST_TIME, begin.redo().toString());
             job.log("pg_replica fetched " + segments.size() + " WAL files with restore_command, so this node keeps "
                     + "its data and is not cloned");
             return true;

@@ -4,7 +4,6 @@ import static pgreplica.rejoin.Layout.CLONE;
 import static pgreplica.rejoin.Layout.WAL;
 
 import java.util.List;
-import pgreplica.base.Lsn;
 
 /**
  * A copy of the data that an operator's command makes: pg_replica.clone_command.
@@ -16,9 +15,6 @@ import pgreplica.base.Lsn;
 record CloneCommand(Job job, Source primary) {
     private static final String COPY_WAL = CLONE + "/" + WAL;
     private static final String LABEL = CLONE + "/backup_label";
-
-    /** The position from which the copy needs WAL. A server that lacks its checkpoint finds nobody to follow. */
-    private record Begin(long timeline, Lsn redo, Lsn checkpoint) {}
 
     void run(String command) {
         job.disk.removeTree(CLONE);
@@ -60,23 +56,12 @@ record CloneCommand(Job job, Source primary) {
             throw failed("brought the backup that this node was cloned from before");
         }
         placeWal();
-        var begin = begin(control);
+        var begin = RecoveryStart.of(job.disk, LABEL, control);
         if (!missing.leadsThrough(begin.timeline(), begin.redo())) {
             throw failed("brought data of timeline " + begin.timeline() + ", which the cluster had left before "
                     + begin.redo());
         }
         completeWal(missing.segments(begin.redo(), begin.checkpoint(), control.segmentSize()), control.segmentSize());
-    }
-
-    /** A copy without a label was taken at one moment, and begins with its last checkpoint. */
-    private Begin begin(Control control) {
-        var label = new Scan(String.join(" ", job.disk.ifAny(Call.READ, LABEL)));
-        var redo = label.past("START WAL LOCATION:").lsn();
-        long timeline = label.past("(file").hex(8);
-        label.hex(16);
-        var checkpoint = label.past(") CHECKPOINT LOCATION:").lsn();
-        return label.fits() ? new Begin(timeline, redo, checkpoint)
-                : new Begin(control.timeline(), control.redo(), control.checkpoint());
     }
 
     /** The copy's pg_wal has to be where it can be renamed from, as pg_basebackup's (--waldir). */

@@ -48,6 +48,24 @@ class ArchiveFetchTest {
     }
 
     @Test
+    void aRestoredBackupGetsTheWalFromItsLabelOn() throws IOException {
+        node.disk.put(Layout.CONTROL, "1 0 4096 2 0/3028 0/3028 20000 0 0/0");
+        node.disk.put("backup_label",
+                "START WAL LOCATION: 0/1028 (file " + PlayedNode.COMMON + ")\nCHECKPOINT LOCATION: 0/1028\n");
+        node.succeeds("clone");
+        assertThat(node.read("base/1/1")).isEqualTo("old");
+        assertThat(node.ran).hasSize(4);
+        assertThat(node.read("pg_wal/" + PlayedNode.COMMON)).isEqualTo(WHOLE);
+    }
+
+    @Test
+    void dataOfAnotherSystemIsCloned() throws IOException {
+        node.answers.put("IDENTIFY_SYSTEM", List.of("8", "3"));
+        node.succeeds("clone");
+        assertThat(node.read("base/1/1")).isEqualTo("new");
+    }
+
+    @Test
     void aSegmentThatIsNotWholeMeansACloneAndLeavesTheOwnWal() throws IOException {
         archiveLacks = "000000020000000000000003";
         node.programs.put("pg_basebackup", _ -> false);
