@@ -121,6 +121,28 @@ hangs(void)
 	CHECK_OR_SAY(!pgr_assistant_disks_are_well(why, sizeof(why)), " after the limit");
 }
 
+/* A trial write has waited for 6 s, and began "pause_ms" after one that took 8 s.  There is no block device. */
+static bool
+is_loaded(int64 pause_ms, XLogRecPtr flushed)
+{
+	int64 begun = pgr_now_ms() - 6000;
+
+	pg_atomic_write_u64(&assistant.probe_begun_ms, begun);
+	pg_atomic_write_u64(&assistant.probe_slow_ms, 8000);
+	pg_atomic_write_u64(&assistant.probe_slow_end_ms, begun - pause_ms);
+	return pgr_disk_look(flushed).loaded;
+}
+
+static void
+load_or_hang(void)
+{
+	CHECK_OR_SAY(is_loaded(PROBE_INTERVAL_MS, 1000), " if one write after the other is slow");
+	CHECK_OR_SAY(!is_loaded(2 * PROBE_INTERVAL_MS, 2000), " if the disk was quick between two hangs");
+	CHECK_OR_SAY(is_loaded(2 * PROBE_INTERVAL_MS, 2000 + LOAD_WAL_BYTES), " after a bulk load");
+	pg_atomic_write_u32(&assistant.probe_errno, ENOSPC);
+	CHECK_OR_SAY(!is_loaded(PROBE_INTERVAL_MS, 2000 + LOAD_WAL_BYTES), " if the disk is full");
+}
+
 /* /proc stands for another disk than that of pg_wal.  Nothing is opened there. */
 static void
 tablespace_fails(void)
@@ -145,6 +167,7 @@ main(int argc, char **argv)
 	if (sigsetjmp(done, 0) == 0)
 		pgr_probe_loop();
 	hangs();
+	load_or_hang();
 	tablespace_fails();
 	return verdict("disk_test");
 }

@@ -229,6 +229,7 @@ typedef struct PgrDiskPace
 	bool waits;	 /* a trial write is overdue, was so a moment ago, or has met an I/O error */
 	bool busy;	 /* it is overdue, and its disk finishes other writes */
 	int slow_ms; /* how long a recent one took that was slow; 0: none was */
+	bool loaded; /* a load may explain why it waits */
 } PgrDiskPace;
 
 /* Called several times a second, so that a busy disk does not count as hung.  "flushed" is the WAL position, if known.

@@ -35,7 +35,8 @@
 #define PROBE_LIMIT_MS 5000 /* a disk that finishes no write for so long hangs */
 #define PROBE_SLOW_MS Max(250, pgr_election_timeout / 3)
 #define SLOW_REMEMBERED_MS 30000
-#define BUSY_SECTORS 512
+#define LOAD_WAL_BYTES (16 * 1024 * 1024)
+#define BUSY_SECTORS 2048
 #define BUSY_LIMIT_MS 60000 /* a device may work for others, and hang for this server */
 
 #define PROBE_PATH(directory) pgr_sprintf("%s/" PGR_STORE_ROOM, directory)
@@ -281,23 +282,56 @@ is_busy(int64 begun)
 	return begun != 0 && busy > begun && pgr_now_ms() - busy <= PROBE_LIMIT_MS;
 }
 
+/* Whether much WAL was flushed within SLOW_REMEMBERED_MS, at most BUSY_LIMIT_MS ago. */
+static bool
+has_written_much(int64 now, XLogRecPtr flushed)
+{
+	static int64 since_ms = 0;
+	static int64 until_ms = 0;
+	static XLogRecPtr from = InvalidXLogRecPtr;
+	bool much = from != InvalidXLogRecPtr && flushed >= from + LOAD_WAL_BYTES;
+
+	if (much)
+		until_ms = now + BUSY_LIMIT_MS;
+	if (much || from == InvalidXLogRecPtr || now - since_ms > SLOW_REMEMBERED_MS)
+	{
+		since_ms = now;
+		from = flushed;
+	}
+	return now < until_ms;
+}
+
 PgrDiskPace
 pgr_disk_look(XLogRecPtr flushed)
 {
+	static bool loaded = false;
 	int64 now = pgr_now_ms();
 	int64 begun = pg_atomic_read_u64(&pgr_assistant->probe_begun_ms);
 	int64 slow = pg_atomic_read_u64(&pgr_assistant->probe_slow_ms);
-	int64 since_slow = now - (int64) pg_atomic_read_u64(&pgr_assistant->probe_slow_end_ms);
+	int64 slow_end = pg_atomic_read_u64(&pgr_assistant->probe_slow_end_ms);
 	uint32 failure = pg_atomic_read_u32(&pgr_assistant->probe_errno);
 	bool overdue = begun != 0 && now - begun >= PROBE_SLOW_MS;
+	bool writes_much = has_written_much(now, flushed);
 
+	/* One hiccup is forgotten soon. */
+	if (now - slow_end >= Min(10 * slow, SLOW_REMEMBERED_MS))
+		slow = 0;
 	if (overdue)
+	{
+		bool stays_slow = slow >= pgr_election_timeout && begun - slow_end < 2 * PROBE_INTERVAL_MS;
+
 		note_other_writes(begun, flushed);
+		/* Without a block device nothing shows whether the disk works, so the WAL before the stall has to do. */
+		loaded = stays_slow || (writes_much && now - begun > PROBE_LIMIT_MS &&
+								sectors_written(pg_atomic_read_u64(&pgr_assistant->probe_device)) == 0);
+	}
+	else if (slow == 0)
+		loaded = false;
 	return (PgrDiskPace){
-		.waits = overdue || since_slow < PROBE_INTERVAL_MS / 3 || failure == EIO || failure == EROFS,
+		.waits = overdue || now - slow_end < PROBE_INTERVAL_MS / 3 || failure == EIO || failure == EROFS,
 		.busy = is_busy(begun),
-		/* One hiccup is forgotten soon. */
-		.slow_ms = since_slow < Min(10 * slow, SLOW_REMEMBERED_MS) ? (int) Min(slow, BUSY_LIMIT_MS) : 0,
+		.slow_ms = (int) Min(slow, BUSY_LIMIT_MS),
+		.loaded = loaded && failure == 0,
 	};
 }
 

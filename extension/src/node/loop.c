@@ -66,8 +66,7 @@ tell_observation(PgrLoop *loop, int64 now)
 		/* The setting is read first, so that the observation covers all that a former setting confirmed. */
 		pgr_sync_look(&sync);
 	}
-	pgr_observe(&seen);
-	pgr_loop_tell_writes(loop, &seen);
+	pgr_loop_observe_with_writes(loop, &seen);
 	loop->observed_ms = now;
 	news = !pgr_sync_looks_the_same(&sync, &loop->sync);
 	if (loop->tell_anyway || news || !pgr_observed_the_same(&seen, &loop->seen))
@@ -95,6 +94,7 @@ tell_commits(PgrLoop *loop, int64 now)
 static void
 tell_seal(PgrLoop *loop, int64 now)
 {
+	int64 term = loop->seal_term;
 	bool closed;
 
 	if (!loop->sealing)
@@ -103,8 +103,8 @@ tell_seal(PgrLoop *loop, int64 now)
 	if (!closed && now < loop->seal_until_ms)
 		return;
 	loop->sealing = false;
-	pgr_observe(&loop->seen);
-	pgr_event_sealed(&loop->event, loop->seal_term, closed, &loop->seen);
+	pgr_loop_observe_with_writes(loop, &loop->seen);
+	pgr_event_sealed(&loop->event, term, closed, &loop->seen);
 	pgr_loop_step(loop);
 }
 

@@ -117,7 +117,7 @@ extern void pgr_loop_tell_overload(PgrLoop *loop);
 extern void pgr_loop_measure_silence(const PgrLoop *loop, const char *sender);
 
 /* node/loop_writes.c: before an observation is told, and after the first step. */
-extern void pgr_loop_tell_writes(PgrLoop *loop, const PgrObservation *seen);
+extern void pgr_loop_observe_with_writes(PgrLoop *loop, PgrObservation *seen);
 extern void pgr_loop_tell_recalled(PgrLoop *loop);
 
 /* node/loop_state.c: marks the loop as broken, with this problem. */

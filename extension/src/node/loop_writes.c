@@ -38,20 +38,37 @@ commits_end(const PgrObservation *seen)
 	return PG_INT64_MAX;
 }
 
-void
-pgr_loop_tell_writes(PgrLoop *loop, const PgrObservation *seen)
+static void
+tell_writes(PgrLoop *loop, const PgrObservation *seen)
 {
 	static XLogRecPtr told_end = InvalidXLogRecPtr;
 	static PgrDiskPace told;
 	XLogRecPtr end = commits_end(seen);
 	PgrDiskPace disk = pgr_disk_look(seen->flushed_lsn);
 
-	if (end == told_end && disk.waits == told.waits && disk.slow_ms == told.slow_ms)
+	if (end == told_end && disk.waits == told.waits && disk.slow_ms == told.slow_ms && disk.loaded == told.loaded)
 		return;
 	told_end = end;
 	told = disk;
-	pgr_event_writes_seen(&loop->event, end, disk.waits, disk.slow_ms);
+	pgr_event_writes_seen(&loop->event, end, disk.waits, disk.slow_ms, disk.loaded);
 	pgr_loop_step(loop);
+}
+
+/*
+ * The core relies on finding every acknowledged commit in the first observation after it has closed the fence.  It may
+ * close the fence at any event, so the server is observed again if that has happened here.
+ */
+void
+pgr_loop_observe_with_writes(PgrLoop *loop, PgrObservation *seen)
+{
+	bool had_lease;
+
+	do
+	{
+		had_lease = pg_atomic_read_u64(&pgr_fence->deadline) != 0;
+		pgr_observe(seen);
+		tell_writes(loop, seen);
+	} while (had_lease && pg_atomic_read_u64(&pgr_fence->deadline) == 0);
 }
 
 void

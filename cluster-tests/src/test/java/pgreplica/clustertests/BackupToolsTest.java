@@ -76,7 +76,10 @@ class BackupToolsTest {
             // As after join(), which writes the name into the data directory.
             Files.writeString(cloned.files().data().resolve("postgresql.auto.conf"),
                     "pg_replica.node_name = '" + second + "'\n", StandardOpenOption.APPEND);
+            mark = cloned.logMark();
             cloned.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            assertThat(cloned.logSince(mark)).contains("keeps its data and is not cloned")
+                    .doesNotContain("takes the copy from");
             writer.awaitRows(20).stop();
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);

@@ -6,6 +6,9 @@ import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P13;
 
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -19,6 +22,7 @@ import pgreplica.harness.Node;
 import pgreplica.harness.Writer;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Cgroups;
+import pgreplica.harness.run.Ports;
 import pgreplica.harness.run.ProcessTable;
 
 /** Faults of an asynchronous cluster in which waiting, or a failover, would save nothing. */
@@ -63,6 +67,58 @@ class NeedlessWaitTest {
             standby.start();
 
             assertThat(cluster.awaitPrimaryOtherThan(primary).sql("table orders").single()).isEqualTo("1");
+        }
+    }
+
+    @Test
+    @Tag("turn")
+    @Guards(P11)
+    void aPrimaryThatWasStoppedIsNotWaitedForAfterARestartOfAllNodes() {
+        try (var cluster = Cluster.of(3).set("autovacuum", "off").create()) {
+            var standby = cluster.node("n2");
+            var witness = cluster.node("n3");
+            witness.reconfigure(Map.of("pg_replica.witness", "on"));
+            cluster.startAll();
+            var primary = cluster.awaitPrimary();
+            primary.sql("create extension pg_replica");
+            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            primary.sql("create table orders as select 1");
+            awaitMember(primary, standby, "received_lsn >= pg_current_wal_insert_lsn()");
+            standby.stop();
+            awaitMember(primary, standby, "last_heard_ms > 1000");
+            primary.sql("checkpoint");
+            primary.stop();
+            witness.stop();
+            witness.start();
+            standby.start();
+            assertThat(cluster.awaitPrimaryOtherThan(primary).sql("table orders").single()).isEqualTo("1");
+        }
+    }
+
+    @Test
+    @Tag("turn")
+    @Guards(P13)
+    void theLongestSilenceOfTheLeaderIsAMetric() {
+        try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "3000").create()) {
+            int port = Ports.reserve(1, cluster.blueprint().home()).getFirst();
+            cluster.node("n2").reconfigure(Map.of("pg_replica.http_listen", "127.0.0.1:" + port));
+            cluster.startAll();
+            var primary = cluster.awaitWhole().awaitPrimary();
+            assertThat(Await.comesTrue(Duration.ofSeconds(4), () -> silence(port) >= 2.5)).isFalse();
+            assertThat(silence(port)).as("a heartbeat comes each second").isGreaterThan(0.5);
+            primary.freeze();
+            cluster.awaitPrimaryOtherThan(primary);
+            assertThat(silence(port)).isBetween(2.5, 7.0);
+        }
+    }
+
+    private static double silence(int port) {
+        var metric = "pg_replica_leader_silence_max_seconds ";
+        try (var page = URI.create("http://127.0.0.1:" + port + "/metrics").toURL().openStream()) {
+            return Double.parseDouble(new String(page.readAllBytes(), StandardCharsets.UTF_8).lines()
+                    .filter(line -> line.startsWith(metric)).findFirst().orElseThrow().substring(metric.length()));
+        } catch (IOException failure) {
+            throw new UncheckedIOException(failure);
         }
     }
 

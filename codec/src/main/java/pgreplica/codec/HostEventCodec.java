@@ -75,7 +75,7 @@ public final class HostEventCodec {
             case 26 -> new Event.Overloaded(in.number());
             case 27 -> new Event.ZoneConfigured(in.str());
             case 28 -> new Event.WallClockSet(in.i64());
-            case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number());
+            case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number(), in.bool());
             case 31 -> new Event.Recalled(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 34 -> new Event.SmartShutdownSeen();
             default -> throw new Malformed("unknown event " + tag);
@@ -423,11 +423,12 @@ public final class HostEventCodec {
                 begin(out, 21, now);
                 writeRoom(out, room);
             }
-            case Event.WritesSeen(var commitsEnd, var diskWaits, var slowWriteMillis) -> {
+            case Event.WritesSeen(var commitsEnd, var diskWaits, var slowWriteMillis, var diskLoaded) -> {
                 begin(out, 30, now);
                 Words.writeLsn(out, commitsEnd);
                 out.bool(diskWaits);
                 out.u32(slowWriteMillis);
+                out.bool(diskLoaded);
             }
             case Event.Recalled(var followed, var timeline, var commitsEnd) -> {
                 begin(out, 31, now);

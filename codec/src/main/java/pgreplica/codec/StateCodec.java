@@ -224,6 +224,7 @@ final class StateCodec {
         Words.writeLsn(out, server.writes().commitsEnd());
         out.bool(server.writes().diskWaits());
         out.u32(server.writes().slowWriteMillis());
+        out.bool(server.writes().diskLoaded());
         Words.writeTimeline(out, server.commits().timeline());
         Words.writeLsn(out, server.commits().end());
         Words.writeLsn(out, server.told().floor());

@@ -19,7 +19,19 @@ public sealed interface ClusterCommand extends Command {
             implements ClusterCommand {}
 
     /** The promotion to {@code timeline} happened, and this is where it left {@code parent}. */
-    record RecordFork(Timeline timeline, Timeline parent, Lsn fork) implements ClusterCommand {}
+    record RecordFork(Timeline timeline, Timeline parent, Lsn fork) implements ClusterCommand {
+        /**
+         * The primary of a timeline has stopped, and has no commit beyond {@code end}. Every release reads this entry,
+         * and it changes no state, provided that the real fork of the timeline is recorded before it.
+         */
+        public static RecordFork endOf(Timeline timeline, Lsn end) {
+            return new RecordFork(timeline, timeline, end);
+        }
+
+        public boolean isEndOf(Timeline wanted) {
+            return timeline.equals(wanted) && parent.equals(wanted);
+        }
+    }
 
     /** From now on acknowledged commits may be on these members, and an election needs their reports (A8). */
     record SetSync(SyncSet sync) implements ClusterCommand {}

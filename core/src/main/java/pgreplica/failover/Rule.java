@@ -113,7 +113,8 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
             new Rule(120, v -> v.selfObstacle().isPresent() && v.successor().isEmpty(), Decision.WAIT,
                     "no node can be primary",
                     "no reachable node has data that may be trusted",
-                    v -> "this node: " + v.selfObstacle().orElse("") + v.heldBack()),
+                    v -> "this node: " + v.selfObstacle().orElse("") + v.heldBack() + "; " + atStake(v)
+                            + "; start a missing node, or fix a takeover_obstacle of members()"),
             new Rule(130, v -> !v.lossAllowed(), Decision.WAIT,
                     "more would be lost than max_failover_lag allows",
                     "the last known position of the lost primary is too far ahead of every reachable node; "
@@ -147,7 +148,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
     }
 
     private static String atStake(View view) {
-        long bytes = hasCandidate(view) ? view.lossBytes() : 0;
+        long bytes = view.lossBytes();
         return bytes == 0 ? "it is not known whether WAL is missing"
                 : "at least " + bytes + " bytes of WAL are missing";
     }

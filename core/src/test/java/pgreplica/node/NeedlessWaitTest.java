@@ -6,6 +6,8 @@ import static pgreplica.node.Calls.request;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.RequiredWal;
@@ -37,13 +39,17 @@ class NeedlessWaitTest {
     }
 
     private void commit(long bytes, long millis) {
-        cluster.give("n1", new Event.WritesSeen(new Lsn(cluster.member("n1").end.value() + bytes), false, 0));
+        cluster.give("n1", new Event.WritesSeen(new Lsn(cluster.member("n1").end.value() + bytes), false, 0, false));
         writeWithoutCommit(bytes, millis);
     }
 
     private void disk(String name, boolean waits, int slowMillis) {
+        disk(name, waits, slowMillis, false);
+    }
+
+    private void disk(String name, boolean waits, int slowMillis, boolean loaded) {
         var commitsEnd = cluster.member(name).state.server().writes().commitsEnd();
-        cluster.give(name, new Event.WritesSeen(commitsEnd, waits, slowMillis));
+        cluster.give(name, new Event.WritesSeen(commitsEnd, waits, slowMillis, loaded));
     }
 
     private void hang(String name, boolean hangs) {
@@ -82,8 +88,119 @@ class NeedlessWaitTest {
     }
 
     private String problem() {
+        return problem("primary").orElseThrow();
+    }
+
+    private Optional<String> problem(String name) {
         return Checks.rows(new Turn(cluster.member("n2").state, cluster.now)).stream()
-                .filter(row -> row.getFirst().equals("primary")).findFirst().orElseThrow().get(3);
+                .filter(row -> row.getFirst().equals(name)).findFirst().map(row -> row.get(3));
+    }
+
+    private void stopThePrimary() {
+        cluster.give("n1", new Event.HandoverSeen(0, false, true));
+        for (int i = 0; i < 9000 && cluster.last("n1", Action.GoOnStopping.class).isEmpty(); i++) cluster.run(1);
+        assertThat(cluster.last("n1", Action.GoOnStopping.class)).isPresent();
+        cluster.run(5);
+        cluster.kill("n1");
+    }
+
+    private void rebootTheStandbys(long maxFailoverLag) {
+        for (var name : List.of("n2", "n3")) cluster.kill(name);
+        for (var name : List.of("n2", "n3")) {
+            cluster.start(name);
+            cluster.give(name, new Event.FailoverConfigured(100, 5000, maxFailoverLag, 300_000));
+        }
+        cluster.run(6000);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aStopRequiresItsCommitsAndNoOtherWal(boolean commits) {
+        makeAWitness();
+        cluster.kill("n2");
+        if (commits) commit(40, 100);
+        writeWithoutCommit(456, 2000);
+        stopThePrimary();
+        cluster.start("n2");
+        cluster.run(5000);
+        if (commits) assertThat(problem()).contains("rule 95", "by at least 40 bytes");
+        else assertThat(cluster.open()).contains(N2);
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {-1, 0})
+    void afterARestartOfAllNodesAPrimaryThatWasStoppedIsNotWaitedFor(long maxFailoverLag) {
+        cluster.kill("n3");
+        commit(40, 2000);
+        stopThePrimary();
+        rebootTheStandbys(maxFailoverLag);
+        assertThat(cluster.open()).contains(N2);
+    }
+
+    @Test
+    void aStopThatIsKilledWhileClientsCommitIsWaitedFor() {
+        cluster.member("n3").stalled = true;
+        commit(40, 1000);
+        cluster.give("n1", new Event.HandoverSeen(2000, false, true));
+        cluster.run(100);
+        assertThat(required()).isPresent();
+        stallTheStandbys();
+        commit(40, 100);
+        cluster.kill("n1");
+        rebootTheStandbys(-1);
+        assertThat(problem()).contains("rule 97");
+    }
+
+    @Test
+    void aPrimaryWhoseSuccessorWasPromotedIsNotWaitedFor() {
+        var timeline = cluster.member("n1").timeline;
+        cluster.member("n3").stalled = true;
+        commit(40, 1000);
+        cluster.member("n2").ignores = action -> action instanceof Action.Promote;
+        cluster.kill("n1");
+        cluster.run(2500);
+        var promoted = cluster.member("n2");
+        promoted.ignores = _ -> false;
+        promoted.timeline = cluster.last("n2", Action.Promote.class).orElseThrow().timeline();
+        promoted.parent = timeline;
+        promoted.fork = promoted.end;
+        rebootTheStandbys(-1);
+        assertThat(cluster.open()).contains(N2);
+    }
+
+    @Test
+    void ifNoNodeCanBePrimaryTheLeaderSaysWhatIsMissing() {
+        for (var name : List.of("n2", "n3")) cluster.give(name, new Event.FailoverConfigured(0, 5000, -1, 300_000));
+        stallTheStandbys();
+        commit(5000, 2000);
+        cluster.kill("n1");
+        cluster.run(6000);
+        assertThat(problem()).contains("rule 120", "at least 5000 bytes", "takeover_obstacle");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aPrimaryThatFailsItsHealthCheckSaysWhyItStays(boolean hasPassed) {
+        stallTheStandbys();
+        commit(5000, 7000);
+        cluster.give("n1", new Event.HealthChecked(hasPassed ? cluster.now - 1 : 0, cluster.now, 10_000));
+        cluster.run(9000);
+        assertThat(problem()).isEmpty();
+        cluster.run(9000);
+        assertThat(problem()).contains("health_check_command does not pass", "n2 lacks 5000 bytes",
+                hasPassed ? "allow_loss" : "never passed");
+    }
+
+    @Test
+    void aCloneWithoutProgressIsNamed() {
+        cluster.member("n3").flags = new Flags(false, false, false, true, false, false);
+        for (int done = 1; done < 4; done++) {
+            cluster.give("n3", new Event.WorkProgress(Event.Work.CLONE, "running restore_command", done, 10));
+            cluster.run(20_000);
+            assertThat(problem("rewind or clone")).isEmpty();
+        }
+        cluster.run(15_000);
+        assertThat(problem("rewind or clone").orElseThrow()).contains("n3 (clone: running restore_command");
     }
 
     @Test
@@ -244,7 +361,7 @@ class NeedlessWaitTest {
         cluster.give("n1", request(7, "switchover", "n3"));
         cluster.run(3000);
         assertThat(cluster.open()).contains(new NodeId("n3"));
-        cluster.give("n3", new Event.WritesSeen(cluster.member("n3").fork, false, 0));
+        cluster.give("n3", new Event.WritesSeen(cluster.member("n3").fork, false, 0, false));
         cluster.run(10);
         cluster.kill("n3");
         cluster.run(4000);
@@ -268,20 +385,20 @@ class NeedlessWaitTest {
     @Test
     void aBusyDiskMovesThePrimaryOnce() {
         hang("n1", true);
-        disk("n1", true, 4000);
+        disk("n1", true, 4000, true);
         cluster.run(5000);
         var second = cluster.open().orElseThrow();
         assertThat(second).isNotEqualTo(N1);
 
         hang(second.name(), true);
-        disk(second.name(), true, 4000);
+        disk(second.name(), true, 4000, true);
         cluster.run(20_000);
         assertThat(cluster.open()).contains(second);
         assertThat(problem()).contains("the load would follow");
 
-        disk(second.name(), true, 0);
+        disk(second.name(), true, 4000, false);
         cluster.run(5000);
-        assertThat(cluster.open().orElseThrow()).as("no write has ended for long").isNotEqualTo(second);
+        assertThat(cluster.open().orElseThrow()).as("an earlier stall is no load").isNotEqualTo(second);
     }
 
     @Test

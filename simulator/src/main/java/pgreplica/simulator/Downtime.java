@@ -38,6 +38,11 @@ final class Downtime {
         primary = Optional.of(host);
     }
 
+    /** Zero if the last acknowledged commit is on another branch. */
+    long lastAcknowledgedOn(Wal.Branch on) {
+        return on == branch ? lastCommit : 0;
+    }
+
     void pass(long millis) {
         if (primary.isEmpty()) return;
         var last = primary.get();

@@ -80,12 +80,13 @@ final class Observer {
     }
 
     /** As node/loop_writes.c. */
-    private void lookAtWrites() {
+    void lookAtWrites() {
         long end = !host.postgres.isPrimary() ? 0
                 : commitsEnd == commitsEndSeen || commitsEnd == host.postgres.wal().branch().start() ? commitsEnd
                         : Long.MAX_VALUE;
         commitsEndSeen = commitsEnd;
-        var writes = new Event.WritesSeen(new Lsn(end), host.storage.waits(), host.storage.slowWriteMillis());
+        var writes = new Event.WritesSeen(new Lsn(end), host.storage.waits(), host.storage.slowWriteMillis(),
+                host.storage.waits() && host.storage.slowWriteMillis() >= 1000);
         if (writes.equals(lastWrites)) return;
         lastWrites = writes;
         host.give(writes);

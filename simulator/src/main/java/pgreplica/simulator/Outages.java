@@ -50,6 +50,8 @@ final class Outages {
         pass(dice.between(100, 2000));
         if (primary.postgres.isOpen()) {
             note();
+            // WAL behind the last acknowledged commit may be lost: it holds no commit, or one that awaits its quorum.
+            end = world.downtime.lastAcknowledgedOn(branch);
             promise = "P16";
             stop();
             world.in(dice.between(0, 2L * world.lastPrimaryWaitMillis), primary::boot);

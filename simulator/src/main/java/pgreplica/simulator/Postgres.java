@@ -344,6 +344,7 @@ final class Postgres {
 
     /** The look is taken when it is told. */
     private void tellSealed(Term term, boolean closed, int sameLife) {
+        if (world.tellsWrites && host.life == sameLife && !host.isStuck()) observer.lookAtWrites();
         if (host.life != sameLife) return;
         if (host.isStuck()) {
             world.in(5, () -> tellSealed(term, closed, sameLife));
@@ -490,7 +491,7 @@ final class Postgres {
     private Observation observe() {
         // Some of the simulated clients always commit without a quorum.
         var flags = new Flags(false, minimumRecoveryPending, false, data.unfinishedWork.isPresent(), diskFails(),
-                host.load.keepsSessionsOut, false, true, data.restored);
+                host.load.keepsSessionsOut, false, false, data.restored);
         if (phase == Phase.DOWN) {
             return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO,
                     false, false, "",

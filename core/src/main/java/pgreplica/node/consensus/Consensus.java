@@ -172,7 +172,8 @@ public final class Consensus {
                 turn.log(appoint.node() + " is appointed primary on timeline " + appoint.timeline() + ": "
                         + appoint.why());
             case ClusterCommand.RecordFork(var timeline, var parent, var fork) ->
-                turn.log("timeline " + timeline + " left timeline " + parent + " at " + fork);
+                turn.log("timeline " + timeline
+                        + (parent.equals(timeline) ? " has ended" : " left timeline " + parent) + " at " + fork);
             case ClusterCommand.SetSync(var sync) -> turn.log(sync.waits() ? "commits wait for " + sync
                     : "commits wait for no standby");
             case ClusterCommand.SetPaused(var paused) -> turn.log("automatic failover is " + (paused

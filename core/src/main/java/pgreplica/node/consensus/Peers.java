@@ -3,6 +3,7 @@ package pgreplica.node.consensus;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.SyncSet.Member;
+import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.Primary;
@@ -40,12 +41,15 @@ public final class Peers {
         turn.putPeer(node, level ? noted.withLevelAt(turn.now) : noted);
     }
 
-    /** Since when a node that was told to follow has neither streamed nor moved; 0 if it does (B9, lesson 33). */
+    /** Since when a rewind or clone stands still, or a node that is to follow does not stream; else 0 (B9). */
     private static long idleSince(Peer before, NodeStatus status, Lsn oldest, long now) {
+        boolean worked = before.status().isPresent() && before.status().get().data() == DataCondition.WORKING;
+        if (status.data() == DataCondition.WORKING)
+            return worked && before.status().get().reason().equals(status.reason()) ? before.idleSinceMillis() : now;
         // Each request for a missing segment streams for a moment, until the WAL sender fails to open the file.
         boolean inVain = before.idleSinceMillis() != 0 && oldest.isAfter(status.flushed());
         boolean idle = status.following().number() > 0 && (!status.streaming() || inVain);
-        boolean moved = before.status().isEmpty()
+        boolean moved = worked || before.status().isEmpty()
                 || !before.status().get().flushed().equals(status.flushed());
         if (!idle || moved) return idle ? now : 0;
         return before.idleSinceMillis() == 0 ? now : before.idleSinceMillis();

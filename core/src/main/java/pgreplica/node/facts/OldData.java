@@ -7,12 +7,14 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Appointment;
+import pgreplica.cluster.ClusterCommand.RecordFork;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.WalReport;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.CommitsEnd;
 import pgreplica.node.state.Turn;
+import pgreplica.raft.Payload;
 
 /** Answers which data is known to be old, and whether that cannot be known (B22). */
 @OnlyReads
@@ -23,6 +25,9 @@ public final class OldData {
     public static boolean isOld(Turn turn, WalReport report) {
         var required = turn.cluster.required();
         if (required.isEmpty() || required.get().isMetBy(report.timeline(), report.end())) return false;
+        if (includes(turn, report.timeline(), report.end(),
+                new CommitsEnd(required.get().timeline(), required.get().end())))
+            return false;
         long allowed = required.get().stopped() ? -1 : turn.settings.maxFailoverLagBytes();
         if (allowed >= 0 && required.get().end().bytesAfter(report.end()) <= allowed) return false;
         // A crash may have cost the primary itself the end of that WAL. Nobody has more than it has now.
@@ -58,10 +63,27 @@ public final class OldData {
         for (var report : reports(turn).entrySet()) {
             var node = report.getKey();
             boolean knows = node.equals(last.get().node()) || hasFollowed(turn, node, last.get().timeline())
-                    || hasWhatWasHeard(turn, last.get(), report.getValue());
+                    || hasWhatWasHeard(turn, last.get(), report.getValue())
+                    || gainsNothingFrom(turn, last.get(), report.getValue());
             if (knows && report.getValue().isValid()) return Optional.empty();
         }
         return Optional.of(last.get().node());
+    }
+
+    /** Whether the report has all commits of a stopped primary, or is of a later promotion, which outranks it (A2). */
+    private static boolean gainsNothingFrom(Turn turn, Appointment primary, WalReport report) {
+        return report.timeline().isAfter(primary.timeline())
+                || endOfStopped(turn, primary).filter(end -> includes(turn, report.timeline(), report.end(), end))
+                        .isPresent();
+    }
+
+    /** Where the commits of a primary end for good; empty unless the Raft log still holds its orderly stop. */
+    public static Optional<CommitsEnd> endOfStopped(Turn turn, Appointment primary) {
+        for (var entry : turn.raft.log().entries()) {
+            if (entry.payload() instanceof Payload.Application(RecordFork noted) && noted.isEndOf(primary.timeline()))
+                return Optional.of(new CommitsEnd(noted.timeline(), noted.fork()));
+        }
+        return Optional.empty();
     }
 
     /**
@@ -75,6 +97,15 @@ public final class OldData {
                 && includes(turn, report.timeline(), report.end(), heard);
     }
 
+    /** The furthest WAL of the nodes that have reported and hold the cluster's data; zero if there is none. */
+    public static Lsn mostWal(Turn turn) {
+        var most = Lsn.ZERO;
+        for (var report : reports(turn).entrySet()) {
+            if (!hasLostItsData(turn, report.getKey())) most = most.max(report.getValue().end());
+        }
+        return most;
+    }
+
     /** Whether WAL that ends here has these commits. Those of a primary that has taken none end at its fork. */
     public static boolean includes(Turn turn, Timeline timeline, Lsn end, CommitsEnd commits) {
         if (commits.end().isAfter(end)) return false;
@@ -85,10 +116,13 @@ public final class OldData {
 
     /** Where the flushed commits of the primary here end at most. */
     public static CommitsEnd ownCommits(Turn turn) {
+        return new CommitsEnd(turn.observed.timeline(), commitsWithin(turn, turn.observed.flushed()));
+    }
+
+    /** Where the commits end at most that the primary here has in its WAL up to {@code end}. */
+    public static Lsn commitsWithin(Turn turn, Lsn end) {
         var told = turn.server.writes().commitsEnd();
-        var flushed = turn.observed.flushed();
-        return new CommitsEnd(turn.observed.timeline(),
-                told.equals(Lsn.ZERO) || told.isAfter(flushed) ? flushed : told);
+        return told.equals(Lsn.ZERO) || told.isAfter(end) ? end : told;
     }
 
     /**

@@ -92,6 +92,7 @@ public final class OwnStatus {
         if (turn.observed.fails()) return turn.observed.failure() + UnhealthyPrimary.whyItStays(turn);
         if (turn.observed.flags().ails())
             return turn.observed.flags().ailment().get() + UnhealthyPrimary.whyItStays(turn);
+        if (Primary.takesWritesHere(turn)) return UnhealthyPrimary.failedCheck(turn);
         if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
         if (FollowedCluster.isFollowed(turn) && !turn.settings.witness())
             return FollowedCluster.obstacle(turn).orElse("");

@@ -5,10 +5,13 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.cluster.ClusterCommand.RecordFork;
 import pgreplica.cluster.RequiredWal;
 import pgreplica.cluster.SyncSet.Member;
+import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.leader.RequiredWalChange;
@@ -16,8 +19,8 @@ import pgreplica.node.state.Leaving.NotingEnd;
 import pgreplica.node.state.Turn;
 
 /**
- * A primary that leaves commits to the Raft log where its WAL ends, unless all standbys have it. From then on no node
- * with less is promoted, whatever becomes of this one and of its successor (P16).
+ * A primary that leaves commits to the Raft log where its commits end, unless all standbys have them. From then on no
+ * node with less is promoted, whatever becomes of this one and of its successor (P16).
  */
 final class LastPosition {
     private LastPosition() {}
@@ -27,14 +30,27 @@ final class LastPosition {
         note(turn, turn.observed.flushed());
     }
 
-    /** Proposes the entry for the WAL up to {@code end} if one is needed. Returns whether it has to be waited for. */
-    static boolean note(Turn turn, Lsn end) {
+    /** Proposes the entry for the commits in the written WAL if one is needed. Returns whether to wait for it. */
+    static boolean note(Turn turn, Lsn written) {
+        var end = OldData.commitsWithin(turn, written);
         if (!canBeNoted(turn) || !isAtRisk(turn, end)) return false;
         var timeline = turn.observed.timeline();
         boolean noted = turn.cluster.required()
                 .filter(wal -> wal.stopped() && wal.timeline().equals(timeline) && !end.isAfter(wal.end())).isPresent();
         if (!noted) RequiredWalChange.require(turn, new RequiredWal(turn.self(), timeline, end, true));
         return !noted;
+    }
+
+    /**
+     * Called when the stop cannot be taken back. Standbys that restart later then need not wait for this node (rule
+     * 97). Nobody waits for the entry: its loss costs only that wait.
+     */
+    static void noteForGood(Turn turn) {
+        var writes = turn.server.writes();
+        if (!turn.fence.closedSeen() || writes.commitsEnd().equals(Lsn.ZERO) || writes.isSlow()) return;
+        if (!canBeNoted(turn) || turn.cluster.sync().waits() || turn.cluster.latest().get().fork().isEmpty()) return;
+        Consensus.propose(turn,
+                RecordFork.endOf(turn.observed.timeline(), OldData.commitsWithin(turn, turn.observed.replayed())));
     }
 
     /** The entry for the WAL up to {@code end} if a standby lacks some of it, in any {@code sync_mode}. */

@@ -96,5 +96,6 @@ public final class Stop {
         if (!isOutOfHand(turn) && LastPosition.advance(turn, noting)) return;
         Stages.moveStop(turn, new Stopping());
         turn.act(new Action.GoOnStopping());
+        if (!isOutOfHand(turn)) LastPosition.noteForGood(turn);
     }
 }

@@ -260,19 +260,20 @@ public final class LeaderView implements View {
         return Collations.heldBack(turn);
     }
 
-    /** Measured against the report of the node that would be promoted. */
+    /** Measured against the report of the node that would be promoted; if none can be, against the most WAL. */
     @Override
     public long lossBytes() {
         var primary = Primary.last(turn);
         if (primary.isEmpty()) return 0;
         var other = selfObstacle().isEmpty() ? better() : successor();
         var report = other.isPresent() ? Reports.of(turn).get(other.get()) : OwnData.report(turn);
-        return Math.max(0, knownEndOf(primary.get()).bytesAfter(report.end()));
+        var end = other.isPresent() || selfObstacle().isEmpty() ? report.end() : OldData.mostWal(turn);
+        return end.equals(Lsn.ZERO) ? 0 : Math.max(0, knownEndOf(primary.get()).bytesAfter(end));
     }
 
     /** A node that has restarted knows only what it recalls, or what others have told it. */
     private Lsn knownEndOf(Appointment primary) {
-        var heard = turn.server.commits();
+        var heard = OldData.endOfStopped(turn, primary).orElse(turn.server.commits());
         var end = Primary.lastKnownEndOf(turn, primary);
         return heard.timeline().equals(primary.timeline()) ? end.max(heard.end()) : end;
     }
@@ -294,7 +295,7 @@ public final class LeaderView implements View {
      */
     boolean isLossKnown() {
         var primary = Primary.last(turn);
-        if (primary.isEmpty()) return true;
+        if (primary.isEmpty() || OldData.endOfStopped(turn, primary.get()).isPresent()) return true;
         var node = primary.get().node();
         boolean followed = !primary.get().timeline().isAfter(turn.server.followed());
         var end = followed ? knownEndOf(primary.get()) : Primary.lastKnownEndOf(turn, primary.get());

@@ -76,15 +76,10 @@ public final class RequiredWalChange {
     /** What the primary and all standbys that stream have; empty if the log excludes the other standbys already. */
     private static Optional<RequiredWal> forAbsentStandbys(Turn turn) {
         var timeline = turn.observed.timeline();
-        var end = turn.observed.flushed();
+        var end = OldData.ownCommits(turn).end();
         var standbys = standbys(turn);
         for (var standby : standbys) {
-            if (isAbsent(turn, standby)) {
-                // The entry about another standby must not exclude one that has every commit.
-                var commits = OldData.ownCommits(turn).end();
-                if (!lacksCommits(turn, standby) && end.isAfter(commits)) end = commits;
-                continue;
-            }
+            if (isAbsent(turn, standby)) continue;
             // What a standby has flushed may end within a record, and so beyond what it would report.
             var replayed = standby.status().filter(said -> said.timeline().equals(timeline)).map(NodeStatus::replayed);
             if (replayed.isEmpty()) return Optional.empty();

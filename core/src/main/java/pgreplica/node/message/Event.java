@@ -153,9 +153,10 @@ public sealed interface Event {
      * @param commitsEnd      no commit of the primary here lies beyond it; {@link Lsn#ZERO}: not known
      * @param diskWaits       a trial write is overdue, was so a moment ago, or has met an I/O error
      * @param slowWriteMillis how long a recent trial write took that was slow; 0: none was
+     * @param diskLoaded      a load may explain why the last overdue trial write had to wait
      */
-    record WritesSeen(Lsn commitsEnd, boolean diskWaits, int slowWriteMillis) implements Event {
-        public static final WritesSeen NONE = new WritesSeen(Lsn.ZERO, false, 0);
+    record WritesSeen(Lsn commitsEnd, boolean diskWaits, int slowWriteMillis, boolean diskLoaded) implements Event {
+        public static final WritesSeen NONE = new WritesSeen(Lsn.ZERO, false, 0, false);
 
         public boolean isSlow() {
             return diskWaits || slowWriteMillis > 0;

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
 import pgreplica.base.NodeId;
+import pgreplica.instance.DataCondition;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
@@ -19,6 +20,8 @@ import pgreplica.node.state.Turn;
 /** The rows of {@code check()} that the core knows: setting, value, ok, problem, fix. The host adds the others. */
 @OnlyReads
 public final class Checks {
+    private static final int NO_PROGRESS_SECONDS = 30;
+
     private Checks() {}
 
     public static List<List<String>> rows(Turn turn) {
@@ -26,6 +29,7 @@ public final class Checks {
                 removed(turn)));
         if (Primary.servesHere(turn) && turn.server.failoverSlots() > 0) rows.add(failoverSlots(turn));
         zones(turn).ifPresent(rows::add);
+        slowClones(turn).ifPresent(rows::add);
         return List.copyOf(rows);
     }
 
@@ -34,6 +38,22 @@ public final class Checks {
         String fix = Membership.roomForRemoval(turn).map(call -> "Call " + call + ".").orElse("");
         return row("removed nodes", names.isEmpty() ? "none" : names,
                 fix.isEmpty() ? "" : "this list is full, so remove_node() refuses", fix);
+    }
+
+    /** Empty unless a rewind or clone shows no progress. Its server is down, so only the other nodes can say so. */
+    private static Optional<List<String>> slowClones(Turn turn) {
+        var slow = new ArrayList<String>();
+        for (var node : Membership.standbys(turn)) {
+            var peer = turn.peer(node);
+            if (Membership.answers(turn, node) && peer.status().get().data() == DataCondition.WORKING
+                    && turn.now - peer.idleSinceMillis() > NO_PROGRESS_SECONDS * 1000)
+                slow.add(node + " (" + peer.status().get().reason() + ")");
+        }
+        return slow.isEmpty() ? Optional.empty()
+                : Optional.of(row("rewind or clone", "runs",
+                        "no progress was reported for " + NO_PROGRESS_SECONDS + " s by " + Texts.list(slow),
+                        "See the server log there. If a restore_command or clone_command hangs, kill it: the node "
+                                + "then uses pg_basebackup."));
     }
 
     /** Empty if no voter has a zone. */
@@ -105,7 +125,7 @@ public final class Checks {
         // The row "cluster" speaks for a node that is not in one.
         boolean outside = Membership.isBlank(turn) || turn.cluster.removed().contains(turn.self());
         var unhealthy = Primary.takingWrites(turn).map(node -> OwnStatus.of(turn, node))
-                .filter(said -> !said.reason().isEmpty() && said.report().filter(it -> !it.isValid()).isPresent());
+                .filter(said -> !said.reason().isEmpty());
         if (unhealthy.isPresent() && !outside) {
             return row("primary", open, unhealthy.get().reason(), "See pg_replica.check() on " + open + ".");
         }

@@ -14,6 +14,7 @@ import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.Observation;
 import pgreplica.instance.SyncReading;
 import pgreplica.node.consensus.Consensus;
@@ -67,7 +68,7 @@ public final class OwnServer {
 
     public static void writesSeen(Turn turn, Event.WritesSeen writes) {
         turn.server = turn.server.with(writes, turn.server.commits());
-        if (turn.observed.isPrimary() && UnhealthyPrimary.hasBusyDisk(turn)) Overloads.here(turn, 0);
+        if (turn.observed.isPrimary() && writes.diskLoaded()) Overloads.here(turn, 0);
     }
 
     public static void sealed(Turn turn, Term term, boolean closed, Observation observation) {
@@ -286,8 +287,11 @@ public final class OwnServer {
                     case STRANGER, UNCLAIMED, UNKNOWN, WORKING, WITNESS, REMOVED -> false;
                 };
                 if (!allowed) return;
+                // A backup tool restores a standby without any WAL, so the server cannot begin its recovery.
+                boolean lacksWal = turn.observed.flags().rebuiltStandby() && turn.observed.phase() == Phase.STARTING
+                        && OwnData.condition(turn) == DataCondition.UNEXPLAINED;
                 replaceData(turn, Event.Work.CLONE, source, CopySource.standby(turn, source, timeline), ancestry, why,
-                        method);
+                        lacksWal ? CloneMethod.ARCHIVE_FIRST : method);
             }
         }
     }

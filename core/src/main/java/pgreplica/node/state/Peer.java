@@ -15,7 +15,8 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
  * @param clusterId         of that voter; empty while it belongs to no cluster
  * @param reached           how far it was seen to have WAL, which its silence, a crash or the loss of its data do not
  *                          change
- * @param idleSinceMillis   since when it has been told to stream but its position stands still without a stream
+ * @param idleSinceMillis   since when it has been told to stream but its position stands still without a stream, or its
+ *                          rewind or clone has reported no progress
  * @param levelAtMillis     when its flushed position was last seen not to be behind the primary's; if it is the
  *                          primary, when this node's was not behind it; 0: never
  * @param confirmedAtMillis when it last confirmed more WAL of the primary here, or had nothing left to confirm; 0:
