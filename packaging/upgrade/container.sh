@@ -42,7 +42,7 @@ set_boot() {
         as_owner sed -Ei '/upgrade.arguments.conf/d; /^pg_replica.(state_dir|nodes) /d' "$DATA"/postgresql{,.auto}.conf
         sync -f "$DATA"
     fi
-    rm -f "$DATA.stopped"
+    step remove "$DATA.stopped"
 }
 forget_old() { :; }
 

@@ -43,7 +43,7 @@ not_telling() {
             and usename = '$ROLE' and coalesce(state_change > now() - interval '10 s', true))"
 }
 
-forget_refusal() { rm -f "$OLD_DATA/$REFUSAL"; }
+forget_refusal() { remove "$OLD_DATA/$REFUSAL"; }
 # Only the first reason of a run is kept.
 publish_refusal() {
     [[ $ACTION = upgrade && -e $OLD_DATA/pg_replica.identity && ! -e $OLD_DATA/$REFUSAL ]] || return 0

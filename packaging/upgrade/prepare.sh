@@ -136,16 +136,16 @@ make_data_directory() {
     [ "$(stat -Lc %a "$OLD_DATA")" != 750 ] || options+=(--allow-group-access)
     # initdb takes no directory that has the mark in it.
     "$NEW_BIN/initdb" "${options[@]}" -D fresh >initdb.log 2>&1 || refuse "initdb: $(tail -n 3 initdb.log)"
-    rm fresh/{postgresql,pg_hba,pg_ident}.conf
+    remove_each "$WORK"/fresh/{postgresql,pg_hba,pg_ident}.conf
     make_marked "$NEW_DATA" "$(stat -c %a fresh)"
     if [ -n "$NEW_WAL" ]; then
         ln -s "$NEW_WAL" "$NEW_DATA/pg_wal"
         install -d -m "$(stat -c %a fresh)" "$NEW_WAL"
         mv fresh/pg_wal/* "$NEW_WAL"
-        rmdir fresh/pg_wal
+        remove "$WORK/fresh/pg_wal"
     fi
     mv fresh/* "$NEW_DATA"
-    ln "$OLD_DATA/PG_VERSION" "$NEW_DATA/$SERVING.link" && rm "$NEW_DATA/$SERVING.link" ||
+    ln "$OLD_DATA/PG_VERSION" "$NEW_DATA/$SERVING.link" && remove "$NEW_DATA/$SERVING.link" ||
         refuse "$NEW_DATA is not on the file system of $OLD_DATA, so no files can be linked; $BY_HAND"
     [ -z "$NEW_WAL" ] || [ "$(stat -c %d "$NEW_WAL")" = "$(stat -Lc %d "$OLD_DATA/pg_wal")" ] ||
         refuse "$NEW_WAL is not on the file system of the old pg_wal; $BY_HAND"

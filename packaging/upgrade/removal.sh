@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2015,SC2153 # "A && B || refuse" is meant; the file "steps" has the variables.
-# How pg_replica_upgrade removes directories. "remove" is the only function that does, and it needs a mark file in the
-# directory. A directory gets that mark while it is empty, or once it is proven to hold the data that was upgraded.
+# How pg_replica_upgrade removes things. "remove" is the only function that does. It takes one of the command's own
+# files, or a directory with a mark file in it. A directory gets that mark while it is empty, or once it is proven to
+# hold the data that was upgraded.
 
 MARK=pg_replica_upgrade.mark
 # What PostgreSQL and pg_replica make in a data directory, and in pg_wal. Anything else is the operator's, and stays.
@@ -70,6 +71,14 @@ paths_in_use() {
     echo "${SETTINGS_IN_USE:-}"
 }
 
+is_own_file() {
+    [ ! -d "$1" ] || return 1
+    case $1 in
+        "$WORK"/* | */"$MARK" | */"$ARCHIVE" | */"$REFUSAL" | */"$UPGRADED" | */"$SERVING.link") ;;
+        *) [[ $PLATFORM = container && $1 = "${NEW_DATA%-*}.stopped" ]] ;;
+    esac
+}
+
 may_remove() {
     local part parts found
     ! is_empty "$1" || return 0
@@ -87,9 +96,13 @@ may_remove() {
     [ -z "$found" ] || refuse "$1 is not removed: $found is a tablespace of another server. Move that out"
 }
 
-# Removes the directory $1. With a pattern $2 the directory stays, with pg_wal and the files that match.
+# Removes the file or directory $1. With a pattern $2 the directory stays, with pg_wal and the files that match.
 remove() {
     local part parts wal
+    if is_own_file "$1"; then
+        rm -f -- "$1"
+        return
+    fi
     may_remove "$1"
     [ -d "$1" ] || return 0
     mapfile -d '' parts < <(parts_of "$1")
@@ -108,6 +121,11 @@ remove() {
     done
 }
 
+remove_each() {
+    local path
+    for path; do remove "$path"; done
+}
+
 # Release 1.3.0 has made no marks, but the file "facts" is this command's, too.
 remove_work() {
     [ ! -e "$WORK/facts" ] || put_mark "$WORK"
@@ -115,16 +133,15 @@ remove_work() {
 }
 
 remove_new() {
-    local directory
     if [ -e "$WORK/facts" ]; then
         stop_helpers
-        rm -f begun
+        remove "$WORK/begun"
         # pg_dropcluster leaves the marks in the other directories, where a later instance may have its files.
         is_marked "$NEW_DATA" || ! is_empty "$NEW_DATA" || [ ! -e "$NEW_CONFIG/postgresql.conf" ] ||
             refuse "$NEW_CONFIG is not removed: it belongs to another instance"
         may_remove "$NEW_DATA"
         [ "$NEW_CONFIG" = "$NEW_DATA" ] || remove "$NEW_CONFIG"
-        for directory in "$NEW_FILES" "$NEW_DATA"; do remove "$directory"; done
+        remove_each "$NEW_FILES" "$NEW_DATA"
     fi
     remove_work
 }
@@ -144,9 +161,7 @@ remove_old() {
         [[ $SETTINGS_IN_USE != *"$file"$'\t'* ]] || refuse "$OLD/$NAME is not removed: $NEW/$NAME uses $file"
     done
     may_remove "$OLD_DATA"
-    remove "$OLD_FILES"
-    remove "$OLD_DATA"
-    rm -f "$(ask 'show data_directory')"/{"$ARCHIVE","$UPGRADED"}
+    remove_each "$OLD_FILES" "$OLD_DATA" "$(ask 'show data_directory')"/{"$ARCHIVE","$UPGRADED"}
     # In a container the new state directory has taken its path.
     [[ ! -d $OLD_STATE || $OLD_STATE = "$(ask 'show pg_replica.state_dir')" ]] ||
         say "the old state directory $OLD_STATE is not used any more"
