@@ -34,13 +34,22 @@ make_marked() {
 # Whether the last server in the data directory $1 was one of this command. pg_upgrade starts its own with -b.
 was_started_here() { grep -qsE "\"-b\"|\"cluster_name=$SERVING" "$1/postmaster.opts"; }
 
+# Prints the directories of the version $2 in the tablespaces of $1, each with a zero byte at its end. Nothing else in
+# a tablespace's location is looked at: it may be the operator's, such as PG_15_202209061.bak, or another server's.
+tablespaces_of() {
+    local directory
+    for directory in "$1"/pg_tblspc/*/PG_"$2"_*; do
+        [[ ! ${directory##*/} =~ ^PG_$2_[0-9]{9}$ ]] || printf '%s\0' "$directory"
+    done
+}
+
 # Prints what is removed with the directory $1, each with a zero byte at its end. A link goes after what it leads to.
 parts_of() {
     local version=$NEW
     case $1 in
         "$OLD_DATA" | "$NEW_DATA")
             [ "$1" = "$NEW_DATA" ] || version=$OLD
-            [ ! -d "$1/pg_tblspc" ] || find -L "$1/pg_tblspc" -mindepth 2 -maxdepth 2 -name "PG_${version}_*" -print0
+            tablespaces_of "$1" "$version"
             entries "$1/pg_wal" -regex ".*/($IN_WAL)" -print0
             entries "$1" -regex ".*/($IN_DATA)" -print0
             entries "$1" -name PG_VERSION -print0

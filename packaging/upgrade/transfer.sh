@@ -71,13 +71,14 @@ upgrade() {
 
 # The archive has all that pg_upgrade has made, and the names of the relations that it has only linked.
 pack() {
-    # The location of a tablespace may also hold files of the operator, or of another server.
-    local skip=(\( -path '*pg_tblspc/*/*' ! -path "*/PG_${NEW}_*" -o -name pg_upgrade_output.d \) -prune -o)
+    local spaces
     echo "pg_replica.nodes = '$NODES'" >nodes
     cd "$NEW_DATA" || exit 1
-    find -L base pg_tblspc "${skip[@]}" -type f -links +1 -regex '.*/[0-9]+' -print >"$WORK/relations"
-    find -L . -mindepth 1 "${skip[@]}" \( -type d ! -regex './pg_tblspc/[0-9]+' -o -type f -links 1 ! -name '*.conf' \
-        ! -name postmaster.opts ! -name standby.signal ! -name "$MARK" \) -print >"$WORK/made"
+    mapfile -d '' spaces < <(tablespaces_of . "$NEW")
+    find -L base "${spaces[@]}" -type f -links +1 -regex '.*/[0-9]+' -print >"$WORK/relations"
+    find -L . "${spaces[@]}" -name pg_upgrade_output.d -prune -o \( -name pg_tblspc -prune -o -type d ! -name . \
+        -o -type f -links 1 ! -name '*.conf' ! -name postmaster.opts ! -name standby.signal ! -name "$MARK" \) \
+        -print >"$WORK/made"
     tar -chf "$ARCHIVE" -I 'gzip -1' --no-recursion -T "$WORK/made" -C "$WORK" relations position nodes
     # With this content pg_replica knows whose data the cluster begins with.
     echo 'This server was a primary.' >standby.signal
@@ -187,10 +188,11 @@ fetch() {
 }
 
 # All forks and segments of the relations that pg_upgrade has linked on the primary. A standby has no unlogged ones.
+# $1 is the catalog version of the old data.
 link_relations() {
     local directory from
     sed 's,/[0-9]*$,,' relations | sort -u | while read -r directory; do
-        from=$(compgen -G "$OLD_DATA/$(sed -E "s/PG_${NEW}_[0-9]+/PG_${OLD}_*/" <<<"$directory")")
+        from=$OLD_DATA/$(sed -E "s/PG_${NEW}_[0-9]+/PG_${OLD}_$1/" <<<"$directory")
         find "$NEW_DATA/$directory" -name '*_init' -printf '%f\n' | sed 's/_init$//' >unlogged
         sed -n "s,^$directory/,,p" relations | { grep -vxFf unlogged || true; } >wanted
         find "$from" -type f -printf '%f\n' >present
@@ -223,7 +225,9 @@ give_up_data() {
 }
 
 link() {
+    local catalog
     restore_control_file
+    catalog=$(control "$OLD_BIN" "$OLD_DATA" 'Catalog version number')
     if ! is_at_position && is_left_behind; then
         give_up_data
         return
@@ -240,7 +244,7 @@ link() {
         refuse "the primary has data checksums, and this standby has none. $ENABLE_CHECKSUMS"
     # As pg_upgrade does: the old server must not start on files that the new one has changed.
     mv "$OLD_DATA"/global/pg_control{,.old}
-    link_relations
+    link_relations "$catalog"
     : >"$NEW_DATA/standby.signal"
     "$NEW_BIN/initdb" --sync-only -D "$NEW_DATA" >/dev/null
     sync "$OLD_DATA/global"
