@@ -8,7 +8,7 @@ find_cluster() {
     [ -n "$clusters" ] || fail "there is no cluster ${CLUSTER:+$CLUSTER }of a version below $NEW. See pg_lsclusters"
     [[ $clusters != *$'\n'* ]] || fail "choose one of ${clusters//$'\n'/, } with --cluster"
     OLD=${clusters%/*} NAME=${clusters#*/}
-    OLD_DATA=$(pg_conftool --short "$OLD" "$NAME" show data_directory)
+    OLD_DATA=$(pg_conftool --short "$OLD" "$NAME" show data_directory | sed 's,/*$,,')
     NEW_DATA=${OLD_DATA/\/$OLD\//\/$NEW\/}
     [ "$NEW_DATA" != "$OLD_DATA" ] || NEW_DATA=$OLD_DATA-$NEW
     OLD_BIN=/usr/lib/postgresql/$OLD/bin OLD_CONFIG=/etc/postgresql/$OLD/$NAME

@@ -61,7 +61,8 @@ look_at_old_directory() {
     paths=$(paths_in_settings)
     while IFS=$'\t' read -r path name; do
         # The server makes its log directory itself.
-        [ "$name" != log_directory ] && is_inside "$path" "$OLD_DATA" || continue
+        [ "$name" != log_directory ] || continue
+        [[ $path = "$OLD_DATA"/* ]] || is_inside "$path" "$OLD_DATA" || continue
         while read -r file; do
             ! is_inside "$path" "$file" || refuse "$name uses $file, in the old data directory. Move that out"
         done <<<"$others"

@@ -59,12 +59,31 @@ parts_of() {
     esac
 }
 
-# Prints "PATH<tab>USER" for the paths in the settings of the server that runs, with symbolic links resolved.
+# Prints "TEXT<tab>SETTING" for all that may be a path in the settings of the server that runs. In a setting for a file
+# or a command that is also the whole value, each word, and what is in quotes.
+words_in_settings() {
+    sql -F $'\t' <<'SQL'
+select (regexp_matches(setting, '(?<![[:alnum:]._/-])/[[:alnum:]._/-]+', 'g'))[1], name from pg_settings
+union select sourcefile, 'the configuration' from pg_file_settings where sourcefile <> ''
+union select translate(word[1], E'"''\\\t\n', ''), name from pg_settings,
+    unnest(array['.+', '"[^"]+"', '''[^'']+''', '[^\s"'';&|<>(),=]+',
+        $$(?:"[^"]*"|'[^']*'|\\.|[^\s"'\\;&|<>(),=])+$$]) pattern,
+    regexp_matches(regexp_replace(setting, '\$\{?PGDATA\}?', '.', 'g'), pattern, 'g') word
+where name ~ '(command|file|dir|directory|directories|path|conninfo_options)$' and source <> 'default'
+    and vartype = 'string'
+SQL
+}
+
+# Prints "PATH<tab>USER" for those paths, with and without symbolic links resolved. Only the part that exists is given
+# to another program, because a word may be a password.
 paths_in_settings() {
-    local path name
-    sql -F $'\t' -c "select (regexp_matches(setting, '(?<![[:alnum:]._/-])/[[:alnum:]._/-]+', 'g'))[1], name
-        from pg_settings union select sourcefile, 'the configuration' from pg_file_settings where sourcefile <> ''" |
-        while IFS=$'\t' read -r path name; do printf '%s\t%s\n' "$(realpath -m "$path")" "$name"; done
+    local data path name
+    data=$(ask 'show data_directory')
+    words_in_settings | while IFS=$'\t' read -r path name; do
+        [[ $path = /* ]] || path=$data/$path
+        while [[ -n $path && ! -e $path ]]; do path=${path%/*}; done
+        [ -z "$path" ] || printf '%s\t%s\n' "$(realpath -m "$path")" "$name" "$(realpath -ms "$path")" "$name"
+    done | sort -u
 }
 
 # The same for mounts, and for the data directories and symbolic links of the servers other than that in $1.
