@@ -150,7 +150,7 @@ class PublisherTest {
                 .tables();
         var history = tables.getFirst().rows();
         assertThat(history).hasSize(200);
-        assertThat(history.getFirst().getLast()).endsWith("w...");
+        assertThat(history.getFirst().getLast()).isEqualTo("...");
         assertThat(history.getLast().getLast()).isEqualTo(why);
         int bytes = tables.stream().flatMap(table -> table.rows().stream())
                 .mapToInt(row -> 4 + 4 * row.size() + String.join("", row).length()).sum();

@@ -29,9 +29,8 @@ import pgreplica.node.state.Turn;
 public final class Publisher {
     /** The rows of rules() while no rule has decided here. */
     private static final List<List<String>> RULES = rulesAtRest();
-    /** The host has 128 kB for all settled tables. Beyond this sum, the oldest reasons of history() are abbreviated. */
+    /** The host has 128 kB for all settled tables. Beyond this sum, the oldest reasons of history() are "...". */
     private static final int REASON_BYTES = 64_000;
-    private static final int ABBREVIATED_LENGTH = 80;
 
     private Publisher() {}
 
@@ -209,8 +208,7 @@ public final class Publisher {
         int excess = -REASON_BYTES;
         for (var appointment : turn.cluster.appointments()) excess += appointment.why().length();
         for (var appointment : turn.cluster.appointments()) {
-            String why = appointment.why();
-            if (excess > 0 && why.length() > ABBREVIATED_LENGTH) why = why.substring(0, ABBREVIATED_LENGTH - 3) + "...";
+            String why = excess > 0 ? "..." : appointment.why();
             excess -= appointment.why().length() - why.length();
             rows.add(List.of(Long.toString(appointment.atMillis()), appointment.term().toString(),
                     appointment.node().name(), number(appointment.timeline()),
