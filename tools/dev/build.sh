@@ -83,6 +83,7 @@ build_extension() {
         echo "$server" >"$out/SERVER"
     fi
     remove_orphans "$out/extension"
+    set -- "$@" -f "$ROOT/tools/dev/precompiled.mk"
     if ! make_extension "$out" "$pg_config" "${@:3}" -q all; then
         say "compiling C for $server (about a minute after a translation)"
         make_extension "$out" "$pg_config" "${@:3}" all
@@ -124,8 +125,7 @@ build_for() {
             flock 9
             cp -u --preserve=timestamps "$BUILD/extension/generated.o" "$BUILD/$version/extension"
             # Only this variable of make comes after all of the server's own flags.
-            TARGET_ARCH=${OTHERS_CFLAGS:-} build_extension "$BUILD/$version" "$pg_config" \
-                ${OTHERS_CFLAGS:+-f "$ROOT/tools/dev/precompiled.mk"}
+            TARGET_ARCH=${OTHERS_CFLAGS:-} build_extension "$BUILD/$version" "$pg_config"
         ) 9>"$BUILD/$version/lock"
     done
 }

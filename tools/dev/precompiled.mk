@@ -2,8 +2,9 @@
 # compiler's time go into the server's headers that base/compat.h includes, so they are compiled once. Only sources that
 # include that header get them: in another one they would hide that an #include is missing.
 
-# The build for this machine's own server has noted what each source includes.
-INCLUDERS := $(patsubst %.d,%.o,$(shell cd ../../extension && grep -rl --include='*.d' base/compat.h src))
+# They include it themselves, or through one of our headers.
+VIA := base/compat.h $(shell cd $(HERE)src && grep -lF '"base/compat.h"' */*.h)
+INCLUDERS := $(patsubst %.c,%.o,$(shell cd $(HERE) && grep -rlF --include='*.c' $(VIA:%=-e '"%"') src))
 
 $(INCLUDERS): src/common.h.gch
 $(INCLUDERS): private TARGET_ARCH += -include src/common.h
