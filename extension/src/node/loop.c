@@ -20,6 +20,7 @@
 #include "node/border.h"
 #include "runtime/core_guard.h"
 #include "node/loop.h"
+#include "node/shutdown.h"
 #include "node/sync_setting.h"
 #include "node/trace.h"
 #include "peers/connections.h"
@@ -356,7 +357,7 @@ wait_for_something(PgrLoop *loop, bool more)
 	loop->tick_ms = patient ? Min(pgr_election_timeout / 3, CALM_TICK_MAX_MS) : TICK_MS;
 	until = Min(next_time(loop), next_observation(loop, SLACK_MS));
 	until = Min(until, pgr_connections_next_tick());
-	if (loop->sealing)
+	if (loop->sealing || pgr_shutdown_is_awaited())
 		until = Min(until, now + 1);
 	if (loop->child)
 		until = Min(until, loop->progress_ms + PROGRESS_EVERY_MS);

@@ -97,6 +97,12 @@ pgr_shutdown_hands_over(void)
 	return down.begun && !down.over;
 }
 
+bool
+pgr_shutdown_is_awaited(void)
+{
+	return pgr_shutdown_hands_over() && !down.told;
+}
+
 void
 pgr_shutdown_handed_over(void)
 {
@@ -137,7 +143,7 @@ pgr_shutdown_has_news(bool *confirmed)
 {
 	Sender seen = {0};
 
-	if (!pgr_shutdown_hands_over() || down.told)
+	if (!pgr_shutdown_is_awaited())
 		return false;
 	if (down.sender != NULL)
 		seen = look_at(down.sender);

@@ -12,6 +12,9 @@ extern bool pgr_shutdown_has_begun(void);
 /* The shutdown has begun, and the core has not finished the handover.  The server counts as a primary until then. */
 extern bool pgr_shutdown_hands_over(void);
 
+/* Writes pause until the successor has the shutdown checkpoint, and nothing wakes the loop when it has. */
+extern bool pgr_shutdown_is_awaited(void);
+
 /* The core has finished the handover, or given it up. */
 extern void pgr_shutdown_handed_over(void);
 

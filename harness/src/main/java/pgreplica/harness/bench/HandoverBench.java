@@ -116,7 +116,8 @@ public final class HandoverBench {
     /** Divides the pause by the logs of both primaries. Before release 1.3.0 there is no shutdown in it. */
     private static void profile(String former, String next, BiConsumer<String, Double> note) {
         var closed = lastLogged(former, "writes are refused here");
-        var shutdown = lastLogged(former, "shutting Postgres down");
+        var shutdown = lastLogged(former, "shutting Postgres down")
+                .flatMap(_ -> lastLogged(former, "received fast shutdown request"));
         var elected = lastLogged(next, "rule 10:");
         var opened = lastLogged(next, "writes are accepted here");
         var checkpoint = lastLogged(former, "checkpoint starting: shutdown");
@@ -128,6 +129,8 @@ public final class HandoverBench {
             between(shutdown, checkpoint, "part 1b: sessions and WAL senders stop", note);
             between(checkpoint, written, "part 1c: the shutdown checkpoint", note);
             between(written, elected, "part 1d: it is sent, and the election", note);
+            between(closed, written.flatMap(end -> opened.map(at -> at.minus(Duration.between(shutdown.get(), end)))),
+                    "pause without PostgreSQL's shutdown (1b, 1c)", note);
         }
         between(elected, opened, "part 2: appointment and promotion", note);
     }
