@@ -62,6 +62,8 @@ class FarApartTest {
         cluster.startAll();
         cluster.awaitWhole();
         cluster.prepareLedger();
+        // The links drop what is under way and may cause a failover, which loses a table that no standby has yet.
+        Checks.allNodesIdentical(cluster);
         links.lengthen(oneWay);
         cluster.awaitWhole();
         return cluster.awaitPrimary();
