@@ -141,6 +141,20 @@ final class Side implements AutoCloseable {
                 cluster::describe);
     }
 
+    /** From now on each standby streams through a slot, whichever server is the primary. */
+    void useSlots() {
+        if (!plain) return;
+        for (var node : cluster.nodes()) {
+            for (var other : cluster.others(node))
+                other.sql("select pg_create_physical_replication_slot('" + node + "')");
+            node.sql("alter system set primary_slot_name = " + node);
+            node.sql("select pg_reload_conf()");
+        }
+        Await.condition("the standbys use their slots", LIMIT,
+                () -> primary().sql("select from pg_replication_slots where active").values().size() == 2,
+                cluster::describe);
+    }
+
     /** Gives all servers a value of a setting. */
     void setEverywhere(String name, String value) throws IOException, SqlFailure {
         if (!plain) SharedSettingsTest.set(primary(), name, value);

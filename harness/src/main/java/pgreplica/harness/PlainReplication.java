@@ -46,7 +46,7 @@ public final class PlainReplication {
         // Over TCP and with a password, as between machines; a socket in the file system is faster.
         var connection = "host=" + primary.spec().host() + " port=" + primary.spec().port() + " user="
                 + Blueprint.REPLICATION + " passfile=" + standby.files().passfile() + " application_name="
-                + standby.name();
+                + standby.name() + " dbname=postgres";
         try {
             var data = standby.files().data();
             Files.writeString(data.resolve("postgresql.auto.conf"), "primary_conninfo = '" + connection + "'\n",
