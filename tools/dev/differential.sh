@@ -16,8 +16,8 @@ differential() {
                 parts+=("$argument")
                 ;;
             --pg | --pg=* | [1-9]*) ;;
-            *) die "differential does not know \"$argument\". It takes:" \
-                "[--pg VERSIONS] [server|suites|pg_ctl|promotion|tools|pgbackrest|debian|extensions|slots|cassert...]" ;;
+            *) die "differential does not know \"$argument\". It takes: [--pg VERSIONS]" \
+                "[server|suites|pg_ctl|promotion|tools|pgbackrest|debian|extensions|slots|cassert...]" ;;
         esac
     done
     [ ${#parts[@]} != 0 ] || parts=(server pg_ctl promotion tools pgbackrest debian extensions slots suites)
