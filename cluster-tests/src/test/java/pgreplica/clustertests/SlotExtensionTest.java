@@ -22,6 +22,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.Writer;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.wire.Session;
 
 /** Logical slots survive a failover on 15 and 16, with the settings of logical-replication.md. */
 @Tag("cluster")
@@ -30,17 +31,17 @@ import pgreplica.harness.run.Account;
 class SlotExtensionTest {
     @Test
     @Guards(P11)
-    void aReaderMissesNoRowWithAsynchronousReplication() throws IOException {
+    void aReaderMissesNoRowWithAsynchronousReplication() throws Exception {
         readsThroughFailovers("off");
     }
 
     @Test
     @Guards({P3, P11})
-    void aReaderMissesNoRowWithSynchronousReplication() throws IOException {
+    void aReaderMissesNoRowWithSynchronousReplication() throws Exception {
         readsThroughFailovers("quorum");
     }
 
-    private static void readsThroughFailovers(String mode) throws IOException {
+    private static void readsThroughFailovers(String mode) throws Exception {
         var builder = Cluster.of(3).syncMode(mode).namespaces();
         assumeTrue(builder.majorVersion() < 17, "later versions copy slots themselves");
         assumeTrue(Account.isRoot(), "network namespaces need root");
@@ -56,6 +57,7 @@ class SlotExtensionTest {
                 switch (fault) {
                     case "switchover" -> Checks.switchOver(former, cluster.others(former).getFirst());
                     case "kill" -> {
+                        sendPositionThatIsLost(former, reader);
                         if (mode.equals("off")) commitWhatIsLost(former, reader);
                         former.kill();
                     }
@@ -70,10 +72,23 @@ class SlotExtensionTest {
         }
     }
 
+    /** From now on the standbys get nothing. Keepalives tell the reader of WAL that has no change for it. */
+    private static void sendPositionThatIsLost(Node primary, ChangeReader reader) throws Exception {
+        try (var session = Session.open(primary.superuser("app"), Cluster.WHOLE_LIMIT)) {
+            session.query("begin; lock ledger in share mode", Cluster.WHOLE_LIMIT);
+            reader.awaitSameAs(primary);
+            primary.freezeTitled("walsender replicator");
+            var lost = primary.sql("select pg_logical_emit_message(false, '', repeat('x', 1000000))").single();
+            primary.sql("select pg_switch_wal()");
+            Await.condition("the reader has heard of " + lost, Cluster.WHOLE_LIMIT, () -> !primary
+                    .sql("select from pg_stat_replication where flush_lsn >= '" + lost + "'").values().isEmpty(),
+                    reader::describe);
+        }
+    }
+
     /** A commit that no standby gets is held back from a reader that streams, but not from one that uses SQL. */
     private static void commitWhatIsLost(Node primary, ChangeReader reader) {
         primary.sql("app", "select pg_create_logical_replication_slot('by_sql', 'test_decoding')");
-        primary.freezeTitled("walsender replicator");
         primary.sql("app", "insert into ledger values (0, 0, 'lost')");
         assertThat(primary
                 .sql("app",
@@ -99,9 +114,11 @@ class SlotExtensionTest {
         var primary = cluster.awaitPrimary();
         primary.sql("alter role app replication");
         primary.sql("app", "select pg_create_logical_replication_slot('cdc', 'test_decoding')");
+        var loop = Recipe.blocksIn("logical-replication.md", "PostgreSQL 15 and 16").getLast().getFirst().replace(
+                "pg_recvlogical",
+                primary.program("pg_recvlogical") + " --status-interval=1 --fsync-interval=1 -o skip-empty-xacts");
         return new ChangeReader(cluster,
-                List.of(primary.program("pg_recvlogical"), "--start", "--slot=cdc", "--file=-", "--status-interval=1",
-                        "--fsync-interval=1", "--dbname=" + cluster.uri() + "&tcp_user_timeout=2000"),
+                List.of("env", "URL=" + cluster.uri() + "&tcp_user_timeout=2000", "sh", "-c", loop),
                 "connection\\[bigint]:(-?\\d+) id\\[bigint]:(\\d+) .*\nCOMMIT");
     }
 }
