@@ -57,6 +57,7 @@ public final class OwnServer {
             turn.log("promoted to timeline " + observation.timeline() + " in "
                     + (turn.now - turn.operation.sinceMillis()) + " ms");
             turn.operation = PendingOperation.NONE;
+            hold(turn, "");
         }
         // A worker that died over a running primary comes back and campaigns at once, so that its death does not cost
         // the primary its place (B3).
