@@ -31,6 +31,7 @@
 #include "assistant/assistant.h"
 #include "base/process.h"
 #include "peers/conninfo.h"
+#include "peers/other_cluster.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "settings/settings.h"
@@ -225,6 +226,52 @@ forget_me(int code, Datum argument)
 	pg_atomic_write_u32(&pgr_gate->slotsync_pid, 0);
 }
 
+static void
+mark_as_copies(bool synced)
+{
+	ReplicationSlot slot;
+
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+	{
+		if (!slot.data.failover || slot.data.synced == synced)
+			continue;
+		PgrAcquireSlot(NameStr(slot.data.name));
+		SpinLockAcquire(&MyReplicationSlot->mutex);
+		MyReplicationSlot->data.synced = synced;
+		SpinLockRelease(&MyReplicationSlot->mutex);
+		ReplicationSlotMarkDirty();
+		ReplicationSlotSave();
+		ReplicationSlotRelease();
+		if (synced)
+			ereport(LOG,
+					(errmsg("pg_replica keeps slot \"%s\", which this node had as primary, as a copy of the primary's",
+							NameStr(slot.data.name))));
+	}
+}
+
+/*
+ * Slots are not copied between sites.  Postgres would let nobody drop the former copies, which hold back VACUUM at the
+ * other site.  The worker waits, because after an error it would be started again every ten seconds.
+ */
+static void
+wait_while_following(void)
+{
+	PgrUpstream upstream;
+
+	while (pgr_gate_upstream(&upstream) && pgr_is_other_cluster(upstream.node))
+	{
+		mark_as_copies(false);
+		if (!PgrAmSlotSync())
+			return;
+		/* Postgres starts another one, if the new settings ask for it. */
+		if (ConfigReloadPending)
+			proc_exit(0);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 1000, PG_WAIT_EXTENSION);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
 /*
  * pgr_gate_close() raises the epoch and then looks at slotsync_pid; here it is set
  * first.  With a full barrier in both, one sees the other.
@@ -239,6 +286,7 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 		before_shmem_exit(forget_me, (Datum) 0);
 		pg_atomic_exchange_u32(&pgr_gate->slotsync_pid, MyProcPid);
 	}
+	wait_while_following();
 	if (pgr_gate_upstream(&upstream) &&
 		pgr_conninfo(conninfo, size, pgr_node_number(upstream.node), PGR_DATABASE, "pg_replica slotsync worker"))
 		return true;
@@ -287,27 +335,12 @@ exec_with_own_positions(WalReceiverConn *conn, const char *query, const int n_ty
 void
 pgr_slotsync_connected(void)
 {
-	ReplicationSlot slot;
-
 	if (original_exec == NULL)
 	{
 		original_exec = WalReceiverFunctions->walrcv_exec;
 		WalReceiverFunctions->walrcv_exec = exec_with_own_positions;
 	}
-	for (int i = 0; pgr_slot_next(&i, &slot);)
-	{
-		if (!slot.data.failover || slot.data.synced)
-			continue;
-		PgrAcquireSlot(NameStr(slot.data.name));
-		SpinLockAcquire(&MyReplicationSlot->mutex);
-		MyReplicationSlot->data.synced = true;
-		SpinLockRelease(&MyReplicationSlot->mutex);
-		ReplicationSlotMarkDirty();
-		ReplicationSlotSave();
-		ReplicationSlotRelease();
-		ereport(LOG, (errmsg("pg_replica keeps slot \"%s\", which this node had as primary, as a copy of the primary's",
-							 NameStr(slot.data.name))));
-	}
+	mark_as_copies(true);
 }
 
 #else

@@ -2,6 +2,7 @@ package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P2;
 import static pgreplica.clustertests.Guarantee.P4;
@@ -44,6 +45,52 @@ class SecondSiteTest {
             insert(first, 1);
             awaitRows(second, 1);
         }
+    }
+
+    /** PostgreSQL lets nobody drop a synchronized slot on a standby, and its catalog_xmin reaches the other site. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void logicalSlotsThatStayAtTheFormerSiteCanBeDropped() throws IOException {
+        assumeTrue(Comparison.VERSION >= 17, "earlier versions do not synchronize slots");
+        Function<Integer, ClusterBuilder> site = nodes -> Cluster.of(nodes).set("wal_level", "logical")
+                .set("hot_standby_feedback", "on").set("sync_replication_slots", "on");
+        try (var first = site.apply(2).start(); var second = found(site.apply(1))) {
+            var primary = first.awaitPrimary();
+            name(second, "host=a1,a2,a3", first);
+            name(first, "host=b1,b2,b3", second);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            copyLogicalSlot(first);
+            primary.sql("select pg_replica.follow_cluster()");
+            follow("Planned switchover between sites", 1, second);
+            awaitFollowing(first, second);
+            Await.condition("no slot counts as synchronized", Cluster.WHOLE_LIMIT, () -> count(first.nodes(),
+                    "select count(*) from pg_replication_slots where failover and not synced") == 2, first::describe);
+            var marks = first.nodes().stream().collect(Collectors.toMap(node -> node, Node::logMark));
+            for (var node : first.nodes()) {
+                assertThat(node.sql("select value from pg_replica.check() where not ok").column(0)).contains("cdc");
+                node.sql("select pg_drop_replication_slot('cdc')");
+            }
+            Await.condition("the slot sync workers wait", Cluster.WHOLE_LIMIT, () -> count(first.nodes(),
+                    "select count(*) from pg_stat_activity where backend_type = 'slotsync worker'"
+                            + " and wait_event = 'Extension'") == 2,
+                    first::describe);
+            marks.forEach((node, mark) -> assertThat(node.logSince(mark)).doesNotContain("follows no primary"));
+
+            follow("Planned switchover between sites", 0, second);
+            follow("Planned switchover between sites", 1, first);
+            copyLogicalSlot(first);
+        }
+    }
+
+    private static void copyLogicalSlot(Cluster site) {
+        var primary = site.awaitWhole().awaitPrimary();
+        primary.sql("select pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)");
+        Await.condition("the standby has the slot", Cluster.WHOLE_LIMIT, () -> {
+            primary.sql("select pg_replication_slot_advance('cdc', pg_log_standby_snapshot())");
+            return count(site.nodes(), "select count(*) from pg_replication_slots where synced and not temporary") == 1;
+        }, site::describe);
     }
 
     /** One server each: the whole story is in the other test. */
