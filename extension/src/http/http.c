@@ -71,7 +71,7 @@ begin_if_wanted(void)
 {
 	uint32 none = 0;
 
-	if (pgr_http_listen_is_valid() && pg_atomic_compare_exchange_u32(begun, &none, 1))
+	if (pgr_http_listen_is_valid(pgr_http_listen_at) && pg_atomic_compare_exchange_u32(begun, &none, 1))
 		pgr_process_register_worker("pg_replica http", "pgr_http_main", 1);
 }
 
@@ -293,7 +293,7 @@ follow_setting(void)
 	if (strcmp(before, pgr_http_listen_at) != 0)
 		pgr_http_listen_anew();
 	pfree(before);
-	if (!pgr_http_listen_is_valid())
+	if (!pgr_http_listen_is_valid(pgr_http_listen_at))
 	{
 		/* 0 means: never start it again, until the assistant does. */
 		pg_atomic_write_u32(begun, 0);

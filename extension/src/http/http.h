@@ -18,7 +18,7 @@ extern void pgr_http_init(void);
 extern PGDLLEXPORT void pgr_http_main(Datum argument);
 
 /* http/listen.c: whether pg_replica.http_listen names an address and a port. */
-extern bool pgr_http_listen_is_valid(void);
+extern bool pgr_http_listen_is_valid(const char *value);
 
 /*
  * Tries to listen where it does not yet, and returns when to try again, or

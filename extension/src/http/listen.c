@@ -26,11 +26,11 @@ static int retry_ms = RETRY_MIN_MS;
 
 /* Understands "host:port", with a numeric host: a name server must not be able to hold answers up.  0: it cannot. */
 static int
-read_setting(PgrListener out[PGR_HTTP_ADDRESSES])
+read_setting(const char *value, PgrListener out[PGR_HTTP_ADDRESSES])
 {
 	char host[PGR_HOST_SIZE];
 	char setting[PGR_HOST_SIZE + 16] = "";
-	bool is_one = pgr_text_first_of(pgr_http_listen_at, setting, sizeof(setting)) && !strchr(pgr_http_listen_at, ',');
+	bool is_one = pgr_text_first_of(value, setting, sizeof(setting)) && !strchr(value, ',');
 	const char *colon = strrchr(setting, ':');
 	const char *port = colon != NULL ? colon + 1 : "";
 	size_t length = colon != NULL ? (size_t) (colon - setting) : 0;
@@ -48,11 +48,11 @@ read_setting(PgrListener out[PGR_HTTP_ADDRESSES])
 }
 
 bool
-pgr_http_listen_is_valid(void)
+pgr_http_listen_is_valid(const char *value)
 {
 	PgrListener unused[PGR_HTTP_ADDRESSES];
 
-	return read_setting(unused) > 0;
+	return read_setting(value, unused) > 0;
 }
 
 static void
@@ -79,7 +79,7 @@ pgr_http_listen(int epoll_fd, int64 now)
 	if (now < try_at_ms)
 		return try_at_ms;
 	if (n_listeners == 0)
-		n_listeners = read_setting(listeners);
+		n_listeners = read_setting(pgr_http_listen_at, listeners);
 	listens = pgr_socket_listen(listeners, n_listeners, &failed);
 	for (int i = 0; i < n_listeners; i++)
 	{

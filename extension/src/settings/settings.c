@@ -17,6 +17,7 @@
 #include "miscadmin.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
@@ -97,74 +98,113 @@ define_text(const char *name, char **variable, const char *initial, int flags, c
 	DefineCustomStringVariable(name, description, NULL, variable, initial, PGC_POSTMASTER, flags, NULL, NULL, NULL);
 }
 
+static const struct Number
+{
+	const char *name;
+	int *variable;
+	int initial, least, most;
+	GucContext context;
+	int unit;
+	const char *description;
+} numbers[] = {
+	{"pg_replica.sync_standbys", &pgr_sync_standbys, 0, 0, PGR_MAX_NODES - 1, PGC_SIGHUP, 0,
+	 "How many standbys a commit waits for; 0: as many as nodes may fail."},
+	{"pg_replica.health_check_grace", &pgr_health_check_grace, 10000, 5000, 3600000, PGC_SIGHUP, GUC_UNIT_MS,
+	 "How long pg_replica.health_check_command may fail before a standby is asked to take over."},
+	{"pg_replica.port", &pgr_port, 0, 0, 65535, PGC_POSTMASTER, 0,
+	 "Port on which this node listens for the other nodes; 0: as in pg_replica.nodes."},
+	{"pg_replica.election_timeout", &pgr_election_timeout, 1000, 200, 60000, PGC_POSTMASTER, GUC_UNIT_MS,
+	 "Silence of the leader after which another one is elected; the same on all nodes."},
+	{"pg_replica.priority", &pgr_priority, 100, 0, 1000, PGC_SIGHUP, 0,
+	 "Of equally good nodes, the one with the highest priority becomes primary."},
+	{"pg_replica.max_failover_lag", &pgr_max_failover_lag, -1, -1, INT_MAX, PGC_SIGHUP, GUC_UNIT_KB,
+	 "Largest loss of WAL with which a node is promoted automatically; -1: no limit."},
+	{"pg_replica.max_replay_lag", &pgr_max_replay_lag, -1, -1, INT_MAX, PGC_SIGHUP, GUC_UNIT_KB,
+	 "Replay lag above which a standby that a failover needs cancels conflicting queries; -1: no limit."},
+	{"pg_replica.clone_max_rate", &pgr_clone_max_rate, 0, 0, 1024 * 1024, PGC_SIGHUP, GUC_UNIT_KB,
+	 "Largest amount per second that this node takes from another to be cloned; 0: no limit."},
+	{"pg_replica.handover_patience", &pgr_handover_patience, 1000, 0, 30000, PGC_SIGHUP, GUC_UNIT_MS,
+	 "How long a switchover waits for open transactions."},
+	{"pg_replica.crash_restart_grace", &pgr_crash_restart_grace, 5000, 0, 600000, PGC_SIGHUP, GUC_UNIT_MS,
+	 "How long a crashed primary whose node still answers may take to come back."},
+	{"pg_replica.last_primary_wait", &pgr_last_primary_wait, 300000, 0, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS,
+	 "How long the last primary is waited for after a start of all other servers."},
+	{"pg_replica.trace_size", &pgr_trace_size, 64, 1, 1024, PGC_POSTMASTER, GUC_UNIT_MB,
+	 "Largest size of pg_replica.trace_file; the last three former ones are kept."},
+};
+
+static const struct Flag
+{
+	const char *name;
+	bool *variable;
+	bool initial;
+	GucContext context;
+	const char *description;
+} booleans[] = {
+	{"pg_replica.witness", &pgr_witness, false, PGC_POSTMASTER, "This node votes, holds no data and is never primary."},
+	{"pg_replica.allow_weaker_commit", &pgr_allow_weaker_commit, false, PGC_SUSET,
+	 "Allows a session to wait for less than pg_replica.sync_mode demands, by its synchronous_commit."},
+	{"pg_replica.announce_handover", &pgr_announce_handover, false, PGC_SIGHUP,
+	 "Tells pg_replica.role_change_command of a switchover before writes pause."},
+	{"pg_replica.allow_collation_mismatch", &pgr_allow_collation_mismatch, false, PGC_SIGHUP,
+	 "Lets this node be promoted although its collation versions differ from those of the last primary."},
+	{"pg_replica.allow_other_replication", &pgr_allow_other_replication, true, PGC_SIGHUP,
+	 "Admits physical replication connections that are not of the cluster's nodes."},
+};
+
+void
+pgr_settings_check(const char *(*value_of)(const char *name), PgrReject reject)
+{
+	const struct config_enum_entry *mode = sync_modes;
+	const char *value = value_of("pg_replica.sync_mode");
+	int number;
+	bool flag;
+
+	while (value != NULL && mode->name != NULL && pg_strcasecmp(value, mode->name) != 0)
+		mode++;
+	if (mode->name == NULL)
+		reject("pg_replica.sync_mode", value, "Use off, quorum or quorum_available.");
+	for (const struct Number *it = numbers; it < numbers + lengthof(numbers); it++)
+	{
+		const char *unit = it->unit == GUC_UNIT_MS	 ? " ms"
+						   : it->unit == GUC_UNIT_KB ? " kB"
+						   : it->unit != 0			 ? " MB"
+													 : "";
+
+		value = value_of(it->name);
+		if (value != NULL && (!parse_int(value, &number, it->unit, NULL) || number < it->least || number > it->most))
+			reject(it->name, value, psprintf("Use a number from %d%s to %d%s.", it->least, unit, it->most, unit));
+	}
+	for (const struct Flag *it = booleans; it < booleans + lengthof(booleans); it++)
+		if ((value = value_of(it->name)) != NULL && !parse_bool(value, &flag))
+			reject(it->name, value, "Use on or off.");
+}
+
+static const char *
+value_given(const char *name)
+{
+	return GetConfigOption(name, true, false);
+}
+
 /*
- * settle
+ * define_checked
  *		What the configuration files say about a setting is kept as text until
  *		the setting is defined, and Postgres then drops a value it cannot use,
  *		with a warning.  A node must not run with a default in place of what
  *		was meant, so such a value is remembered as a mistake.
  */
-static char *
-value_given(const char *name)
-{
-	const char *given = GetConfigOption(name, true, false);
-
-	return given == NULL ? NULL : pstrdup(given);
-}
-
 static void
-settle(const char *name, char *given, const char *fix)
+define_checked(void)
 {
-	if (given == NULL)
-		return;
-	/* only asked about: a value that was set here could not be reloaded */
-	if (set_config_option(name, given, PGC_POSTMASTER, PGC_S_FILE, GUC_ACTION_SET, false, DEBUG5, false) == 0)
-		pgr_problem_rejected(name, given, fix);
-	pfree(given);
-}
-
-static void
-define_number(const char *name, int *variable, int initial, int least, int most, GucContext context, int flags,
-			  const char *description)
-{
-	char *given = value_given(name);
-	const char *unit = flags == GUC_UNIT_MS ? " ms" : flags == GUC_UNIT_KB ? " kB" : flags == GUC_UNIT_MB ? " MB" : "";
-	char fix[64];
-
-	DefineCustomIntVariable(name, description, NULL, variable, initial, least, most, context, flags, NULL, NULL, NULL);
-	snprintf(fix, sizeof(fix), "Use a number from %d%s to %d%s.", least, unit, most, unit);
-	settle(name, given, fix);
-}
-
-static void
-define_flag(const char *name, bool *variable, bool initial, GucContext context, const char *description)
-{
-	char *given = value_given(name);
-
-	DefineCustomBoolVariable(name, description, NULL, variable, initial, context, 0, NULL, NULL, NULL);
-	settle(name, given, "Use on or off.");
-}
-
-static void
-define_synchronous(void)
-{
-	char *given = value_given("pg_replica.sync_mode");
-
+	pgr_settings_check(value_given, pgr_problem_rejected);
 	DefineCustomEnumVariable("pg_replica.sync_mode", "Turns on synchronous replication.", NULL, &pgr_sync_mode,
 							 PGR_SYNC_OFF, sync_modes, PGC_SIGHUP, 0, NULL, NULL, NULL);
-	settle("pg_replica.sync_mode", given, "Use off, quorum or quorum_available.");
-
-	define_number("pg_replica.sync_standbys", &pgr_sync_standbys, 0, 0, PGR_MAX_NODES - 1, PGC_SIGHUP, 0,
-				  "How many standbys a commit waits for; 0: as many as nodes may fail.");
-
-	define_flag("pg_replica.witness", &pgr_witness, false, PGC_POSTMASTER,
-				"This node votes, holds no data and is never primary.");
-	define_flag("pg_replica.allow_weaker_commit", &pgr_allow_weaker_commit, false, PGC_SUSET,
-				"Allows a session to wait for less than pg_replica.sync_mode demands, by its synchronous_commit.");
-
-	DefineCustomIntVariable(
-		"pg_replica.sync_generation", "Written by pg_replica beside synchronous_standby_names; not for users.", NULL,
-		&pgr_sync_generation, 0, 0, INT_MAX, PGC_SIGHUP, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
+	for (const struct Number *it = numbers; it < numbers + lengthof(numbers); it++)
+		DefineCustomIntVariable(it->name, it->description, NULL, it->variable, it->initial, it->least, it->most,
+								it->context, it->unit, NULL, NULL, NULL);
+	for (const struct Flag *it = booleans; it < booleans + lengthof(booleans); it++)
+		DefineCustomBoolVariable(it->name, it->description, NULL, it->variable, it->initial, it->context, 0, NULL, NULL,
+								 NULL);
 }
 
 static void
@@ -174,8 +214,6 @@ define_commands(void)
 		"pg_replica.role_change_command",
 		"Shell command that is run when this server becomes the primary, and when it stops being the primary.", NULL,
 		&pgr_role_change_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
-	define_flag("pg_replica.announce_handover", &pgr_announce_handover, false, PGC_SIGHUP,
-				"Tells pg_replica.role_change_command of a switchover before writes pause.");
 	DefineCustomStringVariable("pg_replica.health_check_command",
 							   "Shell command that asks whether this primary serves the applications well.", NULL,
 							   &pgr_health_check_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
@@ -183,9 +221,6 @@ define_commands(void)
 		"pg_replica.clone_command",
 		"Shell command that fills an empty directory with a copy of the data, for example from a backup.", NULL,
 		&pgr_clone_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
-	define_number("pg_replica.health_check_grace", &pgr_health_check_grace, 10000, 5000, 3600000, PGC_SIGHUP,
-				  GUC_UNIT_MS,
-				  "How long pg_replica.health_check_command may fail before a standby is asked to take over.");
 }
 
 bool
@@ -227,8 +262,6 @@ pgr_settings_define(void)
 				"The servers of the cluster: name=host:port/raftport, separated by commas.");
 	define_text("pg_replica.listen_addresses", &pgr_listen_addresses, "*", 0,
 				"Addresses on which this node listens for the other nodes.");
-	define_number("pg_replica.port", &pgr_port, 0, 0, 65535, PGC_POSTMASTER, 0,
-				  "Port on which this node listens for the other nodes; 0: as in pg_replica.nodes.");
 	DefineCustomStringVariable("pg_replica.http_listen",
 							   "Address and port for health checks and metrics over HTTP; empty: none.", NULL,
 							   &pgr_http_listen_at, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
@@ -247,40 +280,20 @@ pgr_settings_define(void)
 				"Password file for the connections of the replication user.");
 	define_text("pg_replica.conninfo_options", &pgr_conninfo_options, "", GUC_SUPERUSER_ONLY,
 				"What libpq is told besides for connections to other nodes: sslmode=verify-full sslrootcert=...");
-	define_number("pg_replica.election_timeout", &pgr_election_timeout, 1000, 200, 60000, PGC_POSTMASTER, GUC_UNIT_MS,
-				  "Silence of the leader after which another one is elected; the same on all nodes.");
-	define_number("pg_replica.priority", &pgr_priority, 100, 0, 1000, PGC_SIGHUP, 0,
-				  "Of equally good nodes, the one with the highest priority becomes primary.");
-	define_number("pg_replica.max_failover_lag", &pgr_max_failover_lag, -1, -1, INT_MAX, PGC_SIGHUP, GUC_UNIT_KB,
-				  "Largest loss of WAL with which a node is promoted automatically; -1: no limit.");
-	define_number("pg_replica.max_replay_lag", &pgr_max_replay_lag, -1, -1, INT_MAX, PGC_SIGHUP, GUC_UNIT_KB,
-				  "Replay lag above which a standby that a failover needs cancels conflicting queries; -1: no limit.");
-	define_number("pg_replica.clone_max_rate", &pgr_clone_max_rate, 0, 0, 1024 * 1024, PGC_SIGHUP, GUC_UNIT_KB,
-				  "Largest amount per second that this node takes from another to be cloned; 0: no limit.");
-	define_number("pg_replica.handover_patience", &pgr_handover_patience, 1000, 0, 30000, PGC_SIGHUP, GUC_UNIT_MS,
-				  "How long a switchover waits for open transactions.");
-	define_number("pg_replica.crash_restart_grace", &pgr_crash_restart_grace, 5000, 0, 600000, PGC_SIGHUP, GUC_UNIT_MS,
-				  "How long a crashed primary whose node still answers may take to come back.");
-	define_number("pg_replica.last_primary_wait", &pgr_last_primary_wait, 300000, 0, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS,
-				  "How long the last primary is waited for after a start of all other servers.");
 	DefineCustomStringVariable(
 		"pg_replica.other_cluster",
 		"Where another cluster is, which this one can follow: host=... port=..., as libpq has it.", NULL,
 		&pgr_other_cluster, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 	define_text("pg_replica.trace_file", &pgr_trace_file, "", 0,
 				"File in which this node records what its core is told and answers, for a replay.");
-	define_number("pg_replica.trace_size", &pgr_trace_size, 64, 1, 1024, PGC_POSTMASTER, GUC_UNIT_MB,
-				  "Largest size of pg_replica.trace_file; the last three former ones are kept.");
 
 	DefineCustomIntVariable(
 		"pg_replica.settings_kept", "Has no effect; release 1.1.0 put it on the command line of a restart in place.",
 		NULL, &pgr_settings_kept, 0, 0, INT_MAX, PGC_POSTMASTER, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
-	define_synchronous();
-	define_flag("pg_replica.allow_collation_mismatch", &pgr_allow_collation_mismatch, false, PGC_SIGHUP,
-				"Lets this node be promoted although its collation versions differ from those of the last primary.");
-	define_flag("pg_replica.allow_other_replication", &pgr_allow_other_replication, true, PGC_SIGHUP,
-				"Admits physical replication connections that are not of the cluster's nodes.");
-
+	DefineCustomIntVariable(
+		"pg_replica.sync_generation", "Written by pg_replica beside synchronous_standby_names; not for users.", NULL,
+		&pgr_sync_generation, 0, 0, INT_MAX, PGC_SIGHUP, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE, NULL, NULL, NULL);
+	define_checked();
 	define_commands();
 
 	note_unknown_settings();

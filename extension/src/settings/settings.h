@@ -92,6 +92,10 @@ extern bool pgr_setting_is_meant_for_us(const char *name);
 /* Such names on the server's command line that are no settings. */
 extern struct List *pgr_unknown_on_command_line;
 
+/* Rejects each value that its setting does not allow; NULL is no value.  The library need not be preloaded. */
+typedef void (*PgrReject)(const char *name, const char *value, const char *fix);
+extern void pgr_settings_check(const char *(*value_of)(const char *name), PgrReject reject);
+
 extern void pgr_settings_define(void); /* in _PG_init: the settings */
 extern void pgr_settings_force(void);  /* in _PG_init: settings of the server */
 

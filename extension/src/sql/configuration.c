@@ -213,7 +213,7 @@ check_encryption(PgrProblems *problems)
 static void
 check_http(PgrProblems *problems)
 {
-	if (pgr_http_listen_at[0] != '\0' && !pgr_http_listen_is_valid())
+	if (pgr_http_listen_at[0] != '\0' && !pgr_http_listen_is_valid(pgr_http_listen_at))
 		pgr_problem_add(
 			problems, false, "pg_replica.http_listen", pgr_http_listen_at,
 			"Write *:8008, or this server's numeric address and a port: 10.0.0.1:8008, [fd00::1]:8008. Then reload.",

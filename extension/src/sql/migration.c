@@ -12,6 +12,7 @@
 #include "replication/syncrep.h"
 
 #include "base/own_session.h"
+#include "http/http.h"
 #include "node/sync_setting.h"
 #include "node/worker.h"
 #include "settings/problems.h"
@@ -21,6 +22,8 @@
 #define NAMES "synchronous_standby_names"
 #define MODE "pg_replica.sync_mode"
 #define STANDBYS "pg_replica.sync_standbys"
+#define HTTP "pg_replica.http_listen"
+#define AWAITED_SLOTS "pg_failover_slots.standby_slot_names"
 
 #define SETTINGS "SELECT name || ' in ' || coalesce(sourcefile, 'the ' || source) FROM pg_catalog.pg_settings WHERE "
 #define SLOTS "SELECT slot_name FROM pg_catalog.pg_replication_slots WHERE NOT temporary AND "
@@ -50,24 +53,57 @@ static const char *const notes[][2] = {
 	 "Nothing will advance these slots. Drop them here; the cluster makes its own copies of the primary's slots"},
 	{SLOTS "EXISTS (" SETTINGS "name = 'max_slot_wal_keep_size' AND source = 'default')",
 	 "Unless you set max_slot_wal_keep_size, these slots will keep 10 GB of WAL at most, and less on a small disk"},
+#if PG_VERSION_NUM >= 170000
+	{SLOTS "failover AND NOT " IS_STANDBY,
+	 "Unless sync_replication_slots and hot_standby_feedback are on for all servers, this one too, a change of the "
+	 "primary can lose these slots"},
+#endif
 };
 
-/* The value on the command line, in the files, or else in effect.  NULL if it is empty or the default. */
+/* The value on the command line, in the files, or else in effect.  NULL if it is the default. */
 static const char *
-configured(const char *name)
+given(const char *name)
 {
 	const char *value = pgr_install_file_setting(name);
 	struct config_generic *setting = pgr_find_setting(name);
 
 	if (setting != NULL && (setting->source == PGC_S_ARGV || (value == NULL && setting->source != PGC_S_DEFAULT)))
 		value = GetConfigOption(name, false, false);
+	return value == NULL ? NULL : pstrdup(value);
+}
+
+/* The same, and NULL if it is empty. */
+static const char *
+configured(const char *name)
+{
+	const char *value = given(name);
+
 	return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+/* Where that value is, even before a reload. */
+static const char *
+source_of(const char *name)
+{
+	struct config_generic *setting = pgr_find_setting(name);
+	const char *file = pgr_session_value("SELECT sourcefile FROM pg_catalog.pg_file_settings"
+										 " WHERE pg_catalog.lower(name) = $1 ORDER BY seqno DESC",
+										 name);
+
+	return file == NULL || (setting != NULL && setting->source == PGC_S_ARGV) ? pgr_setting_source(name) : file;
+}
+
+static void
+refuse_value(const char *name, const char *value, const char *fix)
+{
+	REFUSE(errmsg("invalid value for %s in %s: \"%s\"", name, source_of(name), value),
+		   errdetail("The server would refuse writes after its restart."), errhint("%s Then reload.", fix));
 }
 
 static void
 refuse_standby_names(const char *why)
 {
-	REFUSE(errmsg(NAMES " is set in %s, and %s", pgr_setting_source(NAMES), why),
+	REFUSE(errmsg(NAMES " is set in %s, and %s", source_of(NAMES), why),
 		   errhint("Remove it there, and reload. For synchronous replication between the nodes, first write " MODE
 				   " = quorum into postgresql.conf on all servers. If it names a standby outside the cluster, "
 				   "set it again after the restart."));
@@ -78,8 +114,14 @@ pgr_migration_prepare(PgrInstallation *it, bool founds)
 {
 	const char *names = configured(NAMES);
 	const char *own = configured(MODE);
+	const char *standbys = configured(STANDBYS);
+	int number;
 	char why[128];
 
+	pgr_settings_check(given, refuse_value);
+	if (standbys != NULL && parse_int(standbys, &number, 0, NULL) &&
+		pgr_sync_standbys_are_wrong(it->config.n_nodes, it->witness, number, why, sizeof(why)))
+		refuse_value(STANDBYS, standbys, psprintf("Change it, because %s.", why));
 	if (RecoveryInProgress() && recovery_min_apply_delay > 0)
 		REFUSE(errmsg("this standby is delayed, and a node replays all WAL at once"),
 			   errhint("Keep it outside the cluster, or remove recovery_min_apply_delay from %s and reload.",
@@ -108,7 +150,7 @@ pgr_migration_prepare(PgrInstallation *it, bool founds)
 		return;
 	if (own == NULL)
 		pgr_install_want(it, MODE, it->sync_mode);
-	if (it->sync.standbys == 0 || configured(STANDBYS) != NULL)
+	if (it->sync.standbys == 0 || standbys != NULL)
 		return;
 	if (pgr_sync_standbys_are_wrong(it->config.n_nodes, it->witness, it->sync.standbys, why, sizeof(why)))
 		REFUSE(errmsg("synchronous commits wait for %d standbys, but %s", it->sync.standbys, why),
@@ -125,19 +167,35 @@ note_synchronous(const PgrInstallation *it, StringInfo text)
 			appendStringInfo(text,
 							 "* " NAMES " in %s is replaced: commits will wait for nodes only. They also wait from "
 							 "the restart of the standbys until that of the primary.\n",
-							 pgr_setting_source(NAMES));
+							 source_of(NAMES));
 		appendStringInfo(text,
 						 "* Replication is synchronous: " MODE " = %s. A synchronous_commit below on counts as on, "
 						 "unless you set pg_replica.allow_weaker_commit.\n",
 						 it->sync_mode);
 	}
 	else if (it->sync.mode != NULL && strcmp(it->sync.mode, "off") != 0)
-		appendStringInfo(text, "* The primary is synchronous today, but " MODE " is off in %s.\n",
-						 pgr_setting_source(MODE));
+		appendStringInfo(text, "* The primary is synchronous today, but " MODE " is off in %s.\n", source_of(MODE));
 	else if (it->sync.mode == NULL && RecoveryInProgress())
 		appendStringInfo(text,
 						 "* The primary could not be asked whether it is synchronous. If it is, set " MODE " in %s.\n",
 						 ConfigFileName);
+}
+
+/* Settings that pg_settings lacks while their library is not loaded. */
+static void
+note_extension_settings(StringInfo text)
+{
+	const char *http = configured(HTTP);
+
+	if (http != NULL && !pgr_http_listen_is_valid(http))
+		appendStringInfo(
+			text, "* Health checks will not be answered: " HTTP " in %s needs * or a numeric address, and a port.\n",
+			source_of(HTTP));
+	if (pgr_session_value("SELECT 1 WHERE $1 ~* '[[:<:]](?!" PGR_SLOT_PREFIX ")'", configured(AWAITED_SLOTS)) != NULL)
+		appendStringInfo(text,
+						 "* Logical replication would wait for slots that no node uses. Change " AWAITED_SLOTS
+						 " in %s: a node's slot is " PGR_SLOT_PREFIX "NAME.\n",
+						 source_of(AWAITED_SLOTS));
 }
 
 char *
@@ -151,6 +209,7 @@ pgr_migration_notes(const PgrInstallation *it)
 		return "";
 	initStringInfo(&text);
 	note_synchronous(it, &text);
+	note_extension_settings(&text);
 	for (int i = 0; i < lengthof(notes); i++)
 	{
 		list = pgr_session_value(

@@ -7,6 +7,7 @@ import static pgreplica.clustertests.Guarantee.P3;
 import static pgreplica.clustertests.JoinTest.install;
 
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -83,6 +84,53 @@ class MigrationChecksTest {
             assertThat(standby.files().data().resolve("postgresql.auto.conf")).content().doesNotContain("pg_replica.");
             reload(standby, Map.of("recovery_min_apply_delay", "0"));
             assertThat(install(standby, join)).contains("keeps its data").doesNotContain("sync_mode");
+        }
+    }
+
+    /** PostgreSQL accepts any value for the setting of a library that it has not loaded. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void valuesThatWouldStopTheNodeAreRefused() {
+        try (var cluster = JoinTest.ordinaryServers(2)) {
+            var call = found(cluster);
+            replicating(cluster);
+            for (var node : cluster.nodes()) {
+                var same = call;
+                for (var wrong : List.of("sync_mode=on", "priority=-1", "election_timeout=30", "max_failover_lag=1mb",
+                        "announce_handover=", "sync_standbys=2")) {
+                    var setting = ("pg_replica." + wrong).split("=", -1);
+                    configure(node, Map.of(setting[0], setting[1]));
+                    assertThatThrownBy(() -> install(node, same), wrong).hasMessageContainingAll(setting[0],
+                            node.files().config().toString());
+                }
+                configure(node, Map.of("pg_replica.sync_mode", "Quorum", "pg_replica.max_failover_lag", "1MB",
+                        "pg_replica.http_listen", "localhost"));
+                var answer = install(node, call);
+                assertThat(answer).contains("keeps its data", "pg_replica.http_listen in " + node.files().config());
+                if (call.startsWith("found")) call = JoinTest.joinIn(answer) + ")";
+            }
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void whatLogicalSlotsRelyOnIsNamed() {
+        try (var cluster = JoinTest.ordinaryServers(2)) {
+            var primary = replicating(cluster);
+            var waitsFor = "pg_failover_slots.standby_slot_names";
+            if (Comparison.VERSION >= 17) {
+                primary.sql("select pg_create_physical_replication_slot('n2')");
+                primary.sql("select pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)");
+                reload(primary, Map.of("synchronized_standby_slots", "n2"));
+                assertThat(install(primary, found(cluster))).containsPattern("sync_replication_slots .*: cdc")
+                        .contains("synchronized_standby_slots in " + primary.files().config());
+            }
+            reload(primary, Map.of(waitsFor, "n2"));
+            assertThat(install(primary, found(cluster))).contains(waitsFor + " in " + primary.files().config());
+            reload(primary, Map.of(waitsFor, "pg_replica_n1, pg_replica_n2"));
+            assertThat(install(primary, found(cluster))).doesNotContain(waitsFor);
         }
     }
 

@@ -23,7 +23,7 @@ class ManualTest {
     private static final Pattern LINK = Pattern.compile("]\\(([^)\\s#]*)(?:#([^)\\s]+))?\\)");
     private static final Pattern ANCHOR = Pattern.compile("<a id=\"([^\"]+)\"></a>");
     private static final Pattern SETTING = Pattern
-            .compile("(?:define_\\w+|DefineCustom\\w+)\\(\\s*\"(pg_replica\\.\\w+)\"");
+            .compile("(?:(?:define_\\w+|DefineCustom\\w+)\\(\\s*|\\{(?=\\S+, &))\"(pg_replica\\.\\w+)\"");
     private static final Pattern FUNCTION = Pattern.compile("CREATE (?:FUNCTION|PROCEDURE) pg_replica\\.(\\w+)");
     /** Finds the rows of check() in the host that are not settings. */
     private static final Pattern CHECKED = Pattern
