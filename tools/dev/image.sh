@@ -31,7 +31,7 @@ image() {
     fi
     build_for 15
     rm -rf "$store/old"
-    packaging/copy-server 15 "$(files_of 15)" "$(build_of 15)" "$SERVERS/17-debian-trixie" "$store/old"
+    packaging/copy-server 15 "$(server_tree_of 15)" "$(build_of 15)" "$SERVERS/17-debian-trixie" "$store/old"
     packaging/docker/test/build "$store" "$SERVERS/podman" "$SERVERS/17-debian-trixie"
     if ! from_conda_forge "$SERVERS/orchestrators" docker-compose etcd kubernetes-{client,server}=1.34 ||
         ! need_helm; then

@@ -2,7 +2,7 @@
 # Part of ./dev: the test of pg_replica_upgrade.
 
 # The tree that has the server of the major version $1, and the directory of its build.
-files_of() { if [ "$1" = "$OWN" ]; then echo /; else echo "$SERVERS/$1"; fi; }
+server_tree_of() { if [ "$1" = "$OWN" ]; then echo /; else echo "$SERVERS/$1"; fi; }
 build_of() { if [ "$1" = "$OWN" ]; then echo "$BUILD"; else echo "$BUILD/$1"; fi; }
 
 # $1 the old major version, $2 the new one, then names of stories in packaging/upgrade/test.
@@ -11,6 +11,6 @@ major_upgrade() {
     [ "$(id -u)" = 0 ] || die "major-upgrade needs root for its namespaces"
     build_for "$old" "$new"
     whole_debian "$new"
-    packaging/try-upgrade "$old" "$(files_of "$old")" "$(build_of "$old")" \
+    packaging/try-upgrade "$old" "$(server_tree_of "$old")" "$(build_of "$old")" \
         "$new" "$SERVERS/$new-debian" "$(build_of "$new")" "${@:3}"
 }
