@@ -44,6 +44,9 @@ not_telling() {
 }
 
 forget_refusal() { remove "$OLD_DATA/$REFUSAL"; }
+# An empty refusal ends no other command. It tells the next one here that Ctrl-C has undone the last.
+note_interruption() { (umask 077 && : >"$OLD_DATA/$REFUSAL"); }
+was_interrupted() { [[ ! -e $OLD_DATA/$REFUSAL || -s $OLD_DATA/$REFUSAL ]] || echo yes; }
 # Only the first reason of a run is kept.
 publish_refusal() {
     [[ $ACTION = upgrade && -e $OLD_DATA/pg_replica.identity && ! -e $OLD_DATA/$REFUSAL ]] || return 0
