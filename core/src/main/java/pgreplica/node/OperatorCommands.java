@@ -212,8 +212,7 @@ final class OperatorCommands {
             // The leader answers a restart when it ends. Other nodes take one that was not refused by now as running.
             boolean restarts = turn.requests.get(key).asked() instanceof Request.Restart
                     && turn.raft.leader().isPresent();
-            if (old && restarts && !turn.raft.isLeader())
-                Requests.answer(turn, key, true, "servers are being restarted; see pg_replica.members()");
+            if (old && restarts && !turn.raft.isLeader()) Requests.answer(turn, key, true, RollingRestart.RUNS);
             else if (old && !restarts) Requests.answer(turn, key, false, lateness(turn, turn.requests.get(key)));
         }
     }

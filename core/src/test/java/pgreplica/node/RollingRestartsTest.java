@@ -127,6 +127,14 @@ class RollingRestartsTest {
         assertThat(ask("n2")).isEqualTo("servers are being restarted already; it is the turn of n3");
     }
 
+    @Test
+    void aStandbyAnswersBeforeItsOwnRestartEndsTheSession() {
+        assertThat(ask("n2", "all")).startsWith("servers are being restarted;");
+        assertThat(restarted()).isEmpty();
+        cluster.run(10_000);
+        assertThat(restarted()).containsExactly("n2", "n3", "n1");
+    }
+
     private String ask(String asked, String... arguments) {
         cluster.done.clear();
         cluster.give(asked, request(7, "restart", arguments));

@@ -24,6 +24,8 @@ import pgreplica.node.state.Waiting;
  * hands over; its own restart is the one that makes it a standby.
  */
 public final class RollingRestart {
+    public static final String RUNS = "servers are being restarted; see pg_replica.members()";
+
     private RollingRestart() {}
 
     /**
@@ -34,7 +36,10 @@ public final class RollingRestart {
         boolean meant = turn.leaderNode().equals(Optional.of(from))
                 && startedMillis == turn.restarts.server(turn.self()).startedMillis();
         if (!free || !meant || turn.settings.beforeStart()) return;
-        OwnServer.restart(turn, false, "an operator has called restart()");
+        // The restart would end the caller's session before it has its answer. The leader repeats the instruction.
+        int waiting = turn.requests.size();
+        Requests.answerAll(turn, it -> it.asked() instanceof Request.Restart asked && !asked.dryRun(), true, RUNS);
+        if (turn.requests.size() == waiting) OwnServer.restart(turn, false, "an operator has called restart()");
     }
 
     /** Begins the restarts. Returns why they cannot begin now; empty if they have begun, or nothing is to be done. */
