@@ -137,6 +137,39 @@ class NeedlessWaitTest {
         assertThat(cluster.open()).contains(N2);
     }
 
+    @ParameterizedTest
+    @ValueSource(longs = {100, 9000})
+    void aStandbyThatARestartedPrimaryHasNeverHeardBecomesOutdated(long idleMillis) {
+        makeAWitness();
+        cluster.kill("n2");
+        stopThePrimary();
+        cluster.start("n1");
+        cluster.run(3000);
+        assertThat(cluster.open()).contains(N1);
+        cluster.give("n1", new Event.WritesSeen(cluster.member("n1").fork, false, 0, false));
+        writeWithoutCommit(456, idleMillis);
+        commit(40, 7000);
+        cluster.kill("n1");
+        cluster.start("n2");
+        cluster.run(5000);
+        assertThat(problem()).contains("rule 95");
+    }
+
+    @Test
+    void anEntryAboutOneStandbyDoesNotCoverAnotherAfterARestart() {
+        cluster.member("n3").stalled = true;
+        commit(40, 7000);
+        cluster.kill("n2");
+        stopThePrimary();
+        cluster.start("n1");
+        cluster.run(3000);
+        assertThat(cluster.open()).contains(N1);
+        cluster.member("n3").stalled = false;
+        commit(40, 7000);
+        var away = cluster.member("n2");
+        assertThat(required().orElseThrow().isMetBy(away.timeline, away.end)).isFalse();
+    }
+
     @Test
     void aStopThatIsKilledWhileClientsCommitIsWaitedFor() {
         cluster.member("n3").stalled = true;

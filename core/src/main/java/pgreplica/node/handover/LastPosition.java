@@ -106,7 +106,7 @@ final class LastPosition {
     }
 
     private static boolean canBeNoted(Turn turn) {
-        return Primary.servesHere(turn) && RequiredWalChange.canRequire(turn, true)
+        return Primary.servesHere(turn) && RequiredWalChange.canRequire(turn)
                 && !RequiredWalChange.isLossAccepted(turn) && !Membership.standbys(turn).isEmpty();
     }
 }

@@ -57,17 +57,17 @@ public final class RequiredWalChange {
     }
 
     /**
-     * A disk that takes no writes would not take the entry, and the node worker would end. A primary that leaves cannot
-     * wait to learn the release of a node that is down.
+     * A disk that takes no writes would not take the entry, and the node worker would end. The release of a node that
+     * is down may be unknown, and that is the node which the entry is needed for.
      */
-    public static boolean canRequire(Turn turn, boolean leaves) {
-        boolean readable = leaves ? !hasOlderMember(turn) : Membership.allRead(turn, Format.SECOND);
+    public static boolean canRequire(Turn turn) {
+        boolean readable = !hasOlderMember(turn);
         return readable && !turn.observed.flags().probeFailed();
     }
 
     /** Does nothing while it has to wait for another entry. */
     public static void require(Turn turn, RequiredWal wal) {
-        if (mayPropose(turn) && canRequire(turn, wal.stopped())) {
+        if (mayPropose(turn) && canRequire(turn)) {
             if (!wal.stopped()) Overloads.beforeWrite(turn);
             Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.of(wal)));
         }
@@ -91,7 +91,7 @@ public final class RequiredWalChange {
         var next = new RequiredWal(turn.self(), timeline, end, strict);
         var proposed = turn.knowsWhatWasDecided() ? turn.cluster : Consensus.everythingKnown(turn);
         for (var standby : standbys) {
-            boolean excluded = proposed.required().filter(noted -> excludes(noted, standby, next)).isPresent();
+            boolean excluded = proposed.required().filter(noted -> excludes(turn, noted, standby, next)).isPresent();
             if (isAbsent(turn, standby) && lacksCommits(turn, standby) && !hasReached(standby, next) && !excluded)
                 return Optional.of(next);
         }
@@ -102,7 +102,12 @@ public final class RequiredWalChange {
      * A standby may have received more than it has last reported, and so have the noted WAL. Therefore the entry is
      * renewed each time that the distance to its reported position has doubled.
      */
-    private static boolean excludes(RequiredWal noted, Peer standby, RequiredWal next) {
+    private static boolean excludes(Turn turn, RequiredWal noted, Peer standby, RequiredWal next) {
+        // The parent timeline can meet an entry at a fork, and a standby that was never heard any earlier primary's.
+        boolean atFork = turn.cluster.appointmentOf(noted.timeline())
+                .filter(its -> its.fork().equals(Optional.of(noted.end()))).isPresent();
+        if (atFork && next.end().isAfter(noted.end())) return false;
+        if (standby.status().isEmpty() && next.timeline().isAfter(noted.timeline())) return false;
         long lacked = noted.end().bytesAfter(standby.reached().on(noted.timeline()));
         return !hasReached(standby, noted)
                 && next.end().bytesAfter(noted.end()) < Math.min(lacked, RENEWED_AFTER_BYTES);
