@@ -13,10 +13,12 @@ import pgreplica.instance.Observation.Flags;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.SyncWish;
 
 /** Which node's data a cluster begins with, and the messages while it cannot begin (B13). Guards P8. */
 class FoundingTest {
-    private final SmallCluster cluster = new SmallCluster(3);
+    private SmallCluster cluster = new SmallCluster(3);
 
     /** The first look comes when the test has said what there is to be seen. */
     private void look() {
@@ -99,6 +101,60 @@ class FoundingTest {
         look();
         while (cluster.now < 9000 && cluster.member("n1").state.cluster().founding().isEmpty()) cluster.run(5);
         assertThat(primaryWithout("n3")).contains(new NodeId("n1"));
+    }
+
+    /** Runs until all three vote and n1 has got as far as it can. */
+    private void foundWithoutStandbys(boolean promoted) {
+        cluster.member("n1").ignores = action -> !promoted && action instanceof Action.Promote;
+        cluster.loses = (from, sent) -> from.name().equals("n1")
+                && sent.envelope().message() instanceof PeerMessage.StandbyInstruction;
+        look();
+        cluster.run(8000);
+        assertThat(cluster.member("n2").state.cluster().latest().orElseThrow().fork().isPresent()).isEqualTo(promoted);
+    }
+
+    private void goesOnWithoutThePrimary(boolean promoted) {
+        sameData(true);
+        foundWithoutStandbys(promoted);
+        var primary = primaryWithout("n1");
+        assertThat(primary).as(() -> String.join("\n", cluster.log)).isPresent();
+        assertThat(cluster.members.get(primary.get()).timeline).isEqualTo(new Timeline(6));
+        cluster.start("n1");
+        cluster.run(8000);
+        assertThat(cluster.member("n1").upstream).isEqualTo(primary);
+    }
+
+    @Test
+    void afterAnUpgradeThePrimaryMayBeLostInItsPromotion() {
+        goesOnWithoutThePrimary(false);
+    }
+
+    @Test
+    void afterAnUpgradeThePrimaryMayBeLostWhileItWaitsForAQuorum() {
+        cluster = new SmallCluster(3, _ -> 3, new SyncWish(SyncWish.Mode.QUORUM, 1));
+        goesOnWithoutThePrimary(true);
+    }
+
+    @Test
+    void afterAnUpgradeNodesThatNeverFollowedDoNotReplaceAPrimaryThatTookWrites() {
+        sameData(true);
+        foundWithoutStandbys(true);
+        assertThat(primaryWithout("n1")).isEmpty();
+    }
+
+    @Test
+    void afterAnUpgradeNodesWithLessWalDoNotReplaceThePrimary() {
+        sameData(true);
+        cluster.member("n1").end = new Lsn(0x1000100);
+        foundWithoutStandbys(false);
+        assertThat(primaryWithout("n1")).isEmpty();
+    }
+
+    @Test
+    void withoutAnUpgradeTheFirstPrimaryIsWaitedFor() {
+        sameData(false);
+        foundWithoutStandbys(false);
+        assertThat(primaryWithout("n1")).isEmpty();
     }
 
     @Test

@@ -4,9 +4,12 @@ import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.NodeId;
 import pgreplica.instance.DataCondition;
+import pgreplica.instance.DataIdentity;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.message.Settings.ListedNode;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 
 /**
@@ -41,6 +44,32 @@ final class Founders {
             if (Membership.voterOf(turn, listed.node()).isEmpty() && !isLost(turn, listed.node())) return false;
         }
         return isMajority(turn, turn.raft.configuration().voters().size());
+    }
+
+    /**
+     * Whether the data here may become the cluster's, because the node that the cluster was to begin with is lost. The
+     * WAL of the two was compared before the founding.
+     */
+    static boolean mayReplacePrimary(Turn turn) {
+        var own = turn.observed;
+        if (!own.flags().upgraded() || !own.identity().equals(DataIdentity.NONE) || !turn.isMember()) return false;
+        var founding = turn.cluster.founding().get();
+        boolean unchanged = OwnData.condition(turn) == DataCondition.UNCLAIMED && own.endOfWalProven()
+                && founding.nodes().contains(turn.self()) && own.timeline().equals(founding.timeline());
+        if (!unchanged || !isLost(turn, founding.primary()) || !turn.knowsWhatWasDecided()) return false;
+        var last = turn.peer(founding.primary()).status();
+        boolean behind = last.isPresent() && last.get().timeline().equals(own.timeline())
+                && last.get().replayed().isAfter(own.replayed());
+        return !behind && !mayHaveCommits(turn);
+    }
+
+    /** A primary takes no writes before its fork is recorded (A2), nor in quorum mode before there is a sync set. */
+    private static boolean mayHaveCommits(Turn turn) {
+        if (turn.settings.sync().mode() == SyncWish.Mode.QUORUM) return turn.cluster.sync().waits();
+        for (var appointment : turn.cluster.appointments()) {
+            if (appointment.fork().isPresent()) return true;
+        }
+        return false;
     }
 
     private static boolean isMajority(Turn turn, int nodes) {

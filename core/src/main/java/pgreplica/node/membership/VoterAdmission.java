@@ -6,6 +6,7 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.server.OwnServer;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Configuration;
 import pgreplica.raft.Input;
@@ -23,6 +24,7 @@ public final class VoterAdmission {
             if (first && !turn.settings.beforeStart()) ClusterFounding.found(turn);
             return;
         }
+        if (Founders.mayReplacePrimary(turn)) OwnServer.adoptUpgradedData(turn);
         if (!turn.raft.isLeader() || !turn.raft.committedOwnTerm()) return;
         admit(turn);
         if (!turn.cluster.foundingComplete() && Founders.haveJoined(turn) && !hasUncommitted(turn)) {

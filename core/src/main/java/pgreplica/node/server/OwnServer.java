@@ -364,9 +364,18 @@ public final class OwnServer {
     private static void adopt(Turn turn, NodeId upstream, Ancestry ancestry) {
         turn.log("the data here is kept: " + upstream + " has all of it, up to " + OwnData.end(turn) + " on timeline "
                 + turn.observed.timeline());
+        giveIdentity(turn, ancestry.timelines());
+    }
+
+    public static void adoptUpgradedData(Turn turn) {
+        turn.log("the upgraded data here becomes the cluster's: the primary was lost before it took writes");
+        giveIdentity(turn, only(turn.observed.timeline()));
+    }
+
+    private static void giveIdentity(Turn turn, SortedSet<Timeline> explained) {
         var identity = new DataIdentity(turn.clusterId(), turn.drawn());
         turn.act(new Action.WriteIdentity(identity));
-        turn.remember(turn.instance.withIdentity(identity).explaining(ancestry.timelines()));
+        turn.remember(turn.instance.withIdentity(identity).explaining(explained));
         // The host has written the identity before any other node hears of this step.
         turn.observed = turn.observed.with(identity);
     }
