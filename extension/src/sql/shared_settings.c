@@ -396,6 +396,9 @@ apply_here(const char *name, const char **answer)
 
 	pgr_shared_settings_apply(name);
 	refusal = pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), name);
+	/* Without a row, a block is left only if it names another table. */
+	if (refusal == NULL && strcmp(name, HBA) == 0 && *pgr_hba_block(pgr_hba_read()) != '\0')
+		refusal = "its rules were shared before the extension was created again; set '' to remove them";
 	answer[1] = refusal != NULL ? refusal : "";
 	/* Reading the view marks the settings that need a restart, in this process. */
 	(void) pgr_session_value("SELECT count(*) FROM pg_file_settings", NULL);

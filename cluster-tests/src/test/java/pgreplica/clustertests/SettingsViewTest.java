@@ -93,6 +93,24 @@ class SettingsViewTest {
         }
     }
 
+    /** "pg_restore --clean" drops the extension, too. */
+    @Test
+    @Guards(P12)
+    @Tag("turn")
+    void rulesOfADroppedExtensionAreNotReportedAsRemoved() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(1).start()) {
+            cluster.prepareLedger();
+            var node = cluster.awaitPrimary();
+            var remove = "call pg_replica.set('pg_hba.conf', NULL)";
+            set(node, "pg_hba.conf", "host all all 192.0.2.0/24 trust");
+            node.sql("drop extension pg_replica; create extension pg_replica");
+            assertThatThrownBy(() -> ask(node, remove)).hasMessageContaining("set '' to remove them");
+            set(node, "pg_hba.conf", "");
+            assertThat(Files.readString(node.files().hba())).doesNotContain("192.0.2.0");
+            assertThat(ask(node, remove)).singleElement().asString().endsWith("in effect");
+        }
+    }
+
     @Test
     @Guards(P11)
     @Tag("turn")
