@@ -2,7 +2,7 @@
  * start_children.c
  *		The children that the postmaster has while there is no server.
  *
- * The postmaster itself only waits.  A helper in its own process group does the work
+ * The postmaster itself only waits.  A helper in its own session does the work
  * on the data directory, a voter child keeps this node's vote alive, and a third
  * child looks up names for the voter.
  */
@@ -21,6 +21,7 @@
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
+#include "base/files.h"
 #include "base/process.h"
 #include "node/worker.h"
 #include "peers/addresses.h"
@@ -65,7 +66,7 @@ become_child(pid_t parent, int death_signal)
 static void
 run_helper(void)
 {
-	(void) setpgid(0, 0);
+	(void) setsid();
 	pgr_job_main();
 }
 
@@ -117,6 +118,21 @@ fork_child(PgrChild *child)
 		ereport(FATAL, (errmsg("pg_replica could not fork: %m")));
 }
 
+/* Wrappers such as timeout(1) leave the helper's process group, but not its session. */
+static void
+signal_session(pid_t helper, int signal_number)
+{
+	(void) kill(-helper, signal_number);
+	pgr_file_foreach (entry, "/proc", NULL)
+	{
+		pid_t pid = atoi(entry.name);
+		pid_t group = getsid(pid) == helper ? getpgid(pid) : 0;
+
+		if (group > 1)
+			(void) kill(-group, signal_number);
+	}
+}
+
 static void
 signal_child(const PgrChild *child, int signal_number)
 {
@@ -124,7 +140,7 @@ signal_child(const PgrChild *child, int signal_number)
 		return;
 	/* The helper may not have made its process group yet, so it gets the signal by its own ID, too. */
 	if (child->run == run_helper)
-		(void) kill(-child->pid, signal_number);
+		signal_session(child->pid, signal_number);
 	(void) kill(child->pid, signal_number);
 }
 
@@ -167,7 +183,7 @@ tend_children(int first)
 		if (pgr_process_has_ended(child, &status) && i == HELPER)
 		{
 			/* No program that the helper has left behind may go on writing. */
-			(void) kill(-pid, SIGKILL);
+			signal_session(pid, SIGKILL);
 			if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
 				return true;
 		}

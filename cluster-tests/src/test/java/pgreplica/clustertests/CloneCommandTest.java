@@ -73,6 +73,23 @@ class CloneCommandTest {
         }
     }
 
+    /** timeout(1) makes a process group of its own, and inherits the lock on the data directory. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aStopEndsAllThatTheCommandHasStarted() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var cloned = cluster.others(primary).getFirst();
+            var begun = cloned.files().home().resolve("begun");
+            configure(cloned, "timeout 120 sh -c \"mkdir " + begun + " && sleep 120\"; exit 1");
+            primary.sql("select pg_replica.reinit('" + cloned + "')");
+            Await.condition("the command runs", Cluster.WHOLE_LIMIT, () -> Files.exists(begun), cloned::describe);
+            cloned.stop();
+            cloned.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+        }
+    }
+
     private static Path takeBackup(Node primary, Path archive) throws IOException {
         var backup = primary.files().home().resolve("backup");
         Exec.run(primary.command("pg_basebackup", "--pgdata=" + backup, "--wal-method=none", "--checkpoint=fast",
