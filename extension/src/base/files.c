@@ -241,7 +241,8 @@ pgr_file_tree_copy(const char *from, const char *to)
 		return false;
 	pgr_file_foreach (entry, from, &good)
 		good = pgr_file_tree_copy(entry.path, pgr_sprintf("%s/%s", to, entry.name));
-	return good && chmod(to, status.st_mode & 07777) == 0;
+	/* A directory that was there already may belong to another user. */
+	return good && (chmod(to, status.st_mode & 07777) == 0 || errno == EPERM);
 }
 
 bool

@@ -118,6 +118,33 @@ class CloneTest {
         }
     }
 
+    /** As after "sudo mkdir -p" for the mount point. */
+    @Test
+    @Guards(P8)
+    @Tag("turn")
+    void aVolumeBelowADirectoryOfRootKeepsItsFiles() throws IOException {
+        assumeTrue(Account.isRoot(), "mounting needs root");
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var node = cluster.others(primary).getFirst();
+            for (var each : List.of(primary, node)) {
+                Account.forServers().own(Files.createDirectory(each.files().data().resolve("dumps")));
+                Files.createDirectories(each.files().data().resolve("dumps/mnt/nfs"));
+            }
+            var volume = Files.createDirectory(node.files().home().resolve("volume"));
+            var dump = Files.createFile(volume.resolve("monday"));
+            Account.forServers().own(volume);
+            Exec.run(List.of("mount", "--bind", volume.toString(), node.files().data() + "/dumps/mnt/nfs"));
+            try {
+                Checks.logOfRenewal(cluster, primary, node);
+                assertThat(dump).exists();
+            } finally {
+                Exec.attempt(List.of("find", node.files().data().toString(), "-name", "nfs", "-prune", "-exec",
+                        "umount", "-l", "{}", ";"));
+            }
+        }
+    }
+
     private static void awaitInactive(String slot, Node primary) {
         Await.condition("nobody uses " + slot, Cluster.PRIMARY_LIMIT, () -> primary.sql(
                 "select active from pg_replication_slots where slot_name = '" + slot + "'").single().equals("f"),

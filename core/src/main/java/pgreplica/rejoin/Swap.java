@@ -24,6 +24,7 @@ record Swap(Disk disk) {
             "backup_label.old", "tablespace_map.old");
     /** Template1's directory. Where it is missing, so is the data. */
     private static final String FIRST_DATABASE = "base/1";
+    private static final int OWNER_WRITES = 0x80;
 
     void moveOut(String to) {
         makeDirectory(to);
@@ -183,10 +184,17 @@ record Swap(Disk disk) {
         if (!isMounted) move(path, name);
     }
 
-    /** A bind mount has no device number of its own, so this asks rmdir(), which also removes empty directories. */
+    /**
+     * A bind mount has no device number of its own, so this asks rmdir(), which also removes empty directories. In
+     * another user's directory rmdir() is denied before it looks, so each directory there counts as a mount point.
+     */
     private boolean hasMountPoint(String path) {
         if (!disk.isDirectory(path) || disk.isLink(path)) return false;
-        if (disk.host().call(Call.REMOVE_DIRECTORY, path).error() == Disk.BUSY) return true;
+        long permissions = disk.examine(path).permissions();
+        int error = disk.host().call(Call.REMOVE_DIRECTORY, path).error();
+        if (error == Disk.BUSY || error == Disk.NO_PERMISSION || error == Disk.NOT_OWNER) return true;
+        if ((permissions & OWNER_WRITES) == 0)
+            disk.tried(Call.SET_MODE, path, Long.toString(permissions | OWNER_WRITES));
         for (var name : disk.ifAny(Call.LIST, path)) {
             if (hasMountPoint(path + "/" + name)) return true;
         }
