@@ -8,6 +8,7 @@
 #include "../src/assistant/disk_probe.c"
 
 #include <setjmp.h>
+#include <sys/wait.h>
 
 #include "check.h"
 
@@ -59,6 +60,8 @@ fails(const char *call)
 int
 __wrap_open(const char *path, int flags, int mode)
 {
+	if (strcmp(path, "/sys/dev/block/1:1/stat") == 0)
+		path = "device";
 	return fails("open") ? -1 : __real_open(path, flags, mode);
 }
 
@@ -143,6 +146,45 @@ load_or_hang(void)
 	CHECK_OR_SAY(!is_loaded(PROBE_INTERVAL_MS, 2000 + LOAD_WAL_BYTES), " if the disk is full");
 }
 
+/* A trial write has waited for 6 s, while its device wrote 1 MB and no WAL was flushed. */
+static PgrDiskPace
+beside_other_writes(XLogRecPtr flushed)
+{
+	static int sectors = 0;
+	PgrDiskPace pace = {0};
+
+	pg_atomic_write_u64(&assistant.probe_begun_ms, pgr_now_ms() - 6000);
+	pg_atomic_write_u64(&assistant.probe_device, makedev(1, 1));
+	for (int look = 0; look < 2; look++)
+	{
+		FILE *file = fopen("device", "w");
+
+		fprintf(file, "0 0 0 0 0 0 %d\n", sectors += BUSY_SECTORS);
+		fclose(file);
+		pace = pgr_disk_look(flushed);
+	}
+	pg_atomic_write_u64(&assistant.probe_device, 0);
+	return pace;
+}
+
+/* In a child, because the probe remembers a load for a minute. */
+static void
+shared_device(void)
+{
+	int status;
+
+	if (fork() == 0)
+	{
+		failing = "";
+		pg_atomic_write_u32(&assistant.probe_errno, 0);
+		CHECK_OR_SAY(!beside_other_writes(1000).busy, " if only others write");
+		CHECK_OR_SAY(beside_other_writes(1000).loaded, " so that a load without WAL moves one primary only");
+		CHECK_OR_SAY(beside_other_writes(1000 + LOAD_WAL_BYTES).busy, " after a bulk load");
+		exit(verdict("disk_test, shared device"));
+	}
+	CHECK_OR_SAY(wait(&status) > 0 && status == 0, " on a shared device");
+}
+
 /* /proc stands for another disk than that of pg_wal.  Nothing is opened there. */
 static void
 tablespace_fails(void)
@@ -167,6 +209,7 @@ main(int argc, char **argv)
 	if (sigsetjmp(done, 0) == 0)
 		pgr_probe_loop();
 	hangs();
+	shared_device();
 	load_or_hang();
 	tablespace_fails();
 	return verdict("disk_test");

@@ -121,6 +121,7 @@ typedef struct PgrAssistantShared
 	pg_atomic_uint64 probe_device;		  /* st_dev of the disk that it tries; 0: not known yet */
 	pg_atomic_uint64 wal_device;		  /* the same of pg_wal */
 	pg_atomic_uint64 probe_busy_ms;		  /* when that disk was last seen to finish other writes */
+	pg_atomic_uint64 load_until_ms;		  /* much WAL was flushed; shared, since the watchdog sees no WAL */
 	pg_atomic_uint64 probe_slow_end_ms;	  /* end of the last one that was slow */
 	pg_atomic_uint64 probe_slow_ms;		  /* how long that one took */
 	pg_atomic_uint32 probe_errno;		  /* of the last one; 0: it succeeded */

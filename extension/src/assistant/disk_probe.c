@@ -253,25 +253,34 @@ sectors_written(dev_t device)
 	return field;
 }
 
-/* A trial write can queue behind a checkpoint, and so can the WAL.  Then only the device shows that it works. */
-static void
-note_other_writes(int64 begun, XLogRecPtr flushed)
+/*
+ * A trial write can queue behind a checkpoint, and so can the WAL.  Then only the device shows that it works.  Unless
+ * this server has written much, that is taken for the work of others.  Returns whether the device works.
+ */
+static bool
+note_other_writes(int64 begun, XLogRecPtr flushed, bool writes_much)
 {
 	static int64 trial = 0;
+	static int64 written_ms = 0;
 	static uint64 sectors_before;
 	static XLogRecPtr flushed_before;
+	int64 now = pgr_now_ms();
 	dev_t device = pg_atomic_read_u64(&pgr_assistant->probe_device);
 	uint64 sectors = sectors_written(device);
 	bool flushes = flushed > flushed_before && device == pg_atomic_read_u64(&pgr_assistant->wal_device);
-	bool writes = sectors >= sectors_before + BUSY_SECTORS && pgr_now_ms() - begun < BUSY_LIMIT_MS;
+	bool writes = sectors >= sectors_before + BUSY_SECTORS && now - begun < BUSY_LIMIT_MS;
 
-	if (trial == begun && !flushes && !writes)
-		return;
-	if (trial == begun)
-		pg_atomic_write_u64(&pgr_assistant->probe_busy_ms, pgr_now_ms());
-	trial = begun;
-	sectors_before = sectors;
-	flushed_before = flushed;
+	if (trial == begun && writes)
+		written_ms = now;
+	if (trial == begun && (flushes || (writes && writes_much)))
+		pg_atomic_write_u64(&pgr_assistant->probe_busy_ms, now);
+	if (trial != begun || flushes || writes)
+	{
+		trial = begun;
+		sectors_before = sectors;
+		flushed_before = flushed;
+	}
+	return written_ms > begun && now - written_ms <= PROBE_LIMIT_MS;
 }
 
 static bool
@@ -287,18 +296,17 @@ static bool
 has_written_much(int64 now, XLogRecPtr flushed)
 {
 	static int64 since_ms = 0;
-	static int64 until_ms = 0;
 	static XLogRecPtr from = InvalidXLogRecPtr;
 	bool much = from != InvalidXLogRecPtr && flushed >= from + LOAD_WAL_BYTES;
 
 	if (much)
-		until_ms = now + BUSY_LIMIT_MS;
+		pg_atomic_write_u64(&pgr_assistant->load_until_ms, now + BUSY_LIMIT_MS);
 	if (much || from == InvalidXLogRecPtr || now - since_ms > SLOW_REMEMBERED_MS)
 	{
 		since_ms = now;
 		from = flushed;
 	}
-	return now < until_ms;
+	return now < (int64) pg_atomic_read_u64(&pgr_assistant->load_until_ms);
 }
 
 PgrDiskPace
@@ -319,11 +327,11 @@ pgr_disk_look(XLogRecPtr flushed)
 	if (overdue)
 	{
 		bool stays_slow = slow >= pgr_election_timeout && begun - slow_end < 2 * PROBE_INTERVAL_MS;
+		bool works = note_other_writes(begun, flushed, writes_much);
 
-		note_other_writes(begun, flushed);
 		/* Without a block device nothing shows whether the disk works, so the WAL before the stall has to do. */
-		loaded = stays_slow || (writes_much && now - begun > PROBE_LIMIT_MS &&
-								sectors_written(pg_atomic_read_u64(&pgr_assistant->probe_device)) == 0);
+		works = works || (writes_much && sectors_written(pg_atomic_read_u64(&pgr_assistant->probe_device)) == 0);
+		loaded = stays_slow || (works && now - begun > PROBE_LIMIT_MS);
 	}
 	else if (slow == 0)
 		loaded = false;
