@@ -5,13 +5,14 @@
 
 MARK=pg_replica_upgrade.mark
 # What PostgreSQL and pg_replica make in a data directory, and in pg_wal. Anything else is the operator's, and stays.
-IN_DATA='base|global|log|current_logfiles|postmaster\.(opts|pid)|standby\.signal|\.?pg_replica[._][^/]*'
+OURS='(pg_replica\.|\.pg_replica_)[^/]*|pg_replica_upgrade\.(link|refused[^/]*|tar\.gz)'
+IN_DATA=$OURS'|base|global|log|current_logfiles|postmaster\.(opts|pid)|standby\.signal'
 IN_DATA+='|backup_(label\.old|manifest)|tablespace_map\.old|pg_(commit_ts|dynshmem|logical|multixact|notify|replslot'
 IN_DATA+='|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|upgrade_output\.d|xact)'
 IN_DATA+='|(postgresql|postgresql\.auto|pg_hba|pg_ident)\.conf'
 # Where the configuration is in the data directory, the new version has a copy of each such file.
 [ "$OLD_CONFIG" != "$OLD_DATA" ] || IN_DATA+='|[^/]*\.conf'
-IN_WAL='[0-9A-F]{24}[^/]*|[0-9A-F]{8}\.history|archive_status|summaries|(xlogtemp\.|RECOVERY|\.?pg_replica[._])[^/]*'
+IN_WAL=$OURS'|[0-9A-F]{24}[^/]*|[0-9A-F]{8}\.history|archive_status|summaries|(xlogtemp\.|RECOVERY)[^/]*'
 
 is_empty() { [ ! -e "$1" ] || [ -z "$(ls -A "$1" 2>&1)" ]; }
 is_inside() { [[ $(realpath -m "$1")/ = "$(realpath -m "$2")"/* ]]; }
