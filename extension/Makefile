@@ -55,9 +55,8 @@ page.o: $(HERE)src/http/page.html $(HERE)src/http/page.sed
 
 # Java's integers wrap around, so -fwrapv decides whether the code is right. The server's own flags
 # are not for this code, except those that say which machine it is for. Debug information would be four
-# fifths of the library; Java's stack traces do not need it. -O2 takes nearly twice as long to compile,
-# and no statement runs this code.
-GENERATED_CFLAGS = -std=gnu11 -O1 -fPIC -fvisibility=hidden -fwrapv -fno-strict-aliasing -w
+# fifths of the library; Java's stack traces do not need it.
+GENERATED_CFLAGS = -std=gnu11 -O2 -fPIC -fvisibility=hidden -fwrapv -fno-strict-aliasing -w
 
 generated.o: $(GENERATED)/all.c $(wildcard $(GENERATED)/KEY)
 	$(CC) $(filter -m% -march=%,$(CFLAGS)) $(GENERATED_CFLAGS) -iquote $(GENERATED) -c $< -o $@
