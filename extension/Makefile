@@ -58,5 +58,12 @@ page.o: $(HERE)src/http/page.html $(HERE)src/http/page.sed
 # fifths of the library; Java's stack traces do not need it.
 GENERATED_CFLAGS = -std=gnu11 -O2 -fPIC -fvisibility=hidden -fwrapv -fno-strict-aliasing -w
 
+# gcc 10 and later can optimize one file on all cores, as at link time. The result is an ordinary object.
+GENERATED_OUTPUT = -c
+GCC_VERSION := $(if $(wildcard $(shell $(CC) -print-prog-name=lto1)),$(shell $(CC) -dumpversion),0)
+ifeq ($(filter 0 4 5 6 7 8 9,$(firstword $(subst ., ,$(GCC_VERSION)))),)
+GENERATED_OUTPUT = -flto=$(shell nproc) -r -nostdlib -flinker-output=nolto-rel
+endif
+
 generated.o: $(GENERATED)/all.c $(wildcard $(GENERATED)/KEY)
-	$(CC) $(filter -m% -march=%,$(CFLAGS)) $(GENERATED_CFLAGS) -iquote $(GENERATED) -c $< -o $@
+	$(CC) $(filter -m% -march=%,$(CFLAGS)) $(GENERATED_CFLAGS) -iquote $(GENERATED) $(GENERATED_OUTPUT) $< -o $@
