@@ -56,6 +56,16 @@ pgr_session_transaction_end(void)
 	CommitTransactionCommand();
 }
 
+int
+pgr_session_secure_path(void)
+{
+	int level = NewGUCNestLevel();
+
+	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0,
+							 false);
+	return level;
+}
+
 char *
 pgr_session_value(const char *sql, const char *argument)
 {
@@ -63,6 +73,7 @@ pgr_session_value(const char *sql, const char *argument)
 	Datum text = CStringGetTextDatum(argument != NULL ? argument : "");
 	MemoryContext caller = CurrentMemoryContext;
 	char *value = NULL;
+	int level = pgr_session_secure_path();
 
 	SPI_connect();
 	if (SPI_execute_with_args(sql, 1, &type, &text, NULL, true, 1) != SPI_OK_SELECT)
@@ -70,5 +81,6 @@ pgr_session_value(const char *sql, const char *argument)
 	if (SPI_processed > 0 && (value = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) != NULL)
 		value = MemoryContextStrdup(caller, value);
 	SPI_finish();
+	AtEOXact_GUC(true, level);
 	return value;
 }

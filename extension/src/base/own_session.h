@@ -16,6 +16,12 @@ extern void pgr_session_begin(const char *name, Oid number);
 extern void pgr_session_transaction_begin(void);
 extern void pgr_session_transaction_end(void);
 
+/*
+ * The owner of a database can put operators of its own into the search path of a superuser's session.  This hides them
+ * until AtEOXact_GUC() is called with the result.
+ */
+extern int pgr_session_secure_path(void);
+
 /* In any transaction: the first value that a query gives, palloc'd, or NULL.  "argument" is its $1, if it has one. */
 extern char *pgr_session_value(const char *sql, const char *argument);
 

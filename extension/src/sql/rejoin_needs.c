@@ -139,21 +139,17 @@ check_role(PgrProblems *problems)
 static void
 check_host_names(PgrProblems *problems)
 {
-	int level;
 	char *name;
 
 	/* Without the file the query would fail; check() names it elsewhere. */
 	if (!superuser() || access(HbaFileName, R_OK) != 0)
 		return;
-	level = NewGUCNestLevel();
-	(void) set_config_option("search_path", "pg_catalog", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
 	name = pgr_session_value(psprintf(HOST_NAMES, quote_literal_cstr(pgr_replication_user)), NULL);
 	if (name != NULL)
 		pgr_problem_add(
 			problems, false, SETTING, name,
 			"Move the line that admits the nodes' role above it in pg_hba.conf, with addresses, and reload.",
 			"a node's login waits for DNS, because pg_hba.conf compares it with host name \"%s\"", name);
-	AtEOXact_GUC(false, level);
 }
 
 /* pg_basebackup and pg_rewind read everything, and give up where they cannot. */

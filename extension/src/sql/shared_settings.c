@@ -265,11 +265,13 @@ changes_wanted(Oid table)
 	bool has_block = pgr_hba_has_block(hba, table) || pgr_hba_has_block(hba, oid_from(REPLACED_TABLE));
 	char *written = psprintf("%s%s", names_written(table), has_block ? HBA : "");
 	List *changes = NIL;
+	int level = pgr_session_secure_path();
 
 	/* Not "read_only": the snapshot must be newer than the lock. */
 	(void) SPI_execute_with_args(ROWS, 2, (Oid[]){TEXTOID, TEXTOID},
 								 (Datum[]){CStringGetTextDatum(pgr_node_name), CStringGetTextDatum(written)}, NULL,
 								 false, 0);
+	AtEOXact_GUC(true, level);
 	for (uint64 row = 0; row < SPI_processed; row++)
 	{
 		Change *change = palloc(sizeof(Change));

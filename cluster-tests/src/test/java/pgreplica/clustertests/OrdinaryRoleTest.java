@@ -78,6 +78,7 @@ class OrdinaryRoleTest {
                 takesNoRelationOfTheRole(cluster, owner);
 
                 primary.sql("call pg_replica.set('work_mem', '5MB')");
+                ignoresTheSearchPath(primary);
                 for (var sql : List.of("update pg_replica.settings set value = '7MB'",
                         "delete from pg_replica.settings", "truncate pg_replica.settings",
                         "delete from pg_user_mapping",
@@ -99,6 +100,18 @@ class OrdinaryRoleTest {
                 assertThat(node.sql("show work_mem").single()).isEqualTo("5MB");
                 assertThat(node.log()).doesNotContain(HostileOwnerTest.CAUGHT, "changed to \"7MB\"");
             }
+        }
+    }
+
+    /** These calls run queries that a cluster of one node, as in HostileOwnerTest, does not need. */
+    private static void ignoresTheSearchPath(Node primary) throws IOException, SqlFailure {
+        try (var superuser = Session.open(primary.superuser("postgres"), LIMIT)) {
+            superuser.query("set search_path = trap, pg_catalog", LIMIT);
+            for (var call : List.of("check()", "failover(dry_run => true)", "restart(dry_run => true)",
+                    "apply_setting('work_mem')")) {
+                assertThat(outcome(superuser, "select * from pg_replica." + call)).as(call).isNotIn("P0001", "42703");
+            }
+            assertThat(superuser.query("show search_path", LIMIT).single()).isEqualTo("trap, pg_catalog");
         }
     }
 
