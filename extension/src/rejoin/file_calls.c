@@ -53,6 +53,8 @@ pgr_file_call(char **word, StringInfo reply)
 
 	if (IS("EXISTS"))
 		return pgr_file_exists(path);
+	if (IS("IS_WRITABLE"))
+		return access(path, W_OK) == 0;
 	if (IS("EXAMINE"))
 		return stat(path, &status) == 0 &&
 			   REPLY("%u %lld %llu %llu %lld%09ld", status.st_mode, (long long) status.st_size,

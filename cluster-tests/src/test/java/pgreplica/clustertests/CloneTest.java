@@ -145,6 +145,31 @@ class CloneTest {
         }
     }
 
+    @Test
+    @Guards(P8)
+    @Tag("turn")
+    void directoriesOfRootKeepTheirFilesAndNoNodeDown() throws IOException {
+        assumeTrue(Account.isRoot(), "files of another user need root");
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var node = cluster.others(primary).getFirst();
+            var files = List.of("scripts/a", "scripts/old/b", "ours/scripts/c");
+            for (var each : List.of(primary, node)) {
+                Account.forServers().own(Files.createDirectory(each.files().data().resolve("ours")));
+                for (var name : files) {
+                    var file = each.files().data().resolve(name);
+                    Files.createDirectories(file.getParent());
+                    Files.writeString(file, each.name());
+                }
+            }
+            Files.createFile(primary.files().data().resolve("scripts/new"));
+            Files.createFile(primary.files().data().resolve("ours/new"));
+            Checks.logOfRenewal(cluster, primary, node);
+            for (var name : files) assertThat(node.files().data().resolve(name)).hasContent(node.name());
+            assertThat(node.files().data().resolve("ours/new")).exists();
+        }
+    }
+
     private static void awaitInactive(String slot, Node primary) {
         Await.condition("nobody uses " + slot, Cluster.PRIMARY_LIMIT, () -> primary.sql(
                 "select active from pg_replication_slots where slot_name = '" + slot + "'").single().equals("f"),

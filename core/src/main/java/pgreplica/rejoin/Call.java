@@ -23,6 +23,7 @@ public enum Call {
 
     /** Does not follow a link. */
     EXISTS,
+    IS_WRITABLE,
     /** : mode, size, device, inode and time of change in one word. Follows links. */
     EXAMINE,
     /** : names. */

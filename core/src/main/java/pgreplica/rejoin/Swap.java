@@ -169,13 +169,13 @@ record Swap(Disk disk) {
 
     /**
      * The old entry of this name moves into "from", and is removed with it. If the old one is a link to a directory, or
-     * has a mount point, others may have files there: the new content is copied over it. A mounted file stays.
+     * must stay, others may have files there: the new content is copied over it. A mounted file stays.
      */
     private void replace(String from, String name) {
         var path = from + "/" + name;
         var old = from + "/pg_replica.old";
         boolean areDirectories = disk.isDirectory(name) && disk.isDirectory(path);
-        if (areDirectories && disk.isLink(name) || hasMountPoint(name)) {
+        if (areDirectories && disk.isLink(name) || mustStay(name)) {
             if (areDirectories) copyOver(path, name);
             return;
         }
@@ -185,18 +185,19 @@ record Swap(Disk disk) {
     }
 
     /**
-     * A bind mount has no device number of its own, so this asks rmdir(), which also removes empty directories. In
-     * another user's directory rmdir() is denied before it looks, so each directory there counts as a mount point.
+     * Whether the tree has a mount point, or a directory that the server's user may not change. A bind mount has no
+     * device number of its own, so this asks rmdir(), which also removes empty directories.
      */
-    private boolean hasMountPoint(String path) {
+    private boolean mustStay(String path) {
         if (!disk.isDirectory(path) || disk.isLink(path)) return false;
         long permissions = disk.examine(path).permissions();
         int error = disk.host().call(Call.REMOVE_DIRECTORY, path).error();
         if (error == Disk.BUSY || error == Disk.NO_PERMISSION || error == Disk.NOT_OWNER) return true;
         if ((permissions & OWNER_WRITES) == 0)
             disk.tried(Call.SET_MODE, path, Long.toString(permissions | OWNER_WRITES));
+        if (!disk.tried(Call.IS_WRITABLE, path)) return true;
         for (var name : disk.ifAny(Call.LIST, path)) {
-            if (hasMountPoint(path + "/" + name)) return true;
+            if (mustStay(path + "/" + name)) return true;
         }
         return false;
     }
@@ -206,11 +207,13 @@ record Swap(Disk disk) {
         copyTree(from, to);
     }
 
+    /** A directory that the server's user may not change keeps its own entries, and gets no new ones. */
     private void removeSameNames(String from, String to) {
+        boolean isWritable = disk.tried(Call.IS_WRITABLE, to);
         for (var name : disk.list(from)) {
             var old = to + "/" + name;
             if (disk.isDirectory(old) && disk.isDirectory(from + "/" + name)) removeSameNames(from + "/" + name, old);
-            else disk.removeTree(old);
+            else disk.removeTree(isWritable ? old : from + "/" + name);
         }
     }
 

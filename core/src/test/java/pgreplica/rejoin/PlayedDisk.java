@@ -62,6 +62,7 @@ final class PlayedDisk {
         if (questions.contains(call) && questionsBeforeError-- == 0) throw new Errno(5);
         return switch (call) {
             case EXISTS -> only(Files.exists(path, NOFOLLOW_LINKS));
+            case IS_WRITABLE -> only(Files.isWritable(path));
             case EXAMINE -> List.of(Files.getAttribute(path, "unix:mode") + " " + Files.size(path) + " " + device(path)
                     + " " + Files.getAttribute(path, "unix:ino") + " "
                     + Files.getLastModifiedTime(path).to(TimeUnit.NANOSECONDS));
