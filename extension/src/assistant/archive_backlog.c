@@ -24,6 +24,7 @@
 #include "access/xlogarchive.h"
 #include "lib/stringinfo.h"
 #include "pgstat.h"
+#include "postmaster/pgarch.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "utils/guc.h"
@@ -310,6 +311,32 @@ begin_command(const char *command)
 	return begun;
 }
 
+/*
+ * A promotion archives the last segment of the former timeline as ".partial".  If a promotion in between has done so
+ * too, the command may refuse that name for ever, and all later WAL would wait.  No recovery reads such a file.
+ */
+static void
+skip_refused_partial_segment(void)
+{
+	const char *name;
+	char ready[MAXPGPATH];
+	TimeLineID former;
+	XLogSegNo segment;
+
+	pgstat_clear_snapshot();
+	name = pgstat_fetch_stat_archiver()->last_failed_wal;
+	if (!IsPartialXLogFileName(name))
+		return;
+	XLogFromFileName(name, &former, &segment, wal_segment_size);
+	StatusFilePath(ready, name, READY);
+	if (GetWALInsertionTimeLine() <= former + 1 || !pgr_file_exists(ready))
+		return;
+	ereport(LOG, (errmsg("pg_replica leaves \"%s\" out of the archive, which has refused it", name),
+				  errdetail("An earlier promotion may have archived a file of this name.")));
+	XLogArchiveForceDone(name);
+	PgArchWakeup();
+}
+
 void
 pgr_archive_backlog_tend(void)
 {
@@ -329,6 +356,8 @@ pgr_archive_backlog_tend(void)
 		if (XLogArchiveMode == ARCHIVE_MODE_ALWAYS)
 			pgr_archive_status_numbers_are_others();
 	}
+	else if (XLogArchiveMode != ARCHIVE_MODE_OFF)
+		skip_refused_partial_segment();
 	if (!pgr_config.valid || !has_command() || !find_file() ||
 		!pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, handing.name, handing.path))
 		return;

@@ -205,6 +205,35 @@ class ArchiveTest {
         }
     }
 
+    /** The second primary is lost before anybody has its timeline, so the third one leaves the same segment. */
+    @Test
+    @Guards({P4, P11})
+    @Tag("turn")
+    void aPartialSegmentThatTwoPromotionsArchiveStopsNothing() throws IOException {
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            var archive = openArchive(cluster, first);
+            var second = cluster.others(first).getFirst();
+            var rules = Path.of(second.sql("show hba_file").single());
+            Files.writeString(rules, "host replication all all reject\n" + Files.readString(rules));
+            second.sql("select pg_reload_conf()");
+            second.sql("select pg_replica.switchover('" + second + "')");
+            awaitArchiver(second, "last_archived_wal ~ 'partial'");
+            second.kill();
+            var third = cluster.awaitPrimaryOtherThan(second);
+            var last = fillSegments(third).getLast();
+            awaitArchiver(third, "last_failed_wal ~ 'partial'");
+            Await.condition("later WAL is archived", Quorums.LIMIT, () -> Files.exists(archive.resolve(last)),
+                    third::describe);
+        }
+    }
+
+    private static void awaitArchiver(Node node, String condition) {
+        Await.condition(condition, Quorums.LIMIT,
+                () -> node.sql("select count(*) from pg_stat_archiver where " + condition).single().equals("1"),
+                node::describe);
+    }
+
     private static boolean goesOnAlone(Node node) {
         try {
             return node.sql("select pg_replica.force_new_cluster(true)").single().contains("goes on alone");
