@@ -10,6 +10,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.message.Action;
@@ -95,6 +96,24 @@ class LastPositionTest {
         cluster.run(100);
         assertThat(cluster.open()).contains(N1);
         assertThat(reason()).startsWith("the shutdown waits for " + (inCheckpoint ? "a checkpoint" : "open trans"));
+        isWaitedFor(cluster);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void standbysThatWereRebuiltFromABackupAreKnownToLackWal(boolean hasNewIdentity) {
+        add("n1", 1000);
+        cluster.run(2000);
+        for (var node : List.of("n2", "n3")) {
+            var member = cluster.member(node);
+            member.stalled = true;
+            add(node, -1000);
+            if (hasNewIdentity)
+                member.identity = new DataIdentity(member.identity.clusterId(), member.identity.incarnation() + 1);
+        }
+        cluster.run(2000);
+        tellToStop(0);
+        cluster.run(300);
         isWaitedFor(cluster);
     }
 

@@ -34,11 +34,22 @@ public final class Peers {
         var node = envelope.from().node();
         var before = turn.peer(node);
         var after = before.heard(envelope.from(), envelope.clusterId(), status, turn.now);
+        if (hasLostWal(turn, node, after.reached(), status)) after = after.withReach(Peer.Reach.NONE.with(status));
         var noted = after.withIdleSince(idleSince(before, status, turn.observed.oldest(), turn.now));
         var end = Primary.end(turn);
         var reached = Primary.isLatest(turn, node) ? turn.observed.flushed() : status.flushed();
         boolean level = end.isAfter(Lsn.ZERO) && !end.isAfter(reached);
         turn.putPeer(node, level ? noted.withLevelAt(turn.now) : noted);
+    }
+
+    /**
+     * A server that recovers reports less WAL than it has. One that streams or has new data does not: it was rebuilt or
+     * set back. The position of the last primary stays, because it tells what a failover loses.
+     */
+    private static boolean hasLostWal(Turn turn, NodeId node, Peer.Reach reached, NodeStatus said) {
+        if (reached.timeline().equals(said.timeline()) && reached.end().equals(said.flushed())) return false;
+        boolean hasNewData = turn.peer(node).status().filter(it -> it.incarnation() != said.incarnation()).isPresent();
+        return (hasNewData || said.streaming()) && Primary.last(turn).filter(it -> it.node().equals(node)).isEmpty();
     }
 
     /** Since when a rewind or clone stands still, or a node that is to follow does not stream; else 0 (B9). */

@@ -13,8 +13,7 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
  *
  * @param voter             the voter that it last spoke as
  * @param clusterId         of that voter; empty while it belongs to no cluster
- * @param reached           how far it was seen to have WAL, which its silence, a crash or the loss of its data do not
- *                          change
+ * @param reached           how far it was seen to have WAL, which its silence or a crash do not change
  * @param idleSinceMillis   since when it has been told to stream but its position stands still without a stream, or its
  *                          rewind or clone has reported no progress
  * @param levelAtMillis     when its flushed position was last seen not to be behind the primary's; if it is the
@@ -73,6 +72,11 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
         return new Peer(connected, Optional.of(from), cluster, Optional.of(said), reached.with(said), nowMillis,
                 idleSinceMillis,
                 levelAtMillis, confirmedAtMillis, unreached, history);
+    }
+
+    public Peer withReach(Reach now) {
+        return new Peer(connected, voter, clusterId, status, now, heardAtMillis, idleSinceMillis, levelAtMillis,
+                confirmedAtMillis, oneWaySinceMillis, history);
     }
 
     public Peer with(History compared) {
