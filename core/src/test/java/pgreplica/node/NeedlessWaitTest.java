@@ -449,6 +449,18 @@ class NeedlessWaitTest {
     }
 
     @Test
+    void anUnhealthyPrimaryHandsOverToAStandbyThatHasNotReplayedAllItHas() {
+        stallTheStandbys();
+        commit(5000, 7000);
+        assertThat(required()).isPresent();
+        cluster.member("n2").halfRecordBytes = 5000;
+        cluster.run(1000);
+        hang("n1", true);
+        cluster.run(5000);
+        assertThat(cluster.log).anyMatch(line -> line.contains("handing over to n2"));
+    }
+
+    @Test
     void theLeaderWaitsForStandbysThatLackCpuTime() {
         cluster.give("n2", new Event.Overloaded(300));
         cluster.run(100);

@@ -18,10 +18,11 @@ public final class UnhealthyPrimary {
         return SwitchoverTarget.best(turn).filter(node -> !OldData.isOld(turn, positionOf(turn, node)));
     }
 
-    /** How far a standby has come since its report. */
+    /** How far a standby has come since its report. A promotion replays all that it has received. */
     private static WalReport positionOf(Turn turn, NodeId standby) {
         var said = turn.peer(standby).status().get();
-        return new WalReport("", said.incarnation(), said.timeline(), said.replayed(), false, false);
+        return new WalReport("", said.incarnation(), said.timeline(), said.replayed().max(said.flushed()), false,
+                false);
     }
 
     /** Whether the cause is a load that has overloaded another primary before, and would follow to the next one. */
