@@ -169,7 +169,8 @@ public final class Standbys {
     }
 
     private static Directive rewind(Turn turn, Ancestry ancestry) {
-        if (!turn.observed.checkpointOnTimeline()) return new Directive.Hold("");
+        if (!turn.observed.checkpointOnTimeline())
+            return new Directive.Hold("its rewind waits for a checkpoint on " + turn.self());
         return new Directive.Rewind(turn.self(), turn.observed.timeline(), ancestry);
     }
 
