@@ -106,17 +106,28 @@ choose_user(PgrInstallation *it, bool asked_for)
 	choose_user(it, false);
 }
 
-/* The role gets the privileges that the manual of pg_rewind asks for. */
+/* A standby has the role that found() has made, and knows it by its password. */
+static void
+recognize_user(PgrInstallation *it)
+{
+	if (RecoveryInProgress() && role_now(it->user, it->password) == ROLE_OF_OTHERS &&
+		role_now(OTHER_USER, it->password) == ROLE_READY)
+		it->user = OTHER_USER;
+}
+
+/* The role may connect, and gets the privileges that the manual of pg_rewind asks for. */
 static char *
 role_sql(const PgrInstallation *it)
 {
 	const char *user = quote_identifier(it->user);
+	bool is_open = pgr_session_value("SELECT 1 WHERE has_database_privilege('public', $1, 'CONNECT')", PGR_DATABASE);
 
 	return psprintf("CREATE ROLE %s LOGIN REPLICATION PASSWORD %s;\n    "
 					"GRANT EXECUTE ON FUNCTION pg_catalog.pg_ls_dir(text, boolean, boolean),"
 					" pg_catalog.pg_stat_file(text, boolean), pg_catalog.pg_read_binary_file(text),"
-					" pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean) TO %s;",
-					user, quote_literal_cstr(pg_be_scram_build_secret(it->password)), user);
+					" pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean) TO %s;%s",
+					user, quote_literal_cstr(pg_be_scram_build_secret(it->password)), user,
+					is_open ? "" : psprintf("\n    GRANT CONNECT ON DATABASE " PGR_DATABASE " TO %s;", user));
 }
 
 /* ---- answers ------------------------------------------------------------ */
@@ -426,6 +437,8 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 	pgr_install_places(it, text_argument(fcinfo, 4), text_argument(fcinfo, 5));
 	it->secret = secret_argument(fcinfo, it, text_argument(fcinfo, 6));
 	pgr_secret_password(it->secret, it->password);
+	if (pgr_worker == NULL && PG_ARGISNULL(5) && it->passfile_is_ours)
+		recognize_user(it);
 	it->witness = it->witness || flag_argument(fcinfo, 8);
 	pgr_install_compare(it);
 	if (pgr_worker != NULL)

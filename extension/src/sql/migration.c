@@ -46,6 +46,8 @@ static const char *const notes[][2] = {
 	{SETTINGS "name ~ '^(recovery_target(_lsn|_name|_time|_xid|_timeline)?|recovery_min_apply_delay"
 			  "|promote_trigger_file|synchronized_standby_slots)$' AND setting <> boot_val",
 	 "The cluster decides about recovery, promotion and what subscribers wait for. Remove"},
+	{SETTINGS "name = 'shared_preload_libraries' AND source = 'command line' AND setting !~ 'pg_replica'",
+	 "This server does not become a node until you add pg_replica to"},
 	{SETTINGS "name = 'fsync' AND setting = 'off'", "This server is never promoted until you turn on"},
 	{SLOTS "slot_type = 'physical' AND NOT " IS_STANDBY,
 	 "Nodes get new slots. After the restart, drop those that belong to servers of the list"},
@@ -57,6 +59,8 @@ static const char *const notes[][2] = {
 	{SLOTS "failover AND NOT " IS_STANDBY,
 	 "Unless sync_replication_slots and hot_standby_feedback are on for all servers, this one too, a change of the "
 	 "primary can lose these slots"},
+	{SLOTS "slot_type = 'logical' AND NOT synced AND NOT failover AND " IS_STANDBY,
+	 "A slot of the primary is not synchronized while this server has one of the same name. Drop copies here"},
 #endif
 };
 
@@ -230,5 +234,9 @@ pgr_migration_notes(const PgrInstallation *it)
 			"* A restart of the primary will be a switchover, unless you call pause() first. To go back, call "
 			"switchover().\n"
 			"* pg_is_in_recovery() is false on a fenced primary, too. Let scripts ask for transaction_read_only.\n");
-	return text.len == 0 ? "" : psprintf("What changes with the restart (see migration.md):\n\n%s\n", text.data);
+	if (text.len == 0)
+		return "";
+	return psprintf("What changes with the restart (see migration.md):\n\n%s* What this call sets, such as "
+					"shared_preload_libraries, is in postgresql.auto.conf, which overrides postgresql.conf.\n\n",
+					text.data);
 }

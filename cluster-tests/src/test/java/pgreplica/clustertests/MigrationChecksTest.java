@@ -63,6 +63,30 @@ class MigrationChecksTest {
         }
     }
 
+    /** The usual role is taken, join() is not told the other one, and not everybody may connect to the database. */
+    @Test
+    @Guards({P3, P11})
+    @Tag("turn")
+    void standbysLogInAsTheRoleThatTheFounderHasMade() {
+        try (var cluster = JoinTest.ordinaryServers(2)) {
+            var primary = replicating(cluster);
+            var standby = cluster.node("n2");
+            primary.sql("revoke connect on database postgres from public");
+            primary.sql("do $$ begin create role replicator; exception when duplicate_object then null; end $$");
+            reload(primary, Map.of(NAMES, "n2"));
+            var join = JoinTest.joinIn(install(primary, found(cluster)));
+            assertThat(join).contains("node_replicator");
+            Await.condition("the role is replicated", Cluster.WHOLE_LIMIT,
+                    () -> standby.sql("select to_regrole('node_replicator') is not null").single().equals("t"),
+                    standby::describe);
+            assertThat(install(standby, join.replaceAll(", replication_user => '\\w+'", "") + ")"))
+                    .contains("sync_mode = quorum", "postgresql.auto.conf");
+            cluster.nodes().reversed().forEach(Node::restart);
+            cluster.awaitPrimary().sql("create table afterwards ()");
+            assertThat(standby.sql("show pg_replica.replication_user").single()).isEqualTo("node_replicator");
+        }
+    }
+
     @Test
     @Guards(P11)
     @Tag("turn")

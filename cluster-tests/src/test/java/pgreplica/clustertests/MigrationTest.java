@@ -237,7 +237,8 @@ class MigrationTest extends OnMachines {
             assertThat(asRoot(machine, "cat /var/log/postgresql/*")).as("what " + machine.name() + " did")
                     .doesNotContain("cloning from").doesNotContain("rewinding to");
             assertThat(ask(machine, "select setting, problem from pg_replica.check() where not ok"
-                    + " and problem !~ '^db3 lacks 1 '")).as("but for the copy that Patroni did not make").isEmpty();
+                    + " and problem !~ '^db3 lacks 1 '"))
+                    .as(() -> "but for the copy that Patroni did not make\n" + logs()).isEmpty();
         }
     }
 
