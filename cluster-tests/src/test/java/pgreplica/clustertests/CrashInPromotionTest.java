@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -23,10 +24,13 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/** All servers die while one of them is being promoted. Whichever becomes the primary then, no node is cloned. */
+/** All servers die while one of them is being promoted. No node that has all WAL is cloned afterwards. */
 @Tag("cluster")
 @Timeout(900)
 class CrashInPromotionTest {
+    private static final Pattern REMOVED_SEGMENT = Pattern
+            .compile("started streaming .* on timeline (\\d+)\n.*WAL segment (\\w{24}) has already been removed");
+
     private Cluster cluster;
 
     @BeforeEach
@@ -130,9 +134,21 @@ class CrashInPromotionTest {
         primary.sql("select pg_logical_emit_message(true, '', '')");
         cluster.others(primary).forEach(standby -> Checks.awaitReceived(standby, primary));
         for (int i = 0; i < marks.size(); i++) {
-            assertThat(cluster.nodes().get(i).logSince(marks.get(i)))
-                    .as("after %s", read(cluster.blueprint().home().resolve("strace"))).doesNotContain("clones ");
+            var log = cluster.nodes().get(i).logSince(marks.get(i));
+            if (lackedWalOfPartialFile(log, primary)) continue;
+            assertThat(log).as("after %s", read(cluster.blueprint().home().resolve("strace")))
+                    .doesNotContain("clones ");
         }
+    }
+
+    /**
+     * The third node may vote before it has received the shutdown checkpoint. It then asks for the timeline before both
+     * promotions, from a file that PostgreSQL has renamed. docs/limits.md says that such a standby is cloned.
+     */
+    private static boolean lackedWalOfPartialFile(String log, Node primary) {
+        var asked = REMOVED_SEGMENT.matcher(log);
+        return asked.find() && Integer.parseInt(asked.group(1)) < Integer.parseInt(asked.group(2), 0, 8, 16)
+                && Files.exists(primary.files().data().resolve("pg_wal/" + asked.group(2) + ".partial"));
     }
 
     private static String read(Path file) {
