@@ -79,9 +79,10 @@ class PlantedSecretsTest {
             assertThat(finds(fresh)).containsExactlyInAnyOrder("PlantedIncluded_ postgresql.auto.conf",
                     "PlantedShared_ postgresql.auto.conf", "PlantedRule_ pg_hba.conf", "PlantedBlock_ pg_hba.conf");
             var allowed = "Planted(Included_ keys.conf|Key_ keys.conf|(Rule|Block)_ pg_hba.conf"
-                    + "|Shared_ (postgresql.auto.conf|log)|(Shared|Block)_ (base|pg_wal))";
+                    + "|Shared_ (postgresql.auto.conf|log)|(Shared|Block|Control)_ (base|pg_wal))";
             for (var node : founding) {
-                assertThat(finds(node)).as(node.name()).contains("PlantedShared_ pg_wal")
+                assertThat(finds(node)).as(node.name())
+                        .contains("PlantedShared_ postgresql.auto.conf", "PlantedControl_ pg_wal")
                         .allMatch(it -> it.matches(allowed)
                                 || node == mistyped && it.matches("PlantedTypo_ (postgresql.auto.conf|log|trace.*)"));
             }
@@ -121,6 +122,8 @@ class PlantedSecretsTest {
     private static void plantWithSet(Node primary) throws IOException, SqlFailure {
         primary.sql("create table orders(id int); create publication everything for all tables");
         primary.sql("select pg_create_logical_replication_slot('changes', 'test_decoding')");
+        // Shared values are compressed in the WAL, so they cannot show that the search reads it.
+        primary.sql("comment on table orders is 'PlantedControl_'");
         set(primary, "pg_replica.clone_command", "KEY=PlantedShared_ false");
         set(primary, "pg_hba.conf", "host two" + LDAP + "PlantedBlock_");
         primary.sql("insert into orders values (1)");
