@@ -101,15 +101,18 @@ class LastPositionTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void standbysThatWereRebuiltFromABackupAreKnownToLackWal(boolean hasNewIdentity) {
+    void standbysThatWereRebuiltFromABackupAreKnownToLackWal(boolean streams) {
         add("n1", 1000);
         cluster.run(2000);
         for (var node : List.of("n2", "n3")) {
             var member = cluster.member(node);
             member.stalled = true;
             add(node, -1000);
-            if (hasNewIdentity)
-                member.identity = new DataIdentity(member.identity.clusterId(), member.identity.incarnation() + 1);
+            if (streams) continue;
+            member.ignores = action -> action instanceof Action.Follow;
+            member.upstream = Optional.empty();
+            member.identity = new DataIdentity(member.identity.clusterId(), member.identity.incarnation() + 1);
+            cluster.inside(node, turn -> turn.remember(turn.instance.withIdentity(member.identity)));
         }
         cluster.run(2000);
         tellToStop(0);
