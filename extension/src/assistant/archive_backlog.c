@@ -263,6 +263,13 @@ settle(int status, int64 now)
 		handing.failures = 0;
 		return;
 	}
+	/* The archive may have another promotion's file of this name.  No recovery reads it, and later WAL would wait. */
+	if (status != 0 && !handing.is_copy && IsPartialXLogFileName(handing.name))
+	{
+		ereport(LOG, (errmsg("pg_replica leaves \"%s\" out of the archive, which has refused it", handing.name)));
+		XLogArchiveForceDone(handing.name);
+		return;
+	}
 	if (status == 0)
 	{
 		ereport(LOG, (errmsg("pg_replica archived \"%s\", which this node had not archived as primary", handing.name)));

@@ -228,6 +228,28 @@ class ArchiveTest {
         }
     }
 
+    @Test
+    @Guards({P4, P11})
+    @Tag("turn")
+    void aFormerPrimaryArchivesWhatFollowsARefusedPartialSegment() throws IOException {
+        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            var second = cluster.others(first).getFirst();
+            Checks.switchOver(first, second);
+            var segments = fillSegments(second);
+            Checks.switchOver(cluster.awaitWhole().awaitPrimary(), first);
+            cluster.awaitWhole();
+            assertThat(second.sql("select pg_ls_dir('pg_wal/archive_status')").column(0))
+                    .anyMatch(name -> name.contains(".partial"));
+            var archive = Files.createDirectory(second.files().home().resolve("archive"));
+            Account.forServers().own(archive);
+            second.reconfigure(
+                    Map.of("archive_command", "case %f in *.partial) false;; *) cp %p " + archive + ";; esac"));
+            second.restart();
+            awaitArchived(cluster, second, segments, archive);
+        }
+    }
+
     private static void awaitArchiver(Node node, String condition) {
         Await.condition(condition, Quorums.LIMIT,
                 () -> node.sql("select count(*) from pg_stat_archiver where " + condition).single().equals("1"),
