@@ -241,8 +241,8 @@ pgr_file_tree_copy(const char *from, const char *to)
 		return false;
 	pgr_file_foreach (entry, from, &good)
 		good = pgr_file_tree_copy(entry.path, pgr_sprintf("%s/%s", to, entry.name));
-	/* A directory that was there already may belong to another user. */
-	return good && (chmod(to, status.st_mode & 07777) == 0 || errno == EPERM);
+	/* A directory that was there already may belong to another user, or be mounted read-only. */
+	return good && (chmod(to, status.st_mode & 07777) == 0 || errno == EPERM || errno == EROFS);
 }
 
 bool
@@ -267,6 +267,13 @@ pgr_file_tree_set_modes(const char *path)
 	return good;
 }
 
+/* This process has not written it, so it need not sync it. */
+static bool
+is_private_to_another(const char *path, const struct stat *status)
+{
+	return status->st_uid != geteuid() && access(path, R_OK) != 0 && errno == EACCES;
+}
+
 bool
 pgr_file_tree_fsync(const char *path)
 {
@@ -275,6 +282,8 @@ pgr_file_tree_fsync(const char *path)
 
 	if (lstat(path, &status) != 0)
 		return false;
+	if (is_private_to_another(path, &status))
+		return true;
 	if (S_ISDIR(status.st_mode))
 		pgr_file_foreach (entry, path, &good)
 			good = pgr_file_tree_fsync(entry.path);
@@ -289,6 +298,8 @@ sync_file_system(const char *path, const struct stat *status, int kind, struct F
 	static dev_t synced;
 	int fd PGR_CLOSES = -1;
 
+	if (kind == FTW_DNR && is_private_to_another(path, status))
+		return 0;
 	if (kind == FTW_NS || kind == FTW_DNR)
 		return -1;
 	if (kind == FTW_SL || (where->level > 0 && (kind != FTW_D || status->st_dev == synced)))

@@ -54,7 +54,8 @@ pgr_file_call(char **word, StringInfo reply)
 	if (IS("EXISTS"))
 		return pgr_file_exists(path);
 	if (IS("IS_WRITABLE"))
-		return access(path, W_OK) == 0;
+		return access(path, W_OK) == 0 && stat(path, &status) == 0 &&
+			   (status.st_uid == geteuid() || (status.st_mode & S_ISVTX) == 0);
 	if (IS("EXAMINE"))
 		return stat(path, &status) == 0 &&
 			   REPLY("%u %lld %llu %llu %lld%09ld", status.st_mode, (long long) status.st_size,

@@ -153,7 +153,7 @@ class CloneTest {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var node = cluster.others(primary).getFirst();
-            var files = List.of("scripts/a", "scripts/old/b", "ours/scripts/c");
+            var files = List.of("scripts/a", "scripts/old/b", "ours/scripts/c", "sticky/d");
             for (var each : List.of(primary, node)) {
                 Account.forServers().own(Files.createDirectory(each.files().data().resolve("ours")));
                 for (var name : files) {
@@ -162,6 +162,8 @@ class CloneTest {
                     Files.writeString(file, each.name());
                 }
             }
+            Exec.run(List.of("sh", "-c", "cd \"$0\" && chmod 1777 sticky && umask 077 && mkdir scripts/keys"
+                    + " && touch scripts/key", node.files().data().toString()));
             Files.createFile(primary.files().data().resolve("scripts/new"));
             Files.createFile(primary.files().data().resolve("ours/new"));
             Checks.logOfRenewal(cluster, primary, node);
