@@ -10,7 +10,7 @@ REFUSAL=pg_replica_upgrade.refused
 peer() {
     local limits='keepalives_idle=5 keepalives_interval=5 keepalives_count=3 tcp_user_timeout=20000'
     PGPASSFILE=$PASSFILE sql -h "$(tr -d '[]' <<<"${1%:*}")" -p "${1##*:}" -U "$ROLE" \
-        -d "$OPTIONS dbname=postgres $limits" "${@:2}"
+        -d "$OPTIONS dbname=postgres options='$SESSION' $limits" "${@:2}"
 }
 
 # Prints what the node $1 is: old_primary, old, serving, linked, new, new_primary, or silent.
