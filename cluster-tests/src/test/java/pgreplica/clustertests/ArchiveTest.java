@@ -236,8 +236,10 @@ class ArchiveTest {
             var first = cluster.awaitWhole().awaitPrimary();
             var second = cluster.others(first).getFirst();
             Checks.switchOver(first, second);
-            var segments = fillSegments(second);
-            Checks.switchOver(cluster.awaitWhole().awaitPrimary(), first);
+            var segments = fillSegments(cluster.awaitPrimaryOtherThan(first));
+            cluster.awaitWhole();
+            Checks.switchOver(second, first);
+            cluster.awaitPrimaryOtherThan(second);
             cluster.awaitWhole();
             assertThat(second.sql("select pg_ls_dir('pg_wal/archive_status')").column(0))
                     .anyMatch(name -> name.contains(".partial"));
