@@ -23,8 +23,11 @@ SHLIB_LINK = -lm -Wl,-Bsymbolic
 # Bitcode serves inlining into queries, and none of this is called from a query in a loop.
 override with_llvm = no
 
-# It takes longer than all other objects together, so a parallel make begins with it.
-all: generated.o
+# It takes longer than all other objects together, so a parallel make begins with it. PGXS declares every file
+# as intermediate, which make would put off until the link: hence the phony target.
+.PHONY: slowest
+all: slowest
+slowest: generated.o
 
 PG_CONFIG ?= pg_config
 PGXS := $(shell $(PG_CONFIG) --pgxs)
