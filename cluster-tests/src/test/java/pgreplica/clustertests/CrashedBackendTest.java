@@ -32,7 +32,7 @@ class CrashedBackendTest {
     @Tag("essential")
     void inAsyncModeThePrimaryComesBackWithEveryAcknowledgedCommit() throws Exception {
         // The primary is frozen for an election, which takes several rounds on a busy machine.
-        try (var cluster = Cluster.of(3).set("pg_replica.crash_restart_grace", "20s").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("pg_replica.crash_restart_grace", "20s").start()) {
             var primary = cluster.awaitPrimary();
             var writer = cluster.startWriter().awaitRows(100);
             var session = Session.open(primary.superuser("postgres"), LIMIT);

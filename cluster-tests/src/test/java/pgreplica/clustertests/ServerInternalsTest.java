@@ -83,7 +83,8 @@ class ServerInternalsTest {
     @Test
     @Guards(P11)
     void aReloadKeepsWhatWasRaised() throws Exception {
-        try (var cluster = Cluster.of(1).set("max_wal_senders", "0").set("wal_level", "minimal").start()) {
+        try (var cluster = Cluster.of(1).set("max_wal_senders", "0").set("wal_level", "minimal")
+                .set("archive_mode", "off").start()) {
             var node = cluster.awaitPrimary();
             var kept = node.sql("show wal_keep_size").single();
             assertThat(kept).isNotEqualTo("0");

@@ -88,7 +88,9 @@ class SharedSettingsTest {
     @Tag("turn")
     @Tag("essential")
     void aValueThatStopsAServerIsRefusedAndChangesNoFile() throws IOException, SqlFailure {
-        try (var cluster = Cluster.of(3).set("wal_level", "logical").start()) {
+        // Without a certificate, so that ssl = on is such a value.
+        try (var cluster = Cluster.of(3).set("wal_level", "logical").set("ssl", "off")
+                .set("ssl_cert_file", "server.crt").set("pg_replica.conninfo_options", "").start()) {
             cluster.awaitWhole().prepareLedger();
             var primary = cluster.awaitPrimary();
             var standby = cluster.others(primary).getFirst();
@@ -123,7 +125,9 @@ class SharedSettingsTest {
             assertThatThrownBy(() -> ask(primary, "call pg_replica.set('jit', 'off', node => 'n9')"))
                     .hasMessageContaining("no node \"n9\"");
             assertThat(autoConf(primary) + Files.readString(primary.files().hba())).isEqualTo(files);
-            assertThat(primary.sql("table pg_replica.settings").values()).isEmpty();
+            // -Dpgreplica.production=true shares this one setting.
+            assertThat(primary.sql("select from pg_replica.settings where name <> 'log_temp_files'").values())
+                    .isEmpty();
             assertThat(refusals(primary)).isEmpty();
 
             // Only one node lacks a library. It takes the value when it has the library.
