@@ -121,6 +121,9 @@ class MigrationTest extends OnMachines {
         for (var machine : machines) page.get(1).forEach(line -> asRoot(machine, line));
         assertThat(ask(db1, "select count(*) from pg_stat_replication where application_name ~ '^db'"))
                 .as("the servers go on").isEqualTo("2");
+        for (var machine : machines.subList(0, 2))
+            assertThat(ask(machine, "select slot_name from pg_replication_slots where slot_type = 'logical'"))
+                    .as("the logical slots that Patroni leaves on " + machine.name()).isEqualTo("cdc");
         SlotExtension.build(version, home.resolve("shared/slots"));
         for (var machine : machines) {
             asRoot(machine, "cp /shared/slots/pg_failover_slots.so /usr/lib/postgresql/15/lib");
