@@ -6,6 +6,7 @@
 #include "postgres.h"
 
 #include "access/xlogrecovery.h"
+#include "utils/wait_event.h"
 #include "utils/timestamp.h"
 
 #include "base/clock.h"
@@ -49,11 +50,17 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 {
 	static char told[PGR_FINDING_SIZE];
 	char why[PGR_FINDING_SIZE];
+	bool stops = loop->seen.phase == PGR_POSTGRES_STOPPING;
 
-	if (loop->child || loop->broken || loop->seen.phase != PGR_POSTGRES_STANDBY)
+	if (loop->child || loop->broken || (loop->seen.phase != PGR_POSTGRES_STANDBY && !stops))
 		return;
 	pgr_finding_get(PGR_FINDING_UPSTREAM, why, sizeof(why));
-	if (!loop->seen.streaming && GetRecoveryPauseState() != RECOVERY_NOT_PAUSED)
+	if (stops)
+		strlcpy(why, pgr_archiver_waiting_for(WAIT_EVENT_ARCHIVE_COMMAND) != 0 ? "it waits for archive_command" : "",
+				sizeof(why));
+	else if (!loop->seen.streaming && pgr_archiver_waiting_for(WAIT_EVENT_RECOVERY_END_COMMAND) != 0)
+		strlcpy(why, "it waits for recovery_end_command", sizeof(why));
+	else if (!loop->seen.streaming && GetRecoveryPauseState() != RECOVERY_NOT_PAUSED)
 		strlcpy(why, "its replay is paused: SELECT pg_wal_replay_resume() there", sizeof(why));
 	if (strcmp(why, told) == 0)
 		return;

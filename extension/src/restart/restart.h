@@ -136,7 +136,7 @@ extern void (*pgr_restart_before_exec)(void);
 
 /* ---- archiver.c ---- */
 
-/* The archiver's process ID while it has this wait event, or 0. */
+/* The process ID of the archiver, or of another auxiliary process, while it has this wait event; or 0. */
 extern pid_t pgr_archiver_waiting_for(uint32 wait_event);
 
 /* In the node worker, before an immediate restart, until it is true: no archive_command runs, or it takes too long. */

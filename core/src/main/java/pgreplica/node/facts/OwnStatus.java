@@ -65,8 +65,19 @@ public final class OwnStatus {
         String reason = ownReason(turn, forPeople);
         String awaited = awaitedByShutdown(turn);
         if (!awaited.isEmpty()) return (reason.isEmpty() ? "" : reason + "; ") + "the shutdown waits for " + awaited;
+        String command = awaitedCommand(turn);
+        if (!command.isEmpty()) return (reason.isEmpty() ? "" : reason + "; ") + command;
         return reason.isEmpty() ? Collations.obstacle(turn).map(why -> "it is not promoted: " + why).orElse("")
                 : reason;
+    }
+
+    /** The host's words for a command that holds up a promotion or a shutdown; empty if there is none. */
+    private static String awaitedCommand(Turn turn) {
+        return switch (turn.observed.phase()) {
+            case STOPPING -> turn.server.streamFailure();
+            case STANDBY -> turn.operation.isPromotion() ? turn.server.streamFailure() : "";
+            case DOWN, STARTING, CRASH_RECOVERY, PRIMARY -> "";
+        };
     }
 
     /** What an operator's stop of the primary here waits for; empty if there is none. */

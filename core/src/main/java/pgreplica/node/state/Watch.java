@@ -12,7 +12,7 @@ import pgreplica.node.message.PeerMessage.CommitsEnd;
  * @param endSeen           the end of local WAL was proven once since the server started (B1)
  * @param ailingSinceMillis since when it has been found unhealthy; 0 while it is not
  * @param hold              why the leader wants this node to stay as it is; empty if it does not
- * @param streamFailure     why the standby here receives no WAL, as the host said last
+ * @param streamFailure     why the standby here receives no WAL, or the command that a promotion or shutdown waits for
  * @param followed          the last timeline that it was told to follow
  * @param commits           the last commit of any primary that this node has heard of
  */
