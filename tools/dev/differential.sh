@@ -12,15 +12,16 @@ differential() {
     homes_in_memory differential "$@"
     for argument in "$@"; do
         case $argument in
-            server | suites | pg_ctl | promotion | tools | pgbackrest | debian | extensions | slots | cassert)
+            server | suites | pg_ctl | promotion | commands | tools | pgbackrest | debian | extensions | slots | \
+                cassert)
                 parts+=("$argument")
                 ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "differential does not know \"$argument\". It takes: [--pg VERSIONS]" \
-                "[server|suites|pg_ctl|promotion|tools|pgbackrest|debian|extensions|slots|cassert...]" ;;
+                "[server|suites|pg_ctl|promotion|commands|tools|pgbackrest|debian|extensions|slots|cassert...]" ;;
         esac
     done
-    [ ${#parts[@]} != 0 ] || parts=(server pg_ctl promotion tools pgbackrest debian extensions slots suites)
+    [ ${#parts[@]} != 0 ] || parts=(server pg_ctl promotion commands tools pgbackrest debian extensions slots suites)
     versions=$(versions_in "$@")
     for version in ${versions:-$OWN}; do
         for part in "${parts[@]}"; do
@@ -37,6 +38,7 @@ differential_part() {
         server) test=DifferentialTest ;;
         pg_ctl) test=DifferentialStops#pgCtlDoesWhatThePageSays ;;
         promotion) test=DifferentialStops#aSlowPromotionDoesWhatThePageSays ;;
+        commands) test=DifferentialCommands ;;
         slots)
             test=DifferentialSlots
             [ "$1" -ge 17 ] || return 0

@@ -279,6 +279,10 @@ pgr_sessions_probe(void)
 	asked_ms = now;
 	session.leaves = session.lacks = true;
 	wrong = connect_and_ask();
+	/* An ssl_passphrase_command that hangs is killed soon, and a former primary could not start again without it. */
+	if (wrong != NULL && strcmp(wrong, SILENCE) == 0 &&
+		now < (int64) pg_atomic_read_u64(&pgr_assistant->passphrase_until_ms))
+		wrong = NULL;
 	if (wrong != NULL)
 		ran_ns = pgr_cpu_times_of(PostmasterPid).ran_ns;
 	if (wrong == NULL)

@@ -88,21 +88,48 @@ used_ms(pid_t pid)
 	return (int64) used.tv_sec * 1000 + used.tv_nsec / 1000000;
 }
 
-/* 0 if the process is gone, or has no parent. */
-static pid_t
-parent_of(pid_t pid)
+PgrProcessOrigin
+pgr_program_origin(pid_t pid)
 {
 	char path[32];
-	char text[256] = "";
+	char text[512] = "";
 	int fd;
-	const char *name_end;
+	const char *field;
+	PgrProcessOrigin origin = {0};
 
 	snprintf(path, sizeof(path), "/proc/%d/stat", (int) pid);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
-	/* "pid (name) S parent ..." */
-	name_end = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
+	/* "pid (name) S parent ...", and the 22nd field has the start in clock ticks since the boot. */
+	field = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
 	pgr_file_close(&fd);
-	return name_end == NULL ? 0 : atoi(name_end + strlen(") S"));
+	if (field != NULL)
+		origin.parent = atoi(field + strlen(") S"));
+	for (int number = 2; field != NULL && number < 22; number++)
+		field = strchr(field + 1, ' ');
+	if (field != NULL)
+		origin.started_ms = atoll(field) * 1000 / sysconf(_SC_CLK_TCK);
+	return origin;
+}
+
+void
+pgr_program_kill_descendants(pid_t parent)
+{
+	pgr_file_foreach (entry, "/proc", NULL)
+	{
+		pid_t pid = atoi(entry.name);
+
+		if (pid > 0 && pgr_program_origin(pid).parent == parent)
+			pgr_program_kill_tree(pid);
+	}
+}
+
+/* It is stopped first, so that it starts no further process, and killed last, so that its children are still found. */
+void
+pgr_program_kill_tree(pid_t pid)
+{
+	(void) kill(pid, SIGSTOP);
+	pgr_program_kill_descendants(pid);
+	(void) kill(pid, SIGKILL);
 }
 
 /* Whether it or an ancestor is in our process group.  Wrappers such as timeout(1) make a group of their own. */
@@ -110,7 +137,7 @@ static bool
 is_ours(pid_t pid)
 {
 	while (pid > 0 && getpgid(pid) != getpid())
-		pid = parent_of(pid);
+		pid = pgr_program_origin(pid).parent;
 	return pid > 0;
 }
 

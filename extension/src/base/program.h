@@ -19,8 +19,9 @@ typedef struct PgrProgram
 	/* Likewise, or NULL: it works while the size of this directory changes, as when another host fills it. */
 	const char *directory;
 
-	/* private */
 	pid_t pid;
+
+	/* private */
 	int output;
 	int64 begun_ms;
 	int64 worked_ms; /* when it was last known to work */
@@ -40,5 +41,16 @@ extern const char *pgr_program_line(PgrProgram *program);
 
 /* Waits for its end, and ends it first if it is stuck or "now" is set.  True if it ended by itself, with 0. */
 extern bool pgr_program_finish(PgrProgram *program, bool now);
+
+typedef struct PgrProcessOrigin
+{
+	pid_t parent;	  /* 0 if the process is gone, or has no parent */
+	int64 started_ms; /* on the clock of pgr_now_ms() */
+} PgrProcessOrigin;
+
+/* These three are for any process, such as a command that Postgres has started.  A tree includes the process itself. */
+extern PgrProcessOrigin pgr_program_origin(pid_t pid);
+extern void pgr_program_kill_descendants(pid_t parent);
+extern void pgr_program_kill_tree(pid_t pid);
 
 #endif /* PGR_PROGRAM_H */

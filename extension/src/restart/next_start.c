@@ -9,6 +9,7 @@
 #include "postgres.h"
 #include "base/compat.h"
 
+#include "libpq/libpq.h"
 #include "replication/slot.h"
 #include "storage/lwlock.h"
 #include "utils/guc.h"
@@ -25,6 +26,7 @@
 /* How often to look while something prevents a restart, which its message says, and while settings only wait. */
 #define AGAIN_MS 5000
 #define LATER_MS 60000
+#define FAILOVER_MS 30000
 
 /*
  * The settings that pg_replica may raise, and where their values came from before.  It also takes restore_command from
@@ -199,6 +201,19 @@ find_obstacle(PgrNextStart *next)
 				(errmsg("this server would not come back from a restart as a node that works: %s", next->obstacle)));
 }
 
+/* A trial runs ssl_passphrase_command, which may hang.  A new synchronous_standby_names is the sign of a failover. */
+static bool
+could_hold_up_failover(void)
+{
+	static int generation = -1;
+	static int64 until_ms = 0;
+
+	if (generation != -1 && generation != pgr_sync_generation)
+		until_ms = pgr_now_ms() + FAILOVER_MS;
+	generation = pgr_sync_generation;
+	return ssl_passphrase_command_supports_reload && pgr_now_ms() < until_ms;
+}
+
 /* A failover starts and reloads servers, and needs the assistant.  So a trial that nobody waits for comes later. */
 static void
 look(bool is_due)
@@ -206,10 +221,14 @@ look(bool is_due)
 	static PgrNextStart next;
 
 	find_waiting(&next);
-	if (is_due || next.n_settings > 0 || found.obstacle[0] != '\0')
+	if (!could_hold_up_failover() && (is_due || next.n_settings > 0 || found.obstacle[0] != '\0'))
 		find_obstacle(&next);
 	else
+	{
+		memcpy(next.obstacle, found.obstacle, sizeof(next.obstacle));
+		next.would_not_start = found.would_not_start;
 		due_ms = pgr_now_ms() + AGAIN_MS;
+	}
 	next.version = found.version;
 	if (next.version != 0 && memcmp(&next, &found, sizeof(next)) == 0)
 		return;

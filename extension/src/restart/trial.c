@@ -105,9 +105,15 @@ run(const char *name, List *settings, Output *output)
 	output->text[0] = '\0';
 	for (const char *line; (line = pgr_program_line(&program)) != NULL;)
 		take_line(line, output);
+	/* A server that starts has SIGTERM blocked, and would leave its ssl_passphrase_command behind. */
+	if (program.is_stuck)
+		pgr_program_kill_tree(program.pid);
 	succeeded = pgr_program_finish(&program, false);
-	if (!succeeded && output->text[0] == '\0')
-		snprintf(output->text, output->size, "a trial of the start %s", program.is_stuck ? "did not end" : "crashed");
+	if (program.is_stuck && !output->is_final)
+		strlcpy(output->text, "a trial of the start did not end: a library, DNS or ssl_passphrase_command may hang",
+				output->size);
+	else if (!succeeded && output->text[0] == '\0')
+		strlcpy(output->text, "a trial of the start crashed", output->size);
 	return succeeded;
 }
 

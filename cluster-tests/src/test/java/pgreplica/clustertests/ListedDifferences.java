@@ -18,7 +18,7 @@ import java.util.stream.Stream;
  */
 record ListedDifferences(List<Line> lines) {
     static final List<String> PARTS = List.of("server", "suites", "pg_ctl", "promotion", "tools", "pgbackrest",
-            "debian", "extensions", "slots");
+            "debian", "extensions", "slots", "commands");
 
     private static final Pattern COMMENT = Pattern.compile("<!-- differential\n(.*?)-->", Pattern.DOTALL);
     private static final Pattern LINE = Pattern.compile("(\\w+)(?: (\\d+)-(\\d*))?(\\??): (.+)");

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
@@ -169,6 +170,11 @@ final class Side implements AutoCloseable {
     /** Gives a cluster whose primary has stopped the time to do what it does about it. */
     void awaitFailover() {
         if (!plain) cluster.awaitPrimary();
+    }
+
+    /** Waits for something that only nodes do, on a timer. */
+    void awaitOfNodes(String what, BooleanSupplier condition) {
+        if (!plain) Await.condition(what, LIMIT, condition, cluster::describe);
     }
 
     /** Returns without waiting for the promotion. */

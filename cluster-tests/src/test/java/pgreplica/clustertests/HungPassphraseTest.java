@@ -1,0 +1,93 @@
+package pgreplica.clustertests;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.Guarantee.P11;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Launch;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+
+/** The service behind ssl_passphrase_command is down, and PostgreSQL runs that command at each reload. */
+@Tag("cluster")
+@Timeout(400)
+class HungPassphraseTest {
+    static final String HANG = "sleep 3600";
+
+    @ParameterizedTest
+    @ValueSource(strings = {HANG, "sleep 9; echo phrase"})
+    @Guards(P11)
+    @Tag("turn")
+    void aSynchronousClusterFailsOverAndNoOtherProcessIsKilled(String command) throws IOException {
+        try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(former);
+            // A start script's background job becomes a child of the postmaster.
+            var script = List.of("sh", "-c", "sleep 3599 & exec \"$@\"", "-");
+            for (var standby : standbys) {
+                standby.stop();
+                standby.launchedBy(Launch.inside(server -> Stream.concat(script.stream(), server.stream()).toList()));
+                standby.start();
+                cluster.awaitWhole();
+                Files.writeString(usePassphrase(standby), command);
+            }
+
+            former.kill();
+
+            Await.condition("a standby takes writes", Duration.ofMinutes(1),
+                    () -> standbys.stream().anyMatch(node -> node.log().contains("writes are accepted here")),
+                    cluster::describe);
+            var promoted = cluster.awaitPrimaryOtherThan(former);
+            promoted.sql("create table afterwards ()");
+            assertThat(promoted.log()).contains("pg_replica kills ssl_passphrase_command");
+            for (var standby : standbys) {
+                Await.condition("no command is left", Cluster.PRIMARY_LIMIT,
+                        () -> standby.processesTitled(HANG).isEmpty(), standby::describe);
+                assertThat(standby.processesTitled("sleep 3599")).isNotEmpty();
+            }
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aSlowCommandThatFailsIsReportedBeforeARestart() throws IOException {
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            Files.writeString(usePassphrase(node), "sleep 3; exit 1");
+            node.sql("select pg_reload_conf()");
+            node.awaitLog("another setting for TLS cannot be used", 0, Cluster.PRIMARY_LIMIT);
+        }
+    }
+
+    /** Turns TLS on, with an encrypted key. Returns the shell script that prints its passphrase. */
+    static Path usePassphrase(Node node) throws IOException {
+        var directory = Files.createDirectory(node.files().home().resolve("tls"));
+        Exec.run(List.of("openssl", "req", "-x509", "-newkey", "rsa:2048", "-passout", "pass:phrase", "-subj",
+                "/CN=node", "-keyout", directory + "/key", "-out", directory + "/certificate"));
+        var script = Files.writeString(directory.resolve("passphrase"), "echo phrase");
+        Account.forServers().own(directory);
+        node.reconfigure(Map.of("ssl", "on", "ssl_key_file", directory + "/key", "ssl_cert_file",
+                directory + "/certificate", "ssl_passphrase_command", "sh " + script,
+                "ssl_passphrase_command_supports_reload", "on"));
+        node.sql("select pg_reload_conf()");
+        // The postmaster accepts this connection only after the reload.
+        assertThat(Exec.run(Side.client(node, "psql", "-XAtc", "show ssl")).strip()).isEqualTo("on");
+        assertThat(node.log()).doesNotContain("SSL configuration was not reloaded");
+        return script;
+    }
+}
