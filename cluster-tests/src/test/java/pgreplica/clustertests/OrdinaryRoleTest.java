@@ -155,7 +155,7 @@ class OrdinaryRoleTest {
             }
             for (int round = 0; round < Integer.getInteger("pgreplica.switchovers", 9); round++) {
                 var primary = cluster.awaitWhole().awaitPrimary();
-                for (var node : cluster.nodes()) awaitQueries(directory.resolve(node.name()));
+                awaitQueries(cluster.nodes().stream().map(node -> directory.resolve(node.name())).toList());
                 Checks.switchOver(primary, cluster.nodes().get((cluster.nodes().indexOf(primary) + 1) % 3));
             }
             for (var node : cluster.awaitWhole().nodes()) {
@@ -168,10 +168,12 @@ class OrdinaryRoleTest {
     }
 
     /** sqlsmith prints a dot for each query that has succeeded. */
-    private static void awaitQueries(Path output) {
-        long before = dots(output);
-        Await.condition("sqlsmith makes progress", Duration.ofMinutes(3), () -> dots(output) > before + 100,
-                () -> read(output));
+    private static void awaitQueries(List<Path> outputs) {
+        var before = outputs.stream().map(OrdinaryRoleTest::dots).toList();
+        for (var output : outputs) {
+            Await.condition("sqlsmith makes progress", Duration.ofMinutes(3),
+                    () -> dots(output) > before.get(outputs.indexOf(output)) + 100, () -> read(output));
+        }
     }
 
     private static long dots(Path output) {
