@@ -149,6 +149,11 @@ class AdoptTest {
                 Exec.run(List.of("cp", "-a", former.toString(), each.files().data().toString()));
             }
             cluster.startAll();
+            // adopt() also consents while no other node answers, and refuses once only one of them does.
+            node.awaitAccepting(Cluster.WHOLE_LIMIT);
+            Await.condition("all nodes have been heard", Cluster.WHOLE_LIMIT,
+                    () -> node.sql("select count(version) from pg_replica.members()").single().equals("3"),
+                    cluster::describe);
             var consent = awaitConsent(node);
             assertThat(cluster.writableNodes()).isEmpty();
             assertThat(node.log()).contains("call pg_replica.adopt() where it is newest");

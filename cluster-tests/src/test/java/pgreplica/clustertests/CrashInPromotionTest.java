@@ -53,7 +53,8 @@ class CrashInPromotionTest {
         var history = target.files().data().resolve("pg_wal/%08X.history".formatted(timeline));
         assertThat(crashes(target, "--inject=fsync:signal=STOP", "--trace-path=" + history)).isTrue();
         assertThat(history).exists();
-        goOn(target, true);
+        // A higher priority is not enough: it does not count for a node whose last promotion has not ended.
+        goOn(target, true, "0");
         assertThat(cluster.awaitPrimary()).isSameAs(target);
         Checks.allNodesIdentical(cluster);
     }
@@ -65,7 +66,7 @@ class CrashInPromotionTest {
     void aNodeWithOnlyTheFirstRecordOfItsTimelineIsRewound() throws IOException {
         var target = cluster.others(cluster.awaitPrimary()).getFirst();
         assertThat(crashes(target, "--inject=fdatasync:signal=STOP")).isTrue();
-        goOn(target, false);
+        goOn(target, false, "100");
         Checks.allNodesIdentical(cluster);
     }
 
@@ -89,7 +90,7 @@ class CrashInPromotionTest {
             for (int step = 1;; step++) {
                 var target = cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst();
                 if (!crashes(target, "--inject=" + call + ":signal=STOP:when=" + step)) break;
-                goOn(target, returnsFirst);
+                goOn(target, returnsFirst, "100");
                 crashes++;
             }
         }
@@ -120,9 +121,9 @@ class CrashInPromotionTest {
         }
     }
 
-    private void goOn(Node target, boolean returnsFirst) {
+    private void goOn(Node target, boolean returnsFirst, String priorityOfOthers) {
         for (var node : cluster.nodes()) {
-            node.reconfigure(Map.of("pg_replica.priority", node == target ? "200" : "100"));
+            node.reconfigure(Map.of("pg_replica.priority", node == target ? "200" : priorityOfOthers));
         }
         var marks = cluster.nodes().stream().map(Node::logMark).toList();
         if (returnsFirst) target.start().awaitAccepting(Cluster.PRIMARY_LIMIT);

@@ -204,6 +204,8 @@ class QuorumCommitTest {
     /** Has the sessions wait with this statement, until the server refuses further commits. */
     private static List<SentStatement> crowd(Node primary, List<Session> sessions, String sql) {
         var waiting = sessions.stream().map(session -> SentStatement.send(primary, session, sql)).toList();
+        // A trial commit that came earlier would take the place of one of these, which would then be refused.
+        waiting.forEach(SentStatement::awaitWaiting);
         Await.condition("no more commits are taken", LIMIT, () -> isRefused(primary), primary::describe);
         return waiting;
     }
