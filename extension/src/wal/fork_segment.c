@@ -19,6 +19,7 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "utils/memutils.h"
 
 #include "base/files.h"
 #include "wal/fork_segment.h"
@@ -107,19 +108,32 @@ pgr_segments_complete(void)
 	return completed;
 }
 
+/* Reads the lines of this timeline's history from the last one, because a clone lacks the files of its ancestors. */
 XLogRecPtr
 pgr_segments_missing_fork(TimeLineID timeline)
 {
-	TimeLineID parent;
-	XLogRecPtr fork;
+	char path[MAXPGPATH];
+	char *text;
+	XLogRecPtr missing = InvalidXLogRecPtr;
 
-	for (; pgr_history_read(timeline, &parent, &fork) == PGR_HISTORY_REAL && parent < timeline; timeline = parent)
+	TLHistoryFilePath(path, timeline);
+	text = pgr_file_read(path, MaxAllocSize / 2, NULL);
+	while (text != NULL && text[0] != '\0' && XLogRecPtrIsInvalid(missing))
 	{
-		int file = pgr_wal_open(timeline, fork, O_RDONLY);
+		char *line = strrchr(text, '\n');
+		TimeLineID parent;
+		XLogRecPtr fork;
 
-		if (file < 0)
-			return errno == ENOENT ? fork : InvalidXLogRecPtr;
-		close(file);
+		if (pgr_history_line(line != NULL ? line + 1 : text, &parent, &fork))
+		{
+			int file PGR_CLOSES = pgr_wal_open(timeline, fork, O_RDONLY);
+
+			if (file < 0 && errno == ENOENT)
+				missing = fork;
+			timeline = parent;
+		}
+		*(line != NULL ? line : text) = '\0';
 	}
-	return InvalidXLogRecPtr;
+	free(text);
+	return missing;
 }

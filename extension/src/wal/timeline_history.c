@@ -16,8 +16,8 @@
 #define FIRST_TAIL 512
 
 /* "parent<tab>position<tab>reason", as Postgres writes it. */
-static bool
-history_line(const char *line, TimeLineID *timeline, XLogRecPtr *end)
+bool
+pgr_history_line(const char *line, TimeLineID *timeline, XLogRecPtr *end)
 {
 	unsigned int tli, high, low;
 
@@ -46,7 +46,7 @@ read_last_line(int fd, TimeLineID *parent, XLogRecPtr *fork)
 		if (from > 0)
 			(void) strsep(&rest, "\n"); /* it may be a part of a line */
 		while (good && rest != NULL)
-			(void) history_line(strsep(&rest, "\n"), parent, fork);
+			(void) pgr_history_line(strsep(&rest, "\n"), parent, fork);
 		free(text);
 	}
 	return good;
@@ -95,7 +95,7 @@ pgr_history_of_ancestor(const char *history, size_t length, TimeLineID timeline,
 		XLogRecPtr position;
 
 		strlcpy(line, history + at, Min(size + 1, sizeof(line)));
-		if (line[0] != '#' && history_line(line, &found, &position) && found == timeline)
+		if (line[0] != '#' && pgr_history_line(line, &found, &position) && found == timeline)
 		{
 			*cut = at;
 			return true;
@@ -196,7 +196,7 @@ has_byte(TimeLineID newest, TimeLineID timeline, XLogRecPtr position)
 		TimeLineID ancestor;
 		XLogRecPtr end;
 
-		found = history_line(line, &ancestor, &end) && ancestor == timeline && position < end;
+		found = pgr_history_line(line, &ancestor, &end) && ancestor == timeline && position < end;
 	}
 	free(text);
 	return found;

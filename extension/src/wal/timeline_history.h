@@ -28,6 +28,9 @@ typedef enum PgrHistory
  */
 extern PgrHistory pgr_history_read(TimeLineID timeline, TimeLineID *parent, XLogRecPtr *fork);
 
+/* One line of a history file: a timeline, and where it was left.  False for any other line. */
+extern bool pgr_history_line(const char *line, TimeLineID *timeline, XLogRecPtr *end);
+
 /*
  * The timelines that have a history file in pg_wal, in their order, until the
  * next call.  Returns their count, -1 if pg_wal could not be read.

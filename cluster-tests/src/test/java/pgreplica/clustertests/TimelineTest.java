@@ -105,6 +105,38 @@ class TimelineTest {
         }
     }
 
+    /** A copy from a standby has neither the history files of earlier timelines nor their part of its first segment. */
+    @Test
+    @Guards({P7, P11})
+    @Timeout(300)
+    @Tag("turn")
+    void aStandbyThatMissedTwoPromotionsComesBackToAPrimaryThatWasClonedSince() {
+        try (var cluster = Cluster.of(5).defaultSegments().start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            var others = cluster.others(first);
+            var away = others.getLast();
+            Checks.beginSegment(cluster, 1000);
+            away.stop();
+            var primary = first;
+            for (var next : others.subList(0, 2)) {
+                Checks.switchOver(primary, next);
+                cluster.awaitPrimaryOtherThan(primary);
+                primary.awaitStreaming(Cluster.WHOLE_LIMIT);
+                primary = next;
+            }
+            Checks.checkpoint(primary);
+            long mark = first.logMark();
+            primary.sql("select pg_replica.reinit('" + first + "')");
+            first.awaitLog("has finished its work", mark, Cluster.WHOLE_LIMIT).awaitStreaming(Cluster.WHOLE_LIMIT);
+            Checks.switchOver(primary, first);
+            cluster.awaitPrimaryOtherThan(primary);
+
+            mark = away.logMark();
+            away.start().awaitLog("has finished its work", mark, Cluster.WHOLE_LIMIT);
+            Checks.allNodesIdentical(cluster.awaitWhole());
+        }
+    }
+
     /** A primary that has shut down ends exactly at the fork. It goes on with the next timeline, without a clone. */
     @Test
     @Guards({P7, P11})
