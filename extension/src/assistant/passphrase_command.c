@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/program.h"
+#include "restart/restart.h"
 
 /* Runs with shorter gaps between them count together against the limit.  Beyond it, each still has a moment. */
 #define LIMIT_MS 10000
@@ -102,6 +103,9 @@ pgr_passphrase_command_tend(void)
 		if (!is_command(pid, &started_ms))
 			continue;
 		pg_atomic_write_u64(&pgr_assistant->passphrase_until_ms, now + EXPLAINS_SILENCE_MS);
+		/* A trial would run the slow command, too, while a failover may need this worker. */
+		if (now - started_ms >= MOMENT_MS)
+			pgr_next_start_postpone(now + GAP_MS);
 		kill_if_overdue(pid, started_ms, now);
 	}
 }

@@ -9,7 +9,6 @@
 #include "postgres.h"
 #include "base/compat.h"
 
-#include "libpq/libpq.h"
 #include "replication/slot.h"
 #include "storage/lwlock.h"
 #include "utils/guc.h"
@@ -26,7 +25,6 @@
 /* How often to look while something prevents a restart, which its message says, and while settings only wait. */
 #define AGAIN_MS 5000
 #define LATER_MS 60000
-#define FAILOVER_MS 30000
 
 /*
  * The settings that pg_replica may raise, and where their values came from before.  It also takes restore_command from
@@ -43,6 +41,7 @@ static struct
 
 static PgrNextStart found;
 static int64 due_ms = 0; /* of the next trial; 0: none is planned */
+static int64 postponed_until_ms = 0;
 
 void
 pgr_next_start_init(void)
@@ -201,19 +200,6 @@ find_obstacle(PgrNextStart *next)
 				(errmsg("this server would not come back from a restart as a node that works: %s", next->obstacle)));
 }
 
-/* A trial runs ssl_passphrase_command, which may hang.  A new synchronous_standby_names is the sign of a failover. */
-static bool
-could_hold_up_failover(void)
-{
-	static int generation = -1;
-	static int64 until_ms = 0;
-
-	if (generation != -1 && generation != pgr_sync_generation)
-		until_ms = pgr_now_ms() + FAILOVER_MS;
-	generation = pgr_sync_generation;
-	return ssl_passphrase_command_supports_reload && pgr_now_ms() < until_ms;
-}
-
 /* A failover starts and reloads servers, and needs the assistant.  So a trial that nobody waits for comes later. */
 static void
 look(bool is_due)
@@ -221,14 +207,15 @@ look(bool is_due)
 	static PgrNextStart next;
 
 	find_waiting(&next);
-	if (!could_hold_up_failover() && (is_due || next.n_settings > 0 || found.obstacle[0] != '\0'))
+	if (pgr_now_ms() < postponed_until_ms && memcmp(next.settings, found.settings, sizeof(next.settings)) == 0)
+	{
+		due_ms = postponed_until_ms;
+		return;
+	}
+	if (is_due || next.n_settings > 0 || found.obstacle[0] != '\0')
 		find_obstacle(&next);
 	else
-	{
-		memcpy(next.obstacle, found.obstacle, sizeof(next.obstacle));
-		next.would_not_start = found.would_not_start;
 		due_ms = pgr_now_ms() + AGAIN_MS;
-	}
 	next.version = found.version;
 	if (next.version != 0 && memcmp(&next, &found, sizeof(next)) == 0)
 		return;
@@ -243,6 +230,12 @@ void
 pgr_next_start_look(void)
 {
 	look(false);
+}
+
+void
+pgr_next_start_postpone(int64 until_ms)
+{
+	postponed_until_ms = until_ms;
 }
 
 void

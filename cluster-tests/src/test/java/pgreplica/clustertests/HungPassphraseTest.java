@@ -74,6 +74,28 @@ class HungPassphraseTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aMistakeIsFoundRightAfterASwitchover() throws IOException {
+        try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var next = cluster.others(former).getFirst();
+            var script = usePassphrase(next);
+            Checks.switchOver(former, next);
+            cluster.awaitPrimaryOtherThan(former);
+            cluster.awaitWhole();
+            Files.writeString(script, "echo wrong");
+            next.sql("alter system set max_files_per_process = 999");
+            next.sql("select pg_reload_conf()");
+            Await.condition("the setting waits", Cluster.PRIMARY_LIMIT, () -> !next
+                    .sql("select from pg_replica.members() where pending_restart::text ~ 'max_files'").values()
+                    .isEmpty(),
+                    next::describe);
+            assertThat(next.log()).contains("another setting for TLS cannot be used");
+        }
+    }
+
     /** Turns TLS on, with an encrypted key. Returns the shell script that prints its passphrase. */
     static Path usePassphrase(Node node) throws IOException {
         var directory = Files.createDirectory(node.files().home().resolve("tls"));
