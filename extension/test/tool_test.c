@@ -25,6 +25,7 @@
 int stall_limit_ms = INT_MAX;
 
 char my_exec_path[MAXPGPATH] = "/bin/postgres";
+pid_t PostmasterPid;
 
 static PgrProgram program;
 static char said[100];

@@ -53,8 +53,8 @@ pgr_passphrase_command_reloaded(void)
 }
 
 /*
- * Each process of the server has a session of its own.  A start script may have left its background jobs to the
- * postmaster, but those are older than this worker.
+ * Each process of the server is a mere fork, and soon has a session of its own.  A start script may have left its
+ * background jobs to the postmaster, but those are older than this worker.
  */
 static bool
 is_command(pid_t pid, int64 *started_ms)
@@ -65,7 +65,7 @@ is_command(pid_t pid, int64 *started_ms)
 		return false;
 	origin = pgr_program_origin(pid);
 	*started_ms = origin.started_ms;
-	return origin.parent == PostmasterPid && origin.started_ms >= begun_ms;
+	return origin.parent == PostmasterPid && origin.has_own_program && origin.started_ms >= begun_ms;
 }
 
 static void
@@ -78,11 +78,12 @@ kill_if_overdue(pid_t pid, int64 started_ms, int64 now)
 	if (started_ms - seen_ms > GAP_MS)
 		since_ms = started_ms;
 	seen_ms = now;
-	if (now - since_ms < LIMIT_MS || now - started_ms < MOMENT_MS || pid == killed)
+	if (now - since_ms < LIMIT_MS || now - started_ms < MOMENT_MS)
 		return;
-	ereport(LOG, (errmsg("pg_replica kills ssl_passphrase_command, which has blocked the postmaster for %d s",
-						 (int) ((now - since_ms) / 1000)),
-				  errhint("The server keeps its key and certificate. Reload when the command works again.")));
+	if (pid != killed)
+		ereport(LOG, (errmsg("pg_replica kills ssl_passphrase_command, which has blocked the postmaster for %d s",
+							 (int) ((now - since_ms) / 1000)),
+					  errhint("The server keeps its key and certificate. Reload when the command works again.")));
 	pgr_program_kill_tree(pid);
 	killed = pid;
 }

@@ -24,6 +24,8 @@
 #define STALL_LIMIT_MS (10 * 60 * 1000)
 #endif
 #define POLL_MS 200
+/* Linux's flag of a process that has not called exec() since its fork(); ps(1) shows it in the column F. */
+#define PF_FORKNOEXEC 0x40
 
 /*
  * pg_basebackup and pg_rewind end by SIGTERM at once, the single-user server when its recovery comes
@@ -99,37 +101,50 @@ pgr_program_origin(pid_t pid)
 
 	snprintf(path, sizeof(path), "/proc/%d/stat", (int) pid);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
-	/* "pid (name) S parent ...", and the 22nd field has the start in clock ticks since the boot. */
+	/* "pid (name) S parent ...": the 9th field has the flags, the 22nd the start in clock ticks since the boot. */
 	field = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
 	pgr_file_close(&fd);
 	if (field != NULL)
 		origin.parent = atoi(field + strlen(") S"));
 	for (int number = 2; field != NULL && number < 22; number++)
+	{
+		if (number == 9)
+			origin.has_own_program = (atoll(field) & PF_FORKNOEXEC) == 0;
 		field = strchr(field + 1, ' ');
+	}
 	if (field != NULL)
 		origin.started_ms = atoll(field) * 1000 / sysconf(_SC_CLK_TCK);
 	return origin;
 }
 
-void
+bool
 pgr_program_kill_descendants(pid_t parent)
 {
+	bool found = false;
+
 	pgr_file_foreach (entry, "/proc", NULL)
 	{
 		pid_t pid = atoi(entry.name);
 
 		if (pid > 0 && pgr_program_origin(pid).parent == parent)
+		{
 			pgr_program_kill_tree(pid);
+			found = true;
+		}
 	}
+	return found;
 }
 
-/* It is stopped first, so that it starts no further process, and killed last, so that its children are still found. */
+/*
+ * It is stopped first, so that it starts no further process, and killed last, so that its children are still found.
+ * A postmaster with PID 1 would inherit the killed children, and take them for crashed backends.  There a parent goes
+ * on and collects them.
+ */
 void
 pgr_program_kill_tree(pid_t pid)
 {
 	(void) kill(pid, SIGSTOP);
-	pgr_program_kill_descendants(pid);
-	(void) kill(pid, SIGKILL);
+	(void) kill(pid, pgr_program_kill_descendants(pid) && PostmasterPid == 1 ? SIGCONT : SIGKILL);
 }
 
 /* Whether it or an ancestor is in our process group.  Wrappers such as timeout(1) make a group of their own. */

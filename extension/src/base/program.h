@@ -44,13 +44,14 @@ extern bool pgr_program_finish(PgrProgram *program, bool now);
 
 typedef struct PgrProcessOrigin
 {
-	pid_t parent;	  /* 0 if the process is gone, or has no parent */
-	int64 started_ms; /* on the clock of pgr_now_ms() */
+	pid_t parent;		  /* 0 if the process is gone, or has no parent */
+	int64 started_ms;	  /* on the clock of pgr_now_ms() */
+	bool has_own_program; /* false for a mere fork, such as a backend */
 } PgrProcessOrigin;
 
 /* These three are for any process, such as a command that Postgres has started.  A tree includes the process itself. */
 extern PgrProcessOrigin pgr_program_origin(pid_t pid);
-extern void pgr_program_kill_descendants(pid_t parent);
+extern bool pgr_program_kill_descendants(pid_t parent); /* false if it has none */
 extern void pgr_program_kill_tree(pid_t pid);
 
 #endif /* PGR_PROGRAM_H */

@@ -1,6 +1,7 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
 
 import java.io.IOException;
@@ -93,6 +94,52 @@ class HungPassphraseTest {
                     .isEmpty(),
                     next::describe);
             assertThat(next.log()).contains("another setting for TLS cannot be used");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aBackendThatStallsRightAfterItsForkIsNotKilled() throws IOException, InterruptedException {
+        assumeTrue(Account.isRoot() && Exec.attempt(List.of("sh", "-c", "command -v strace")).ok(), "no strace");
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            usePassphrase(node);
+            var trace = node.files().home().resolve("system-calls");
+            var strace = new ProcessBuilder("strace", "-f", "-o", trace.toString(), "-e", "trace=setsid", "-e",
+                    "inject=setsid:delay_enter=15s", "-p", node.postmaster().orElseThrow().toString()).start();
+            try (var said = strace.errorReader()) {
+                assertThat(said.readLine()).contains("attached");
+                Exec.attempt(Side.client(node, "pg_isready", "--timeout=25"));
+            } finally {
+                strace.destroy();
+                strace.waitFor();
+            }
+            assertThat(node.log()).doesNotContain("pg_replica kills", "terminated by signal");
+            assertThat(trace).content().contains("(DELAYED)");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aPostmasterWithPid1SurvivesTheKill() throws IOException {
+        assumeTrue(Account.isRoot(), "a PID namespace needs root");
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            node.stop();
+            node.launchedBy(Habits.container()).start();
+            cluster.awaitPrimary();
+            Files.writeString(usePassphrase(node), HANG + " | cat; " + HANG);
+            long mark = node.logMark();
+
+            node.sql("select pg_reload_conf()");
+
+            node.awaitLog("SSL configuration was not reloaded", mark, Cluster.WHOLE_LIMIT);
+            node.awaitLog("a trial of the start did not end", mark, Cluster.WHOLE_LIMIT);
+            cluster.awaitPrimary().sql("create table afterwards ()");
+            assertThat(node.log()).contains("pg_replica kills ssl_passphrase_command")
+                    .doesNotContainPattern("[(]PID [0-9]+[)] (was terminated|exited with exit code [0-9]{2})");
         }
     }
 
