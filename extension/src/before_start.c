@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
@@ -236,6 +237,9 @@ pgr_before_start_run(void)
 	pgr_restart_before_exec = await_startable;
 	pgr_shared_remember();
 	pgr_data_lock();
+	/* Process 1 has inherited what the former server left behind, and Postgres would take its end for a crash. */
+	while (getpid() == 1 && waitpid(-1, NULL, WNOHANG) > 0)
+		continue;
 	pgr_restored_prepare();
 	if (pgr_config.original != NULL)
 	{

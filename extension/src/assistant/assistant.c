@@ -8,6 +8,8 @@
 #include <signal.h>
 #include <sys/wait.h>
 
+#include <sys/wait.h>
+
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
@@ -78,6 +80,15 @@ tend_chores(void)
 		if (chore->pid <= 0)
 			pgr_assistant_turn_within(PGR_REFORK_MS);
 	}
+}
+
+/* A postmaster with PID 1 would inherit these children, and take their end by a signal for a crash. */
+static void
+collect_chores(int code, Datum argument)
+{
+	for (size_t i = 0; PostmasterPid == 1 && i < lengthof(chores); i++)
+		if (chores[i].pid > 0 && kill(chores[i].pid, SIGKILL) == 0)
+			(void) waitpid(chores[i].pid, NULL, 0);
 }
 
 /*
@@ -312,6 +323,7 @@ pgr_assistant_main(Datum argument)
 	pgr_former_release_remove_copies();
 	RUN_TASKS(at_start);
 	before_shmem_exit(forget_assistant, 0);
+	on_proc_exit(collect_chores, 0);
 	pg_atomic_write_u32(&pgr_assistant->proc_index, MyProc - ProcGlobal->allProcs + 1);
 	for (;;)
 	{

@@ -32,11 +32,21 @@
 
 static int64 begun_ms; /* no process from before this time is the command */
 static int64 watch_until_ms = 0;
+static int64 looked_ms = 0;
 
 void
 pgr_passphrase_command_begin(void)
 {
 	begun_ms = pgr_now_ms();
+}
+
+/* A trial of the next start runs the command, too.  If each reload began a slow one, this worker would never look. */
+static void
+note_look(int64 now)
+{
+	if (now < watch_until_ms && now - looked_ms > 2 * MOMENT_MS)
+		pgr_next_start_postpone(now + GAP_MS);
+	looked_ms = now;
 }
 
 /* The postmaster passes the signal on before it runs the command. */
@@ -45,6 +55,7 @@ pgr_passphrase_command_reloaded(void)
 {
 	if (!EnableSSL || !ssl_passphrase_command_supports_reload || ssl_passphrase_command[0] == '\0')
 		return;
+	note_look(pgr_now_ms());
 	/* The command may have begun before this worker came to the reload. */
 	if (pgr_now_ms() >= watch_until_ms)
 		begun_ms = Max(begun_ms, pgr_now_ms() - WATCH_MS);
@@ -95,6 +106,7 @@ pgr_passphrase_command_tend(void)
 
 	if (now >= watch_until_ms)
 		return;
+	note_look(now);
 	pgr_assistant_turn_within(TURN_MS);
 	pgr_file_foreach (entry, "/proc", NULL)
 	{

@@ -201,6 +201,17 @@ has_ended(const PgrProgram *program)
 	return waitid(P_PID, program->pid, &end, WEXITED | WNOHANG | WNOWAIT) != 0 || end.si_pid != 0;
 }
 
+/* Below a postmaster with PID 1, each round kills only the innermost processes. */
+void
+pgr_program_kill(const PgrProgram *program)
+{
+	for (int64 since = pgr_now_ms(); !has_ended(program) && pgr_now_ms() - since <= TERM_LIMIT_MS;)
+	{
+		pgr_program_kill_tree(program->pid);
+		(void) poll(NULL, 0, 10);
+	}
+}
+
 static bool
 await_output(PgrProgram *program)
 {

@@ -39,6 +39,9 @@ extern bool pgr_program_start(PgrProgram *program, char **words, int lock_fd, in
 /* Waits for its next line that is not empty.  NULL: it has closed its output, or is stuck. */
 extern const char *pgr_program_line(PgrProgram *program);
 
+/* Kills it with all that it has started.  pgr_program_finish() must follow. */
+extern void pgr_program_kill(const PgrProgram *program);
+
 /* Waits for its end, and ends it first if it is stuck or "now" is set.  True if it ended by itself, with 0. */
 extern bool pgr_program_finish(PgrProgram *program, bool now);
 

@@ -107,7 +107,7 @@ run(const char *name, List *settings, Output *output)
 		take_line(line, output);
 	/* A server that starts has SIGTERM blocked, and would leave its ssl_passphrase_command behind. */
 	if (program.is_stuck)
-		pgr_program_kill_tree(program.pid);
+		pgr_program_kill(&program);
 	succeeded = pgr_program_finish(&program, false);
 	if (program.is_stuck && !output->is_final)
 		strlcpy(output->text, "a trial of the start did not end: a library, DNS or ssl_passphrase_command may hang",

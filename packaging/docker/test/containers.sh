@@ -19,9 +19,11 @@ declare -A addresses holders
 echo "127.0.0.1 localhost" >hosts
 : >resolv.conf
 
+# A failure is also shown from a function whose output goes to a file.
+exec {screen}>&2
 fail() {
-    echo "${0##*/}: $*" >&2
-    tail -n 25 "$work"/*.log >&2
+    echo "${0##*/}: $*" >&"$screen"
+    tail -n 25 "$work"/*.log >&"$screen"
     exit 1
 }
 trap '[ "$BASH_SUBSHELL" != 0 ] || fail "line $LINENO of ${BASH_SOURCE[0]##*/} has failed: $BASH_COMMAND"' ERR

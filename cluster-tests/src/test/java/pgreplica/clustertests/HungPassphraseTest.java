@@ -87,12 +87,7 @@ class HungPassphraseTest {
             cluster.awaitPrimaryOtherThan(former);
             cluster.awaitWhole();
             Files.writeString(script, "echo wrong");
-            next.sql("alter system set max_files_per_process = 999");
-            next.sql("select pg_reload_conf()");
-            Await.condition("the setting waits", Cluster.PRIMARY_LIMIT, () -> !next
-                    .sql("select from pg_replica.members() where pending_restart::text ~ 'max_files'").values()
-                    .isEmpty(),
-                    next::describe);
+            leaveASettingWaiting(next);
             assertThat(next.log()).contains("another setting for TLS cannot be used");
         }
     }
@@ -139,8 +134,39 @@ class HungPassphraseTest {
             node.awaitLog("a trial of the start did not end", mark, Cluster.WHOLE_LIMIT);
             cluster.awaitPrimary().sql("create table afterwards ()");
             assertThat(node.log()).contains("pg_replica kills ssl_passphrase_command")
+                    .as("a trial that is killed alone leaves its command to the postmaster")
+                    .doesNotContain("pg_replica kills process")
                     .doesNotContainPattern("[(]PID [0-9]+[)] (was terminated|exited with exit code [0-9]{2})");
         }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void reloadsShareTheLimitWhileASettingWaitsForARestart() throws IOException {
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            var script = usePassphrase(node);
+            leaveASettingWaiting(node);
+            Files.writeString(script, "sleep 8; echo phrase");
+            long mark = node.logMark();
+
+            for (int i = 0; i < 4; i++) {
+                long before = node.logMark();
+                node.signalPostmaster("HUP");
+                node.awaitLog("received SIGHUP", before, Cluster.WHOLE_LIMIT);
+            }
+
+            assertThat(node.logSince(mark)).contains("pg_replica kills ssl_passphrase_command");
+        }
+    }
+
+    private static void leaveASettingWaiting(Node node) {
+        node.sql("alter system set max_files_per_process = 999");
+        node.sql("select pg_reload_conf()");
+        Await.condition("the setting waits", Cluster.PRIMARY_LIMIT, () -> !node
+                .sql("select from pg_replica.members() where pending_restart::text ~ 'max_files'").values().isEmpty(),
+                node::describe);
     }
 
     /** Turns TLS on, with an encrypted key. Returns the shell script that prints its passphrase. */
