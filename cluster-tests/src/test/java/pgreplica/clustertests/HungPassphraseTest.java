@@ -94,7 +94,6 @@ class HungPassphraseTest {
 
     @Test
     @Guards(P11)
-    @Tag("turn")
     void aBackendThatStallsRightAfterItsForkIsNotKilled() throws IOException, InterruptedException {
         assumeTrue(Account.isRoot() && Exec.attempt(List.of("sh", "-c", "command -v strace")).ok(), "no strace");
         try (var cluster = Cluster.of(1).start()) {
@@ -117,7 +116,6 @@ class HungPassphraseTest {
 
     @Test
     @Guards(P11)
-    @Tag("turn")
     void aPostmasterWithPid1SurvivesTheKill() throws IOException {
         assumeTrue(Account.isRoot(), "a PID namespace needs root");
         try (var cluster = Cluster.of(1).start()) {
