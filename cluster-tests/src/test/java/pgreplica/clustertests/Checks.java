@@ -147,9 +147,16 @@ final class Checks {
      * Commits on the primary that no standby receives: its walsenders are frozen, so the clients alone know of them.
      */
     static void commitUnreplicated(Node primary, int rows) {
-        primary.freezeTitled("walsender");
-        primary.sql("app", "create table if not exists unreplicated (i int)");
-        for (int i = 0; i < rows; i++) primary.sql("app", "insert into unreplicated values (" + i + ")");
+        var limit = Duration.ofSeconds(10);
+        // No login follows the freeze. On a busy machine logins take so long that the primary records that its standbys
+        // lack commits, and then none of them is promoted (rule 95).
+        try (var session = Session.open(primary.superuser("app"), limit)) {
+            primary.freezeTitled("walsender");
+            session.query("create table if not exists unreplicated (i int)", limit);
+            for (int i = 0; i < rows; i++) session.query("insert into unreplicated values (" + i + ")", limit);
+        } catch (IOException | SqlFailure failure) {
+            throw new HarnessException(primary + ": " + failure.getMessage(), failure);
+        }
     }
 
     /**

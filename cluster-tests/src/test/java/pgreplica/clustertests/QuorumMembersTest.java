@@ -235,8 +235,10 @@ class QuorumMembersTest {
             var n1 = cluster.awaitPrimary();
             Quorums.awaitOneMind(cluster, 1, cluster.others(n1));
             var writer = cluster.startWriter().awaitRows(50);
-            long cut = System.nanoTime();
-            cluster.nodes().forEach(cluster::cutData);
+            // This cuts all three links, and last the one to the remaining standby: commits wait only briefly after
+            // that.
+            cluster.cutData(cluster.others(n1).getFirst());
+            long cut = cluster.cutData(n1);
             var waiting = SentStatement.send(n1, "create table waited (i int)").awaitWaiting();
             writer.awaitRowAfter(cut, node -> node.equals(n1.name()), Quorums.LIMIT);
             assertThat(waiting.await()).as("what waited goes on").isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
