@@ -49,9 +49,6 @@ class RetractStateTest {
             var former = pair.former;
             former.stop();
             pair.successor.stop();
-            // Since PostgreSQL 18, initdb turns checksums on by itself.
-            for (var node : List.of(former, pair.successor))
-                Exec.attempt(node.command("pg_checksums", "--disable", "--no-sync", node.files().data().toString()));
             // Otherwise a reader on the new primary makes it send whole pages to the other server, which mends them
             // there.
             for (var node : List.of(former, pair.successor))

@@ -65,6 +65,8 @@ final class FreshData {
                 "-U", kind.superuser(), "-E", "UTF8", "--locale=C.UTF-8", "--no-sync", "-A", "trust",
                 "--wal-segsize=" + kind.segmentMegabytes()));
         if (kind.checksums()) command.add("--data-checksums");
+        // Since PostgreSQL 18, initdb turns checksums on by itself.
+        else if (!kind.install().version().matches("1[5-7].*")) command.add("--no-data-checksums");
         Exec.run(kind.install().inItsSystem(Account.forServers().command(command)));
         return data;
     }
