@@ -403,7 +403,7 @@ cluster_tests() {
     build_variants "${version:-$PGREPLICA_PG}" "$groups"
     need_companions
     # All copies of conda-forge's server load the library from one directory, and tests install different builds there.
-    [ ! -d "$SERVERS/$version/conda-meta" ] || properties+=(-Dcluster.forks=1)
+    [ ! -d "$SERVERS/${version:-$PGREPLICA_PG}/conda-meta" ] || properties+=(-Dcluster.forks=1)
     # Only long tests need the backup tools and sqlsmith.
     [ "$excluded$groups" != none ] || { command -v pgbackrest && command -v barman; } >/dev/null ||
         (install_packages --no-install-recommends pgbackrest barman) || true
