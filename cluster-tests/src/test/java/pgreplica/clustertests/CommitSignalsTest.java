@@ -187,6 +187,10 @@ class CommitSignalsTest {
             sent = SentStatement.send(primary, session, commit.statement().replace("#", order));
             Await.condition("the commit ends or waits", LIMIT,
                     () -> sent.isAnswered() || !confirmed && sent.isWaiting(), primary::describe);
+            // If strace ends between printing a signal and passing it on, the signal is lost.
+            Await.condition("the backend sleeps or has ended", LIMIT,
+                    () -> ProcessTable.find(session.backendPid()).filter(backend -> backend.state() != 'S').isEmpty(),
+                    primary::describe);
         } finally {
             strace.destroy();
             strace.waitFor();
