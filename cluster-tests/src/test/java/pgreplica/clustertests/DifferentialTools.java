@@ -175,6 +175,8 @@ class DifferentialTools {
         assumeTrue(Account.isRoot(), "namespaces need root");
         // pg_backupcluster waits for a checkpoint that is spread.
         Comparison.of("debian", builder -> builder.configInside().set("checkpoint_completion_target", "0"), side -> {
+            // Without a slot, that checkpoint can remove WAL which a restarted plain standby still needs.
+            side.useSlots();
             side.pauseFailover(true);
             var primary = side.primary();
             var standby = side.standby();
