@@ -199,9 +199,9 @@ class NeedlessWaitTest {
             cluster.prepareLedger();
             var pinned = cluster.startWriter(Writer.Options.pinnedTo(primary)).awaitRows(50);
             long mark = primary.logMark();
-            long mended = cluster.isolateCompletely(primary) + Duration.ofMillis(400).toNanos();
-            Await.condition("the break ends", LIMIT, () -> System.nanoTime() > mended, () -> "");
-            cluster.heal();
+            var network = cluster.blueprint().network();
+            network.interrupt(primary.spec().number(), Duration.ofMillis(400));
+            long mended = System.nanoTime();
             pinned.awaitRowAfter(mended + Duration.ofSeconds(2).toNanos(), node -> true, LIMIT);
             assertThat(primary.logSince(mark)).doesNotContain("writes are refused");
 
@@ -209,6 +209,14 @@ class NeedlessWaitTest {
             long lost = cluster.isolateCompletely(primary);
             assertThat(Duration.ofNanos(writer.awaitRowAfter(lost, node -> true, LIMIT).nanos() - lost))
                     .isLessThan(Duration.ofSeconds(2));
+
+            // The negative control: a longer break of the same kind is noticed.
+            var next = cluster.others(primary).stream()
+                    .filter(node -> node.sql("select pg_is_in_recovery()").single().equals("f")).findAny()
+                    .orElseThrow();
+            long before = next.logMark();
+            network.interrupt(next.spec().number(), Duration.ofSeconds(7));
+            next.awaitLog("writes are refused", before, LIMIT);
         }
     }
 

@@ -1,5 +1,6 @@
 package pgreplica.harness.run;
 
+import java.time.Duration;
 import java.util.List;
 
 import pgreplica.harness.HarnessException;
@@ -40,6 +41,11 @@ public record Loopback() implements Network {
     @Override
     public void cutPort(int from, int to, int port) {
         cut(from, to);
+    }
+
+    @Override
+    public void interrupt(int node, Duration time) {
+        cut(node, 0);
     }
 
     @Override

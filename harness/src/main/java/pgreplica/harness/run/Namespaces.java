@@ -1,6 +1,7 @@
 package pgreplica.harness.run;
 
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.stream.IntStream;
 
@@ -95,6 +96,14 @@ public record Namespaces(String id, int subnet) implements Network {
             onSide(from, "rule", "add", "to", addressOf(to), "ipproto", "tcp", end, String.valueOf(port), "lookup",
                     NOWHERE_TABLE);
         }
+    }
+
+    @Override
+    public void interrupt(int node, Duration time) {
+        // The states of a bridge port: 0 is disabled, 3 is forwarding.
+        Exec.run(List.of("ip", "netns", "exec", hub(), "sh", "-ec",
+                "bridge link set dev $0 state 0; sleep $1; bridge link set dev $0 state 3", "n" + node,
+                String.valueOf(time.toMillis() / 1000.0)));
     }
 
     @Override

@@ -1,5 +1,7 @@
 package pgreplica.harness.run;
 
+import java.time.Duration;
+
 /** How the nodes of a cluster reach each other. */
 public sealed interface Network permits Loopback, Namespaces {
 
@@ -21,6 +23,9 @@ public sealed interface Network permits Loopback, Namespaces {
 
     /** Like {@link #cut}, but drops only the packets of connections to this TCP port of either node. */
     void cutPort(int from, int to, int port);
+
+    /** Drops all packets of a node for this time. Cutting and healing take too long for a break of a stated length. */
+    void interrupt(int node, Duration time);
 
     /** Every packet arrives again. */
     void heal(int nodes);
