@@ -10,9 +10,11 @@ import java.io.UncheckedIOException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executors;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -24,6 +26,7 @@ import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Cgroups;
 import pgreplica.harness.run.Ports;
 import pgreplica.harness.run.ProcessTable;
+import pgreplica.harness.wire.Session;
 
 /** Faults of an asynchronous cluster in which waiting, or a failover, would save nothing. */
 @Tag("cluster")
@@ -185,6 +188,33 @@ class NeedlessWaitTest {
             }
 
             assertThat(primary.logSince(mark)).doesNotContain("writes are refused");
+        }
+    }
+
+    @Test
+    @Tag("long")
+    @Guards(P11)
+    void standbysThatReportsExhaustElectALeader() throws Exception {
+        assumeTrue(Cgroups.areAvailable(), "needs the right to make cgroups");
+        try (var cluster = Cluster.of(3).set("max_connections", "60").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(primary);
+            var reports = new ArrayList<Session>();
+            for (int i = 0; i < 80; i++) reports.add(SentStatement.open(standbys.get(i % 2)));
+            var marks = standbys.stream().collect(Collectors.toMap(node -> node, Node::logMark));
+            try (var limits = new Cgroups()) {
+                for (var standby : standbys) limits.limitCpu(pids(standby), 20);
+                for (int i = 0; i < 80; i++)
+                    SentStatement.send(standbys.get(i % 2), reports.get(i), "do $$ begin loop end loop; end $$");
+                primary.kill();
+
+                Await.condition("a standby is appointed", Duration.ofMinutes(1),
+                        () -> standbys.stream().anyMatch(node -> node.logSince(marks.get(node)).contains("rule 60")),
+                        standbys.getFirst()::log);
+            } finally {
+                standbys.forEach(Node::kill);
+                reports.forEach(Session::abandon);
+            }
         }
     }
 

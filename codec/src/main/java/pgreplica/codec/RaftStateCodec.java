@@ -36,6 +36,7 @@ final class RaftStateCodec {
         out.i64(settings.leaseMillis());
         out.i64(settings.promiseMillis());
         out.i64(settings.silenceMillis());
+        out.i64(settings.votingMillis());
     }
 
     private static void writeBallot(ByteWriter out, Ballot ballot) {

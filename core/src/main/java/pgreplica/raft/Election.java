@@ -19,7 +19,10 @@ final class Election {
 
     /** A new election timeout, in [T, 1.3 T): never shorter, for a lease may run until just before it. */
     static void waitAnew(Turn turn) {
-        long timeout = turn.state.settings().electionTimeoutMillis();
+        waitFor(turn, turn.state.settings().electionTimeoutMillis());
+    }
+
+    private static void waitFor(Turn turn, long timeout) {
         long spread = turn.randomBelow(Division.quotient(timeout * 3, 10));
         turn.state = turn.state.withDeadline(turn.nowMillis + timeout + spread);
     }
@@ -184,7 +187,7 @@ final class Election {
         turn.state = turn.state
                 .withBallot(turn.state.ballot().inTerm(term).votingFor(turn.state.self()), role)
                 .withPreparing(Optional.empty());
-        waitAnew(turn);
+        waitFor(turn, turn.state.settings().votingMillis());
         if (release.isEmpty()) prepareGrant(turn, release);
         turn.sendToOtherVoters(new Message.VoteRequest(term, turn.state.lastPosition(), release));
         sealAfterOthers(turn);
@@ -226,7 +229,7 @@ final class Election {
         }
         if (ballot.votedFor().isEmpty()) {
             turn.state = turn.state.withBallot(ballot.votingFor(candidate), turn.state.role());
-            waitAnew(turn);
+            waitFor(turn, turn.state.settings().votingMillis());
         }
         prepareGrant(turn, request.release());
     }
@@ -278,7 +281,7 @@ final class Election {
         for (var voter : turn.state.configuration().voters()) {
             if (!refused.contains(voter) && !turn.state.gone().contains(voter.node())) possible++;
         }
-        long spread = Math.max(1, Division.quotient(turn.state.settings().electionTimeoutMillis(), 10));
+        long spread = Math.max(1, Division.quotient(turn.state.settings().votingMillis(), 10));
         boolean lost = possible < turn.state.configuration().majority();
         // While it can still win, voters that are sealing themselves get the time for it.
         hurry(turn, (lost ? 0 : 2 * spread) + turn.randomBelow(spread));

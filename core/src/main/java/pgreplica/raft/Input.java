@@ -36,8 +36,8 @@ public sealed interface Input {
     /** Clients have committed on this leader: its lease is short for a while. */
     record CommitsSeen() implements Input {}
 
-    /** From now on silence is borne for so long, and for an election timeout at least. */
-    record BearSilence(long millis) implements Input {}
+    /** From now on silence is borne for so long, and an election may take so long: an election timeout at least. */
+    record BearSilence(long millis, long votingMillis) implements Input {}
 
     /** The application's state after the committed entry {@code index}: the entries up to it may go. */
     record Compact(long index, Snapshot snapshot) implements Input {}

@@ -10,9 +10,10 @@ import pgreplica.base.Division;
  *
  * @param silenceMillis how long a follower waits for a silent leader, and a leader for a silent majority: the election
  *                      timeout, or more. No lease or promise depends on it
+ * @param votingMillis  how long a node that has voted waits for the result: the election timeout, or more
  */
 public record RaftSettings(long electionTimeoutMillis, long heartbeatMillis, long leaseMillis, long promiseMillis,
-        long silenceMillis) {
+        long silenceMillis, long votingMillis) {
     public RaftSettings {
         check(heartbeatMillis > 0, "heartbeats have an interval");
         check(leaseMillis > heartbeatMillis, "a lease outlasts the interval between heartbeats");
@@ -21,12 +22,13 @@ public record RaftSettings(long electionTimeoutMillis, long heartbeatMillis, lon
     }
 
     public RaftSettings(long electionTimeoutMillis, long heartbeatMillis, long leaseMillis, long promiseMillis) {
-        this(electionTimeoutMillis, heartbeatMillis, leaseMillis, promiseMillis, electionTimeoutMillis);
+        this(electionTimeoutMillis, heartbeatMillis, leaseMillis, promiseMillis, electionTimeoutMillis,
+                electionTimeoutMillis);
     }
 
-    RaftSettings withSilence(long millis) {
+    RaftSettings withSilence(long millis, long voting) {
         return new RaftSettings(electionTimeoutMillis, heartbeatMillis, leaseMillis, promiseMillis,
-                Math.max(electionTimeoutMillis, millis));
+                Math.max(electionTimeoutMillis, millis), Math.max(electionTimeoutMillis, voting));
     }
 
     /**

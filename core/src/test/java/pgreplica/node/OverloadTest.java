@@ -80,6 +80,41 @@ class OverloadTest {
         assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
     }
 
+    /** For so many seconds these standbys lack CPU time, and need three election timeouts for a vote. */
+    private void exhaust(int seconds, String... standbys) {
+        for (var name : standbys) cluster.member(name).sealMillis = 3000;
+        for (int i = 0; i < seconds; i++) {
+            for (var name : standbys) cluster.give(name, new Event.Overloaded(300));
+            cluster.run(1000);
+        }
+        for (var name : standbys) cluster.member(name).sealMillis = 0;
+    }
+
+    @Test
+    void exhaustedStandbysElectAFencedPrimaryAgain() {
+        cluster.loses = (from, sent) -> true;
+        cluster.run(2000);
+        assertThat(cluster.open()).isEmpty();
+        cluster.loses = (from, sent) -> !from.equals(N1) && SmallCluster.isCandidacy(sent);
+        exhaust(10, "n2", "n3");
+        assertThat(cluster.open()).contains(N1);
+    }
+
+    @Test
+    void exhaustedStandbysReplaceALostPrimary() {
+        cluster.kill("n1");
+        exhaust(15, "n2", "n3");
+        assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
+    }
+
+    @Test
+    void aSlowElectionDoesNotDelayTheNextFailover() {
+        exhaustedStandbysElectAFencedPrimaryAgain();
+        cluster.loses = (from, sent) -> false;
+        cluster.run(5000);
+        assertThat(isDeposedBy(2000)).isTrue();
+    }
+
     @Test
     void aLimitOfProcessesMovesThePrimaryOnce() {
         var second = ail(NO_SESSIONS, true);

@@ -105,6 +105,9 @@ final class SmallCluster {
         /** Where the WAL begins that it still has. */
         Lsn oldest = Lsn.ZERO;
         boolean gateSticks;
+        /** How long it takes to stop receiving WAL before a vote. */
+        long sealMillis;
+        final Map<Long, Event> dueAt = new LinkedHashMap<>();
         /** The actions that this node's Postgres never carries out. */
         Predicate<Action> ignores = action -> false;
         Observation.Flags flags = Observation.Flags.NONE;
@@ -191,6 +194,7 @@ final class SmallCluster {
                 if (!member.up) continue;
                 member.inbox.addAll(member.nextTick);
                 member.nextTick.clear();
+                if (member.dueAt.containsKey(now)) member.inbox.add(member.dueAt.remove(now));
                 stream(member);
                 member.receivers = receiversOf(entry.getKey());
                 var seen = member.look();
@@ -358,7 +362,8 @@ final class SmallCluster {
                 member.sealed = Optional.of(term);
                 // The host takes its time to find that the gate cannot be closed.
                 var answer = new Event.Sealed(term, !member.gateSticks, member.observation());
-                (member.gateSticks ? member.nextTick : member.inbox).add(answer);
+                if (member.sealMillis > 0) member.dueAt.put(now + member.sealMillis, answer);
+                else(member.gateSticks ? member.nextTick : member.inbox).add(answer);
             }
             case Action.Follow follow -> {
                 member.upstream = Optional.of(follow.upstream());

@@ -39,15 +39,28 @@ public final class Overloads {
 
     /** Only the leader is told, so that a busy standby does not make all nodes slow to replace a lost primary. */
     private static void onStandby(Turn turn, long stalledMillis) {
-        if (turn.raft.isLeader() || turn.leaderNode().isEmpty()) return;
+        if (turn.raft.isLeader()) return;
+        if (turn.leaderNode().isEmpty()) {
+            inElection(turn, stalledMillis);
+            return;
+        }
         turn.send(turn.leaderNode().get(), new PeerMessage.AnswersLate(stalledMillis));
         // This node's own stall is no silence of the leader.
         long timeout = turn.settings.electionTimeoutMillis();
         if (2 * stalledMillis >= timeout) bearAlone(turn, timeout + 2 * stalledMillis, LEAST_TIMEOUTS * timeout);
     }
 
+    /** The vote of this node comes late. Unless both it and its candidate wait, no election ends in time. */
+    private static void inElection(Turn turn, long stalledMillis) {
+        answersLate(turn, stalledMillis);
+        var candidate = turn.raft.ballot().votedFor();
+        if (candidate.isPresent() && !candidate.get().equals(turn.raft.self()))
+            turn.sendTo(candidate.get(), new PeerMessage.AnswersLate(stalledMillis));
+    }
+
     public static void answersLate(Turn turn, long millis) {
-        if (turn.raft.isLeader()) bearAlone(turn, silenceAfter(turn, millis), FOLLOWER_REMEMBERED_MILLIS);
+        if (turn.raft.isLeader() || turn.raft.leader().isEmpty())
+            bearAlone(turn, silenceAfter(turn, millis), FOLLOWER_REMEMBERED_MILLIS);
     }
 
     private static void bearAlone(Turn turn, long silenceMillis, long forMillis) {
@@ -66,7 +79,7 @@ public final class Overloads {
 
     private static void tellRaft(Turn turn) {
         long silence = Math.max(turn.overload.silenceMillis(), turn.overload.late().silenceMillis());
-        Consensus.feed(turn, new Input.BearSilence(silence));
+        Consensus.feed(turn, new Input.BearSilence(silence, turn.overload.late().silenceMillis()));
     }
 
     /** Also for each new connection: a node that has restarted has forgotten it. */
@@ -93,10 +106,14 @@ public final class Overloads {
     }
 
     public static void forgetIfDue(Turn turn) {
-        long lateUntil = turn.overload.late().untilMillis();
-        if (lateUntil != 0 && (turn.now >= lateUntil || turn.raft.leader().isEmpty())) {
+        var late = turn.overload.late();
+        long soon = turn.now + LEAST_TIMEOUTS * turn.settings.electionTimeoutMillis();
+        if (late.untilMillis() != 0 && turn.now >= late.untilMillis()) {
             turn.overload = turn.overload.with(Overload.Late.NONE);
             tellRaft(turn);
+        } else if (late.untilMillis() > soon && !turn.raft.isLeader() && turn.raft.leader().isPresent()) {
+            // The election is over, and a follower that waits longer delays the next failover.
+            turn.overload = turn.overload.with(new Overload.Late(late.silenceMillis(), soon));
         }
         if (turn.overload.untilMillis() == 0 || turn.now < turn.overload.untilMillis()) return;
         turn.overload = turn.overload.ofPrimary(0, false, 0, 0);

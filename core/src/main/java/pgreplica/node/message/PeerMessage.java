@@ -62,7 +62,7 @@ public sealed interface PeerMessage {
     /** A primary was overloaded. For {@code forMillis} more, the sender bears so long a silence of the leader. */
     record Overloaded(long silenceMillis, long forMillis) implements PeerMessage {}
 
-    /** The sender, a follower, lacks CPU time or is about to wait for its disk. It may be silent for about so long. */
+    /** The sender, a standby, lacks CPU time or is about to wait for its disk. It may be silent for about so long. */
     record AnswersLate(long millis) implements PeerMessage {}
 
     /** No commit of this timeline's primary lies beyond {@code end}, as far as the sender has heard. */
