@@ -203,9 +203,12 @@ class NeedlessWaitTest {
             for (int i = 0; i < 80; i++) reports.add(SentStatement.open(standbys.get(i % 2)));
             var marks = standbys.stream().collect(Collectors.toMap(node -> node, Node::logMark));
             try (var limits = new Cgroups()) {
-                for (var standby : standbys) limits.limitCpu(pids(standby), 20);
+                for (var standby : standbys) limits.limitCpu(pids(standby), 15);
                 for (int i = 0; i < 80; i++)
                     SentStatement.send(standbys.get(i % 2), reports.get(i), "do $$ begin loop end loop; end $$");
+                var running = "select from pg_stat_activity where state = 'active' and query like 'do %'";
+                for (var standby : standbys) Await.condition("all reports run", LIMIT,
+                        () -> standby.sql("postgres", running, LIMIT).values().size() == 40, standby::log);
                 primary.kill();
 
                 Await.condition("a standby is appointed", Duration.ofMinutes(1),
