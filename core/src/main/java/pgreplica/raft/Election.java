@@ -76,6 +76,10 @@ final class Election {
                 && follower.leader().isPresent()
                 && follower.leader().get().node().equals(node);
         if (followed) hurry(turn, GONE_DELAY_MILLIS + turn.randomBelow(GONE_SPREAD_MILLIS));
+        // A candidate that has ended is not slow, so the longest ordinary timeout is enough.
+        var candidate = turn.state.ballot().votedFor();
+        if (turn.state.leader().isEmpty() && candidate.isPresent() && candidate.get().node().equals(node))
+            hurry(turn, Division.quotient(turn.state.settings().electionTimeoutMillis() * 13, 10));
         sealAfterOthers(turn);
     }
 

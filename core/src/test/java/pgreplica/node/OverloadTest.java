@@ -2,12 +2,14 @@ package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Flags;
 import pgreplica.node.consensus.Overloads;
 import pgreplica.node.message.Event;
+import pgreplica.raft.Role;
 
 /** Load that follows the primary moves it once at most, and a primary that is lost is still replaced (P11). */
 class OverloadTest {
@@ -90,12 +92,17 @@ class OverloadTest {
         for (var name : standbys) cluster.member(name).sealMillis = 0;
     }
 
-    @Test
-    void exhaustedStandbysElectAFencedPrimaryAgain() {
+    /** From then on it is the only candidate. */
+    private void fenceThePrimary() {
         cluster.loses = (from, sent) -> true;
         cluster.run(2000);
         assertThat(cluster.open()).isEmpty();
         cluster.loses = (from, sent) -> !from.equals(N1) && SmallCluster.isCandidacy(sent);
+    }
+
+    @Test
+    void exhaustedStandbysElectAFencedPrimaryAgain() {
+        fenceThePrimary();
         exhaust(10, "n2", "n3");
         assertThat(cluster.open()).contains(N1);
     }
@@ -111,8 +118,19 @@ class OverloadTest {
     void aSlowElectionDoesNotDelayTheNextFailover() {
         exhaustedStandbysElectAFencedPrimaryAgain();
         cluster.loses = (from, sent) -> false;
-        cluster.run(5000);
         assertThat(isDeposedBy(2000)).isTrue();
+    }
+
+    @Test
+    void nobodyWaitsLongForACandidateThatHasCrashed() {
+        fenceThePrimary();
+        for (var name : List.of("n2", "n3")) cluster.give(name, new Event.Overloaded(6000));
+        exhaust(2, "n2", "n3");
+        assertThat(cluster.member("n1").state.raft().role()).isInstanceOf(Role.Candidate.class);
+        cluster.loses = (from, sent) -> false;
+        cluster.kill("n1");
+        cluster.run(5000);
+        assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
     }
 
     @Test

@@ -106,14 +106,14 @@ public final class Overloads {
     }
 
     public static void forgetIfDue(Turn turn) {
-        var late = turn.overload.late();
-        long soon = turn.now + LEAST_TIMEOUTS * turn.settings.electionTimeoutMillis();
-        if (late.untilMillis() != 0 && turn.now >= late.untilMillis()) {
+        long lateUntil = turn.overload.late().untilMillis();
+        // A follower remembers its own stalls only briefly. What lasts longer is left from an election or from leading,
+        // and would delay the next failover.
+        boolean leftOver = !turn.raft.isLeader() && turn.raft.leader().isPresent()
+                && lateUntil > turn.now + LEAST_TIMEOUTS * turn.settings.electionTimeoutMillis();
+        if (lateUntil != 0 && (turn.now >= lateUntil || leftOver)) {
             turn.overload = turn.overload.with(Overload.Late.NONE);
             tellRaft(turn);
-        } else if (late.untilMillis() > soon && !turn.raft.isLeader() && turn.raft.leader().isPresent()) {
-            // The election is over, and a follower that waits longer delays the next failover.
-            turn.overload = turn.overload.with(new Overload.Late(late.silenceMillis(), soon));
         }
         if (turn.overload.untilMillis() == 0 || turn.now < turn.overload.untilMillis()) return;
         turn.overload = turn.overload.ofPrimary(0, false, 0, 0);
