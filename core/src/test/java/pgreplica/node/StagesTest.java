@@ -14,7 +14,10 @@ import pgreplica.node.state.Stage;
 class StagesTest {
     @Test
     void theArchitecturePrintsTheTableOfTheStages() throws IOException {
-        var section = Files.readString(Path.of("../ARCHITECTURE.md")).split("## How a primary leaves\n")[1];
+        var page = Path.of("ARCHITECTURE.md");
+        // Maven runs this in the module's directory, and ./dev mutants in the repository's.
+        if (!Files.exists(page)) page = Path.of("..").resolve(page);
+        var section = Files.readString(page).split("## How a primary leaves\n")[1];
         assertThat(section.split("\n## ")[0].lines().filter(line -> line.startsWith("| `"))
                 .map(line -> line.replaceFirst(" [^|]*\\|$", "")))
                 .containsExactlyElementsOf(Arrays.stream(Stage.values()).map(StagesTest::row).toList());
