@@ -116,7 +116,9 @@ class OverloadTest {
 
     @Test
     void aSlowElectionDoesNotDelayTheNextFailover() {
-        exhaustedStandbysElectAFencedPrimaryAgain();
+        fenceThePrimary();
+        exhaust(10, "n2", "n3");
+        assertThat(cluster.open()).contains(N1);
         cluster.loses = (from, sent) -> false;
         assertThat(isDeposedBy(2000)).isTrue();
     }
