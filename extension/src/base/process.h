@@ -55,7 +55,7 @@ pgr_process_call_handler(const struct sigaction *former, int number, siginfo_t *
 		(*former->sa_handler)(number);
 }
 
-/* In a new child: resets all signals, and has the child get "death_signal" when its parent ends. */
+/* In a new child: resets all signals, and has the child get "death_signal" when its parent ends.  0: it lives on. */
 static inline void
 pgr_child_begins(pid_t parent, int death_signal)
 {
@@ -64,7 +64,7 @@ pgr_child_begins(pid_t parent, int death_signal)
 	(void) prctl(PR_SET_PDEATHSIG, death_signal);
 	for (int i = 1; i < 32; i++)
 		(void) signal(i, SIG_DFL);
-	if (getppid() != parent)
+	if (death_signal != 0 && getppid() != parent)
 		_exit(1);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);

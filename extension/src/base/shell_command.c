@@ -33,7 +33,7 @@ become(const char *command, pid_t parent, bool outlives)
 	int null = open("/dev/null", O_RDWR);
 
 	(void) setpgid(0, 0);
-	pgr_child_begins(outlives ? getppid() : parent, outlives ? 0 : SIGKILL);
+	pgr_child_begins(parent, outlives ? 0 : SIGKILL);
 	(void) dup2(null, STDIN_FILENO);
 	(void) dup2(null, STDOUT_FILENO);
 	(void) execl("/bin/sh", "sh", "-c", command, NULL);

@@ -85,6 +85,33 @@ class VirtualAddressTest {
         }
     }
 
+    /** A process that is about to exit forks the command for a stop. Without that command the address would stay. */
+    @Test
+    @Guards(P11)
+    void theCommandForAStopRunsIfItsParentExitsBeforeIt() throws Exception {
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v strace")).ok(), "no strace");
+        try (var cluster = Cluster.of(3).set("pg_replica.role_change_command", "echo role=$PGREPLICA_ROLE >&2")
+                .start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.awaitLog("was told role \"primary\"", 0, LIMIT);
+            long mark = primary.logMark();
+            // The parent lives until its child has begun, and exits while the child is in prctl(), before exec().
+            var command = new ArrayList<>(List.of("strace", "-f", "--trace=prctl,exit_group",
+                    "--inject=exit_group:delay_enter=1s", "--inject=prctl:delay_enter=3s"));
+            primary.processesTitled("pg_replica assistant").forEach(pid -> command.add("--attach=" + pid));
+            var strace = new ProcessBuilder(command).start();
+            try (var said = strace.errorReader()) {
+                assumeTrue(String.valueOf(said.readLine()).endsWith("attached"), "needs the right to trace a server");
+                primary.stop();
+                assertThat(String.join("\n", said.lines().toList())).containsSubsequence("PR_SET_PDEATHSIG, 0",
+                        "exited with 1", "prctl resumed");
+            } finally {
+                strace.destroy();
+            }
+            primary.awaitLog("role=stopped", mark, LIMIT);
+        }
+    }
+
     /** Installs the manual's script. Setuid copies of the programs stand in for the sudo rules of a real server. */
     private static String install(Path directory, String address) throws IOException {
         Exec.run(List.of("chmod", "755", directory.toString()));
