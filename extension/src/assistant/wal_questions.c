@@ -68,8 +68,10 @@ pgr_assistant_tend_wal_questions(void)
 					   ? pgr_wal_sum_up(pgr_consent_keeps_data(), question.words, sizeof(question.words))
 					   : pgr_wal_has_all(question.text, question.words, sizeof(question.words));
 	SpinLockAcquire(&pgr_assistant->mutex);
-	if (slot->question_id == question.question_id && !slot->asked)
+	/* If reading takes longer than an election timeout, the question was repeated meanwhile.  This answers both. */
+	if (slot->question_id == question.question_id && strcmp(slot->text, question.text) == 0)
 	{
+		slot->asked = false;
 		slot->yes = question.yes;
 		strlcpy(slot->words, question.words, sizeof(slot->words));
 		slot->answered = true;

@@ -1,9 +1,12 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
 import static pgreplica.clustertests.Guarantee.P8;
 
+import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -57,6 +60,45 @@ class FoundingWithDataTest {
             assertThat(next.sql("select count(*) from orders").single()).isEqualTo("2000");
             primary.start();
             cluster.awaitWhole();
+        }
+    }
+
+    /**
+     * The question about a standby's WAL is repeated after each election timeout, also while that WAL is being read.
+     */
+    @Test
+    @Guards({P8, P11})
+    void aStandbyThatReadsItsWalSlowlyIsKept() throws IOException {
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v strace")).ok(), "no strace");
+        try (var cluster = Cluster.of(3).create()) {
+            var primary = cluster.node("n1");
+            var standby = cluster.node("n2");
+            startPlain(primary, Map.of());
+            primary.sql("create table orders as select 1 as id");
+            standby.reconfigure(Map.of("shared_preload_libraries", ""));
+            PlainReplication.clone(primary, standby);
+            standby.awaitStreaming(Quorums.LIMIT);
+            var segment = primary.sql("select pg_walfile_name(pg_current_wal_insert_lsn())").single();
+            primary.stop();
+            standby.stop();
+            cluster.nodes().forEach(node -> node.reconfigure(Map.of()));
+            standby.start().awaitAccepting(Cluster.PRIMARY_LIMIT);
+
+            var command = new ArrayList<>(List.of("strace", "--trace=close", "--inject=close:delay_enter=1s",
+                    "--trace-path=" + standby.files().data().resolve("pg_wal").resolve(segment)));
+            standby.processesTitled("pg_replica assistant").forEach(pid -> command.add("--attach=" + pid));
+            var strace = new ProcessBuilder(command).start();
+            try (var said = strace.errorReader()) {
+                assumeTrue(said.lines().anyMatch(line -> line.endsWith("attached")),
+                        "needs the right to trace a server");
+                cluster.others(standby).forEach(Node::start);
+                cluster.awaitWhole();
+                strace.toHandle().destroy();
+                assertThat(said.lines().filter(line -> line.contains("DELAYED"))).hasSizeGreaterThan(1);
+            } finally {
+                strace.destroy();
+            }
+            assertThat(standby.log()).doesNotContain("clones this node");
         }
     }
 

@@ -252,6 +252,30 @@ class FoundingTest {
         assertThat(cluster.member("n2").upstream).contains(new NodeId("n1"));
     }
 
+    /** P8: only the summary of a standby's WAL says whether join() was called with discard. */
+    @Test
+    void aStandbyThatDoesNotSayWhatWalItHasIsNotCloned() {
+        used("n1", 9000, 1, 0x3000000);
+        for (var name : List.of("n2", "n3")) {
+            used(name, 9000, 1, 0x3000000);
+            cluster.member(name).pristine = true;
+            cluster.member(name).keepsData = true;
+        }
+        writtenBy("n1", "n2", "n3");
+        cluster.member("n2").comparesNothing = true;
+        cluster.member("n3").cannotReadWal = true;
+        foundedWith("n1");
+        cluster.run(15_000);
+        assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.Restart);
+        assertThat(cluster.member("n2").state.server().hold()).contains("n2 does not answer", "run initdb");
+        assertThat(cluster.member("n3").state.server().hold()).contains("n3 cannot read its own WAL", "run initdb");
+
+        cluster.member("n2").comparesNothing = false;
+        // The question is repeated twice, and so is the instruction to follow.
+        cluster.run(5000);
+        assertThat(cluster.member("n2").upstream).contains(new NodeId("n1"));
+    }
+
     /** A standby gives its data up with join(), and yet need not be cloned; a server with other data is. */
     @Test
     void aStandbyThatWasToldToJoinIsKept() {

@@ -93,6 +93,7 @@ final class SmallCluster {
         boolean keepsData;
         /** Behaves like a release that does not answer questions about its WAL. */
         boolean comparesNothing;
+        boolean cannotReadWal;
         String collation = "libc 2.36";
         long systemIdentifier;
         DataIdentity identity = DataIdentity.NONE;
@@ -403,6 +404,7 @@ final class SmallCluster {
 
     /** Compares as the host does. In place of digests a summary has a mark of the content. */
     private static WalFinding compare(Member member, Optional<Summary> summary) {
+        if (member.cannotReadWal) return new WalFinding.Refused("cannot read its own WAL");
         String content = member.systemIdentifier + member.writer;
         if (summary.isEmpty()) {
             return new Summary(member.timeline, member.end, "2026-01-31T12:00:00Z", member.wasPrimary, member.keepsData,

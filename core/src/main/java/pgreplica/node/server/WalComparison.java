@@ -69,6 +69,11 @@ public final class WalComparison {
         return summary(turn, node).filter(Summary::keepsData).isPresent();
     }
 
+    /** Whether the node has said that its data need not be kept. Without its summary that is not known. */
+    public static boolean isGivenUp(Turn turn, NodeId node) {
+        return summary(turn, node).isPresent() && !isToBeKept(turn, node);
+    }
+
     /** Whether the node's summary of its WAL is missing, and still waited for. */
     public static boolean isAwaited(Turn turn, NodeId node) {
         return sumUp(turn, node).isEmpty() && unanswered(turn, node, SUM_UP).isOpen();
