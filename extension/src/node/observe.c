@@ -77,6 +77,7 @@ static struct
 		CONSENT_MISSING,
 		CONSENT_GIVEN
 	} consent;
+	bool keeps_data; /* the consent is that of a standby's join() without discard */
 } known;
 
 /* The file is replaced, never written to. */
@@ -351,20 +352,26 @@ has_consent(const PgrObservation *out)
 	ControlFileData control;
 
 	if (known.consent == CONSENT_UNKNOWN && pgr_control_read(XLOG_CONTROL_FILE, &control))
+	{
+		known.keeps_data = pgr_consent_keeps_data();
 		known.consent =
 			pgr_consent_given(out->system_identifier, control.checkPointCopy.time) ? CONSENT_GIVEN : CONSENT_MISSING;
+	}
 	return known.consent == CONSENT_GIVEN;
 }
 
-/*
- * No user object was ever made, and no timeline was ever left; or an operator
- * gives up what there is, as long as it belongs to no cluster.
- */
+/* No user object was ever made, and no timeline was ever left. */
+static bool
+is_fresh(const PgrObservation *out)
+{
+	return out->timeline == 1 && PgrNextOid() <= FirstNormalObjectId;
+}
+
+/* The data is fresh; or join() was called on it, and it belongs to no cluster yet. */
 static bool
 is_pristine(const PgrObservation *out)
 {
-	return (out->timeline == 1 && PgrNextOid() <= FirstNormalObjectId) ||
-		   (out->identity_length == 0 && has_consent(out));
+	return is_fresh(out) || (out->identity_length == 0 && has_consent(out));
 }
 
 /* pg_replica_upgrade makes this file before the new version's first start, and removes it when there is a cluster. */
@@ -392,6 +399,8 @@ flags_now(const PgrObservation *out)
 		flags |= PGR_FLAG_NOT_CONSISTENT;
 	if (is_upgraded())
 		flags |= PGR_FLAG_UPGRADED;
+	if (out->pristine && known.keeps_data && !is_fresh(out))
+		flags |= PGR_FLAG_KEEPS_DATA;
 	if (!enableFsync)
 		flags |= PGR_FLAG_FSYNC_OFF;
 	if (pgr_order_pending() != PGR_WORK_NONE)

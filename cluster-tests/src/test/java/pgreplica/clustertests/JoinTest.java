@@ -138,6 +138,42 @@ class JoinTest {
         }
     }
 
+    /** The primary gets a fresh data directory between found() and its restart, so its standby has the only copy. */
+    @Test
+    @Guards(P8)
+    @Tag("long")
+    void aStandbyIsClonedFromAnotherSystemOnlyWithDiscard() {
+        try (var cluster = ordinaryServers(3)) {
+            cluster.startAll();
+            cluster.awaitWhole();
+            var founder = cluster.node("n1");
+            var standby = cluster.node("n2");
+            founder.sql("create extension pg_replica; create table orders as select 1");
+            PlainReplication.clone(founder, standby);
+            standby.awaitAccepting(Cluster.WHOLE_LIMIT);
+            var join = joinIn(install(founder, "found('" + listOf(cluster.nodes()) + "')"));
+            for (var node : cluster.others(founder)) install(node, join + ")");
+
+            founder.stop();
+            Exec.run(Account.forServers().command(List.of("sh", "-c",
+                    "mv $1 $1.old && $2 -N -U postgres $1 && cp $1.old/*.conf $1", "sh",
+                    founder.files().data().toString(), founder.program("initdb"))));
+            founder.start();
+            cluster.others(founder).forEach(Node::restart);
+            Await.condition("the cluster is founded", Cluster.WHOLE_LIMIT, founder::isWritable, cluster::describe);
+            founder.sql("create extension if not exists pg_replica; create role node_replicator login replication");
+            founder.sql("select pg_reload_conf()");
+            Await.condition("the operator is asked", Cluster.WHOLE_LIMIT, () -> founder
+                    .sql("select reason from pg_replica.members() where node = 'n2'").values().toString()
+                    .contains("it holds data of system identifier"), cluster::describe);
+            assertThat(standby.sql("table orders").single()).isEqualTo("1");
+
+            install(standby, join + ", discard => true)");
+            standby.restart();
+            awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
+        }
+    }
+
     /** If another program writes the configuration, found() and join() say which lines go into which file. */
     @Test
     @Guards(P11)

@@ -49,6 +49,8 @@ public final class SharedNumbers {
         int RESTORED = 256;
         /** The server has started with data that pg_replica_upgrade has just made. */
         int UPGRADED = 512;
+        /** The server is a standby whose data was in use, and join() was called on it without discard. */
+        int KEEPS_DATA = 1024;
     }
 
     /** What the event TaskDone is about. */

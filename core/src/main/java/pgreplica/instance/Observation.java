@@ -45,10 +45,11 @@ public record Observation(
      * @param weakerCommits  since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
      * @param restored       the server recovers from an archive, as an operator has asked it to
      * @param upgraded       the server has started with data that {@code pg_replica_upgrade} has just made
+     * @param keepsData      it is a standby whose data was in use, and {@code join()} was called without discard
      */
     public record Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
-            boolean weakerCommits, boolean restored, boolean upgraded) {
+            boolean weakerCommits, boolean restored, boolean upgraded, boolean keepsData) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** With a server log that takes messages, and no weaker commits. */
@@ -58,12 +59,12 @@ public record Observation(
                     false, false);
         }
 
-        /** With data that no upgrade has just made. */
+        /** With data that no upgrade has just made, and that {@code join()} has not promised to keep. */
         public Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff, boolean workUnfinished,
                 boolean probeFailed, boolean noNewSessions, boolean logBlocked, boolean weakerCommits,
                 boolean restored) {
             this(rebuiltStandby, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions,
-                    logBlocked, weakerCommits, restored, false);
+                    logBlocked, weakerCommits, restored, false, false);
         }
 
         public boolean ails() {

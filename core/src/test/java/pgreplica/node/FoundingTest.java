@@ -71,7 +71,7 @@ class FoundingTest {
             used(name, 9000, 4, 0x1000000);
             writtenBy("n1", name);
             cluster.member(name).flags = new Flags(false, false, false, false, false, false, false, false, false,
-                    upgraded);
+                    upgraded, false);
         }
         cluster.member("n1").wasPrimary = true;
     }
@@ -274,6 +274,22 @@ class FoundingTest {
         // The question is repeated twice, and so is the instruction to follow.
         cluster.run(5000);
         assertThat(cluster.member("n2").upstream).contains(new NodeId("n1"));
+    }
+
+    /** P8: the server that has called found() has other data by now, so its standbys may have the only copies. */
+    @Test
+    void aStandbyIsClonedFromAnotherSystemOnlyWithDiscard() {
+        used("n1", 9001, 1, 0x2000000);
+        for (var name : List.of("n2", "n3")) {
+            used(name, 9000, 1, 0x3000000);
+            cluster.member(name).pristine = true;
+        }
+        cluster.member("n2").flags = new Flags(false, false, false, false, false, false, false, false, false, false,
+                true);
+        foundedWith("n1");
+        assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
+        assertThat(cluster.member("n2").state.server().hold()).contains("it holds data of system identifier 9000");
+        assertThat(cluster.last("n3", Action.Restart.class)).isPresent();
     }
 
     /** A standby gives its data up with join(), and yet need not be cloned; a server with other data is. */

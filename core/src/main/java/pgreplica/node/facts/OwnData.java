@@ -42,7 +42,8 @@ public final class OwnData {
         boolean otherCluster = !identity.clusterId().isEmpty()
                 && !identity.clusterId().equals(founding.get().clusterId());
         if (otherSystem || otherCluster) {
-            return observed.pristine() ? DataCondition.PRISTINE : DataCondition.STRANGER;
+            boolean givenUp = observed.pristine() && !observed.flags().keepsData();
+            return givenUp ? DataCondition.PRISTINE : DataCondition.STRANGER;
         }
         // The data has never belonged to a node. Older releases call such data UNEXPLAINED and replace it by a clone,
         // but they leave UNCLAIMED data alone.
