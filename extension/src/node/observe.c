@@ -352,12 +352,17 @@ has_consent(const PgrObservation *out)
 	ControlFileData control;
 
 	if (known.consent == CONSENT_UNKNOWN && pgr_control_read(XLOG_CONTROL_FILE, &control))
-	{
-		known.keeps_data = pgr_consent_keeps_data();
 		known.consent =
 			pgr_consent_given(out->system_identifier, control.checkPointCopy.time) ? CONSENT_GIVEN : CONSENT_MISSING;
-	}
 	return known.consent == CONSENT_GIVEN;
+}
+
+/* Another join() can take a discard back at any time.  A new discard counts only after a restart. */
+static bool
+keeps_data(void)
+{
+	known.keeps_data = known.keeps_data || pgr_consent_keeps_data();
+	return known.keeps_data;
 }
 
 /* No user object was ever made, and no timeline was ever left. */
@@ -399,7 +404,7 @@ flags_now(const PgrObservation *out)
 		flags |= PGR_FLAG_NOT_CONSISTENT;
 	if (is_upgraded())
 		flags |= PGR_FLAG_UPGRADED;
-	if (out->pristine && known.keeps_data && !is_fresh(out))
+	if (out->pristine && !is_fresh(out) && keeps_data())
 		flags |= PGR_FLAG_KEEPS_DATA;
 	if (!enableFsync)
 		flags |= PGR_FLAG_FSYNC_OFF;

@@ -396,7 +396,11 @@ answer_of_node(const PgrInstallation *it, bool discard, bool write)
 		return "This server is a node of the cluster already.";
 	if (!discard && pgr_secret_facts(it->secret, &major, &theirs) && theirs == GetSystemIdentifier() &&
 		users_data(it) != NULL)
+	{
+		if (!pgr_consent_keeps_data())
+			(void) permit(true);
 		return "This server is a node already, and keeps its data if the cluster has all of it.";
+	}
 	if (!discard)
 		refuse_users_data(it);
 	return psprintf("This server is a node already, and waits for its cluster. Its data may be replaced until %s.\n\n"

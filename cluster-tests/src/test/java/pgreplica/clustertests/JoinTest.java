@@ -138,7 +138,7 @@ class JoinTest {
         }
     }
 
-    /** The primary gets a fresh data directory between found() and its restart, so its standby has the only copy. */
+    /** The primary gets a fresh data directory between found() and its restart, so only its standbys have data. */
     @Test
     @Guards(P8)
     @Tag("long")
@@ -149,27 +149,35 @@ class JoinTest {
             var founder = cluster.node("n1");
             var standby = cluster.node("n2");
             founder.sql("create extension pg_replica; create table orders as select 1");
-            PlainReplication.clone(founder, standby);
-            standby.awaitAccepting(Cluster.WHOLE_LIMIT);
+            for (var node : cluster.others(founder)) {
+                PlainReplication.clone(founder, node);
+                node.awaitAccepting(Cluster.WHOLE_LIMIT);
+            }
             var join = joinIn(install(founder, "found('" + listOf(cluster.nodes()) + "')"));
-            for (var node : cluster.others(founder)) install(node, join + ")");
+            install(standby, join + ")");
+            var mistaken = cluster.node("n3");
+            install(mistaken, join + ", discard => true)");
+            cluster.others(founder).forEach(Node::restart);
+            mistaken.awaitAccepting(Cluster.WHOLE_LIMIT);
+            assertThat(install(mistaken, join + ")")).as("the discard is taken back").contains("keeps its data");
 
             founder.stop();
             Exec.run(Account.forServers().command(List.of("sh", "-c",
                     "mv $1 $1.old && $2 -N -U postgres $1 && cp $1.old/*.conf $1", "sh",
                     founder.files().data().toString(), founder.program("initdb"))));
             founder.start();
-            cluster.others(founder).forEach(Node::restart);
             Await.condition("the cluster is founded", Cluster.WHOLE_LIMIT, founder::isWritable, cluster::describe);
             founder.sql("create extension if not exists pg_replica; create role node_replicator login replication");
             founder.sql("select pg_reload_conf()");
             Await.condition("the operator is asked", Cluster.WHOLE_LIMIT, () -> founder
-                    .sql("select reason from pg_replica.members() where node = 'n2'").values().toString()
-                    .contains("it holds data of system identifier"), cluster::describe);
-            assertThat(standby.sql("table orders").single()).isEqualTo("1");
+                    .sql("select count(*) from pg_replica.members() where reason ~ 'holds data of system identifier'")
+                    .single().equals("2"), cluster::describe);
 
-            install(standby, join + ", discard => true)");
-            standby.restart();
+            for (var node : cluster.others(founder)) {
+                assertThat(node.sql("table orders").single()).isEqualTo("1");
+                install(node, join + ", discard => true)");
+                node.restart();
+            }
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
         }
     }
