@@ -69,7 +69,9 @@ class SpeedTest {
         try (var ours = Cluster.of(3).syncMode(mode).untraced().start();
                 var theirs = Cluster.of(3).syncMode(mode).untraced().build(former).start()) {
             for (var fault : List.of(Case.crash, Case.request)) {
-                isNoWorse(fault + ", ms", 9, 50, new FailoverBench(fault, ours, "")::runOnce,
+                // On two cores one failover() can take three times as long as the next: its median needs more values.
+                isNoWorse(fault + ", ms", fault == Case.request ? 21 : 9, 50,
+                        new FailoverBench(fault, ours, "")::runOnce,
                         new FailoverBench(fault, theirs, " of the last release")::runOnce);
             }
             isNoWorse("private memory, MiB", 3, 0, idle(ours, Cost::privateMemory), idle(theirs, Cost::privateMemory));
