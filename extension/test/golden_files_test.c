@@ -163,6 +163,8 @@ test_consent_and_label(void)
 	CHECK(pgr_consent_write(7, true));
 	put_golden("pg_replica.consent");
 	CHECK(pgr_consent_given(7, 0) && !pgr_consent_given(8, 0) && pgr_consent_keeps_data());
+	CHECK(pgr_consent_remove() && !pgr_consent_keeps_data());
+	CHECK(symlink("pg_replica.consent", "pg_replica.consent") == 0 && pgr_consent_keeps_data());
 	CHECK(pgr_file_write(BACKUP_LABEL_FILE, "label", 5) && pgr_label_accept());
 	put_golden(PGR_LABEL_FILE);
 	CHECK(pgr_label_is_accepted(BACKUP_LABEL_FILE));

@@ -48,7 +48,7 @@ bool
 pgr_consent_keeps_data(void)
 {
 	char *text = pgr_file_read(CONSENT_FILE, TEXT_SIZE, NULL);
-	bool keeps = text != NULL && strstr(text, KEEPS_DATA) != NULL;
+	bool keeps = text != NULL ? strstr(text, KEEPS_DATA) != NULL : errno != ENOENT;
 
 	free(text);
 	return keeps;

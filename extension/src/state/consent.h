@@ -8,6 +8,8 @@
 
 /* False, with errno set: it could not be noted.  With keeps_data the server joins, and gives nothing up. */
 extern bool pgr_consent_write(uint64 system_identifier, bool keeps_data);
+
+/* Also true if the file cannot be read. */
 extern bool pgr_consent_keeps_data(void);
 
 /* The moment after which any use of the server takes the consent back; 0: there is none. */

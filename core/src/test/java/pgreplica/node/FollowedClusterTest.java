@@ -128,6 +128,25 @@ class FollowedClusterTest {
         }
     }
 
+    /** P8: nobody compares its WAL with that of the other cluster, so it may have the only copy of commits. */
+    @Test
+    void aStandbyThatJoinsIsClonedOnlyWithDiscard() {
+        follow();
+        var node = cluster.member("n3");
+        node.identity = DataIdentity.NONE;
+        node.joinAndKeep();
+        cluster.done.clear();
+        cluster.start("n3");
+        cluster.run(5000);
+        assertThat(cluster.last("n3", Action.Restart.class)).isEmpty();
+        assertThat(column("reason").get(2)).endsWith("call join() on it with discard => true, and restart it");
+
+        node.flags = Observation.Flags.NONE;
+        cluster.start("n3");
+        cluster.run(5000);
+        assertThat(node.upstream).contains(FollowedCluster.PRIMARY);
+    }
+
     @Test
     void aClusterDoesNotFollowItself() {
         cluster.abroad = Optional.of(cluster.member("n1"));

@@ -284,12 +284,26 @@ class FoundingTest {
             used(name, 9000, 1, 0x3000000);
             cluster.member(name).pristine = true;
         }
-        cluster.member("n2").flags = new Flags(false, false, false, false, false, false, false, false, false, false,
-                true);
+        cluster.member("n2").joinAndKeep();
         foundedWith("n1");
         assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
         assertThat(cluster.member("n2").state.server().hold()).contains("it holds data of system identifier 9000");
         assertThat(cluster.last("n3", Action.Restart.class)).isPresent();
+    }
+
+    /** P8: the summary of its WAL is from before the second join(), so it still says that the data may go. */
+    @Test
+    void aStandbyWhoseDiscardWasTakenBackIsNotCloned() {
+        used("n1", 9000, 1, 0x2000000);
+        for (var name : List.of("n2", "n3")) {
+            used(name, 9000, 1, 0x3000000);
+            cluster.member(name).joinAndKeep();
+        }
+        cluster.member("n2").keepsData = false;
+        foundedWith("n1");
+        assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.Restart);
+        assertThat(cluster.member("n2").state.server().hold()).contains("n1 is not known to have all of it");
+        assertThat(cluster.member("n3").state.server().hold()).contains("call join() on it with discard => true");
     }
 
     /** A standby gives its data up with join(), and yet need not be cloned; a server with other data is. */

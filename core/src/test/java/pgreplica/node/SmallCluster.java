@@ -129,6 +129,13 @@ final class SmallCluster {
         final ArrayDeque<Event> inbox = new ArrayDeque<>();
         final ArrayDeque<Event> nextTick = new ArrayDeque<>();
 
+        /** As {@code join()} without discard leaves a standby. Release 1.3.0 has only {@link #keepsData}. */
+        void joinAndKeep() {
+            pristine = true;
+            keepsData = true;
+            flags = new Observation.Flags(false, false, false, false, false, false, false, false, false, false, true);
+        }
+
         Observation observation() {
             var replayed = new Lsn(end.value() + (phase == Phase.PRIMARY ? unflushedBytes : 0));
             return new Observation(phase, systemIdentifier, timeline, replayed, new Lsn(end.value() + halfRecordBytes),

@@ -61,13 +61,14 @@ public final class FollowedCluster {
                     + " promote_cluster() goes on with the data here; to have it cloned, " + OwnData.START_ANEW);
         }
         boolean ownData = turn.observed.identity().clusterId().equals(turn.clusterId());
+        boolean joined = own.flags().keepsData();
         return switch (OwnData.condition(turn)) {
-            case UNCLAIMED -> Optional.of("it holds data that was in use before it joined the cluster; to have it "
-                    + "cloned, " + OwnData.START_ANEW);
+            case UNCLAIMED -> Optional
+                    .of("it holds data that was in use before it joined the cluster; " + OwnData.howToClone(joined));
             // follow_cluster() has given up this cluster's own data, and no other.
             case STRANGER ->
                 ownData ? Optional.empty()
-                        : Optional.of("it holds data of another cluster; to have it cloned, " + OwnData.START_ANEW);
+                        : Optional.of("it holds data of another cluster; " + OwnData.howToClone(joined));
             default -> Optional.empty();
         };
     }

@@ -23,6 +23,11 @@ public final class OwnData {
 
     private OwnData() {}
 
+    /** What an operator does to have data cloned; {@code joined}: after {@code join()} without discard. */
+    public static String howToClone(boolean joined) {
+        return "to have it cloned, " + (joined ? "call join() on it with discard => true, and restart it" : START_ANEW);
+    }
+
     public static DataCondition condition(Turn turn) {
         var observed = turn.observed;
         if (turn.cluster.removed().contains(turn.self())) return DataCondition.REMOVED;
@@ -41,14 +46,15 @@ public final class OwnData {
         boolean otherSystem = observed.systemIdentifier() != founding.get().systemIdentifier();
         boolean otherCluster = !identity.clusterId().isEmpty()
                 && !identity.clusterId().equals(founding.get().clusterId());
-        if (otherSystem || otherCluster) {
-            boolean givenUp = observed.pristine() && !observed.flags().keepsData();
-            return givenUp ? DataCondition.PRISTINE : DataCondition.STRANGER;
-        }
+        // join() without discard gives nothing up. No clone replaces STRANGER or UNCLAIMED data, whoever orders it.
+        boolean kept = observed.flags().keepsData();
+        boolean givenUp = observed.pristine() && !kept;
+        if (otherSystem || otherCluster) return givenUp ? DataCondition.PRISTINE : DataCondition.STRANGER;
         // The data has never belonged to a node. Older releases call such data UNEXPLAINED and replace it by a clone,
         // but they leave UNCLAIMED data alone.
-        boolean neverOurs = identity.equals(DataIdentity.NONE) && turn.instance.identity().equals(DataIdentity.NONE);
-        if (neverOurs) return observed.pristine() ? DataCondition.PRISTINE : DataCondition.UNCLAIMED;
+        boolean neverOurs = identity.equals(DataIdentity.NONE)
+                && (kept || turn.instance.identity().equals(DataIdentity.NONE));
+        if (neverOurs) return givenUp ? DataCondition.PRISTINE : DataCondition.UNCLAIMED;
         boolean known = identity.incarnation() != 0 && identity.equals(turn.instance.identity());
         boolean explained = turn.instance.explained().contains(observed.timeline());
         // It has served, and was promoted while it ran without pg_replica: it may have the only copy of commits (P8).

@@ -126,17 +126,16 @@ public final class Standbys {
         boolean goesOn = ancestry.relationOf(status.timeline(), status.replayed()) == Ancestry.Relation.PREFIX;
         if (result.contained() && goesOn) return new Directive.Follow(turn.self(), turn.observed.timeline(), ancestry);
         // After join() without discard the data is never replaced: the cluster may be founded on an older copy (P8).
-        boolean joined = status.data() == DataCondition.PRISTINE;
-        if (joined && WalComparison.isGivenUp(turn, node)) {
+        // Release 1.3.0 calls such data PRISTINE, and says only in its summary that it is to be kept.
+        if (status.data() == DataCondition.PRISTINE && WalComparison.isGivenUp(turn, node)) {
             return new Directive.Clone(turn.self(), turn.observed.timeline(), ancestry, "its data may be replaced");
         }
         String why = result.contained()
                 ? turn.self() + " has all of its data, which is on a timeline from before the cluster"
                 : "it holds data that was in use, and " + turn.self() + " is not known to have all of it ("
                         + result.why() + ")";
-        boolean discardHelps = joined && WalComparison.isToBeKept(turn, node);
-        return new Directive.Hold(why + "; to have it cloned, "
-                + (discardHelps ? "call join() on it with discard => true, and restart it" : OwnData.START_ANEW));
+        boolean joined = status.incarnation() == 0 && WalComparison.isToBeKept(turn, node);
+        return new Directive.Hold(why + "; " + OwnData.howToClone(joined));
     }
 
     /** A copy may follow if all its WAL is here. Only its node knows whether the operator wants that (B23). */
