@@ -29,6 +29,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.PlainReplication;
+import pgreplica.harness.Trees;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
@@ -162,9 +163,7 @@ class JoinTest {
             assertThat(install(mistaken, join + ")")).as("the discard is taken back").contains("keeps its data");
 
             founder.stop();
-            Exec.run(Account.forServers().command(List.of("sh", "-c",
-                    "mv $1 $1.old && $2 -N -U postgres $1 && cp $1.old/*.conf $1", "sh",
-                    founder.files().data().toString(), founder.program("initdb"))));
+            reinitialize(founder);
             founder.start();
             Await.condition("the cluster is founded", Cluster.WHOLE_LIMIT, founder::isWritable, cluster::describe);
             founder.sql("create extension if not exists pg_replica; create role node_replicator login replication");
@@ -180,6 +179,46 @@ class JoinTest {
             }
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
         }
+    }
+
+    /** All state directories are lost on the day of the migration, and the operator chooses the data of n2. */
+    @Test
+    @Guards(P8)
+    @Tag("turn")
+    void thePermissionEndsWhenAStandbyHasJoinedWithItsData() throws IOException {
+        try (var cluster = ordinaryServers(3)) {
+            cluster.startAll();
+            cluster.awaitWhole();
+            var founder = cluster.node("n1");
+            var chosen = cluster.node("n2");
+            founder.sql("create extension pg_replica; create table orders as select 1");
+            for (var node : cluster.others(founder)) {
+                PlainReplication.clone(founder, node);
+                node.awaitAccepting(Cluster.WHOLE_LIMIT);
+            }
+            var join = joinIn(install(founder, "found('" + listOf(cluster.nodes()) + "')"));
+            for (var node : cluster.others(founder)) install(node, join + ", discard => true)");
+            cluster.nodes().reversed().forEach(Node::restart);
+            awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
+            assertThat(chosen.log()).contains("the data here is kept");
+
+            var states = cluster.nodes().stream().map(node -> node.sql("show pg_replica.state_dir").single()).toList();
+            cluster.nodes().reversed().forEach(Node::stop);
+            states.forEach(state -> Trees.delete(Path.of(state)));
+            Files.delete(chosen.files().data().resolve("pg_replica.identity"));
+            cluster.others(chosen).forEach(JoinTest::reinitialize);
+            cluster.startAll();
+            Await.condition("a cluster is founded", Cluster.WHOLE_LIMIT,
+                    () -> cluster.nodes().stream().anyMatch(Node::isWritable), cluster::describe);
+            assertThat(chosen.isWritable()).as("with the chosen data").isTrue();
+            assertThat(chosen.sql("table orders").single()).isEqualTo("1");
+        }
+    }
+
+    private static void reinitialize(Node node) {
+        Exec.run(Account.forServers().command(List.of("sh", "-c",
+                "mv $1 $1.old && $2 -N -U postgres $1 && cp $1.old/*.conf $1", "sh",
+                node.files().data().toString(), node.program("initdb"))));
     }
 
     /** If another program writes the configuration, found() and join() say which lines go into which file. */
