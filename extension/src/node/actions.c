@@ -28,7 +28,6 @@
 #include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/findings.h"
-#include "state/consent.h"
 #include "state/identity.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
@@ -260,10 +259,6 @@ write_identity(PgrLoop *loop, const PgrWriteIdentityAction *action)
 	bool done;
 
 	pg_atomic_write_u32(&pgr_worker->storing, 1);
-	/* The permission from join() would count again if an operator removed the identity. */
-	if (!pgr_consent_remove())
-		ereport(WARNING, (errcode_for_file_access(),
-						  errmsg("could not revoke the permission to replace the data directory: %m")));
 	done = pgr_identity_write(action->content, action->length, error, sizeof(error));
 	pgr_own_directory_note(false);
 	pg_atomic_write_u32(&pgr_worker->storing, 0);

@@ -101,7 +101,11 @@ look_at_identity(PgrObservation *out)
 	{
 		known.identity_seen_ms = now;
 		if (identity_is_another() || known.identity_length == 0)
+		{
 			known.identity_length = pgr_identity_read(known.identity, sizeof(known.identity));
+			if (known.identity_length > 0)
+				pgr_consent_remove_used();
+		}
 	}
 	out->identity_length = known.identity_length;
 	memcpy(out->identity, known.identity, known.identity_length);

@@ -83,3 +83,10 @@ pgr_consent_remove(void)
 {
 	return unlink(CONSENT_FILE) == 0 || errno == ENOENT;
 }
+
+void
+pgr_consent_remove_used(void)
+{
+	if (pgr_file_exists(CONSENT_FILE) && !pgr_consent_remove())
+		ereport(WARNING, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", CONSENT_FILE)));
+}

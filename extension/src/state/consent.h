@@ -21,4 +21,7 @@ extern bool pgr_consent_given(uint64 system_identifier, pg_time_t last_use);
 /* It is used up, or withdrawn; false, with errno set: it is still there. */
 extern bool pgr_consent_remove(void);
 
+/* The data has an identity.  A file that stayed would count again when an operator removes the identity. */
+extern void pgr_consent_remove_used(void);
+
 #endif /* PGR_CONSENT_H */

@@ -198,9 +198,16 @@ class JoinTest {
             }
             var join = joinIn(install(founder, "found('" + listOf(cluster.nodes()) + "')"));
             for (var node : cluster.others(founder)) install(node, join + ", discard => true)");
+            var consent = chosen.files().data().resolve("pg_replica.consent");
+            var saved = Files.createLink(chosen.files().home().resolve("consent"), consent);
             cluster.nodes().reversed().forEach(Node::restart);
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
             assertThat(chosen.log()).contains("the data here is kept");
+            assertThat(consent).doesNotExist();
+            // Releases up to 1.3.0 leave the file behind.
+            chosen.stop();
+            Files.move(saved, consent);
+            chosen.start().awaitStreaming(Cluster.WHOLE_LIMIT);
 
             var states = cluster.nodes().stream().map(node -> node.sql("show pg_replica.state_dir").single()).toList();
             cluster.nodes().reversed().forEach(Node::stop);
