@@ -92,7 +92,7 @@ public final class Standbys {
                     + "; point it at its own cluster, or "
                     + OwnData.START_ANEW + ": it is cloned");
             case PRISTINE -> sameSystem ? judgeUsed(turn, peer.voter().get().node(), status, ancestry)
-                    : new Directive.Clone(turn.self(), timeline, ancestry, "its data directory is fresh");
+                    : judgeFresh(turn, peer.voter().get().node(), status, ancestry);
             case UNEXPLAINED -> new Directive.Clone(turn.self(), timeline, ancestry,
                     "its data is not known to be on the cluster's history");
             case OURS, RESTORED -> {
@@ -113,6 +113,18 @@ public final class Standbys {
     private static boolean wasNeverOurs(NodeStatus status) {
         boolean unnamed = status.incarnation() == 0 && status.report().map(WalReport::incarnation).orElse(0L) == 0;
         return status.data() == DataCondition.UNCLAIMED || status.data() == DataCondition.UNEXPLAINED && unnamed;
+    }
+
+    /** Release 1.3.0 also calls a standby's data fresh after join() without discard. Only its summary tells (P8). */
+    private static Directive judgeFresh(Turn turn, NodeId node, NodeStatus status, Ancestry ancestry) {
+        if (status.version().equals("1.3.0")) {
+            if (!status.endProven() || WalComparison.isAwaited(turn, node)) return new Directive.Hold("");
+            if (!WalComparison.isGivenUp(turn, node)) {
+                return new Directive.Hold("it may hold data of another system that was in use; "
+                        + OwnData.howToClone(WalComparison.isToBeKept(turn, node)));
+            }
+        }
+        return new Directive.Clone(turn.self(), turn.observed.timeline(), ancestry, "its data directory is fresh");
     }
 
     /** A standby from before the cluster keeps its data if all its WAL is here; otherwise an operator decides (P8). */
