@@ -206,13 +206,15 @@ class JoinTest {
             assertThat(consent).doesNotExist();
             // Releases up to 1.3.0 leave the file behind.
             chosen.stop();
-            Files.move(saved, consent);
+            Files.createLink(consent, saved);
             chosen.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            assertThat(consent).doesNotExist();
 
             var states = cluster.nodes().stream().map(node -> node.sql("show pg_replica.state_dir").single()).toList();
             cluster.nodes().reversed().forEach(Node::stop);
             states.forEach(state -> Trees.delete(Path.of(state)));
             Files.delete(chosen.files().data().resolve("pg_replica.identity"));
+            Files.deleteIfExists(consent);
             cluster.others(chosen).forEach(JoinTest::reinitialize);
             cluster.startAll();
             Await.condition("a cluster is founded", Cluster.WHOLE_LIMIT,
