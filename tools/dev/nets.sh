@@ -366,9 +366,19 @@ tests_of_turn() {
 tests_that_remain() {
     {
         echo '*Test'
-        grep -lsE '^<testsuite .* errors="0" .*failures="0"' "$PGREPLICA_REPORTS"/TEST-*.clustertests.*.xml |
+        [ -z "${PGREPLICA_REPORTS:-}" ] ||
+            grep -lsE '^<testsuite .* errors="0" .*failures="0"' "$PGREPLICA_REPORTS"/TEST-*.clustertests.*.xml |
             sed -E 's/.*\.([A-Za-z]+Test)[-0-9]*\.xml$/!\1/' || true
     } | paste -sd,
+}
+
+# What -Dtest is for each run of Maven, one a line, if no test is named. $1 is "none" if no test is left out.
+runs_of_all_tests() {
+    # Beside the servers of three other tests, its compiler gets too little processor time to end within its limit.
+    local alone=InstallByHandTest remaining
+    remaining=$(tests_that_remain)
+    [[ $1 != none || $remaining == *"!$alone"* ]] || echo "$alone"
+    echo "$remaining,!$alone"
 }
 
 # The programs without which some cluster tests are left out. Two commands at a time take turns.
@@ -385,7 +395,7 @@ need_companions() (
 # The cluster tests take the extension from build/; nothing is installed. With --short those with the tag "long" are
 # left out, and with --turn=N also those whose turn it is not.
 cluster_tests() {
-    local version groups='' turn='' excluded=none failed=0 properties=() traces begun reports
+    local version groups='' turn='' excluded=none failed=0 properties=() traces begun reports runs=('') tests
     for argument in "$@"; do
         case $argument in
             -D*) properties+=("$argument") ;;
@@ -419,18 +429,18 @@ cluster_tests() {
         properties+=("-Dtest=$(tests_of_turn "$turn" "${groups:+${version:-$PGREPLICA_PG}}")")
         groups=''
     fi
-    if [ -n "${PGREPLICA_REPORTS:-}" ]; then
-        properties+=("-Dtests.reports=$PGREPLICA_REPORTS")
-        [[ ! -d $PGREPLICA_REPORTS || ${properties[*]} == *-Dtest=* ]] || properties+=("-Dtest=$(tests_that_remain)")
-    fi
+    [ -z "${PGREPLICA_REPORTS:-}" ] || properties+=("-Dtests.reports=$PGREPLICA_REPORTS")
+    [[ ${properties[*]} == *-Dtest=* ]] || mapfile -t runs < <(runs_of_all_tests "$excluded$groups")
     # Each version has its own directory: the traces of another one may be written at this moment.
     traces=$BUILD/traces/${version:-$PGREPLICA_PG}
     rm -rf "$traces"
     begun=$(mktemp)
-    PGREPLICA_PG=${version:-$PGREPLICA_PG} quiet_maven -pl harness,cluster-tests -Dcluster.skip=false \
-        -DexcludedGroups="$excluded" \
-        -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version" -DtempDir="surefire-$version"} \
-        -Dpgreplica.traces="$traces" -Dsurefire.failIfNoSpecifiedTests=false "${properties[@]}" test || failed=1
+    for tests in "${runs[@]}"; do
+        PGREPLICA_PG=${version:-$PGREPLICA_PG} quiet_maven -pl harness,cluster-tests -Dcluster.skip=false \
+            -DexcludedGroups="$excluded" ${tests:+"-Dtest=$tests"} \
+            -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version" -DtempDir="surefire-$version"} \
+            -Dpgreplica.traces="$traces" -Dsurefire.failIfNoSpecifiedTests=false "${properties[@]}" test || failed=1
+    done
     # A name that fits no test runs none, and Maven is content with that.
     reports=("${PGREPLICA_REPORTS:-harness}" cluster-tests)
     [ -n "$(find "${reports[@]}" -name "TEST-*${version:-Test}.xml" -newer "$begun")" ] || {
