@@ -99,9 +99,11 @@ abstract class OnMachines {
         asRoot(machine, """
                 cat >/usr/local/bin/systemctl <<'END' && chmod 755 /usr/local/bin/systemctl
                 #!/bin/sh
+                # As Debian's unit does, this goes by whether the server runs, not by how pg_ctlcluster has ended.
+                restart() { pg_ctlcluster "$@" restart || pg_ctlcluster "$@" status; }
                 case "$*" in
-                    "restart postgresql") pg_ctlcluster 15 main restart ;;
-                    "restart postgresql@"*-*) name=${2#*@} && pg_ctlcluster "${name%%-*}" "${name#*-}" restart ;;
+                    "restart postgresql") restart 15 main ;;
+                    "restart postgresql@"*-*) name=${2#*@} && restart "${name%%-*}" "${name#*-}" ;;
                     *) exit 1 ;;
                 esac
                 END""");
