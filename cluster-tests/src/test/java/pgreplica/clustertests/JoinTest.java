@@ -225,9 +225,10 @@ class JoinTest {
     }
 
     private static void reinitialize(Node node) {
-        Exec.run(Account.forServers().command(List.of("sh", "-c",
-                "mv $1 $1.old && $2 -N -U postgres $1 && cp $1.old/*.conf $1", "sh",
-                node.files().data().toString(), node.program("initdb"))));
+        var data = node.files().data().toString();
+        Exec.run(List.of("mv", data, data + ".old"));
+        Exec.run(node.command("initdb", "-N", "-U", "postgres", data));
+        Exec.run(Account.forServers().command(List.of("sh", "-c", "cp $1.old/*.conf $1", "sh", data)));
     }
 
     /** If another program writes the configuration, found() and join() say which lines go into which file. */
