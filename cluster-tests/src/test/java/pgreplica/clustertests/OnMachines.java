@@ -99,8 +99,12 @@ abstract class OnMachines {
         asRoot(machine, """
                 cat >/usr/local/bin/systemctl <<'END' && chmod 755 /usr/local/bin/systemctl
                 #!/bin/sh
-                # As Debian's unit does, this goes by whether the server runs, not by how pg_ctlcluster has ended.
-                restart() { pg_ctlcluster "$@" restart || pg_ctlcluster "$@" status; }
+                # pg_ctlcluster can take a clone that begins at once for a failed start. Debian's unit does not.
+                restart() {
+                    said=$(pg_ctlcluster "$@" restart 2>&1) && return
+                    echo "$said"
+                    case $said in *"failed to start"*"then clones it"*) pg_ctlcluster "$@" status ;; *) false ;; esac
+                }
                 case "$*" in
                     "restart postgresql") restart 15 main ;;
                     "restart postgresql@"*-*) name=${2#*@} && restart "${name%%-*}" "${name#*-}" ;;
