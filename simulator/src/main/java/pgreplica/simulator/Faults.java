@@ -17,6 +17,7 @@ final class Faults {
     private final World world;
     private final Optional<Set<Integer>> only;
     private final Dice pace;
+    private final LostWal lostWal;
     /** The dice of the fault that happens now. Each fault has its own, so that leaving one out changes no other. */
     private Dice dice;
     private int number;
@@ -30,6 +31,7 @@ final class Faults {
         this.only = only;
         number = round * NUMBERS;
         pace = new Dice(world.seed, "faults of round " + round);
+        lostWal = new LostWal(world);
     }
 
     void start() {
@@ -277,6 +279,7 @@ final class Faults {
                 .anyMatch(other -> other != host && (other.postgres.isPrimary() || other.postgres.isStreaming()));
         if (!another) return;
         lostState = true;
+        lostWal.note(host);
         host.losePower();
         world.say(host, "STATE DIRECTORY LOST");
         host.loseStateDirectory();
@@ -287,6 +290,7 @@ final class Faults {
     private void loseDataOnce(Host host) {
         if (lostData || world.present() < 2 || !world.promises.unwell().isEmpty()) return;
         lostData = true;
+        lostWal.note(host);
         host.losePower();
         host.postgres.loseData();
         // An operator who wants the node afresh, or a machine that was replaced.
@@ -335,5 +339,6 @@ final class Faults {
         }
         world.say(null, "ALL IS HEALED");
         resume(0);
+        lostWal.acceptLater(number + NUMBERS / 4);
     }
 }

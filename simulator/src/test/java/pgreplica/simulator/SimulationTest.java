@@ -6,7 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.Arrays;
 import org.junit.jupiter.api.Test;
+import pgreplica.base.Lsn;
 import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.RequiredWal;
 import pgreplica.codec.Session;
 import pgreplica.node.message.Action;
 
@@ -30,6 +33,33 @@ class SimulationTest {
     @Test
     void anEarlierFaultDoesNotEndAnOutage() {
         assertThatNoException().isThrownBy(new Run(7000504, false, line -> {})::go);
+    }
+
+    /** In this seed a primary loses its state directory during a failover on request, while its standbys lag. */
+    @Test
+    void theClusterWaitsUntilTheLossOfRequiredWalIsAccepted() {
+        var story = new StringBuilder();
+        new Run(1251440911712262L, true, story::append).go();
+        int lost = story.indexOf("n3  STATE DIRECTORY LOST");
+        int accepted = story.indexOf("IS ASKED to accept the loss");
+        assertThat(lost).isBetween(0, accepted);
+        assertThat(story.substring(lost, accepted)).contains("rule 95").doesNotContain("IS PRIMARY");
+    }
+
+    @Test
+    void theOperatorAcceptsOnlyTheLossOfWalThatIsGone() {
+        var world = running();
+        var primary = primaryOf(world);
+        var wal = primary.postgres.wal();
+        var timeline = new Timeline(wal.timeline());
+        var streamed = new RequiredWal(primary.id, timeline, new Lsn(wal.branch().start()), true);
+        wal.write(100);
+        var unsent = new RequiredWal(primary.id, timeline, new Lsn(wal.end()), true);
+        var lost = new LostWal(world);
+        assertThat(lost.includes(unsent)).isFalse();
+        lost.note(primary);
+        assertThat(lost.includes(unsent)).isTrue();
+        assertThat(lost.includes(streamed)).isFalse();
     }
 
     @Test
