@@ -296,7 +296,7 @@ class AdoptTest {
                 .with(MOMENT, moment).followOn(cluster, node);
     }
 
-    private static String awaitConsent(Node node) {
+    static String awaitConsent(Node node) {
         return Await.value("adopt() on " + node + " shows a consent", Cluster.WHOLE_LIMIT, () -> {
             try {
                 return Optional.of(node.sql("select pg_replica.adopt()").single().replaceAll(".*\\('(.*)'\\)", "$1"));

@@ -88,18 +88,38 @@ class OldDataTest {
         }
     }
 
+    /** "A node lost its data" of docs/troubleshooting.md. Rule 95 needs standbys that run when the primary stops. */
+    @ParameterizedTest
+    @ValueSource(ints = {95, 97})
+    @Guards(P16)
+    void aLastPrimaryWithoutItsStateDirectoryKeepsItsCommitsForAdoption(int rule) throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(primary);
+            var rules = lockOutTheStandbys(primary);
+            primary.sql("create table orders as select generate_series(1, 100)");
+            if (rule == 97) standbys.forEach(Node::kill);
+            primary.stop();
+            primary.wipeState();
+            Files.writeString(primary.files().hba(), rules);
+            if (rule == 97) standbys.forEach(Node::start);
+            awaitRule(standbys.getFirst(), rule);
+
+            primary.start();
+            awaitRule(primary, rule);
+            primary.sql("select pg_replica.adopt('" + AdoptTest.awaitConsent(primary) + "')");
+            assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
+                    .isEqualTo("100");
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"off", "quorum"})
     @Guards(P16)
     void aPrimaryThatIsStoppedWhileItsStandbysAreLockedOutIsWaitedFor(String mode) throws IOException {
         try (var cluster = Cluster.of(3).syncMode(mode).set("pg_replica.allow_weaker_commit", "on").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
-            var rules = Files.readString(primary.files().hba());
-            Files.writeString(primary.files().hba(), "host replication all all reject\n" + rules);
-            primary.sql("select pg_reload_conf()");
-            Await.condition("no standby streams", LIMIT, () -> "0".equals(primary
-                    .sql("select count(pg_terminate_backend(pid)) from pg_stat_replication").single()),
-                    primary::describe);
+            var rules = lockOutTheStandbys(primary);
             primary.sql("set synchronous_commit = local; create table orders as select generate_series(1, 100)");
             primary.stop();
 
@@ -109,6 +129,17 @@ class OldDataTest {
             assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
                     .isEqualTo("100");
         }
+    }
+
+    /** Returns the former text of pg_hba.conf. */
+    private static String lockOutTheStandbys(Node primary) throws IOException {
+        var rules = Files.readString(primary.files().hba());
+        Files.writeString(primary.files().hba(), "host replication all all reject\n" + rules);
+        primary.sql("select pg_reload_conf()");
+        Await.condition("no standby streams", LIMIT, () -> "0".equals(primary
+                .sql("select count(pg_terminate_backend(pid)) from pg_stat_replication").single()),
+                primary::describe);
+        return rules;
     }
 
     private static void awaitRule(Node node, int rule) {

@@ -233,9 +233,61 @@ class OldDataTest {
     void aLastPrimaryWithoutItsDataIsNotWaitedFor() {
         bootTheStandbys();
         cluster.member("n1").identity = DataIdentity.NONE;
+        cluster.member("n1").end = cluster.member("n2").end;
         cluster.start("n1");
         cluster.run(900);
         assertThat(cluster.member("n2").state.cluster().latest().orElseThrow().node()).isNotEqualTo(N1);
+    }
+
+    /** The standbys wait twice as long from now on, and the primary starts with an empty state directory. */
+    private void bootThePrimaryWithoutItsState() {
+        for (var name : List.of("n2", "n3")) {
+            cluster.give(name, new Event.FailoverConfigured(100, 5000, -1, 2 * WAIT_MILLIS));
+        }
+        cluster.forget("n1");
+        cluster.run(5000);
+    }
+
+    @Test
+    void aLastPrimaryWithoutItsStateIsWaitedForIfItHasMoreWal() {
+        bootTheStandbys();
+        bootThePrimaryWithoutItsState();
+        assertThat(cluster.open()).isEmpty();
+        assertThat(whyNoPrimary("n3")).contains("rule 97");
+        cluster.run(WAIT_MILLIS);
+        assertThat(cluster.open()).isPresent();
+    }
+
+    @Test
+    void aLastPrimaryWithoutItsStateAlsoWaitsWhenItLeads() {
+        bootTheStandbys();
+        bootThePrimaryWithoutItsState();
+        cluster.loses = (from, sent) -> !from.equals(N1) && SmallCluster.isCandidacy(sent);
+        for (var name : List.of("n2", "n3")) cluster.kill(name);
+        for (var name : List.of("n2", "n3")) cluster.start(name);
+        cluster.run(10_000);
+        assertThat(cluster.member("n1").state.raft().isLeader()).isTrue();
+        assertThat(whyNoPrimary("n3")).contains("rule 97");
+    }
+
+    @Test
+    void aLastPrimaryWithoutItsStateIsWaitedForUntilItIsKnownToHaveNoMoreWal() {
+        bootTheStandbys();
+        cluster.member("n1").end = cluster.member("n2").end;
+        cluster.member("n1").endProven = false;
+        bootThePrimaryWithoutItsState();
+        assertThat(cluster.open()).isEmpty();
+        cluster.member("n1").endProven = true;
+        cluster.run(2000);
+        assertThat(cluster.open()).isPresent();
+    }
+
+    @Test
+    void aLastPrimaryWithTheDataOfAnotherSystemIsNotWaitedFor() {
+        bootTheStandbys();
+        cluster.member("n1").systemIdentifier++;
+        bootThePrimaryWithoutItsState();
+        assertThat(cluster.open()).isPresent();
     }
 
     @Test

@@ -59,7 +59,8 @@ public final class OldData {
      */
     public static Optional<NodeId> unheardPrimary(Turn turn) {
         var last = turn.cluster.lastServing();
-        if (last.isEmpty() || hasLostItsData(turn, last.get().node())) return Optional.empty();
+        if (last.isEmpty()) return Optional.empty();
+        if (hasLostItsData(turn, last.get().node()) && !mayLoseWalToAClone(turn, last.get())) return Optional.empty();
         for (var report : reports(turn).entrySet()) {
             var node = report.getKey();
             boolean knows = node.equals(last.get().node()) || hasFollowed(turn, node, last.get().timeline())
@@ -68,6 +69,28 @@ public final class OldData {
             if (knows && report.getValue().isValid()) return Optional.empty();
         }
         return Optional.of(last.get().node());
+    }
+
+    /**
+     * A primary that is back without its state directory cannot be promoted, and the next primary clones it. If it may
+     * have WAL that no other node has, an operator needs the time to call {@code adopt()} there.
+     */
+    private static boolean mayLoseWalToAClone(Turn turn, Appointment primary) {
+        if (turn.cluster.removed().contains(primary.node())) return false;
+        boolean here = primary.node().equals(turn.self());
+        var status = turn.peer(primary.node()).status();
+        var data = here ? OwnData.condition(turn) : status.get().data();
+        // Until it has the Raft log again, it takes its data for that of another cluster.
+        boolean unadmitted = !here && data == DataCondition.STRANGER
+                && status.get().systemIdentifier() == turn.cluster.founding().get().systemIdentifier();
+        if (data != DataCondition.UNEXPLAINED && !unadmitted) return false;
+
+        var its = here ? Optional.of(OwnData.report(turn)) : status.get().report();
+        if (its.isEmpty() || !its.get().endProven()) return true;
+        for (var other : reports(turn).values()) {
+            if (other.isValid() && other.compareProgress(its.get()) >= 0) return false;
+        }
+        return its.get().timeline().equals(primary.timeline());
     }
 
     /** Whether the report has all commits of a stopped primary, or is of a later promotion, which outranks it (A2). */
