@@ -113,6 +113,26 @@ class OldDataTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    void anOperatorEndsTheWaitForTheShutdownCheckpointOfAPrimaryWithoutItsStateDirectory() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(primary);
+            primary.sql("create table orders as select generate_series(1, 100)");
+            standbys.forEach(standby -> Checks.awaitReceived(standby, primary));
+            standbys.forEach(Node::stop);
+            primary.stop();
+            primary.wipeState();
+            cluster.startAll();
+
+            awaitRule(primary, 97);
+            standbys.getFirst().sql("select pg_replica.failover(allow_loss => true)");
+            assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
+                    .isEqualTo("100");
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"off", "quorum"})
     @Guards(P16)

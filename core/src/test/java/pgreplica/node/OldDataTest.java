@@ -8,6 +8,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
 import pgreplica.cluster.ClusterState;
 import pgreplica.cluster.RequiredWal;
 import pgreplica.instance.DataIdentity;
@@ -16,6 +17,7 @@ import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
 import pgreplica.node.report.Checks;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Message;
@@ -280,6 +282,17 @@ class OldDataTest {
         cluster.member("n1").endProven = true;
         cluster.run(2000);
         assertThat(cluster.open()).isPresent();
+    }
+
+    @Test
+    void aLastPrimaryThatCannotBeAdmittedSaysThatItHasLostItsState() {
+        bootTheStandbys();
+        cluster.kill("n3");
+        cluster.forget("n1");
+        cluster.run(5000);
+        cluster.give("n1", new Event.Requested(7, new Request.Adopt(Optional.empty(), Timeline.NONE)));
+        assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().toString())
+                .contains("its state directory is new");
     }
 
     @Test

@@ -148,8 +148,6 @@ public final class Consensus {
             case Output.CloseFence() -> Lease.closeForOthers(turn);
             case Output.Committed(var entry) -> apply(turn, entry);
             case Output.SnapshotInstalled(var image) -> {
-                // With its first snapshot a node is admitted, and no longer shows why it cannot found a cluster.
-                if (!turn.isMember()) turn.server = turn.server.hindered("", turn.server.streamFailure());
                 turn.cluster = (ClusterState) image.snapshot();
                 turn.applied = image.last();
             }

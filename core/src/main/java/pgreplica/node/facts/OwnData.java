@@ -133,7 +133,8 @@ public final class OwnData {
             case PRISTINE -> "it holds a fresh data directory that has not been cloned yet";
             case UNEXPLAINED -> "its data is not known to be on the cluster's history (timeline "
                     + observed.timeline() + ")";
-            case STRANGER -> "it holds data of another cluster";
+            case STRANGER -> turn.isMember() ? "it holds data of another cluster"
+                    : "its state directory is new, and no cluster has admitted it yet";
             case UNCLAIMED -> turn.isMember() ? "it holds data that was in use before it joined the cluster"
                     : "it belongs to no cluster yet";
             case RESTORED -> "it holds restored or copied data; pg_replica.adopt() there makes that the cluster's, "

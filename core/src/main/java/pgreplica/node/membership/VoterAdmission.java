@@ -24,6 +24,8 @@ public final class VoterAdmission {
             if (first && !turn.settings.beforeStart()) ClusterFounding.found(turn);
             return;
         }
+        // The reason why this node could not found a cluster would hide every later reason in status().
+        if (turn.becameMember()) OwnServer.hold(turn, "");
         if (Founders.mayReplacePrimary(turn)) OwnServer.adoptUpgradedData(turn);
         if (!turn.raft.isLeader() || !turn.raft.committedOwnTerm()) return;
         admit(turn);

@@ -234,6 +234,10 @@ public final class Turn {
         return cluster.founding().isPresent();
     }
 
+    public boolean becameMember() {
+        return isMember() && before.cluster().founding().isEmpty();
+    }
+
     public Peer peer(NodeId node) {
         return peers.getOrDefault(node, Peer.UNKNOWN);
     }
