@@ -13,6 +13,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -90,9 +91,9 @@ class OldDataTest {
 
     /** "A node lost its data" of docs/troubleshooting.md. Rule 95 needs standbys that run when the primary stops. */
     @ParameterizedTest
-    @ValueSource(ints = {95, 97})
+    @CsvSource({"95, state", "97, state", "97, identity"})
     @Guards(P16)
-    void aLastPrimaryWithoutItsStateDirectoryKeepsItsCommitsForAdoption(int rule) throws IOException {
+    void aLastPrimaryWithoutItsStateDirectoryKeepsItsCommitsForAdoption(int rule, String lost) throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(primary);
@@ -100,7 +101,8 @@ class OldDataTest {
             primary.sql("create table orders as select generate_series(1, 100)");
             if (rule == 97) standbys.forEach(Node::kill);
             primary.stop();
-            primary.wipeState();
+            if (lost.equals("state")) primary.wipeState();
+            else Files.delete(primary.files().data().resolve("pg_replica.identity"));
             Files.writeString(primary.files().hba(), rules);
             if (rule == 97) standbys.forEach(Node::start);
             awaitRule(standbys.getFirst(), rule);
@@ -110,6 +112,30 @@ class OldDataTest {
             primary.sql("select pg_replica.adopt('" + AdoptTest.awaitConsent(primary) + "')");
             assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
                     .isEqualTo("100");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void aLastPrimaryWithoutStateAndIdentityIsReplacedAndKeepsItsData() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var rules = lockOutTheStandbys(primary);
+            primary.sql("create table orders as select generate_series(1, 100)");
+            cluster.others(primary).forEach(Node::kill);
+            primary.stop();
+            primary.wipeState();
+            Files.delete(primary.files().data().resolve("pg_replica.identity"));
+            Files.writeString(primary.files().hba(), rules);
+            cluster.startAll();
+
+            assertThat(cluster.awaitPrimary()).isNotEqualTo(primary);
+            primary.awaitAccepting(LIMIT);
+            var reason = "select reason from pg_replica.status()";
+            Await.condition("the former primary has compared its WAL", LIMIT,
+                    () -> primary.sql(reason).toString().contains("is not known to have all of it"),
+                    () -> primary.sql(reason).toString());
+            assertThat(primary.sql("select count(*) from orders").single()).isEqualTo("100");
         }
     }
 
