@@ -1,5 +1,6 @@
 package pgreplica.harness.bench;
 
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -31,18 +32,42 @@ public final class FootprintBench {
 
     private FootprintBench() {}
 
-    public static Report run(Duration span, String version) {
+    public static Report run(Duration span, String syncMode, String version) {
         try (var idle = IdleWorker.compile(PgInstall.find(version));
-                var cluster = Cluster.of(3).version(version).untraced()
+                var cluster = Cluster.of(3).version(version).syncMode(syncMode).untraced()
                         .set("shared_preload_libraries", "pg_replica, " + idle.library()).start()) {
             var costs = measure(cluster, span);
-            var report = new Report("footprint", version);
-            report.condition("seconds", span.toSeconds());
+            var report = report(span, syncMode, version);
             for (var title : OURS) add(report, title, ofTitle(costs, title));
             add(report, "all of ours, each node", together(costs));
             for (var title : IDLE) add(report, title, ofTitle(costs, title));
             return report;
         }
+    }
+
+    /** Measures a cluster of this build and one of another during the same seconds, so both meet the same noise. */
+    public static Report compare(Duration span, String syncMode, String version, Path beside) {
+        try (var ours = Cluster.of(3).version(version).syncMode(syncMode).untraced().start();
+                var theirs = Cluster.of(3).version(version).syncMode(syncMode).untraced().build(beside).start()) {
+            ours.awaitWhole();
+            theirs.awaitWhole();
+            var before = look(theirs);
+            long start = System.nanoTime();
+            var ourCosts = ofEachNode(ours, span);
+            var theirCosts = together(costs(before, look(theirs), (System.nanoTime() - start) / 1e9));
+
+            var report = report(span, syncMode, version);
+            add(report, "all of ours, each node", ourCosts);
+            add(report, "the same with " + beside, theirCosts);
+            return report;
+        }
+    }
+
+    private static Report report(Duration span, String syncMode, String version) {
+        var report = new Report("footprint", version);
+        report.condition("seconds", span.toSeconds());
+        report.condition("sync_mode", syncMode);
+        return report;
     }
 
     /** What all of our workers cost on each node of a cluster that is left alone for this time. */

@@ -155,9 +155,19 @@ public final class BenchCommand {
         @Option(names = "--seconds", paramLabel = "N", defaultValue = "60")
         private int seconds;
 
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
+                description = "off, quorum or quorum_available")
+        private String syncMode;
+
+        @Option(names = "--beside", paramLabel = "BUILD",
+                description = "the folder build of another release, whose cluster is measured at the same time")
+        private Path beside;
+
         @Override
         Report measure() {
-            return FootprintBench.run(Duration.ofSeconds(seconds), version);
+            var span = Duration.ofSeconds(seconds);
+            return beside == null ? FootprintBench.run(span, syncMode, version)
+                    : FootprintBench.compare(span, syncMode, version, beside);
         }
     }
 
