@@ -5,9 +5,6 @@
 #include "postgres.h"
 #include "base/compat.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
@@ -16,70 +13,7 @@
 
 #include "rejoin/lost_wal.h"
 #include "wal/wal_position.h"
-
-typedef struct Segments
-{
-	TimeLineID timeline;
-	XLogSegNo number; /* of the file that is open */
-	int file;
-} Segments;
-
-static int
-read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr record, char *out)
-{
-	Segments *segments = reader->private_data;
-	XLogSegNo number;
-
-	XLByteToSeg(page, number, wal_segment_size);
-	if (segments->file < 0 || segments->number != number)
-	{
-		if (segments->file >= 0)
-			close(segments->file);
-		segments->file = pgr_wal_open(segments->timeline, page, O_RDONLY);
-		segments->number = number;
-	}
-	reader->seg.ws_tli = segments->timeline;
-	if (segments->file < 0 ||
-		pread(segments->file, out, XLOG_BLCKSZ, XLogSegmentOffset(page, wal_segment_size)) != (ssize_t) XLOG_BLCKSZ)
-		return -1;
-	return XLOG_BLCKSZ;
-}
-
-static XLogReaderState *
-begin(TimeLineID timeline, XLogRecPtr at, const ControlFileData *control)
-{
-	XLogReaderRoutine routine = {.page_read = read_page};
-	Segments *segments = palloc(sizeof(Segments));
-	XLogReaderState *reader;
-
-	segments->timeline = timeline;
-	segments->file = -1;
-	reader = XLogReaderAllocate(wal_segment_size, NULL, &routine, segments);
-	if (reader == NULL)
-		ereport(FATAL, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
-	reader->system_identifier = control->system_identifier;
-	XLogBeginRead(reader, pgr_wal_record_after(at));
-	return reader;
-}
-
-static void
-end(XLogReaderState *reader)
-{
-	Segments *segments = reader->private_data;
-
-	if (segments->file >= 0)
-		close(segments->file);
-	pfree(segments);
-	XLogReaderFree(reader);
-}
-
-static bool
-next(XLogReaderState *reader)
-{
-	char *why;
-
-	return XLogReadRecord(reader, &why) != NULL;
-}
+#include "wal/wal_reader.h"
 
 static void
 note_ended(PgrLostWal *lost, TransactionId transaction, int n, const TransactionId *children)
@@ -157,12 +91,12 @@ bool
 pgr_lost_wal_read(TimeLineID timeline, XLogRecPtr fork, const ControlFileData *control, PgrLostWal *lost)
 {
 	HASHCTL sizes = {.keysize = sizeof(PgrBlockName), .entrysize = sizeof(PgrLostBlock), .hcxt = CurrentMemoryContext};
-	XLogReaderState *reader = begin(timeline, fork, control);
+	XLogReaderState *reader = pgr_wal_reader_begin(timeline, fork, control->system_identifier);
 
 	memset(lost, 0, sizeof(*lost));
 	lost->fork = lost->end = fork;
 	lost->blocks = hash_create("blocks behind the fork", 1024, &sizes, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
-	while (lost->hindrance == PGR_NOTHING_HINDERS && next(reader))
+	while (lost->hindrance == PGR_NOTHING_HINDERS && pgr_wal_reader_next(reader))
 	{
 		PgrLostRecord record = {.manager = XLogRecGetRmid(reader), .info = XLogRecGetInfo(reader)};
 
@@ -173,7 +107,7 @@ pgr_lost_wal_read(TimeLineID timeline, XLogRecPtr fork, const ControlFileData *c
 		lost->hindrance = pgr_retract_record_hinders(&record);
 		lost->end = reader->EndRecPtr;
 	}
-	end(reader);
+	pgr_wal_reader_end(reader);
 	return lost->end != fork;
 }
 
@@ -182,11 +116,11 @@ pgr_wal_end_behind(TimeLineID timeline, XLogRecPtr fork, const ControlFileData *
 {
 	/* Between a fork and a later checkpoint WAL may be missing. */
 	XLogRecPtr last = Max(fork, control->checkPointCopy.redo);
-	XLogReaderState *reader = begin(timeline, last, control);
+	XLogReaderState *reader = pgr_wal_reader_begin(timeline, last, control->system_identifier);
 
-	while (next(reader))
+	while (pgr_wal_reader_next(reader))
 		last = reader->EndRecPtr;
-	end(reader);
+	pgr_wal_reader_end(reader);
 	return last;
 }
 
@@ -211,12 +145,13 @@ note_restored(XLogReaderState *reader, const PgrLostWal *lost)
 void
 pgr_common_wal_read(const ControlFileData *control, PgrLostWal *lost, PgrRetractFacts *facts)
 {
-	XLogReaderState *reader = begin(facts->timeline, control->checkPointCopy.redo, control);
+	XLogReaderState *reader =
+		pgr_wal_reader_begin(facts->timeline, control->checkPointCopy.redo, control->system_identifier);
 	XLogRecPtr first_lost = pgr_wal_record_after(facts->fork);
 	XLogRecPtr at = InvalidXLogRecPtr;
 
 	facts->next_oid = control->checkPointCopy.nextOid;
-	while (at < first_lost && next(reader))
+	while (at < first_lost && pgr_wal_reader_next(reader))
 	{
 		uint8 operation = XLogRecGetInfo(reader) & ~XLR_INFO_MASK;
 
@@ -229,5 +164,5 @@ pgr_common_wal_read(const ControlFileData *control, PgrLostWal *lost, PgrRetract
 		at = pgr_wal_record_after(reader->EndRecPtr);
 	}
 	facts->is_complete = at == first_lost;
-	end(reader);
+	pgr_wal_reader_end(reader);
 }

@@ -11,6 +11,9 @@
  * Another one has all of it if that end is in its history, and the same bytes
  * lie before it.  The newest piece must be there; older ones count as far as
  * they are.
+ *
+ * The word "commits" in place of the digests asks the reverse: whether WAL with
+ * that end has all commits of this server.
  */
 #include "postgres.h"
 #include "base/compat.h"
@@ -32,6 +35,7 @@
 #include "base/guard.h"
 #include "base/text.h"
 #include "wal/comparison.h"
+#include "wal/later_commits.h"
 #include "wal/standby_signal.h"
 
 #define PIECES 5
@@ -286,6 +290,12 @@ pgr_wal_has_all(const char *summary, char *words, size_t size)
 	to = ((uint64) high) << 32 | low;
 	if (!is_in_history(timeline, to, words, size))
 		return false;
+	if (strcmp(copy + digests, " commits") == 0)
+	{
+		words[0] = '\0';
+		return pgr_wal_has_no_commit_after(timeline, to) ||
+			   pgr_fail(words, size, "may have a commit after %X/%X", LSN_FORMAT_ARGS(to));
+	}
 	expected = strtok_r(copy + digests, " ", &rest);
 	for (int i = 0; i < PIECES && expected != NULL && !XLogRecPtrIsInvalid(to); i++)
 	{

@@ -16,7 +16,10 @@
  */
 extern bool pgr_wal_sum_up(bool keeps_data, char *words, size_t size);
 
-/* Whether all that was summed up is here; otherwise "words" say what is not. */
+/*
+ * Whether all that was summed up is here; otherwise "words" say what is not.  For a summary that ends in "commits":
+ * whether there is no commit here after its end.
+ */
 extern bool pgr_wal_has_all(const char *summary, char *words, size_t size);
 
 #endif /* PGR_COMPARISON_H */

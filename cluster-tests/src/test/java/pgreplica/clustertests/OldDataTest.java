@@ -91,7 +91,7 @@ class OldDataTest {
 
     /** "A node lost its data" of docs/troubleshooting.md. Rule 95 needs standbys that run when the primary stops. */
     @ParameterizedTest
-    @CsvSource({"95, state", "97, state", "97, identity"})
+    @CsvSource({"95, state", "97, state", "97, identity", "95, both", "97, both"})
     @Guards(P16)
     void aLastPrimaryWithoutItsStateDirectoryKeepsItsCommitsForAdoption(int rule, String lost) throws IOException {
         try (var cluster = Cluster.of(3).start()) {
@@ -101,8 +101,7 @@ class OldDataTest {
             primary.sql("create table orders as select generate_series(1, 100)");
             if (rule == 97) standbys.forEach(Node::kill);
             primary.stop();
-            if (lost.equals("state")) primary.wipeState();
-            else Files.delete(primary.files().data().resolve("pg_replica.identity"));
+            lose(primary, lost);
             Files.writeString(primary.files().hba(), rules);
             if (rule == 97) standbys.forEach(Node::start);
             awaitRule(standbys.getFirst(), rule);
@@ -117,20 +116,20 @@ class OldDataTest {
 
     @Test
     @Guards(P11)
-    void aLastPrimaryWithoutStateAndIdentityIsReplacedAndKeepsItsData() throws IOException {
+    void aLastPrimaryWithoutStateAndIdentityKeepsItsDataIfTheLossIsAccepted() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var rules = lockOutTheStandbys(primary);
             primary.sql("create table orders as select generate_series(1, 100)");
             cluster.others(primary).forEach(Node::kill);
             primary.stop();
-            primary.wipeState();
-            Files.delete(primary.files().data().resolve("pg_replica.identity"));
+            lose(primary, "both");
             Files.writeString(primary.files().hba(), rules);
             cluster.startAll();
 
+            awaitRule(primary, 97);
+            cluster.others(primary).getFirst().sql("select pg_replica.failover(allow_loss => true)");
             assertThat(cluster.awaitPrimary()).isNotEqualTo(primary);
-            primary.awaitAccepting(LIMIT);
             var reason = "select reason from pg_replica.status()";
             Await.condition("the former primary has compared its WAL", LIMIT,
                     () -> primary.sql(reason).toString().contains("is not known to have all of it"),
@@ -139,24 +138,59 @@ class OldDataTest {
         }
     }
 
-    @Test
+    /** With an archive, PostgreSQL writes the shutdown checkpoint into a new segment. */
+    @ParameterizedTest
+    @CsvSource({"state, off", "identity, off", "both, on"})
     @Guards(P11)
-    void anOperatorEndsTheWaitForTheShutdownCheckpointOfAPrimaryWithoutItsStateDirectory() {
-        try (var cluster = Cluster.of(3).start()) {
+    void aLastPrimaryWhoseFurtherWalHasNoCommitIsNotWaitedFor(String lost, String archive) throws IOException {
+        try (var cluster = Cluster.of(3).set("archive_mode", archive).set("archive_command", "true")
+                .set("autovacuum", "off").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(primary);
             primary.sql("create table orders as select generate_series(1, 100)");
             standbys.forEach(standby -> Checks.awaitReceived(standby, primary));
             standbys.forEach(Node::stop);
             primary.stop();
+            lose(primary, lost);
+            cluster.startAll();
+
+            assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("100");
+        }
+    }
+
+    /** The node cannot see the commit in the second case, and must not conclude that there is none. */
+    @ParameterizedTest
+    @ValueSource(strings = {"prepared", "in a removed segment"})
+    @Guards(P16)
+    void aLastPrimaryIsWaitedForAsLongAsItsFurtherWalMayHaveACommit(String commit) throws IOException {
+        try (var cluster = Cluster.of(3).set("max_prepared_transactions", "2").set("autovacuum", "off")
+                .set("pg_replica.last_primary_wait", "15s").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(primary);
+            primary.sql("create table orders (id int)");
+            standbys.forEach(standby -> Checks.awaitReceived(standby, primary));
+            var rules = lockOutTheStandbys(primary);
+            primary.sql("select pg_switch_wal()");
+            boolean prepared = commit.equals("prepared");
+            primary.sql("begin; insert into orders values (1); " + (prepared ? "prepare transaction 'p'" : "commit"));
+            var segment = primary.sql("select pg_walfile_name(pg_switch_wal())").single();
+            standbys.forEach(Node::kill);
+            primary.stop();
             primary.wipeState();
+            if (!prepared) Files.delete(primary.files().data().resolve("pg_wal").resolve(segment));
+            Files.writeString(primary.files().hba(), rules);
+            long started = System.nanoTime();
             cluster.startAll();
 
             awaitRule(primary, 97);
-            standbys.getFirst().sql("select pg_replica.failover(allow_loss => true)");
-            assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
-                    .isEqualTo("100");
+            cluster.awaitPrimary();
+            assertThat(Duration.ofNanos(System.nanoTime() - started)).isGreaterThan(Duration.ofSeconds(15));
         }
+    }
+
+    private static void lose(Node node, String lost) throws IOException {
+        if (!lost.equals("identity")) node.wipeState();
+        if (!lost.equals("state")) Files.delete(node.files().data().resolve("pg_replica.identity"));
     }
 
     @ParameterizedTest

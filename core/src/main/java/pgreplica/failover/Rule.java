@@ -18,6 +18,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
     public static final int PRIMARY_RECOVERS = 80;
     public static final int REPORTS_MISSING = 90;
     public static final int OLD_DATA = 95;
+    public static final int LAST_PRIMARY = 97;
 
     public static final List<Rule> ALL = List.of(
             new Rule(10, v -> !v.ownTermCommitted(), Decision.WAIT,
@@ -96,7 +97,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "the nodes that answer have old data",
                     "a node with more WAL is waited for; failover(allow_loss => true) accepts the data loss",
                     v -> v.oldData().orElse("")),
-            new Rule(97, v -> v.awaitedPrimary().isPresent() && hasCandidate(v), Decision.WAIT,
+            new Rule(LAST_PRIMARY, v -> v.awaitedPrimary().isPresent() && hasCandidate(v), Decision.WAIT,
                     "the nodes that answer have started since they followed the last primary",
                     "the last primary may have more WAL, and is waited for up to last_primary_wait; "
                             + "failover(allow_loss => true) does without",

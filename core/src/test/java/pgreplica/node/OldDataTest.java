@@ -261,6 +261,33 @@ class OldDataTest {
     }
 
     @Test
+    void aLastPrimaryWithoutItsStateIsNotWaitedForIfItsFurtherWalHasNoCommit() {
+        bootTheStandbys();
+        cluster.member("n1").bytesWithoutCommit = cluster.member("n1").end.bytesAfter(cluster.member("n2").end);
+        bootThePrimaryWithoutItsState();
+        assertThat(cluster.open()).isPresent();
+    }
+
+    @Test
+    void aLastPrimaryThatDoesNotAnswerTheQuestionAboutItsCommitsIsWaitedFor() {
+        bootTheStandbys();
+        cluster.member("n1").bytesWithoutCommit = Long.MAX_VALUE;
+        cluster.member("n1").comparesNothing = true;
+        bootThePrimaryWithoutItsState();
+        assertThat(whyNoPrimary("n3")).contains("rule 97");
+    }
+
+    @Test
+    void aLastPrimaryWithoutStateAndIdentityIsWaitedForAndCanBeAdopted() {
+        bootTheStandbys();
+        cluster.member("n1").identity = DataIdentity.NONE;
+        bootThePrimaryWithoutItsState();
+        assertThat(whyNoPrimary("n3")).contains("rule 97");
+        cluster.give("n1", new Event.Requested(7, new Request.Adopt(Optional.empty(), Timeline.NONE)));
+        assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().toString()).contains("would adopt");
+    }
+
+    @Test
     void aLastPrimaryWithoutItsStateAlsoWaitsWhenItLeads() {
         bootTheStandbys();
         bootThePrimaryWithoutItsState();

@@ -94,6 +94,8 @@ final class SmallCluster {
         /** Behaves like a release that does not answer questions about its WAL. */
         boolean comparesNothing;
         boolean cannotReadWal;
+        /** The length of the WAL after its last commit. */
+        long bytesWithoutCommit;
         String collation = "libc 2.36";
         long systemIdentifier;
         DataIdentity identity = DataIdentity.NONE;
@@ -417,6 +419,8 @@ final class SmallCluster {
             return new Summary(member.timeline, member.end, "2026-01-31T12:00:00Z", member.wasPrimary, member.keepsData,
                     content);
         }
+        if (summary.get().asksForCommits() && member.end.bytesAfter(summary.get().end()) <= member.bytesWithoutCommit)
+            return new WalFinding.Contained();
         return summary.get().digests().equals(content) ? new WalFinding.Contained()
                 : new WalFinding.Refused("has other WAL there");
     }

@@ -124,6 +124,8 @@ final class Wal {
 
     /** Whether all that another server has summed up is here. */
     WalFinding compare(Summary summary) {
+        // Any simulated record may be a commit, and the question is put only to a server that has more records.
+        if (summary.asksForCommits()) return new WalFinding.Refused("may have a commit after " + summary.end());
         for (var piece : pieces) {
             boolean holds = piece.branch().id() == Long.parseLong(summary.digests());
             if (holds && piece.end() >= summary.end().value()) return new WalFinding.Contained();

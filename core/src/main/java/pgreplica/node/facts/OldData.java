@@ -13,6 +13,9 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.CommitsEnd;
+import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.WalFinding;
+import pgreplica.node.message.WalFinding.Summary;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Payload;
 
@@ -60,7 +63,7 @@ public final class OldData {
     public static Optional<NodeId> unheardPrimary(Turn turn) {
         var last = turn.cluster.lastServing();
         if (last.isEmpty()) return Optional.empty();
-        if (hasLostItsData(turn, last.get().node()) && !mayLoseWalToAClone(turn, last.get())) return Optional.empty();
+        if (hasLostItsData(turn, last.get().node()) && !mayHaveMoreCommits(turn, last.get())) return Optional.empty();
         for (var report : reports(turn).entrySet()) {
             var node = report.getKey();
             boolean knows = node.equals(last.get().node()) || hasFollowed(turn, node, last.get().timeline())
@@ -72,25 +75,58 @@ public final class OldData {
     }
 
     /**
-     * A primary that is back without its state directory cannot be promoted, and the next primary clones it. If it may
-     * have WAL that no other node has, an operator needs the time to call {@code adopt()} there.
+     * A primary that is back without its state directory or identity file, or with a copy of its data, cannot be
+     * promoted. If it may have commits that no other node has, an operator needs the time to call {@code adopt()}.
      */
-    private static boolean mayLoseWalToAClone(Turn turn, Appointment primary) {
+    private static boolean mayHaveMoreCommits(Turn turn, Appointment primary) {
         if (turn.cluster.removed().contains(primary.node())) return false;
-        boolean here = primary.node().equals(turn.self());
-        var status = turn.peer(primary.node()).status();
-        var data = here ? OwnData.condition(turn) : status.get().data();
-        // Until it has the Raft log again, it takes its data for that of another cluster.
-        boolean unadmitted = !here && data == DataCondition.STRANGER
-                && status.get().systemIdentifier() == turn.cluster.founding().get().systemIdentifier();
-        if (data != DataCondition.UNEXPLAINED && !unadmitted) return false;
+        var status = OwnStatus.of(turn, primary.node());
+        boolean mayBeItsData = switch (status.data()) {
+            case UNEXPLAINED, UNCLAIMED, RESTORED -> true;
+            // Until it has the Raft log again, it takes its data for that of another cluster.
+            case STRANGER -> !primary.node().equals(turn.self());
+            case OURS, UNKNOWN, PRISTINE, WORKING, WITNESS, REMOVED -> false;
+        };
+        // A copy is reported before its system identifier has been read.
+        long system = status.systemIdentifier();
+        if (!mayBeItsData || system != 0 && system != turn.cluster.founding().get().systemIdentifier()) return false;
 
-        var its = here ? Optional.of(OwnData.report(turn)) : status.get().report();
-        if (its.isEmpty() || !its.get().endProven()) return true;
-        for (var other : reports(turn).values()) {
-            if (other.isValid() && other.compareProgress(its.get()) >= 0) return false;
+        var its = provenReport(turn, primary.node());
+        if (its.isEmpty()) return true;
+        if (bestReport(turn).filter(best -> best.compareProgress(its.get()) >= 0).isPresent()) return false;
+        var question = questionAboutCommits(turn, primary.node());
+        for (var asked : turn.questions.values()) {
+            boolean same = question.isPresent() && asked.node().equals(primary.node())
+                    && asked.summary().equals(question);
+            if (same && asked.answer().equals(Optional.of(new WalFinding.Contained()))) return false;
         }
         return its.get().timeline().equals(primary.timeline());
+    }
+
+    /**
+     * What to ask a last primary that cannot be promoted: whether the best other node has all its commits. Its further
+     * WAL may be just a shutdown checkpoint. Empty while the two cannot be compared.
+     */
+    public static Optional<Summary> questionAboutCommits(Turn turn, NodeId primary) {
+        if (!hasLostItsData(turn, primary)) return Optional.empty();
+        var timeline = provenReport(turn, primary).map(WalReport::timeline);
+        return bestReport(turn).filter(best -> best.endProven() && timeline.equals(Optional.of(best.timeline())))
+                .map(best -> Summary.askingForCommits(best.timeline(), best.end()));
+    }
+
+    private static Optional<WalReport> provenReport(Turn turn, NodeId node) {
+        var report = node.equals(turn.self()) ? Optional.of(OwnData.report(turn))
+                : turn.peer(node).status().flatMap(NodeStatus::report);
+        return report.filter(WalReport::endProven);
+    }
+
+    private static Optional<WalReport> bestReport(Turn turn) {
+        Optional<WalReport> best = Optional.empty();
+        for (var report : reports(turn).values()) {
+            if (report.isValid() && (best.isEmpty() || report.compareProgress(best.get()) > 0))
+                best = Optional.of(report);
+        }
+        return best;
     }
 
     /** Whether the report has all commits of a stopped primary, or is of a later promotion, which outranks it (A2). */

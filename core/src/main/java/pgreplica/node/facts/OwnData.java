@@ -54,6 +54,7 @@ public final class OwnData {
         // but they leave UNCLAIMED data alone.
         boolean neverOurs = identity.equals(DataIdentity.NONE)
                 && (kept || turn.instance.identity().equals(DataIdentity.NONE));
+        if (neverOurs && !observed.pristine() && wasLastPrimary(turn)) return DataCondition.RESTORED;
         if (neverOurs) return givenUp ? DataCondition.PRISTINE : DataCondition.UNCLAIMED;
         boolean known = identity.incarnation() != 0 && identity.equals(turn.instance.identity());
         boolean explained = turn.instance.explained().contains(observed.timeline());
@@ -61,6 +62,16 @@ public final class OwnData {
         boolean wentOnAlone = known && turn.instance.floor().isAfter(Lsn.ZERO) && wasPromotedByHand(turn);
         if (wentOnAlone) return DataCondition.UNCLAIMED;
         return known && explained ? DataCondition.OURS : DataCondition.UNEXPLAINED;
+    }
+
+    /**
+     * Whether the data is on this node's timeline as primary, and no successor is appointed. Without an identity it
+     * cannot be told from a restored copy, and an operator may adopt it like one.
+     */
+    private static boolean wasLastPrimary(Turn turn) {
+        return turn.cluster.following() == Following.NO && turn.cluster.latest()
+                .filter(last -> last.node().equals(turn.self()) && last.timeline().equals(turn.observed.timeline()))
+                .isPresent();
     }
 
     /** Whether the cluster that this one follows has the timeline of the data here, as after a copy from there. */

@@ -21,6 +21,7 @@ import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.server.OwnServer;
+import pgreplica.node.server.WalComparison;
 import pgreplica.node.state.Leadership;
 import pgreplica.node.state.PendingOperation;
 import pgreplica.node.state.Syncing;
@@ -95,6 +96,7 @@ public final class Leading {
         switch (rule.decision()) {
             case WAIT -> {
                 if (rule.id() == Rule.PROMOTION_RUNS) promoteIfAppointed(turn);
+                if (rule.id() == Rule.LAST_PRIMARY) WalComparison.askForCommits(turn, view.awaitedPrimary().get());
             }
             case SERVE -> {
                 turn.leadership = turn.leadership.leading(turn.leadership.sinceMillis(), false); // It has taken over.

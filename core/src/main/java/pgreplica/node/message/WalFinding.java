@@ -12,9 +12,23 @@ public sealed interface WalFinding {
      * @param digests        of the last pieces of its WAL; only a host reads them
      */
     record Summary(Timeline timeline, Lsn end, String checkpointTime, boolean wasPrimary, boolean keepsData,
-            String digests) implements WalFinding {}
+            String digests) implements WalFinding {
+        private static final String COMMITS = "commits";
 
-    /** All WAL of the summary is here, too. */
+        /**
+         * Asks whether WAL that ends here has all commits of the server that is asked. Releases before 1.4.0 take the
+         * last word for a digest that differs, and refuse.
+         */
+        public static Summary askingForCommits(Timeline timeline, Lsn end) {
+            return new Summary(timeline, end, "-", false, false, COMMITS);
+        }
+
+        public boolean asksForCommits() {
+            return digests.equals(COMMITS);
+        }
+    }
+
+    /** All WAL of the summary is here, too. If it asked for commits: there is none here after its end. */
     record Contained() implements WalFinding {}
 
     record Refused(String why) implements WalFinding {}

@@ -9,6 +9,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
@@ -57,6 +58,12 @@ public final class WalComparison {
         return equal || !wasPrimary(turn, node) ? new Result(true, "")
                 : new Result(false, holder + " went on after " + facts.replayed()
                         + " on timeline " + facts.timeline() + ", where " + node + " ends, which was a primary itself");
+    }
+
+    /** Asks the awaited last primary whether it has commits that the others lack; {@link OldData} reads the answer. */
+    public static void askForCommits(Turn turn, NodeId primary) {
+        var question = OldData.questionAboutCommits(turn, primary);
+        if (question.isPresent()) ask(turn, primary, question);
     }
 
     /** Whether the server was a primary before it became a node, as far as that is known. */
