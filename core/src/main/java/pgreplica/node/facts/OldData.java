@@ -80,15 +80,16 @@ public final class OldData {
      */
     private static boolean mayHaveMoreCommits(Turn turn, Appointment primary) {
         if (turn.cluster.removed().contains(primary.node())) return false;
-        var status = OwnStatus.of(turn, primary.node());
-        boolean mayBeItsData = switch (status.data()) {
+        boolean here = primary.node().equals(turn.self());
+        var status = turn.peer(primary.node()).status();
+        boolean mayBeItsData = switch (here ? OwnData.condition(turn) : status.get().data()) {
             case UNEXPLAINED, UNCLAIMED, RESTORED -> true;
             // Until it has the Raft log again, it takes its data for that of another cluster.
-            case STRANGER -> !primary.node().equals(turn.self());
+            case STRANGER -> !here;
             case OURS, UNKNOWN, PRISTINE, WORKING, WITNESS, REMOVED -> false;
         };
         // A copy is reported before its system identifier has been read.
-        long system = status.systemIdentifier();
+        long system = here ? turn.observed.systemIdentifier() : status.get().systemIdentifier();
         if (!mayBeItsData || system != 0 && system != turn.cluster.founding().get().systemIdentifier()) return false;
 
         var its = provenReport(turn, primary.node());
