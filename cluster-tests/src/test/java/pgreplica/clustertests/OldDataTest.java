@@ -158,36 +158,6 @@ class OldDataTest {
         }
     }
 
-    /** The node cannot see the commit in the second case, and must not conclude that there is none. */
-    @ParameterizedTest
-    @ValueSource(strings = {"prepared", "in a removed segment"})
-    @Guards(P16)
-    void aLastPrimaryIsWaitedForAsLongAsItsFurtherWalMayHaveACommit(String commit) throws IOException {
-        try (var cluster = Cluster.of(3).set("max_prepared_transactions", "2").set("autovacuum", "off")
-                .set("pg_replica.last_primary_wait", "15s").start()) {
-            var primary = cluster.awaitWhole().awaitPrimary();
-            var standbys = cluster.others(primary);
-            primary.sql("create table orders (id int)");
-            standbys.forEach(standby -> Checks.awaitReceived(standby, primary));
-            var rules = lockOutTheStandbys(primary);
-            primary.sql("select pg_switch_wal()");
-            boolean prepared = commit.equals("prepared");
-            primary.sql("begin; insert into orders values (1); " + (prepared ? "prepare transaction 'p'" : "commit"));
-            var segment = primary.sql("select pg_walfile_name(pg_switch_wal())").single();
-            standbys.forEach(Node::kill);
-            primary.stop();
-            primary.wipeState();
-            if (!prepared) Files.delete(primary.files().data().resolve("pg_wal").resolve(segment));
-            Files.writeString(primary.files().hba(), rules);
-            long started = System.nanoTime();
-            cluster.startAll();
-
-            awaitRule(primary, 97);
-            cluster.awaitPrimary();
-            assertThat(Duration.ofNanos(System.nanoTime() - started)).isGreaterThan(Duration.ofSeconds(15));
-        }
-    }
-
     private static void lose(Node node, String lost) throws IOException {
         if (!lost.equals("identity")) node.wipeState();
         if (!lost.equals("state")) Files.delete(node.files().data().resolve("pg_replica.identity"));
@@ -212,7 +182,7 @@ class OldDataTest {
     }
 
     /** Returns the former text of pg_hba.conf. */
-    private static String lockOutTheStandbys(Node primary) throws IOException {
+    static String lockOutTheStandbys(Node primary) throws IOException {
         var rules = Files.readString(primary.files().hba());
         Files.writeString(primary.files().hba(), "host replication all all reject\n" + rules);
         primary.sql("select pg_reload_conf()");
@@ -222,7 +192,7 @@ class OldDataTest {
         return rules;
     }
 
-    private static void awaitRule(Node node, int rule) {
+    static void awaitRule(Node node, int rule) {
         node.awaitAccepting(LIMIT);
         Await.condition("check() on " + node + " names rule " + rule, LIMIT,
                 () -> whyNoPrimary(node).contains("rule " + rule + ": "), () -> whyNoPrimary(node));
