@@ -8,6 +8,7 @@ import static pgreplica.clustertests.Guarantee.P4;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -18,6 +19,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
 
 /** After a power failure or a stop, a standby with old data does not take the place of a primary that starts later. */
 @Tag("cluster")
@@ -108,6 +110,26 @@ class OldDataTest {
 
             primary.start();
             awaitRule(primary, rule);
+            primary.sql("select pg_replica.adopt('" + AdoptTest.awaitConsent(primary) + "')");
+            assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
+                    .isEqualTo("100");
+        }
+    }
+
+    @Test
+    @Guards(P16)
+    void aLastPrimaryWhoseDataWasCopiedAfterACrashKeepsItsCommitsForAdoption() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var rules = lockOutTheStandbys(primary);
+            primary.sql("create table orders as select generate_series(1, 100)");
+            cluster.killAll();
+            Files.writeString(primary.files().hba(), rules);
+            var original = Files.move(primary.files().data(), primary.files().home().resolve("original"));
+            Exec.run(List.of("cp", "-a", original.toString(), primary.files().data().toString()));
+            cluster.startAll();
+
+            awaitRule(primary, 97);
             primary.sql("select pg_replica.adopt('" + AdoptTest.awaitConsent(primary) + "')");
             assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
                     .isEqualTo("100");
