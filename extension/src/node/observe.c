@@ -194,6 +194,8 @@ look_at_standby(PgrObservation *out)
 		(received <= out->replayed_lsn || !pgr_wal_record_follows(out->replayed_lsn, received, received_on));
 	if (pgr_recovery_target_is_set())
 		out->end_of_wal_proven = pgr_recovery_target_is_reached();
+	if (pgr_config.restored && waits)
+		out->flags |= PGR_FLAG_ARCHIVE_ENDS;
 	/* A backup without its checkpoint would wait for WAL for ever.  A clone replaces such data. */
 	if (pg_atomic_read_u32(&pgr_work->lacks_checkpoint) != 0)
 		out->end_of_wal_proven = true;
@@ -477,7 +479,7 @@ pgr_observe(PgrObservation *out)
 		pgr_finding_get(PGR_FINDING_SESSIONS, out->failure, sizeof(out->failure));
 	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && pgr_sync_mode != PGR_SYNC_OFF)
 		pgr_finding_get(PGR_FINDING_RELOAD, out->failure, sizeof(out->failure));
-	out->flags = flags_now(out);
+	out->flags |= flags_now(out);
 }
 
 /* Unused bytes are zero, except behind the used entries of the two arrays. */

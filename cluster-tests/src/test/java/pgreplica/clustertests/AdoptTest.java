@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
+import static pgreplica.clustertests.Guarantee.P16;
 import static pgreplica.clustertests.Guarantee.P5;
 import static pgreplica.clustertests.Guarantee.P8;
 
@@ -18,6 +19,8 @@ import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -35,6 +38,7 @@ import pgreplica.harness.wire.SqlFailure;
 @Timeout(600)
 class AdoptTest {
     private static final String MOMENT = "2026-01-31 12:00:00+00";
+    private static final String FUTURE = "2999-01-01 00:00:00+00";
     private static final String ARCHIVE = "../../archive";
 
     @Test
@@ -70,6 +74,57 @@ class AdoptTest {
             recipes().get(3).with("db3-5c1e08a2", consent).followOn(cluster, node);
             assertAdopted(cluster, node, Integer.parseInt(present.substring(0, 8), 16));
             awaitArchived(cluster, present);
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    @Guards(P11)
+    @Tag("turn")
+    void aLastPrimaryWhoseRestoreRunsOutOfWalIsNotWaitedFor(boolean hasAnyWal) throws IOException {
+        try (var cluster = withArchive(Cluster.of(3).set("autovacuum", "off"))) {
+            var node = cluster.awaitPrimary();
+            takeBackup(cluster, node);
+            node.sql("create table orders as select generate_series(1, 100)");
+            cluster.others(node).forEach(standby -> Checks.awaitReceived(standby, node));
+            cluster.killAll();
+            if (!hasAnyWal) Exec.run(List.of("find", archive(cluster).toString(), "-name", "0000000?0*", "-delete"));
+            restorePlainly(cluster, node, FUTURE);
+            cluster.startAll();
+
+            assertThat(cluster.awaitPrimaryOtherThan(node).sql("select count(*) from orders").single())
+                    .isEqualTo("100");
+        }
+    }
+
+    @Test
+    @Guards(P16)
+    @Tag("turn")
+    void aLastPrimaryWhoseArchiveHasMoreCommitsIsWaitedForWhileItsTargetIsCorrected() throws IOException {
+        try (var cluster = withArchive(Cluster.of(3))) {
+            var node = cluster.awaitPrimary();
+            takeBackup(cluster, node);
+            OldDataTest.lockOutTheStandbys(node);
+            node.sql("create table orders as select generate_series(1, 100)");
+            var moment = node.sql("select clock_timestamp()").single();
+            node.sql("create table later ()");
+            awaitArchived(cluster, node.sql("select pg_walfile_name(pg_switch_wal())").single());
+            cluster.killAll();
+            restorePlainly(cluster, node, FUTURE);
+            cluster.startAll();
+
+            OldDataTest.awaitRule(node, 97);
+            for (int retry = 0; retry < 2; retry++)
+                node.awaitLog("waiting for WAL to become available", node.logMark(), Quorums.LIMIT);
+            assertThat(cluster.primary()).isEmpty();
+            assertThatThrownBy(() -> node.sql("select pg_replica.adopt()")).hasMessageContaining("not reached its");
+
+            node.stop();
+            restorePlainly(cluster, node, moment);
+            OldDataTest.awaitRule(node.start(), 97);
+            node.sql("select pg_replica.adopt('" + awaitConsent(node) + "')");
+            assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
+                    .isEqualTo("100");
         }
     }
 

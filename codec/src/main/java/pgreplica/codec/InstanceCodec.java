@@ -116,14 +116,16 @@ final class InstanceCodec {
                 | (flags.workUnfinished() ? Flag.WORK_PENDING : 0) | (flags.probeFailed() ? Flag.PROBE_FAILED : 0)
                 | (flags.noNewSessions() ? Flag.NO_SESSIONS : 0) | (flags.logBlocked() ? Flag.LOG_BLOCKED : 0)
                 | (flags.weakerCommits() ? Flag.WEAKER_COMMITS : 0) | (flags.restored() ? Flag.RESTORED : 0)
-                | (flags.upgraded() ? Flag.UPGRADED : 0) | (flags.keepsData() ? Flag.KEEPS_DATA : 0);
+                | (flags.upgraded() ? Flag.UPGRADED : 0) | (flags.keepsData() ? Flag.KEEPS_DATA : 0)
+                | (flags.archiveEnds() ? Flag.ARCHIVE_ENDS : 0);
     }
 
     private static Flags flagsOf(int bits) {
         var flags = new Flags((bits & Flag.REBUILT_STANDBY) != 0, (bits & Flag.NOT_CONSISTENT) != 0,
                 (bits & Flag.FSYNC_OFF) != 0, (bits & Flag.WORK_PENDING) != 0, (bits & Flag.PROBE_FAILED) != 0,
                 (bits & Flag.NO_SESSIONS) != 0, (bits & Flag.LOG_BLOCKED) != 0, (bits & Flag.WEAKER_COMMITS) != 0,
-                (bits & Flag.RESTORED) != 0, (bits & Flag.UPGRADED) != 0, (bits & Flag.KEEPS_DATA) != 0);
+                (bits & Flag.RESTORED) != 0, (bits & Flag.UPGRADED) != 0, (bits & Flag.KEEPS_DATA) != 0,
+                (bits & Flag.ARCHIVE_ENDS) != 0);
         if (flagBits(flags) != bits) throw new Malformed("unknown observation flags");
         return flags;
     }

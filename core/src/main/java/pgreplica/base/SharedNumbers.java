@@ -51,6 +51,8 @@ public final class SharedNumbers {
         int UPGRADED = 512;
         /** The server is a standby whose data was in use, and join() was called on it without discard. */
         int KEEPS_DATA = 1024;
+        /** The recovery of a restored backup waits for WAL that restore_command does not deliver. */
+        int ARCHIVE_ENDS = 2048;
     }
 
     /** What the event TaskDone is about. */

@@ -46,10 +46,11 @@ public record Observation(
      * @param restored       the server recovers from an archive, as an operator has asked it to
      * @param upgraded       the server has started with data that {@code pg_replica_upgrade} has just made
      * @param keepsData      it is a standby whose data was in use, and {@code join()} was called without discard
+     * @param archiveEnds    a restored backup waits for WAL that {@code restore_command} does not deliver
      */
     public record Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
-            boolean weakerCommits, boolean restored, boolean upgraded, boolean keepsData) {
+            boolean weakerCommits, boolean restored, boolean upgraded, boolean keepsData, boolean archiveEnds) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** With a server log that takes messages, and no weaker commits. */
@@ -64,7 +65,7 @@ public record Observation(
                 boolean probeFailed, boolean noNewSessions, boolean logBlocked, boolean weakerCommits,
                 boolean restored) {
             this(rebuiltStandby, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions,
-                    logBlocked, weakerCommits, restored, false, false);
+                    logBlocked, weakerCommits, restored, false, false, false);
         }
 
         public boolean ails() {

@@ -288,6 +288,28 @@ class OldDataTest {
     }
 
     @Test
+    void aRestoredLastPrimaryIsWaitedForUntilItsArchiveEnds() {
+        bootTheStandbys();
+        var restored = cluster.member("n1");
+        restored.identity = DataIdentity.NONE;
+        restored.end = cluster.member("n2").end;
+        restored.endProven = false;
+        restored.flags = restoring(false);
+        cluster.start("n1");
+        cluster.run(20_000);
+        assertThat(whyNoPrimary("n3")).contains("rule 97");
+
+        restored.flags = restoring(true);
+        cluster.run(5000);
+        assertThat(cluster.open()).isPresent();
+    }
+
+    private static Observation.Flags restoring(boolean archiveEnds) {
+        return new Observation.Flags(false, false, false, false, false, false, false, false, true, false, false,
+                archiveEnds);
+    }
+
+    @Test
     void aLastPrimaryWithoutItsStateAlsoWaitsWhenItLeads() {
         bootTheStandbys();
         bootThePrimaryWithoutItsState();

@@ -135,7 +135,8 @@ final class SmallCluster {
         void joinAndKeep() {
             pristine = true;
             keepsData = true;
-            flags = new Observation.Flags(false, false, false, false, false, false, false, false, false, false, true);
+            flags = new Observation.Flags(false, false, false, false, false, false, false, false, false, false, true,
+                    false);
         }
 
         Observation observation() {

@@ -113,8 +113,10 @@ public final class OwnData {
 
     public static WalReport report(Turn turn) {
         var observed = turn.observed;
+        // A restore that cannot reach its target must not be adopted, but no more WAL is to be expected from it.
+        boolean ranOut = observed.flags().archiveEnds() && condition(turn) == DataCondition.RESTORED;
         return new WalReport(voidReason(turn), observed.identity().incarnation(), observed.timeline(), end(turn),
-                observed.isPrimary() || observed.endOfWalProven(), observed.isPrimary());
+                observed.isPrimary() || observed.endOfWalProven() || ranOut, observed.isPrimary());
     }
 
     /** The end of the last complete record where it is known (B17), otherwise the end of what is flushed. */
