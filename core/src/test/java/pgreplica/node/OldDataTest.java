@@ -296,6 +296,9 @@ class OldDataTest {
         restored.endProven = false;
         restored.flags = restoring(false);
         cluster.start("n1");
+        for (var name : List.of("n1", "n2", "n3")) {
+            cluster.give(name, new Event.FailoverConfigured(100, 5000, -1, WAIT_MILLIS + 300_000));
+        }
         cluster.run(20_000);
         assertThat(whyNoPrimary("n3")).contains("rule 97");
 
