@@ -51,6 +51,7 @@
 
 #define FILE_INTERVAL_MS 1000
 #define CONTROL_INTERVAL_MS 100
+#define RESTORE_STALL_MS 30000
 
 /* Facts that are slow to find out are remembered here. */
 static struct
@@ -78,6 +79,8 @@ static struct
 		CONSENT_GIVEN
 	} consent;
 	bool keeps_data; /* the consent is that of a standby's join() without discard */
+	XLogRecPtr restored_to;
+	int64 restored_to_ms; /* when replay was first seen there */
 } known;
 
 /* The file is replaced, never written to. */
@@ -453,6 +456,18 @@ observe_server(void *argument)
 	out->pristine = is_pristine(out);
 }
 
+/* With a restore_command that hangs, or is slow to find nothing, the startup process is never seen to wait for WAL. */
+static bool
+restore_stalls(XLogRecPtr replayed)
+{
+	if (known.restored_to_ms == 0 || known.restored_to != replayed)
+	{
+		known.restored_to = replayed;
+		known.restored_to_ms = pgr_now_ms();
+	}
+	return pgr_now_ms() - known.restored_to_ms >= RESTORE_STALL_MS;
+}
+
 void
 pgr_observe(PgrObservation *out)
 {
@@ -471,6 +486,8 @@ pgr_observe(PgrObservation *out)
 	else if (pg_atomic_read_u32(&pgr_work->ended_on) != 0 && pg_atomic_read_u32(&pgr_work->work) == PGR_WORK_NONE)
 		out->phase = PGR_POSTGRES_STARTING;
 	(void) pgr_restart_failure_get(out->failure, sizeof(out->failure));
+	if (pgr_config.restored && (restore_stalls(out->replayed_lsn) || out->failure[0] != '\0'))
+		out->flags |= PGR_FLAG_ARCHIVE_ENDS;
 	if (out->failure[0] != '\0' && pgr_receiver_waits_for_room())
 		strlcat(out->failure, "; the disk of pg_wal is nearly full, so no more WAL is received", sizeof(out->failure));
 	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && !pgr_wal_room_for_promotion())

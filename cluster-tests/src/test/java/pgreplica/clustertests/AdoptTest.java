@@ -12,6 +12,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -20,7 +21,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.CsvSource;
 
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -78,10 +79,10 @@ class AdoptTest {
     }
 
     @ParameterizedTest
-    @ValueSource(booleans = {true, false})
+    @CsvSource({"true,", "false,", "true, sleep 3; false", "false, no-such-program"})
     @Guards(P11)
     @Tag("turn")
-    void aLastPrimaryWhoseRestoreRunsOutOfWalIsNotWaitedFor(boolean hasAnyWal) throws IOException {
+    void aLastPrimaryWhoseRestoreRunsOutOfWalIsNotWaitedFor(boolean hasAnyWal, String command) throws IOException {
         try (var cluster = withArchive(Cluster.of(3).set("autovacuum", "off"))) {
             var node = cluster.awaitPrimary();
             takeBackup(cluster, node);
@@ -90,8 +91,14 @@ class AdoptTest {
             cluster.killAll();
             if (!hasAnyWal) Exec.run(List.of("find", archive(cluster).toString(), "-name", "0000000?0*", "-delete"));
             restorePlainly(cluster, node, FUTURE);
+            if (command != null) {
+                Files.writeString(node.files().data().resolve("postgresql.auto.conf"),
+                        "restore_command = '" + command + "'\n", StandardOpenOption.APPEND);
+            }
             cluster.startAll();
 
+            Await.condition("a standby is promoted before last_primary_wait ends", Duration.ofMinutes(2),
+                    () -> cluster.primary().isPresent(), cluster::describe);
             assertThat(cluster.awaitPrimaryOtherThan(node).sql("select count(*) from orders").single())
                     .isEqualTo("100");
         }
