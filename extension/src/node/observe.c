@@ -486,7 +486,8 @@ pgr_observe(PgrObservation *out)
 	else if (pg_atomic_read_u32(&pgr_work->ended_on) != 0 && pg_atomic_read_u32(&pgr_work->work) == PGR_WORK_NONE)
 		out->phase = PGR_POSTGRES_STARTING;
 	(void) pgr_restart_failure_get(out->failure, sizeof(out->failure));
-	if (pgr_config.restored && (restore_stalls(out->replayed_lsn) || out->failure[0] != '\0'))
+	out->flags |= flags_now(out);
+	if ((out->flags & PGR_FLAG_RESTORED) != 0 && (restore_stalls(out->replayed_lsn) || out->failure[0] != '\0'))
 		out->flags |= PGR_FLAG_ARCHIVE_ENDS;
 	if (out->failure[0] != '\0' && pgr_receiver_waits_for_room())
 		strlcat(out->failure, "; the disk of pg_wal is nearly full, so no more WAL is received", sizeof(out->failure));
@@ -496,7 +497,6 @@ pgr_observe(PgrObservation *out)
 		pgr_finding_get(PGR_FINDING_SESSIONS, out->failure, sizeof(out->failure));
 	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && pgr_sync_mode != PGR_SYNC_OFF)
 		pgr_finding_get(PGR_FINDING_RELOAD, out->failure, sizeof(out->failure));
-	out->flags |= flags_now(out);
 }
 
 /* Unused bytes are zero, except behind the used entries of the two arrays. */

@@ -125,8 +125,7 @@ class OldDataTest {
             primary.sql("create table orders as select generate_series(1, 100)");
             cluster.killAll();
             Files.writeString(primary.files().hba(), rules);
-            var original = Files.move(primary.files().data(), primary.files().home().resolve("original"));
-            Exec.run(List.of("cp", "-a", original.toString(), primary.files().data().toString()));
+            replaceDataByACopy(primary);
             cluster.startAll();
 
             awaitRule(primary, 97);
@@ -134,6 +133,28 @@ class OldDataTest {
             assertThat(cluster.awaitWhole().awaitPrimary().sql("select count(*) from orders").single())
                     .isEqualTo("100");
         }
+    }
+
+    @Test
+    @Guards(P11)
+    void aLastPrimaryWhoseDataWasCopiedWithoutItsWalIsNotWaitedFor() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("create table orders as select generate_series(1, 100)");
+            cluster.others(primary).forEach(standby -> Checks.awaitReceived(standby, primary));
+            cluster.killAll();
+            replaceDataByACopy(primary);
+            Exec.run(List.of("find", primary.files().data() + "/pg_wal", "-name", "0*", "-delete"));
+            cluster.startAll();
+
+            assertThat(cluster.awaitPrimaryOtherThan(primary).sql("select count(*) from orders").single())
+                    .isEqualTo("100");
+        }
+    }
+
+    private static void replaceDataByACopy(Node node) throws IOException {
+        var original = Files.move(node.files().data(), node.files().home().resolve("original"));
+        Exec.run(List.of("cp", "-a", original.toString(), node.files().data().toString()));
     }
 
     @Test

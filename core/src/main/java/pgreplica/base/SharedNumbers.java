@@ -51,7 +51,7 @@ public final class SharedNumbers {
         int UPGRADED = 512;
         /** The server is a standby whose data was in use, and join() was called on it without discard. */
         int KEEPS_DATA = 1024;
-        /** The recovery of a restored backup has run out of WAL, has failed, or has stalled. */
+        /** The recovery of restored or copied data has run out of WAL, has failed, or has stalled. */
         int ARCHIVE_ENDS = 2048;
     }
 

@@ -46,7 +46,7 @@ public record Observation(
      * @param restored       the server recovers from an archive, as an operator has asked it to
      * @param upgraded       the server has started with data that {@code pg_replica_upgrade} has just made
      * @param keepsData      it is a standby whose data was in use, and {@code join()} was called without discard
-     * @param archiveEnds    the recovery of a restored backup has run out of WAL, has failed, or has stalled
+     * @param archiveEnds    the recovery of restored or copied data has run out of WAL, has failed, or has stalled
      */
     public record Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
