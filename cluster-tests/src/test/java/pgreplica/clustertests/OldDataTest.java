@@ -152,6 +152,31 @@ class OldDataTest {
         }
     }
 
+    /** The wait is longer than the 30 election timeouts after which rule 50 gives a promotion up. */
+    @Test
+    @Guards(P4)
+    void theLeaderThatHasWaitedForTheLastPrimaryCompletesItsPromotion() {
+        try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "1s").set("autovacuum", "off")
+                .set("pg_replica.last_primary_wait", "35s").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var ahead = cluster.others(primary).getFirst();
+            cluster.others(primary).getLast().kill();
+            // Only the node with these Raft entries can win the election.
+            primary.sql("select pg_replica.pause()");
+            primary.sql("select pg_replica.resume()");
+            primary.sql("create table orders as select generate_series(1, 100)");
+            Checks.awaitReceived(ahead, primary);
+            primary.kill();
+            ahead.kill();
+            cluster.others(primary).forEach(Node::start);
+
+            awaitRule(ahead, 97);
+            Await.condition("the wait ends", Duration.ofSeconds(70), () -> cluster.primary().isPresent(),
+                    cluster::describe);
+            assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("100");
+        }
+    }
+
     private static void replaceDataByACopy(Node node) throws IOException {
         var original = Files.move(node.files().data(), node.files().home().resolve("original"));
         Exec.run(List.of("cp", "-a", original.toString(), node.files().data().toString()));

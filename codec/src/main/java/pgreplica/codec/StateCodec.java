@@ -190,6 +190,7 @@ final class StateCodec {
         out.u32(leadership.rule());
         out.str(leadership.ruleText());
         out.bool(leadership.appointing());
+        out.i64(leadership.appointedMillis());
         out.bool(leadership.recordingFork());
         out.bool(leadership.lossAllowed());
     }

@@ -288,6 +288,27 @@ class OldDataTest {
     }
 
     @Test
+    void theWaitForTheLastPrimaryDoesNotCountAsPromotionTime() {
+        bootTheStandbys();
+        cluster.run(10_000);
+        assertThat(cluster.open()).isPresent();
+        assertThat(cluster.log).noneMatch(line -> line.contains("rule 50"));
+    }
+
+    @Test
+    void aPauseDoesNotCountAsPromotionTime() {
+        cluster.give("n1", request(7, "pause"));
+        cluster.run(1000);
+        cluster.kill("n1");
+        cluster.run(WAIT_MILLIS);
+        assertThat(cluster.open()).isEmpty();
+        cluster.give("n2", request(8, "resume"));
+        cluster.run(5000);
+        assertThat(cluster.open()).isPresent();
+        assertThat(cluster.log).noneMatch(line -> line.contains("rule 50"));
+    }
+
+    @Test
     void aRestoredLastPrimaryIsWaitedForUntilItsArchiveEnds() {
         bootTheStandbys();
         var restored = cluster.member("n1");

@@ -114,7 +114,9 @@ public final class LeaderView implements View {
     public boolean promotionOverdue() {
         // A primary that stops is no primary either, and may have been appointed long ago.
         if (turn.observed.phase() == Phase.STOPPING) return false;
-        long since = Math.max(turn.leadership.sinceMillis(), turn.operation.movedMillis());
+        // A leader may have waited for minutes before it appointed itself.
+        long began = Math.max(turn.leadership.sinceMillis(), turn.leadership.appointedMillis());
+        long since = Math.max(began, turn.operation.movedMillis());
         return isAppointedHere(turn)
                 && (turn.observed.fails() || turn.now - since > promotionPatience(turn));
     }

@@ -152,7 +152,7 @@ public final class Leading {
             var seen = peer.status().get().timeline();
             if (!timeline.isAfter(seen)) timeline = seen.next();
         }
-        turn.leadership = turn.leadership.proposing(true, false);
+        turn.leadership = turn.leadership.appointedAt(turn.now);
         Consensus.propose(turn, new ClusterCommand.Appoint(turn.self(), timeline, turn.observed.timeline(),
                 turn.settings.collation().versions(), turn.wallClockMillis(), reason(turn, view)));
         promoteIfAppointed(turn); // With one voter the entry is committed at once.

@@ -5,31 +5,40 @@ import pgreplica.base.Term;
 /**
  * What a node knows of its own leadership in one term. Proposals and requests of an earlier term are void.
  *
- * @param sinceMillis since when this node leads in it; 0 while it does not
- * @param toldToLead  the leader of the term before asked this node to take over
- * @param rule        the rule that decided last, so that a decision is logged once
- * @param appointing  this node proposed a reservation in this term: it appoints once
- * @param lossAllowed an operator accepts that acknowledged commits may be lost, and waits for the answer
+ * @param sinceMillis     since when this node leads in it; 0 while it does not
+ * @param toldToLead      the leader of the term before asked this node to take over
+ * @param rule            the rule that decided last, so that a decision is logged once
+ * @param appointing      this node proposed a reservation in this term: it appoints once
+ * @param lossAllowed     an operator accepts that acknowledged commits may be lost, and waits for the answer
+ * @param appointedMillis when it proposed that reservation; 0 before
  */
 public record Leadership(Term term, long sinceMillis, boolean toldToLead, int rule, String ruleText, boolean appointing,
-        boolean recordingFork, boolean lossAllowed) {
+        boolean recordingFork, boolean lossAllowed, long appointedMillis) {
     public static Leadership of(Term term, boolean toldToLead) {
-        return new Leadership(term, 0, toldToLead, 0, "", false, false, false);
+        return new Leadership(term, 0, toldToLead, 0, "", false, false, false, 0);
     }
 
     public Leadership leading(long since, boolean told) {
-        return new Leadership(term, since, told, rule, ruleText, appointing, recordingFork, lossAllowed);
+        return new Leadership(term, since, told, rule, ruleText, appointing, recordingFork, lossAllowed,
+                appointedMillis);
     }
 
     public Leadership withRule(int id, String text) {
-        return new Leadership(term, sinceMillis, toldToLead, id, text, appointing, recordingFork, lossAllowed);
+        return new Leadership(term, sinceMillis, toldToLead, id, text, appointing, recordingFork, lossAllowed,
+                appointedMillis);
     }
 
     public Leadership proposing(boolean appointment, boolean fork) {
-        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointment, fork, lossAllowed);
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointment, fork, lossAllowed,
+                appointedMillis);
+    }
+
+    public Leadership appointedAt(long now) {
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, true, false, lossAllowed, now);
     }
 
     public Leadership allowing(boolean loss) {
-        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, loss);
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, loss,
+                appointedMillis);
     }
 }
