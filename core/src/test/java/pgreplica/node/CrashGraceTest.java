@@ -44,19 +44,35 @@ class CrashGraceTest {
     }
 
     @Test
-    void theSecondWithinAMinuteIsNot() {
+    void theThirdWithinAMinuteIsNot() {
         var cluster = founded();
         cluster.run(60_000);
         crash(cluster);
         crash(cluster);
+        assertThat(cluster.open()).as("after the second").contains(N1);
+        crash(cluster);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent().isNotEqualTo(Optional.of(N1));
+    }
+
+    @Test
+    void theFirstCrashAfterARestartOfAllNodesIsWaitedFor() {
+        var cluster = founded();
+        cluster.members.keySet().forEach(node -> cluster.kill(node.name()));
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 0x100);
+        cluster.members.keySet().forEach(node -> cluster.start(node.name()));
+        cluster.run(6000);
+        assertThat(cluster.open()).as("after the restart").contains(N1);
+        crash(cluster);
+        assertThat(cluster.open()).as("after the crash").contains(N1);
     }
 
     @Test
     void aMinuteLaterTheGraceIsThereAgain() {
         var cluster = founded();
         crash(cluster);
+        crash(cluster);
         cluster.run(60_000);
+        crash(cluster);
         crash(cluster);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
     }

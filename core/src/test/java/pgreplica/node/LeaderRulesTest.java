@@ -251,13 +251,15 @@ class LeaderRulesTest {
 
     /** B10: a server that crashes again and again is not waited for. */
     @Test
-    void aSecondCrashWithinAMinuteGetsNoGrace() {
+    void aThirdCrashWithinAMinuteGetsNoGrace() {
         var cluster = founded(3);
-        cluster.crashInPlace("n1");
-        cluster.run(1000);
-        cluster.member("n1").phase = Phase.STANDBY;
-        cluster.run(3000);
-        assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
+        for (int crashes = 0; crashes < 2; crashes++) {
+            cluster.crashInPlace("n1");
+            cluster.run(1000);
+            cluster.member("n1").phase = Phase.STANDBY;
+            cluster.run(3000);
+            assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(N1);
+        }
         cluster.crashInPlace("n1");
         cluster.run(3000);
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent().isNotEqualTo(Optional.of(N1));

@@ -31,7 +31,7 @@ import pgreplica.node.state.Turn;
 /** Answers the failover policy's questions, each only when it is asked. */
 @OnlyReads
 public final class LeaderView implements View {
-    /** A second crash of the same primary within this time uses its grace up (B10). */
+    /** Crashes of the same primary that are less far apart count as a series (B10). */
     private static final long CRASHES_APART_MILLIS = 60_000;
     private static final int MAX_DOUBLINGS = 5;
     private static final int ATTEMPTS_WAL_BYTES = 1024;
@@ -409,13 +409,19 @@ public final class LeaderView implements View {
         return used ? Optional.empty() : Optional.of(node);
     }
 
-    /** The last primary had just been appointed once more: a server that crashes again and again is not waited for. */
+    /**
+     * Whether the last primary has just succeeded itself twice: a server that crashes again and again is not waited
+     * for. Once proves nothing, as that also follows a restart of all nodes, or an election during a promotion.
+     */
     private static boolean cameBackBefore(Turn turn) {
         var appointments = turn.cluster.appointments();
-        if (appointments.size() < 2) return false;
+        if (appointments.size() < 3) return false;
         var last = appointments.get(appointments.size() - 1);
         var former = appointments.get(appointments.size() - 2);
-        return last.node().equals(former.node()) && turn.wallClockMillis() - last.atMillis() < CRASHES_APART_MILLIS;
+        var first = appointments.get(appointments.size() - 3);
+        return last.node().equals(former.node()) && last.node().equals(first.node())
+                && last.atMillis() - former.atMillis() < CRASHES_APART_MILLIS
+                && turn.wallClockMillis() - last.atMillis() < CRASHES_APART_MILLIS;
     }
 
     private static Optional<String> selfObstacle(Turn turn, WalReport own) {

@@ -125,7 +125,7 @@ public final class FailoverBench {
         cluster.awaitWhole();
         System.out.printf("run %d%s: %s -> %s in %.0f ms, lost %.0f%n", gaps.size(), label, primary, next,
                 gaps.getLast(), lost.getLast());
-        // A server that crashes again within a minute is not waited for, so the next run strikes another one.
+        // A server that crashes again and again is not waited for, so the next run strikes another one.
         if (next.equals(primary)) next.sql("select pg_replica.failover()");
         cluster.awaitWhole();
         return gaps.getLast();
