@@ -67,6 +67,24 @@ class CrashGraceTest {
     }
 
     @Test
+    void slowRecoveriesDoNotHideASeriesOfCrashes() {
+        var cluster = founded();
+        for (int crashes = 0; crashes < 2; crashes++) {
+            cluster.crashInPlace("n1");
+            for (var node : cluster.members.keySet()) {
+                cluster.give(node.name(), new Event.FailoverConfigured(100, 300_000, -1, 0));
+            }
+            cluster.run(70_000);
+            cluster.member("n1").phase = Phase.STANDBY;
+            cluster.run(3000);
+            assertThat(cluster.open()).contains(N1);
+        }
+        cluster.crashInPlace("n1");
+        cluster.run(3000);
+        assertThat(cluster.open()).as("after the third").isPresent().isNotEqualTo(Optional.of(N1));
+    }
+
+    @Test
     void aMinuteLaterTheGraceIsThereAgain() {
         var cluster = founded();
         crash(cluster);

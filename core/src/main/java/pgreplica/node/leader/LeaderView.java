@@ -419,8 +419,9 @@ public final class LeaderView implements View {
         var last = appointments.get(appointments.size() - 1);
         var former = appointments.get(appointments.size() - 2);
         var first = appointments.get(appointments.size() - 3);
+        // The time between two appointments includes a recovery, which may have taken the whole grace.
         return last.node().equals(former.node()) && last.node().equals(first.node())
-                && last.atMillis() - former.atMillis() < CRASHES_APART_MILLIS
+                && last.atMillis() - former.atMillis() < CRASHES_APART_MILLIS + turn.settings.crashRestartGraceMillis()
                 && turn.wallClockMillis() - last.atMillis() < CRASHES_APART_MILLIS;
     }
 
