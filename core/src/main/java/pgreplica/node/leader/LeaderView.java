@@ -319,9 +319,9 @@ public final class LeaderView implements View {
         var latest = turn.cluster.latest();
         if (latest.isEmpty() || !latest.get().node().equals(turn.self())) return false;
         if (turn.observed.isPrimaryOrRecoveringPrimary()) return false;
-        // A promotion from a former term may still end. If it is overdue, another appointment is needed.
+        // A promotion from a former term may still end. Another appointment would then force a restart (A10).
         return turn.leadership.appointing() && latest.get().term().equals(turn.term())
-                || turn.operation.promotingTo().equals(latest.get().timeline()) && !OwnStatus.isOperationOverdue(turn);
+                || OwnStatus.isPromotionWanted(turn) && !turn.observed.fails();
     }
 
     /** Twice as long at each new attempt of this node, or a promotion that is slow on every node would never end. */
@@ -411,7 +411,7 @@ public final class LeaderView implements View {
 
     /**
      * Whether the last primary has just succeeded itself twice: a server that crashes again and again is not waited
-     * for. Once proves nothing, as that also follows a restart of all nodes, or an election during a promotion.
+     * for. Once proves nothing, as that also follows a restart of all nodes.
      */
     private static boolean cameBackBefore(Turn turn) {
         var appointments = turn.cluster.appointments();

@@ -186,11 +186,11 @@ public final class Leading {
         return view.lossBytes() == 0 ? "no data loss detected" : "data loss: at least " + wal;
     }
 
-    /** The reservation is committed in this leader's own term before the promotion is asked for (A3). */
+    /** The reservation is committed in this leader's own term before the promotion is first asked for (A3). */
     private static void promoteIfAppointed(Turn turn) {
         var latest = turn.cluster.latest();
         boolean mine = latest.isPresent() && latest.get().node().equals(turn.self())
-                && latest.get().term().equals(turn.term());
+                && (latest.get().term().equals(turn.term()) || OwnStatus.isPromotionWanted(turn));
         boolean free = turn.operation.equals(PendingOperation.NONE)
                 || turn.operation.isPromotion() && OwnStatus.isOperationOverdue(turn);
         boolean ready = turn.observed.isStandby() && free && !turn.observed.fails();

@@ -25,6 +25,7 @@ import pgreplica.node.consensus.Peers;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.CopySource;
 import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OwnData;
@@ -156,6 +157,9 @@ public final class OwnServer {
      * node leads is restarted, because it could not follow that node.
      */
     private static void giveUpOverdueOperation(Turn turn) {
+        // A network outage does not count: the next leader hands over to this node if it has the most WAL.
+        boolean cutOff = turn.operation.isPromotion() && Membership.isCutOff(turn);
+        if (cutOff) turn.operation = turn.operation.movedAt(turn.now);
         if (!OwnStatus.isOperationOverdue(turn)) return;
         boolean another = turn.raft.leader().isPresent() && !turn.raft.isLeader();
         if (turn.operation.restarting()) {

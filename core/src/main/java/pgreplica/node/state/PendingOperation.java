@@ -7,7 +7,7 @@ import pgreplica.node.message.Event;
  * The operation that this node's Postgres was asked for and has not been seen to complete. There is one at a time.
  *
  * @param promotingTo the timeline of a promotion under way; {@link Timeline#NONE} without one
- * @param movedMillis when a promotion was last seen to advance in the replay before its end; 0 if it was not
+ * @param movedMillis when, during a promotion, replay last advanced or no majority answered; 0 if neither happened
  * @param restarting  a restart was asked for; nothing else is asked until the next start
  * @param work        the job that runs while Postgres is down, with its progress in words
  */
