@@ -161,6 +161,7 @@ final class StateCodec {
         Words.writeTimeline(out, operation.promotingTo());
         out.i64(operation.sinceMillis());
         out.i64(operation.movedMillis());
+        out.i64(operation.ledMillis());
         out.bool(operation.restarting());
         out.u8(HostEventCodec.workNumber(operation.work()));
         out.str(operation.progress());

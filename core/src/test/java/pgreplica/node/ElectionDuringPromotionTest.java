@@ -2,6 +2,7 @@ package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.Set;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
@@ -31,9 +32,7 @@ class ElectionDuringPromotionTest {
     void aNodeThatIsElectedAgainFinishesItsPromotion() {
         cutNetwork(3000, "n1");
         cluster.run(8000);
-        endPromotion();
-        assertThat(cluster.last("n1", Action.Restart.class)).as(this::log).isEmpty();
-        assertThat(cluster.open()).as(this::log).contains(N1);
+        endsItsPromotionWithoutARestart();
     }
 
     @Test
@@ -47,9 +46,34 @@ class ElectionDuringPromotionTest {
     void anotherLeaderHandsBackAfterALongOutage() {
         cutNetwork(20_000, "n2");
         cluster.run(8000);
-        endPromotion();
-        assertThat(cluster.last("n1", Action.Restart.class)).as(this::log).isEmpty();
-        assertThat(cluster.open()).as(this::log).contains(N1);
+        endsItsPromotionWithoutARestart();
+    }
+
+    /** n1 reaches a follower, but not the leader. The pause keeps that leader from taking over meanwhile. */
+    @Test
+    void anotherLeaderHandsBackAfterAPartialOutage() {
+        cluster.give("n1", Calls.request(1, "pause"));
+        cluster.run(100);
+        cluster.loses = (from, sent) -> from.equals(N1) || sent.to().equals(N1);
+        cluster.run(3000);
+        var cut = Set.of(N1, cluster.member("n2").state.raft().leader().orElseThrow().node());
+        cluster.loses = (from, sent) -> cut.contains(from) && cut.contains(sent.to());
+        cluster.run(12_000);
+        cluster.loses = (from, sent) -> false;
+        cluster.run(8000);
+        endsItsPromotionWithoutARestart();
+    }
+
+    @Test
+    void anotherLeaderHandsBackAfterTheNodeWasFrozen() {
+        cluster.give("n1", Calls.request(1, "pause"));
+        cluster.run(100);
+        n1.up = false;
+        cluster.run(12_000);
+        n1.up = true;
+        n1.wakeAt = cluster.now + 500; // The new leader's message comes before its own timer.
+        cluster.run(8000);
+        endsItsPromotionWithoutARestart();
     }
 
     private void cutNetwork(long millis, String nextLeader) {
@@ -62,12 +86,14 @@ class ElectionDuringPromotionTest {
         cluster.loses = (from, sent) -> false;
     }
 
-    private void endPromotion() {
+    private void endsItsPromotionWithoutARestart() {
         n1.parent = n1.timeline;
         n1.fork = n1.end;
         n1.timeline = reserved;
         n1.phase = Phase.PRIMARY;
         cluster.run(1000);
+        assertThat(cluster.last("n1", Action.Restart.class)).as(this::log).isEmpty();
+        assertThat(cluster.open()).as(this::log).contains(N1);
     }
 
     private String log() {

@@ -61,15 +61,6 @@ public final class Membership {
         return node.equals(turn.self()) || turn.peer(node).isFresh(turn.now, turn.settings.electionTimeoutMillis());
     }
 
-    /** Whether this node knows no leader, and too few voters answer to elect one. */
-    public static boolean isCutOff(Turn turn) {
-        int answering = 0;
-        for (var voter : turn.raft.configuration().voters()) {
-            if (answers(turn, voter.node())) answering++;
-        }
-        return turn.raft.leader().isEmpty() && answering < turn.raft.configuration().majority();
-    }
-
     /** For a node that knows no leader: names the voters that are missing if the others are no majority. */
     public static String whyNoLeader(Turn turn) {
         var voters = turn.raft.configuration().voters();

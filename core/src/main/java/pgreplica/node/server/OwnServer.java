@@ -25,7 +25,6 @@ import pgreplica.node.consensus.Peers;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.CopySource;
 import pgreplica.node.facts.FollowedCluster;
-import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OwnData;
@@ -157,9 +156,7 @@ public final class OwnServer {
      * node leads is restarted, because it could not follow that node.
      */
     private static void giveUpOverdueOperation(Turn turn) {
-        // A network outage does not count: the next leader hands over to this node if it has the most WAL.
-        boolean cutOff = turn.operation.isPromotion() && Membership.isCutOff(turn);
-        if (cutOff) turn.operation = turn.operation.movedAt(turn.now);
+        if (turn.operation.isPromotion() && turn.leaderChanged()) turn.operation = turn.operation.ledSince(turn.now);
         if (!OwnStatus.isOperationOverdue(turn)) return;
         boolean another = turn.raft.leader().isPresent() && !turn.raft.isLeader();
         if (turn.operation.restarting()) {
@@ -171,10 +168,13 @@ public final class OwnServer {
 
     /**
      * Whether the restart waits: a new leader may need this node's vote, and a server that hangs takes seconds to end.
+     * A leader that has only just been heard, as after a network outage, hands over if this node has the most WAL.
      */
     private static boolean isVoteAwaited(Turn turn) {
-        return OwnStatus.isPromotionWanted(turn)
-                && turn.now - turn.operation.sinceMillis() <= turn.settings.electionTimeoutMillis() * 10L;
+        long timeout = turn.settings.electionTimeoutMillis();
+        boolean recent = turn.now - turn.operation.sinceMillis() <= timeout * 10
+                || turn.now - turn.operation.ledMillis() <= timeout * 3;
+        return OwnStatus.isPromotionWanted(turn) && recent;
     }
 
     /** The founding primary's data becomes the cluster's; every other node's is cloned from it. */

@@ -7,29 +7,34 @@ import pgreplica.node.message.Event;
  * The operation that this node's Postgres was asked for and has not been seen to complete. There is one at a time.
  *
  * @param promotingTo the timeline of a promotion under way; {@link Timeline#NONE} without one
- * @param movedMillis when, during a promotion, replay last advanced or no majority answered; 0 if neither happened
+ * @param movedMillis when a promotion was last seen to advance in the replay before its end; 0 if it was not
+ * @param ledMillis   when the leader last changed during a promotion; 0 if it did not
  * @param restarting  a restart was asked for; nothing else is asked until the next start
  * @param work        the job that runs while Postgres is down, with its progress in words
  */
-public record PendingOperation(Timeline promotingTo, long sinceMillis, long movedMillis, boolean restarting,
-        Event.Work work,
-        String progress) {
-    public static final PendingOperation NONE = new PendingOperation(Timeline.NONE, 0, 0, false, Event.Work.NONE, "");
+public record PendingOperation(Timeline promotingTo, long sinceMillis, long movedMillis, long ledMillis,
+        boolean restarting, Event.Work work, String progress) {
+    public static final PendingOperation NONE = new PendingOperation(Timeline.NONE, 0, 0, 0, false, Event.Work.NONE,
+            "");
 
     public static PendingOperation promotion(Timeline timeline, long nowMillis) {
-        return new PendingOperation(timeline, nowMillis, 0, false, Event.Work.NONE, "");
+        return new PendingOperation(timeline, nowMillis, 0, 0, false, Event.Work.NONE, "");
     }
 
     public static PendingOperation restart(Event.Work work, long nowMillis) {
-        return new PendingOperation(Timeline.NONE, nowMillis, 0, true, work, "");
+        return new PendingOperation(Timeline.NONE, nowMillis, 0, 0, true, work, "");
     }
 
     public static PendingOperation work(Event.Work work, String progress, long nowMillis) {
-        return new PendingOperation(Timeline.NONE, nowMillis, 0, false, work, progress);
+        return new PendingOperation(Timeline.NONE, nowMillis, 0, 0, false, work, progress);
     }
 
     public PendingOperation movedAt(long nowMillis) {
-        return new PendingOperation(promotingTo, sinceMillis, nowMillis, restarting, work, progress);
+        return new PendingOperation(promotingTo, sinceMillis, nowMillis, ledMillis, restarting, work, progress);
+    }
+
+    public PendingOperation ledSince(long nowMillis) {
+        return new PendingOperation(promotingTo, sinceMillis, movedMillis, nowMillis, restarting, work, progress);
     }
 
     public boolean isPromotion() {

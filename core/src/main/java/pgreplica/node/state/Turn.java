@@ -150,6 +150,11 @@ public final class Turn {
         return before.operation().isPromotion();
     }
 
+    /** Whether this step has found or lost a leader. */
+    public boolean leaderChanged() {
+        return !raft.term().equals(before.raft().term()) || !raft.leader().equals(before.raft().leader());
+    }
+
     /** Whether this step has begun or ended the wait of new transactions. */
     public boolean holdChanged() {
         return leaving.holdsUntilMillis() != before.leaving().holdsUntilMillis();
@@ -179,7 +184,7 @@ public final class Turn {
                 || !server.streamFailure().equals(before.server().streamFailure())
                 || server.failoverSlots() != before.server().failoverSlots()
                 || !server.zone().equals(before.server().zone())
-                || !raft.term().equals(before.raft().term()) || !raft.leader().equals(before.raft().leader())
+                || leaderChanged()
                 || leaving != before.leaving() || leadership.rule() != before.leadership().rule()
                 || !leadership.ruleText().equals(before.leadership().ruleText())
                 || !fence.why().equals(before.fence().why());

@@ -88,6 +88,7 @@ final class Normal {
             Map.entry("Peer.confirmedAtMillis", new Rule.Fixed(0)),
             Map.entry("PendingOperation.sinceMillis", new Rule.Fixed(0)),
             Map.entry("PendingOperation.movedMillis", new Rule.Zero()),
+            Map.entry("PendingOperation.ledMillis", new Rule.Zero()),
             Map.entry("Leadership.appointedMillis", new Rule.Zero()),
             Map.entry("Waiting.sinceMillis", new Rule.Fixed(0)),
             Map.entry("Appointment.atMillis", new Rule.Fixed(0)),
