@@ -105,6 +105,29 @@ class TimelineTest {
         }
     }
 
+    /** The other standby lacks a commit, so only a restart of the server that hangs brings a primary back. */
+    @Test
+    @Guards(P11)
+    @Timeout(300)
+    @Tag("long")
+    void aHungPromotionOnTheOnlyNodeWithAllCommitsIsRestarted() {
+        try (var cluster = Cluster.of(3).syncMode("quorum").set("pg_replica.election_timeout", "1s").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            var ahead = cluster.others(first).getFirst();
+            var behind = cluster.others(first).getLast();
+            ahead.sql("alter system set recovery_end_command = 'if mkdir hung_once; then sleep 300; fi'");
+            ahead.sql("select pg_reload_conf()");
+            behind.stop();
+            first.sql("create table last_commit()");
+            long mark = ahead.logMark();
+            first.kill();
+            behind.start();
+            ahead.awaitLog("writes are accepted here", mark, Duration.ofMinutes(2));
+            assertThat(ahead.logSince(mark)).containsOnlyOnce("rule 50").contains("did not end");
+            ahead.sql("insert into last_commit default values");
+        }
+    }
+
     /** A copy from a standby has neither the history files of earlier timelines nor their part of its first segment. */
     @Test
     @Guards({P7, P11})

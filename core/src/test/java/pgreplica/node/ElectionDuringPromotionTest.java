@@ -43,8 +43,24 @@ class ElectionDuringPromotionTest {
     }
 
     @Test
+    void electionsDoNotProlongAPromotionThatHangs() {
+        for (int outages = 0; outages < 3; outages++) {
+            cutNetwork(2000, "n1");
+            cluster.run(9000);
+        }
+        assertThat(cluster.open()).as(this::log).isPresent().get().isNotEqualTo(N1);
+    }
+
+    @Test
+    void aPromotionHasAMomentToEndAfterAnOutageOfAnyLength() {
+        cutNetwork(60_000, "n2");
+        cluster.run(2000);
+        endsItsPromotionWithoutARestart();
+    }
+
+    @Test
     void anotherLeaderHandsBackAfterALongOutage() {
-        cutNetwork(20_000, "n2");
+        cutNetwork(12_000, "n2");
         cluster.run(8000);
         endsItsPromotionWithoutARestart();
     }

@@ -53,6 +53,24 @@ class QuorumRulesTest {
         cluster.members.values().forEach(change);
     }
 
+    /** n3 lacks commits, and hands leadership back. Only a restart ends the promotion that hangs on n2. */
+    @Test
+    void aHungPromotionIsRestartedIfNoOtherNodeHasAllCommits() {
+        var n2 = cluster.member("n2");
+        cluster.member("n3").stalled = true;
+        cluster.member("n1").end = new Lsn(0x2000000);
+        cluster.run(1000);
+        n2.ignores = action -> action instanceof Action.Promote && cluster.last("n2", Action.Restart.class).isEmpty();
+        cluster.kill("n1");
+        cluster.member("n3").stalled = false;
+        cluster.run(29_000);
+        assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
+        cluster.run(6000);
+        assertThat(cluster.last("n2", Action.Restart.class)).as("before n3 hands back").isPresent();
+        cluster.run(5000);
+        assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n2"));
+    }
+
     /** A13. */
     @Test
     void aNewPrimaryThatKeepsAnOldSettingDoesNotServe() {

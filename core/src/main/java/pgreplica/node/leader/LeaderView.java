@@ -113,12 +113,14 @@ public final class LeaderView implements View {
     @Override
     public boolean promotionOverdue() {
         // A primary that stops is no primary either, and may have been appointed long ago.
-        if (turn.observed.phase() == Phase.STOPPING) return false;
+        if (turn.observed.phase() == Phase.STOPPING || !isAppointedHere(turn)) return false;
         // A leader may have waited for minutes before it appointed itself.
         long began = Math.max(turn.leadership.sinceMillis(), turn.leadership.appointedMillis());
-        long since = Math.max(began, turn.operation.movedMillis());
-        return isAppointedHere(turn)
-                && (turn.observed.fails() || turn.now - since > promotionPatience(turn));
+        // An election does not start the count anew, but leaves a server that was frozen a moment to finish.
+        long since = OwnStatus.isPromotionWanted(turn) ? turn.operation.movedMillis()
+                : Math.max(began, turn.operation.movedMillis());
+        boolean settled = turn.now - began > turn.settings.electionTimeoutMillis() * 5L;
+        return turn.observed.fails() || settled && turn.now - since > promotionPatience(turn);
     }
 
     @Override
@@ -334,7 +336,7 @@ public final class LeaderView implements View {
             if (earlier.fork().map(turn.observed.replayed()::bytesAfter).orElse(0L) > ATTEMPTS_WAL_BYTES) break;
             if (earlier.node().equals(turn.self())) attempts++;
         }
-        return turn.settings.electionTimeoutMillis() * 30L << Math.min(attempts, MAX_DOUBLINGS);
+        return turn.settings.promotionPatienceMillis() << Math.min(attempts, MAX_DOUBLINGS);
     }
 
     private static Optional<String> awaited(Turn turn, SortedMap<NodeId, WalReport> reports) {

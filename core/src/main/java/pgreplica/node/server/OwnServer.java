@@ -157,7 +157,7 @@ public final class OwnServer {
      */
     private static void giveUpOverdueOperation(Turn turn) {
         if (turn.operation.isPromotion() && turn.leaderChanged()) turn.operation = turn.operation.ledSince(turn.now);
-        if (!OwnStatus.isOperationOverdue(turn)) return;
+        if (!OwnStatus.isOperationOverdue(turn) && !isAbandoned(turn)) return;
         boolean another = turn.raft.leader().isPresent() && !turn.raft.isLeader();
         if (turn.operation.restarting()) {
             turn.operation = PendingOperation.NONE;
@@ -172,9 +172,18 @@ public final class OwnServer {
      */
     private static boolean isVoteAwaited(Turn turn) {
         long timeout = turn.settings.electionTimeoutMillis();
-        boolean recent = turn.now - turn.operation.sinceMillis() <= timeout * 10
+        boolean recent = turn.now - turn.operation.sinceMillis() <= timeout * 10 && !isAbandoned(turn)
                 || turn.now - turn.operation.ledMillis() <= timeout * 3;
         return OwnStatus.isPromotionWanted(turn) && recent;
+    }
+
+    /**
+     * Whether the promotion has hung for as long as rule 50 allows, and no other node was appointed. The restart then
+     * has to begin within five election timeouts, after which a leader that lacks commits hands back to this node.
+     */
+    private static boolean isAbandoned(Turn turn) {
+        return turn.operation.isPromotion() && OwnStatus.isPromotionWanted(turn)
+                && turn.now - turn.operation.movedMillis() > turn.settings.promotionPatienceMillis();
     }
 
     /** The founding primary's data becomes the cluster's; every other node's is cloned from it. */
@@ -259,7 +268,8 @@ public final class OwnServer {
 
     public static void promote(Turn turn, Timeline timeline) {
         turn.remember(turn.instance.explaining(only(timeline)));
-        turn.operation = PendingOperation.promotion(timeline, turn.now).movedAt(turn.operation.movedMillis());
+        long moved = turn.operation.promotingTo().equals(timeline) ? turn.operation.movedMillis() : turn.now;
+        turn.operation = PendingOperation.promotion(timeline, turn.now).movedAt(moved);
         turn.act(new Action.Promote(timeline));
     }
 

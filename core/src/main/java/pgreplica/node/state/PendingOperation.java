@@ -7,7 +7,7 @@ import pgreplica.node.message.Event;
  * The operation that this node's Postgres was asked for and has not been seen to complete. There is one at a time.
  *
  * @param promotingTo the timeline of a promotion under way; {@link Timeline#NONE} without one
- * @param movedMillis when a promotion was last seen to advance in the replay before its end; 0 if it was not
+ * @param movedMillis when a promotion was first asked for, or last seen to advance in the replay before its end
  * @param ledMillis   when the leader last changed during a promotion; 0 if it did not
  * @param restarting  a restart was asked for; nothing else is asked until the next start
  * @param work        the job that runs while Postgres is down, with its progress in words

@@ -87,7 +87,7 @@ final class Normal {
             Map.entry("Peer.levelAtMillis", new Rule.Zero()),
             Map.entry("Peer.confirmedAtMillis", new Rule.Fixed(0)),
             Map.entry("PendingOperation.sinceMillis", new Rule.Fixed(0)),
-            Map.entry("PendingOperation.movedMillis", new Rule.Zero()),
+            Map.entry("PendingOperation.movedMillis", new Rule.Fixed(0)),
             Map.entry("PendingOperation.ledMillis", new Rule.Zero()),
             Map.entry("Leadership.appointedMillis", new Rule.Zero()),
             Map.entry("Waiting.sinceMillis", new Rule.Fixed(0)),
