@@ -6,6 +6,8 @@ import static pgreplica.node.Calls.request;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Phase;
@@ -82,6 +84,24 @@ class CrashGraceTest {
         cluster.crashInPlace("n1");
         cluster.run(3000);
         assertThat(cluster.open()).as("after the third").isPresent().isNotEqualTo(Optional.of(N1));
+    }
+
+    /** The limit in durability.md: the cluster's history does not tell a restart from a crash recovery. */
+    @ParameterizedTest
+    @CsvSource({"5000, true", "300000, false"})
+    void aRestartCountsAsARecoveryForAMinutePlusTheGrace(int graceMillis, boolean waitedFor) {
+        var cluster = founded();
+        cluster.members.keySet().forEach(node -> cluster.kill(node.name()));
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 0x100);
+        cluster.members.keySet().forEach(node -> cluster.start(node.name()));
+        for (var node : cluster.members.keySet()) {
+            cluster.give(node.name(), new Event.FailoverConfigured(100, graceMillis, -1, 0));
+        }
+        cluster.run(75_000);
+        crash(cluster);
+        assertThat(cluster.open()).as("after the first crash").contains(N1);
+        crash(cluster);
+        assertThat(cluster.open().map(N1::equals)).as("n1 is the primary after the second").contains(waitedFor);
     }
 
     @Test

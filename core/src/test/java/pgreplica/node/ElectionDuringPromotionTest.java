@@ -42,6 +42,21 @@ class ElectionDuringPromotionTest {
         assertThat(cluster.open()).as(this::log).isPresent().get().isNotEqualTo(N1);
     }
 
+    /** The limit in limits.md, and its remedy. */
+    @Test
+    void withOnlyAWitnessLeftAHungPromotionWaitsForARestartByHand() {
+        cluster.kill("n2");
+        cluster.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
+        cutNetwork(3000, "n1");
+        cluster.run(300_000);
+        assertThat(cluster.open()).as(this::log).isEmpty();
+        assertThat(cluster.last("n1", Action.Restart.class)).as(this::log).isEmpty();
+        n1.ignores = action -> false;
+        cluster.start("n1");
+        cluster.run(8000);
+        assertThat(cluster.open()).as(this::log).contains(N1);
+    }
+
     @Test
     void electionsDoNotProlongAPromotionThatHangs() {
         for (int outages = 0; outages < 3; outages++) {
