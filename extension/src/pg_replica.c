@@ -36,6 +36,7 @@
 #include "rejoin/work.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
+#include "settings/former_limits.h"
 #include "settings/settings.h"
 #include "sql/configuration.h"
 #include "sql/own_files.h"
@@ -129,7 +130,7 @@ _PG_init(void)
 		return;
 	if (only_prints_a_setting())
 	{
-		pgr_settings_force();
+		pgr_settings_force(0);
 		return;
 	}
 
@@ -138,13 +139,14 @@ _PG_init(void)
 	pgr_collation_look();
 	pgr_restart_init();
 	pgr_order_init();
-	pgr_settings_force();
+	pgr_settings_force(pg_atomic_read_u32(&pgr_restart->limit_reached_on));
 
 	pgr_gate_init();
 	pgr_wal_receiver_wrap();
 	pgr_first_segment_init();
 	pgr_replay_init();
 	pgr_stuck_replay_init();
+	pgr_former_limits_init();
 	pgr_recovery_target_init();
 	pgr_fence_init();
 	pgr_fence_statements_init();
@@ -174,4 +176,6 @@ _PG_init(void)
 
 	/* may fork, take long, and re-execute the server */
 	pgr_before_start_run();
+	/* The former limits get one attempt: they may not fit into memory any more. */
+	pg_atomic_write_u32(&pgr_restart->limit_reached_on, 0);
 }

@@ -14,6 +14,7 @@
 #include <fcntl.h>
 
 #include "rejoin/work.h"
+#include "settings/former_limits.h"
 #include "state/consent.h"
 #include "state/machine_crash.h"
 #include "state/node_table.h"
@@ -44,6 +45,19 @@ bool
 pgr_control_read(const char *path, ControlFileData *out)
 {
 	*out = played_control;
+	return true;
+}
+
+bool
+pgr_settings_needed(PgrNeed *needs)
+{
+	const PgrNeed played[PGR_NEEDS] = {{"max_connections", played_control.MaxConnections},
+									   {"max_worker_processes", 10},
+									   {"max_wal_senders", 10},
+									   {"max_prepared_transactions", 10},
+									   {"max_locks_per_transaction", 10}};
+
+	memcpy(needs, played, sizeof(played));
 	return true;
 }
 
@@ -257,6 +271,38 @@ test_rebuilt_standby(void)
 	CHECK(pgr_identity_is_of_rebuilt_standby() && !pgr_identity_names_a_node());
 }
 
+static void
+change_connections(int value, TimeLineID timeline)
+{
+	pgr_former_limits_remember((int[]){value, 10, 10, 10, 10}, timeline);
+	played_control.MaxConnections = value;
+}
+
+static int
+connections_after_failed_replay(TimeLineID timeline)
+{
+	PgrNeed needs[PGR_NEEDS];
+
+	CHECK(pgr_settings_needed(needs));
+	pgr_former_limits_restore(needs, timeline);
+	return needs[0].least;
+}
+
+static void
+test_limits(void)
+{
+	change_connections(100, 7);
+	CHECK(!pgr_file_exists("state/limits") && connections_after_failed_replay(7) == 100);
+	change_connections(50, 7);
+	change_connections(20, 7);
+	CHECK(connections_after_failed_replay(7) == 100);
+	put_golden("state/limits");
+	CHECK(connections_after_failed_replay(7) == 100 && connections_after_failed_replay(8) == 20);
+	change_connections(15, 8);
+	CHECK(connections_after_failed_replay(8) == 20);
+	CHECK(pgr_file_write("state/limits", "max_connections 900", 19) && connections_after_failed_replay(8) == 15);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -276,5 +322,6 @@ main(int argc, char **argv)
 	golden_release = "1.4.0";
 	test_generation();
 	test_rebuilt_standby();
+	test_limits();
 	return verdict("golden_files_test");
 }

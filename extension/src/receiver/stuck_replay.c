@@ -180,6 +180,20 @@ note_failure(const char *text)
 	pg_atomic_write_u64(&pgr_restart->failed_ms, pgr_now_ms());
 }
 
+/* Tells the next start if shared memory had no room for another prepared transaction, lock or running transaction. */
+static void
+note_reached_limit(const ErrorData *message)
+{
+	TimeLineID timeline;
+
+	if (message->sqlerrcode != ERRCODE_OUT_OF_MEMORY &&
+		(message->message_id == NULL || strcmp(message->message_id, "too many KnownAssignedXids") != 0))
+		return;
+	(void) GetXLogReplayRecPtr(&timeline);
+	/* There is no timeline yet while pg_twophase is read, and those transactions can be of any age. */
+	pg_atomic_write_u32(&pgr_restart->limit_reached_on, Max(timeline, 1));
+}
+
 /* "startup process (PID 1234) was terminated by signal 11: ...", in the language of the server. */
 static bool
 tells_the_end_of_startup(const ErrorData *message)
@@ -257,6 +271,7 @@ on_message(ErrorData *message)
 		if (message->elevel >= FATAL && !pgr_restart_server_is_stopping())
 		{
 			note_failure(message->message);
+			note_reached_limit(message);
 			/*
 			 * With a lock that others wait for, or a page that is half changed, it
 			 * must end.  Where nothing can be replayed at all, nobody is served.

@@ -124,18 +124,23 @@ is_our_variable(const char *text)
 	return false;
 }
 
-/* CRASH_VARIABLE holds pgr_failed_starts and pgr_start_pauses, FAILURE_VARIABLE a WAL position and a text. */
+/*
+ * CRASH_VARIABLE holds pgr_failed_starts, pgr_start_pauses and limit_reached_on.  FAILURE_VARIABLE holds a WAL position
+ * and a text.
+ */
 static void
 read_former_starts(void)
 {
 	const char *starts = getenv(CRASH_VARIABLE);
 	const char *failure = getenv(FAILURE_VARIABLE);
 	int pauses = 0;
+	uint32 limit_reached_on = 0;
 	uint32 high, low;
 	int length = 0;
 
 	if (starts != NULL)
-		(void) sscanf(starts, "%d %d", &pgr_failed_starts, &pauses);
+		(void) sscanf(starts, "%d %d %u", &pgr_failed_starts, &pauses, &limit_reached_on);
+	pg_atomic_write_u32(&pgr_restart->limit_reached_on, limit_reached_on);
 	pgr_start_pauses = pauses != 0;
 	if (failure != NULL && sscanf(failure, "%X/%X %n", &high, &low, &length) == 2)
 		pgr_restart_failure_set((uint64) high << 32 | low, failure + length);
@@ -185,7 +190,8 @@ add_to_environment(void)
 		(void) fcntl(pgr_data_lock_fd, F_SETFD, 0);
 		add_variable(PGR_LOCK_VARIABLE, text);
 	}
-	snprintf(text, sizeof(text), "%d %d", pgr_failed_starts, pgr_start_pauses);
+	snprintf(text, sizeof(text), "%d %d %u", pgr_failed_starts, pgr_start_pauses,
+			 pg_atomic_read_u32(&pgr_restart->limit_reached_on));
 	if (pgr_failed_starts > 0)
 		add_variable(CRASH_VARIABLE, text);
 	snprintf(text, sizeof(text), "%X/%X %s", LSN_FORMAT_ARGS(position), failure);

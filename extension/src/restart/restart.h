@@ -43,12 +43,13 @@ typedef struct PgrRestartShared
 	pg_atomic_uint32 archiving_halts;	 /* an immediate restart is coming: no archive_command may begin */
 	pg_atomic_uint32 assistant_archives; /* the assistant runs archive_command */
 	pg_atomic_uint64 requested_ms;
-	pg_atomic_uint32 began;			 /* this start has come as far as its first process */
-	pg_atomic_uint64 ready_ms;		 /* since when the server is open for clients; 0: not since the start or crash */
-	pg_atomic_uint32 startup_pid;	 /* the startup process, as soon as it has logged something */
-	pg_atomic_uint64 failed_ms;		 /* when the startup process failed; 0: it has not, in this start */
-	pg_atomic_uint32 failure_waited; /* the startup process has waited before it ended */
-	slock_t mutex;					 /* protects the next */
+	pg_atomic_uint32 began;			   /* this start has come as far as its first process */
+	pg_atomic_uint64 ready_ms;		   /* since when the server is open for clients; 0: not since the start or crash */
+	pg_atomic_uint32 startup_pid;	   /* the startup process, as soon as it has logged something */
+	pg_atomic_uint64 failed_ms;		   /* when the startup process failed; 0: it has not, in this start */
+	pg_atomic_uint32 failure_waited;   /* the startup process has waited before it ended */
+	pg_atomic_uint32 limit_reached_on; /* the timeline on which it ran out of room, or 0 (settings/former_limits.c) */
+	slock_t mutex;					   /* protects the next */
 	XLogRecPtr failure_position;
 	char failure[PGR_FAILURE_SIZE];
 	PgrNextStart next_start;

@@ -97,7 +97,9 @@ typedef void (*PgrReject)(const char *name, const char *value, const char *fix);
 extern void pgr_settings_check(const char *(*value_of)(const char *name), PgrReject reject);
 
 extern void pgr_settings_define(void); /* in _PG_init: the settings */
-extern void pgr_settings_force(void);  /* in _PG_init: settings of the server */
+
+/* In _PG_init: settings of the server.  The argument is the timeline on which replay has just reached a limit, or 0. */
+extern void pgr_settings_force(uint32 limit_reached_on);
 
 /*
  * Every start is a standby's, and a standby does not start with less room

@@ -54,7 +54,8 @@ is_of_host(const char *name)
 {
 	return strcmp(name, PGR_STORE_LOCK) == 0 || strcmp(name, PGR_STORE_START_NUMBER) == 0 ||
 		   strcmp(name, PGR_STORE_WORK) == 0 || strcmp(name, PGR_STORE_ADDRESSES) == 0 ||
-		   strcmp(name, PGR_STORE_COPIED_SLOTS) == 0 || strcmp(name, PGR_STORE_DATA_DIRECTORY) == 0;
+		   strcmp(name, PGR_STORE_COPIED_SLOTS) == 0 || strcmp(name, PGR_STORE_DATA_DIRECTORY) == 0 ||
+		   strcmp(name, PGR_STORE_LIMITS) == 0;
 }
 
 static bool
@@ -107,10 +108,11 @@ pgr_state_directory_open(const char *directory, char *problem, size_t size)
 static void
 remove_leftovers(void)
 {
-	/* Other processes than the voter write the two exceptions, perhaps just now. */
+	/* Other processes than the voter write these exceptions, perhaps just now. */
 	pgr_file_foreach (entry, directory_path, NULL)
 		if (strncmp(entry.name, TEMPORARY_PREFIX, strlen(TEMPORARY_PREFIX)) == 0 &&
 			strcmp(entry.name, TEMPORARY_PREFIX PGR_STORE_WORK) != 0 &&
+			strcmp(entry.name, TEMPORARY_PREFIX PGR_STORE_LIMITS) != 0 &&
 			strcmp(entry.name, TEMPORARY_PREFIX PGR_STORE_ADDRESSES) != 0)
 			(void) unlinkat(directory_fd, entry.name, 0);
 }

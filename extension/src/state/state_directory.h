@@ -46,6 +46,7 @@ extern uint8 *pgr_state_directory_read(const char *name, int32 *length, bool *mi
 #define PGR_STORE_COPIED_SLOTS "copied_slots"
 #define PGR_STORE_DATA_DIRECTORY "data_directory"
 #define PGR_STORE_NODES "nodes"
+#define PGR_STORE_LIMITS "limits"
 
 /* Room for votes where the disk is full; no name that the core could use.  disk_probe.c makes it. */
 #define PGR_STORE_ROOM ".pg_replica_probe"

@@ -100,6 +100,112 @@ class LoweringTest {
         }
     }
 
+    @Test
+    @Guards({P4, P11})
+    void standbysTakeTheOldValueBackForMorePreparedTransactions() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).syncMode("quorum").set("max_prepared_transactions", "5").start()) {
+            var primary = lowerOnStandbysOnly(cluster, "max_prepared_transactions", "1");
+            var standby = cluster.others(primary).getFirst();
+            long mark = standby.logMark();
+            ProcessHandle.of(standby.processesTitled("startup").getFirst()).orElseThrow().destroyForcibly();
+            standby.awaitLog("started streaming", mark, Cluster.WHOLE_LIMIT);
+            cluster.awaitWhole();
+            assertThat(standby.sql("show max_prepared_transactions").single()).as("after a crash").isEqualTo("1");
+
+            prepareTwoTransactions(primary);
+            awaitOnStandbys(cluster, primary, "show max_prepared_transactions", "5");
+            cluster.awaitWhole();
+            var last = cluster.awaitPrimary();
+            last.kill();
+            var next = cluster.awaitPrimaryOtherThan(last);
+            last.start();
+            cluster.awaitWhole();
+            next.sql("commit prepared 'first'");
+            next.sql("commit prepared 'second'");
+
+            String tryAgain = Recipe.blocksIn("operations.md", "Lower max_connections").getLast().getFirst();
+            next.sql("postgres", tryAgain, Cluster.WHOLE_LIMIT);
+            cluster.awaitPrimaryOtherThan(next);
+            cluster.awaitWhole();
+            for (var node : cluster.nodes())
+                assertThat(node.sql("show max_prepared_transactions").single()).as("now that it fits").isEqualTo("1");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void standbysTakeTheOldValueBackForMoreLocks() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).set("max_locks_per_transaction", "512").start()) {
+            var larger = cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst();
+            // The value that comes back is the primary's, whatever a standby has run with.
+            larger.sql("alter system set max_locks_per_transaction = 1024");
+            larger.restart();
+            var primary = lowerOnStandbysOnly(cluster, "max_locks_per_transaction", "10");
+            primary.sql("postgres", "do $$ begin for i in 1..12000 loop"
+                    + " execute format('create view many%s as select', i); end loop; end $$", Cluster.WHOLE_LIMIT);
+            // A standby whose lock table is full refuses logins.
+            for (var standby : cluster.others(primary))
+                standby.awaitLog("max_locks_per_transaction = '512' (was '10')", 0, Cluster.WHOLE_LIMIT);
+            awaitOnStandbys(cluster, primary, "select count(*) from pg_class where relname like 'many%'", "12000");
+            awaitOnStandbys(cluster, primary, "show max_locks_per_transaction", "512");
+        }
+    }
+
+    /** No machine has the memory for the values that this test stores as the former ones. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void oldValuesThatDoNotFitIntoMemoryAreGivenUp() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).set("max_prepared_transactions", "5").start()) {
+            var primary = lowerOnStandbysOnly(cluster, "max_prepared_transactions", "1");
+            var standby = cluster.others(primary).getFirst();
+            Files.writeString(standby.files().state().resolve("limits"),
+                    "max_connections 200000 99\nmax_locks_per_transaction 100000000 99\n");
+            long mark = standby.logMark();
+            prepareTwoTransactions(primary);
+            Await.condition("a start with the configured values", Cluster.WHOLE_LIMIT,
+                    () -> standby.logSince(mark).matches("(?s).*shared_memory_size.*entering standby mode.*"),
+                    cluster::describe);
+
+            Files.writeString(standby.files().data().resolve("postgresql.auto.conf"), "max_prepared_transactions = 5\n",
+                    StandardOpenOption.APPEND);
+            standby.restart();
+            cluster.awaitWhole();
+            awaitOnStandbys(cluster, primary, "show max_prepared_transactions", "5");
+        }
+    }
+
+    private static void prepareTwoTransactions(Node primary) {
+        primary.sql("set synchronous_commit = local; begin; create table first (); prepare transaction 'first'");
+        primary.sql("set synchronous_commit = local; begin; create table second (); prepare transaction 'second'");
+    }
+
+    /** Returns the primary, whose restart() has ended before the switchover. */
+    private static Node lowerOnStandbysOnly(Cluster cluster, String setting, String value)
+            throws IOException, SqlFailure {
+        var primary = cluster.awaitWhole().awaitPrimary();
+        SharedSettingsTest.set(primary, setting, value);
+        // Without a reload, this takes effect when restart() restarts them.
+        for (var standby : cluster.others(primary)) standby.sql("alter system set pg_replica.priority = 0");
+        assertThatThrownBy(() -> primary.sql("postgres", "select pg_replica.restart()", Cluster.WHOLE_LIMIT))
+                .hasMessageContaining("restarted before");
+        for (var standby : cluster.others(primary)) {
+            standby.sql("alter system reset pg_replica.priority");
+            standby.restart();
+            cluster.awaitWhole();
+            assertThat(standby.sql("show " + setting).single()).isEqualTo(value);
+        }
+        return primary;
+    }
+
+    private static void awaitOnStandbys(Cluster cluster, Node primary, String query, String expected) {
+        for (var standby : cluster.others(primary)) {
+            Await.condition(standby.name() + " answers " + expected + " to " + query, Cluster.WHOLE_LIMIT,
+                    () -> standby.sql(query).single().equals(expected), cluster::describe);
+        }
+    }
+
     private static String inControlFile(Node node) {
         return Exec.run(node.command("pg_controldata", node.files().data().toString()))
                 .replaceAll("(?s).*max_connections setting: *(\\d+).*", "$1");
