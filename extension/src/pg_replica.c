@@ -36,13 +36,13 @@
 #include "rejoin/work.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
-#include "settings/former_limits.h"
 #include "settings/settings.h"
 #include "sql/configuration.h"
 #include "sql/own_files.h"
 #include "sql/shared_settings.h"
 #include "state/facts.h"
 #include "state/findings.h"
+#include "state/former_limits.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
@@ -100,6 +100,18 @@ shmem_startup(void)
 	on_shmem_exit(pgr_before_start_recovery, 0);
 }
 
+/* The argument is the timeline on which replay has just run out of shared memory, or 0. */
+static void
+force_settings(TimeLineID limit_reached_on)
+{
+	PgrNeed needs[PGR_NEEDS];
+	int n_needs = pgr_settings_needed(needs) ? PGR_NEEDS : 0;
+
+	if (limit_reached_on != 0 && n_needs > 0)
+		pgr_former_limits_restore(needs, limit_reached_on);
+	pgr_settings_force(needs, n_needs);
+}
+
 /*
  * _PG_init
  *		In the postmaster, before shared memory and any other process exist.
@@ -130,7 +142,7 @@ _PG_init(void)
 		return;
 	if (only_prints_a_setting())
 	{
-		pgr_settings_force(0);
+		force_settings(0);
 		return;
 	}
 
@@ -139,7 +151,7 @@ _PG_init(void)
 	pgr_collation_look();
 	pgr_restart_init();
 	pgr_order_init();
-	pgr_settings_force(pg_atomic_read_u32(&pgr_restart->limit_reached_on));
+	force_settings(pg_atomic_read_u32(&pgr_restart->limit_reached_on));
 
 	pgr_gate_init();
 	pgr_wal_receiver_wrap();

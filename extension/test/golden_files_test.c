@@ -14,8 +14,8 @@
 #include <fcntl.h>
 
 #include "rejoin/work.h"
-#include "settings/former_limits.h"
 #include "state/consent.h"
+#include "state/former_limits.h"
 #include "state/machine_crash.h"
 #include "state/node_table.h"
 #include "wal/standby_signal.h"

@@ -48,7 +48,7 @@ typedef struct PgrRestartShared
 	pg_atomic_uint32 startup_pid;	   /* the startup process, as soon as it has logged something */
 	pg_atomic_uint64 failed_ms;		   /* when the startup process failed; 0: it has not, in this start */
 	pg_atomic_uint32 failure_waited;   /* the startup process has waited before it ended */
-	pg_atomic_uint32 limit_reached_on; /* the timeline on which it ran out of room, or 0 (settings/former_limits.c) */
+	pg_atomic_uint32 limit_reached_on; /* the timeline on which it ran out of room, or 0 (state/former_limits.c) */
 	slock_t mutex;					   /* protects the next */
 	XLogRecPtr failure_position;
 	char failure[PGR_FAILURE_SIZE];

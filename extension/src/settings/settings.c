@@ -24,7 +24,6 @@
 #include "base/control_file.h"
 #include "base/disk_space.h"
 #include "base/hot.h"
-#include "settings/former_limits.h"
 #include "settings/problems.h"
 #include "settings/raised.h"
 #include "settings/settings.h"
@@ -432,14 +431,10 @@ keep_wal_by_default(const char *name, uint64 megabytes, int part)
  * node from having replayed what it received when that is needed.
  */
 void
-pgr_settings_force(uint32 limit_reached_on)
+pgr_settings_force(const PgrNeed *needs, int n_needs)
 {
 	StringInfoData changes;
-	PgrNeed needs[PGR_NEEDS];
-	int n_needs = pgr_settings_needed(needs) ? PGR_NEEDS : 0;
 
-	if (limit_reached_on != 0 && n_needs > 0)
-		pgr_former_limits_restore(needs, limit_reached_on);
 	initStringInfo(&changes);
 
 	if (pgr_settings_allow_failover_slots())

@@ -98,9 +98,6 @@ extern void pgr_settings_check(const char *(*value_of)(const char *name), PgrRej
 
 extern void pgr_settings_define(void); /* in _PG_init: the settings */
 
-/* In _PG_init: settings of the server.  The argument is the timeline on which replay has just reached a limit, or 0. */
-extern void pgr_settings_force(uint32 limit_reached_on);
-
 /*
  * Every start is a standby's, and a standby does not start with less room
  * than the WAL of its data was written under.
@@ -116,6 +113,9 @@ typedef struct PgrNeed
 
 /* False if the control file cannot be read. */
 extern bool pgr_settings_needed(PgrNeed *needs);
+
+/* In _PG_init: settings of the server, with at least these values. */
+extern void pgr_settings_force(const PgrNeed *needs, int n_needs);
 
 /* Logical slots can survive a failover: on 17 and 18 with wal_level = logical, and since 19 always. */
 extern bool pgr_settings_allow_failover_slots(void);

@@ -24,13 +24,13 @@
 #include "base/own_session.h"
 #include "fence/fence.h"
 #include "restart/next_start.h"
-#include "settings/former_limits.h"
 #include "settings/raised.h"
 #include "sql/check.h"
 #include "sql/installation.h"
 #include "sql/lowering.h"
 #include "sql/own_files.h"
 #include "state/facts.h"
+#include "state/former_limits.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
@@ -156,9 +156,9 @@ pgr_lowering_prepare(const PgrLowering *lowering)
 
 	/* A standby begins its next recovery here, and so meets no older record with a higher value. */
 	RequestCheckpoint(CHECKPOINT_IMMEDIATE | CHECKPOINT_FORCE | CHECKPOINT_WAIT);
+	pgr_former_limits_remember(lowering->after, GetWALInsertionTimeLine());
 	if (!pgr_fence_is_open())
 		REFUSE(errmsg("restart was refused: this server is not the primary any more"));
-	pgr_former_limits_remember(lowering->after, GetWALInsertionTimeLine());
 	end = report(lowering->after);
 	ereport(LOG, (errmsg("pg_replica lowers %s", lowering->words)));
 	for (int64 until = pgr_now_ms() + LIMIT_MS; pgr_now_ms() < until && !QueryCancelPending; pg_usleep(200 * 1000L))

@@ -1,5 +1,5 @@
 /*
- * settings/former_limits.c
+ * state/former_limits.c
  *		The values of max_connections and the like that a primary had before restart() lowered them.
  *
  * While restart() lowers them, the WAL and pg_control have the new values, but the
@@ -20,7 +20,7 @@
 
 #include "base/files.h"
 #include "base/text.h"
-#include "settings/former_limits.h"
+#include "state/former_limits.h"
 #include "state/state_directory.h"
 
 static void (*next_redo)(XLogReaderState *record) = NULL;

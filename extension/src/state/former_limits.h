@@ -1,5 +1,5 @@
 /*
- * settings/former_limits.h
+ * state/former_limits.h
  *		The values of max_connections and the like that a primary had before restart() lowered them.
  */
 #ifndef PGR_FORMER_LIMITS_H
