@@ -79,7 +79,8 @@ build_extension() {
     server=$("$pg_config" --version)${TARGET_ARCH:+ with $TARGET_ARCH}
     mkdir -p "$out/extension"
     if [ "$(cat "$out/SERVER" 2>/dev/null)" != "$server" ]; then
-        rm -rf "$out"/extension/src
+        # PGXS calls objects intermediate files, so make would not miss them beside a library that is up to date.
+        rm -rf "$out"/extension/{src,pg_replica.so}
         echo "$server" >"$out/SERVER"
     fi
     remove_orphans "$out/extension"

@@ -40,7 +40,7 @@ stages_of_test() {
     search="--short --deviations 1 --walks 50 --seed $seed"
     of_turn=("verify 30000 $seed" "sanitized 15000 $seed" "fuzz 2" "explore split-brain $search" containers
         "explore durability $search")
-    beside alerts chart first-command stages "arm64 --syntax" "lint c shell" wire
+    beside alerts chart first-command stages rebuild "arm64 --syntax" "lint c shell" wire
     stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
@@ -167,6 +167,7 @@ stages_of_prove() {
     stage chart
     stage first-command
     stage stages
+    stage rebuild
     stage dist
     deb_of_all
     stage major-upgrade
