@@ -25,7 +25,7 @@
 
 static void (*next_redo)(XLogReaderState *record) = NULL;
 
-/* A missing or damaged file raises nothing.  A start reads it before the state directory is open. */
+/* A missing file or line raises nothing.  A start reads it before the state directory is open. */
 void
 pgr_former_limits_restore(PgrNeed *needs, TimeLineID timeline)
 {
