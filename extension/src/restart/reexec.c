@@ -142,6 +142,7 @@ read_former_starts(void)
 		(void) sscanf(starts, "%d %d %u", &pgr_failed_starts, &pauses, &limit_reached_on);
 	pg_atomic_write_u32(&pgr_restart->limit_reached_on, limit_reached_on);
 	pgr_start_pauses = pauses != 0;
+	pgr_start_follows_limit = limit_reached_on != 0;
 	if (failure != NULL && sscanf(failure, "%X/%X %n", &high, &low, &length) == 2)
 		pgr_restart_failure_set((uint64) high << 32 | low, failure + length);
 }
@@ -182,6 +183,7 @@ add_to_environment(void)
 	char text[PGR_FAILURE_SIZE + 32];
 	char failure[PGR_FAILURE_SIZE];
 	XLogRecPtr position = pgr_restart_failure_get(failure, sizeof(failure));
+	uint32 limit_reached_on = pg_atomic_read_u32(&pgr_restart->limit_reached_on);
 
 	if (pgr_data_lock_fd >= 0 && fstat(pgr_data_lock_fd, &status) == 0)
 	{
@@ -190,9 +192,8 @@ add_to_environment(void)
 		(void) fcntl(pgr_data_lock_fd, F_SETFD, 0);
 		add_variable(PGR_LOCK_VARIABLE, text);
 	}
-	snprintf(text, sizeof(text), "%d %d %u", pgr_failed_starts, pgr_start_pauses,
-			 pg_atomic_read_u32(&pgr_restart->limit_reached_on));
-	if (pgr_failed_starts > 0)
+	snprintf(text, sizeof(text), "%d %d %u", pgr_failed_starts, pgr_start_pauses, limit_reached_on);
+	if (pgr_failed_starts > 0 || limit_reached_on != 0)
 		add_variable(CRASH_VARIABLE, text);
 	snprintf(text, sizeof(text), "%X/%X %s", LSN_FORMAT_ARGS(position), failure);
 	if (failure[0] != '\0')

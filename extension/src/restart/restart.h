@@ -64,6 +64,9 @@ extern PgrRestartShared *pgr_restart;
 extern int pgr_failed_starts;
 extern bool pgr_start_pauses;
 
+/* The start before this one ran out of room (limit_reached_on). */
+extern bool pgr_start_follows_limit;
+
 extern void pgr_restart_state_init(void);
 
 /* In the postmaster, when all its children have ended: counts this start as good or failed. */

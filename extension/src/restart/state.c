@@ -20,6 +20,7 @@
 PgrRestartShared *pgr_restart = NULL;
 int pgr_failed_starts = 0;
 bool pgr_start_pauses = false;
+bool pgr_start_follows_limit = false;
 
 /* Set in the postmaster, and inherited by its children. */
 static bool recovers_from_crash = false;
@@ -38,6 +39,9 @@ pgr_restart_state_init(void)
  * A start has failed if its startup process failed, or if it crashed before the
  * server was open.  Only a start that lasted sets the count back: a standby that
  * cannot replay a record is open for a moment at each start.
+ *
+ * The first start in a row that runs out of room is not counted, since the next one takes
+ * the former limits.  Otherwise each restart() that lowers too much would double the pause.
  */
 void
 pgr_restart_judge_start(bool crashed)
@@ -46,12 +50,13 @@ pgr_restart_judge_start(bool crashed)
 	int64 ready = (int64) pg_atomic_read_u64(&restart->ready_ms);
 	int64 failed = (int64) pg_atomic_read_u64(&restart->failed_ms);
 	bool good = failed == 0 && (ready != 0 || !crashed);
+	bool is_first_without_room = pg_atomic_read_u32(&restart->limit_reached_on) != 0 && !pgr_start_follows_limit;
 
 	/* A process that crashed may have held it. */
 	SpinLockInit(&restart->mutex);
 	if (ready != 0 && (good ? pgr_now_ms() : failed) - ready >= GOOD_START_MS)
 		pgr_failed_starts = 0;
-	if (!good)
+	if (!good && !is_first_without_room)
 		pgr_failed_starts++;
 	pgr_start_pauses = !good && pg_atomic_read_u32(&restart->failure_waited) == 0;
 }

@@ -8,6 +8,7 @@ import static pgreplica.clustertests.Guarantee.P4;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
+import java.time.Duration;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -149,6 +150,32 @@ class LoweringTest {
                 standby.awaitLog("max_locks_per_transaction = '512' (was '10')", 0, Cluster.WHOLE_LIMIT);
             awaitOnStandbys(cluster, primary, "select count(*) from pg_class where relname like 'many%'", "12000");
             awaitOnStandbys(cluster, primary, "show max_locks_per_transaction", "512");
+        }
+    }
+
+    /** A standby replays a prepared transaction without its advisory locks, and takes them in its promotion. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void attemptsThatComeTooEarlyDoNotLengthenThePause() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).syncMode("quorum").set("max_prepared_transactions", "5")
+                .set("max_locks_per_transaction", "256").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("begin; select count(pg_advisory_xact_lock(i)) from generate_series(1, 12000) i;"
+                    + " create table kept (); prepare transaction 'many locks'");
+            SharedSettingsTest.set(primary, "max_locks_per_transaction", "10");
+            String tryAgain = Recipe.blocksIn("operations.md", "Lower max_connections").getLast().getFirst();
+            for (int attempt = 1; attempt <= 3; attempt++) {
+                var former = primary;
+                long mark = former.logMark();
+                former.sql("postgres", tryAgain, Cluster.WHOLE_LIMIT);
+                former.awaitLog("entering standby mode", mark, Cluster.WHOLE_LIMIT);
+                Await.condition("a primary after attempt " + attempt, Duration.ofMinutes(1),
+                        () -> cluster.nodes().stream().anyMatch(Node::isWritable), cluster::describe);
+                primary = cluster.awaitWhole().awaitPrimary();
+                assertThat(primary.sql("show max_locks_per_transaction").single()).isEqualTo("256");
+            }
+            primary.sql("commit prepared 'many locks'");
         }
     }
 
