@@ -33,16 +33,12 @@
 #include "base/disk_space.h"
 #include "base/files.h"
 #include "base/text.h"
-#include "receiver/gate.h"
 #include "receiver/stuck_replay.h"
 #include "restart/restart.h"
 #include "settings/raised.h"
 #include "settings/settings.h"
 
 #define LOOK_EVERY_MS 200
-
-/* The longest pause before the next attempt while synchronous commits may be waiting for it. */
-#define URGENT_PAUSE_MS 20000
 
 /* An operator often mends all standbys at the same moment.  They take turns, so as not to restart together. */
 #define TURN_OF_A_NODE_MS 2000
@@ -141,20 +137,6 @@ go_on_receiving(void)
 		RequestXLogStreaming(timeline, received, PrimaryConnInfo, PrimarySlotName, false);
 }
 
-/*
- * Whether only another attempt lets this standby confirm commits again.  Without replay it
- * cannot go on to the timeline of a new primary, nor begin to stream after a start.
- */
-static bool
-cannot_confirm_commits(void)
-{
-	PgrUpstream upstream;
-	TimeLineID received_on;
-
-	(void) GetWalRcvFlushRecPtr(NULL, &received_on);
-	return received_on == 0 || (pgr_gate_upstream(&upstream) && received_on < upstream.timeline);
-}
-
 static void
 wait_until_mended(const ErrorData *message)
 {
@@ -166,18 +148,15 @@ wait_until_mended(const ErrorData *message)
 	char failure[PGR_FAILURE_SIZE];
 
 	(void) pgr_restart_failure_get(failure, sizeof(failure));
-	ereport(LOG, (errmsg("pg_replica keeps this server running: %s", failure),
-				  is_known ? errhint("The server goes on by itself when this is corrected.")
-						   : errhint("The server tries again within %d s. Restart it to try at once.",
-									 (int) (pause / 1000))));
+	ereport(LOG,
+			(errmsg("pg_replica keeps this server running: %s", failure),
+			 is_known ? errhint("The server goes on by itself when this is corrected.")
+					  : errhint("The server tries again in %d s. Restart it to try at once.", (int) (pause / 1000))));
 	while (wait_a_moment())
 	{
 		int64 now = pgr_now_ms();
 
 		go_on_receiving();
-		/* In the other modes commits go on without this standby, and a restart takes its vote away for a moment. */
-		if (!is_known && pgr_sync_mode == PGR_SYNC_QUORUM && cannot_confirm_commits())
-			pause = Min(pause, URGENT_PAUSE_MS);
 		/* That there is little room may not have been the reason. */
 		if (mended == 0 && (is_mended(&cause) || (cause.directory[0] == '\0' && now - since >= pause)))
 			mended = now;

@@ -97,8 +97,10 @@ extern bool pgr_restart_server_is_stopping(void);
 extern void pgr_restart_failure_set(XLogRecPtr position, const char *text);
 extern XLogRecPtr pgr_restart_failure_get(char *text, size_t size);
 
-/* How long to wait before the next attempt, after so many failed ones: twice as long each time, up to the limit. */
+/* The longest that a node stays away for a failure: from promotions, or while it watches a disk that is full. */
 #define PGR_FAILURE_PAUSE_MAX_MS 640000
+
+/* How long to wait before the next start, after so many failed ones. */
 extern int64 pgr_restart_pause_ms(int failures);
 
 /* In the assistant: forgets the failure of an earlier start when this one has got past it, or has lasted. */

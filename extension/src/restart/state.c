@@ -17,6 +17,9 @@
 #define GOOD_START_MS 60000
 #define FIRST_PAUSE_MS 10000
 
+/* The cause of a failed start can go away at any time, and commits or a failover may be waiting for this node. */
+#define START_PAUSE_MAX_MS 30000
+
 PgrRestartShared *pgr_restart = NULL;
 int pgr_failed_starts = 0;
 bool pgr_start_pauses = false;
@@ -146,14 +149,20 @@ pgr_restart_failure_get(char *text, size_t size)
 	return position;
 }
 
-int64
-pgr_restart_pause_ms(int failures)
+static int64
+doubled_pause_ms(int failures)
 {
 	int64 pause = FIRST_PAUSE_MS;
 
 	for (int i = 0; i < failures && pause < PGR_FAILURE_PAUSE_MAX_MS; i++)
 		pause *= 2;
 	return Min(pause, PGR_FAILURE_PAUSE_MAX_MS);
+}
+
+int64
+pgr_restart_pause_ms(int failures)
+{
+	return Min(doubled_pause_ms(failures), START_PAUSE_MAX_MS);
 }
 
 void
@@ -165,7 +174,8 @@ pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed)
 
 	if (text[0] == '\0' || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
 		return;
+	/* This pause goes on doubling, because each promotion that fails uses up a timeline. */
 	if (!recovering || replayed > position ||
-		(ready != 0 && pgr_now_ms() - ready >= pgr_restart_pause_ms(pgr_failed_starts)))
+		(ready != 0 && pgr_now_ms() - ready >= doubled_pause_ms(pgr_failed_starts)))
 		pgr_restart_failure_set(InvalidXLogRecPtr, "");
 }

@@ -19,59 +19,73 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Launch;
 import pgreplica.harness.Node;
 
-/** Synchronous commits need a standby that waits long for its next attempt at replay, although the cause is gone. */
+/** Writes need a standby whose replay has failed many times in a row, and the cause is gone. */
 @Tag("cluster")
 @Tag("long")
 @Timeout(300)
 class StuckReplayTest {
     private static final Duration LIMIT = Duration.ofMinutes(1);
-    private static final String LONGEST_PAUSE = "tries again within 640 s";
-    /** What a restart in place passes on after six failed starts, which would take ten minutes to bring about. */
-    private static final Launch AFTER_SIX_FAILURES = Launch.inside(
-            server -> Stream.concat(Stream.of("env", "PG_REPLICA_FAILED_STARTS=6 0"), server.stream()).toList());
 
     @Test
     @Guards(P11)
     void itFollowsANewPrimary() throws IOException {
         try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
-            var standby = cluster.others(primary).getFirst();
-            stopReplay(cluster, primary, standby);
-            setPermissionsOfDatabase(standby, "rwx------");
-
+            stopReplayForAMoment(cluster, primary, cluster.others(primary).subList(0, 1));
             primary.kill();
-            Await.condition("a primary that takes writes", LIMIT,
-                    () -> cluster.others(primary).stream().anyMatch(Node::isWritable), cluster::describe);
-            assertThat(cluster.awaitPrimary().sql("insert into orders values (1) returning 1").single()).isEqualTo("1");
+            awaitWrite(cluster, primary);
         }
     }
 
     @Test
     @Guards(P11)
-    void itStreamsAfterAStartThatFailedBeforeItDid() throws IOException {
+    void oneOfTwoSuchStandbysIsPromoted() throws IOException {
         try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
-            List<Node> standbys = cluster.others(primary);
-            var standby = standbys.getFirst();
-            stopReplay(cluster, primary, standby);
-            long mark = standby.logMark();
-            standby.restart();
-            standby.awaitLog(LONGEST_PAUSE, mark, LIMIT);
-            setPermissionsOfDatabase(standby, "rwx------");
-
-            standbys.getLast().kill();
-            standby.awaitStreaming(LIMIT);
-            assertThat(cluster.awaitPrimary().sql("insert into orders values (1) returning 1").single()).isEqualTo("1");
+            stopReplayForAMoment(cluster, primary, cluster.others(primary));
+            primary.kill();
+            awaitWrite(cluster, primary);
         }
     }
 
-    private static void stopReplay(Cluster cluster, Node primary, Node standby) throws IOException {
-        standby.launchedBy(AFTER_SIX_FAILURES).restart();
-        cluster.awaitWhole();
-        setPermissionsOfDatabase(standby, "r-x------");
-        long mark = standby.logMark();
+    @Test
+    @Guards(P11)
+    void itsPauseBeforeAStartEndsToo() {
+        try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("create table orders (id int)");
+            var standby = cluster.others(primary).getFirst();
+            long mark = standby.logMark();
+            standby.launchedBy(afterNineFailures(true)).restart();
+            standby.awaitLog("9 starts in a row have failed", mark, LIMIT);
+            primary.kill();
+            awaitWrite(cluster, primary);
+        }
+    }
+
+    /** What a restart in place passes on after nine failed starts, which would take minutes to bring about. */
+    private static Launch afterNineFailures(boolean pausesBeforeItsStart) {
+        String variable = "PG_REPLICA_FAILED_STARTS=9 " + (pausesBeforeItsStart ? 1 : 0);
+        return Launch.inside(server -> Stream.concat(Stream.of("env", variable), server.stream()).toList());
+    }
+
+    private static void stopReplayForAMoment(Cluster cluster, Node primary, List<Node> standbys) throws IOException {
+        for (var standby : standbys) {
+            standby.launchedBy(afterNineFailures(false)).restart();
+            cluster.awaitWhole();
+            setPermissionsOfDatabase(standby, "r-x------");
+        }
         primary.sql("create table orders (id int)");
-        standby.awaitLog(LONGEST_PAUSE, mark, LIMIT);
+        for (var standby : standbys) {
+            standby.awaitLog("replay has stopped", 0, LIMIT);
+            setPermissionsOfDatabase(standby, "rwx------");
+        }
+    }
+
+    private static void awaitWrite(Cluster cluster, Node dead) {
+        Await.condition("a primary that takes writes", LIMIT,
+                () -> cluster.others(dead).stream().anyMatch(Node::isWritable), cluster::describe);
+        assertThat(cluster.awaitPrimary().sql("insert into orders values (1) returning 1").single()).isEqualTo("1");
     }
 
     /** The database "postgres" has the OID 5. */
