@@ -100,6 +100,9 @@ extern XLogRecPtr pgr_restart_failure_get(char *text, size_t size);
 /* The longest that a node stays away for a failure: from promotions, or while it watches a disk that is full. */
 #define PGR_FAILURE_PAUSE_MAX_MS 640000
 
+/* How the text of a failure begins if the server was being promoted. */
+extern const char pgr_promotion_failed[];
+
 /* How long to wait before the next start, after so many failed ones. */
 extern int64 pgr_restart_pause_ms(int failures);
 

@@ -24,6 +24,7 @@ PgrRestartShared *pgr_restart = NULL;
 int pgr_failed_starts = 0;
 bool pgr_start_pauses = false;
 bool pgr_start_follows_limit = false;
+const char pgr_promotion_failed[] = "its promotion failed";
 
 /* Set in the postmaster, and inherited by its children. */
 static bool recovers_from_crash = false;
@@ -159,9 +160,15 @@ doubled_pause_ms(int failures)
 	return Min(pause, PGR_FAILURE_PAUSE_MAX_MS);
 }
 
+/* After a promotion that failed the pause goes on doubling, because each attempt uses up a timeline. */
 int64
 pgr_restart_pause_ms(int failures)
 {
+	char failure[PGR_FAILURE_SIZE];
+
+	(void) pgr_restart_failure_get(failure, sizeof(failure));
+	if (strncmp(failure, pgr_promotion_failed, strlen(pgr_promotion_failed)) == 0)
+		return doubled_pause_ms(failures);
 	return Min(doubled_pause_ms(failures), START_PAUSE_MAX_MS);
 }
 
@@ -174,7 +181,6 @@ pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed)
 
 	if (text[0] == '\0' || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
 		return;
-	/* This pause goes on doubling, because each promotion that fails uses up a timeline. */
 	if (!recovering || replayed > position ||
 		(ready != 0 && pgr_now_ms() - ready >= doubled_pause_ms(pgr_failed_starts)))
 		pgr_restart_failure_set(InvalidXLogRecPtr, "");
