@@ -40,9 +40,6 @@
 
 #define LOOK_EVERY_MS 200
 
-/* If a full disk gains this many bytes, that is worth another attempt. */
-#define FREED_ENOUGH (1024 * 1024)
-
 /* An operator often mends all standbys at the same moment.  They take turns, so as not to restart together. */
 #define TURN_OF_A_NODE_MS 2000
 #define TURNS 5
@@ -70,30 +67,23 @@ is_usable_directory(const char *path)
 	return stat(path, &info) == 0 && S_ISDIR(info.st_mode) && info.st_uid == geteuid();
 }
 
-/* The free bytes of the fullest disk so far, if that of this directory is included. */
-static uint64
-least_room_with(uint64 least, const char *directory)
+/* Recovery, and a promotion at its end, want whole segments. */
+static bool
+has_room(const char *directory)
 {
 	PgrDiskSpace disk;
 
-	return pgr_disk_space(directory, &disk) ? Min(least, disk.available) : least;
+	return !pgr_disk_space(directory, &disk) || disk.available >= 3 * (uint64) wal_segment_size;
 }
 
-static uint64
-least_room(void)
-{
-	uint64 least = least_room_with(least_room_with(PG_UINT64_MAX, "."), XLOGDIR);
-
-	pgr_file_foreach (tablespace, "pg_tblspc", NULL)
-		least = least_room_with(least, tablespace.path);
-	return least;
-}
-
-/* Recovery, and a promotion at its end, want whole segments. */
 static bool
 is_everywhere_room(void)
 {
-	return least_room() >= 3 * (uint64) wal_segment_size;
+	bool good = has_room(".") && has_room(XLOGDIR);
+
+	pgr_file_foreach (tablespace, "pg_tblspc", &good)
+		good = has_room(tablespace.path);
+	return good;
 }
 
 /* The cause that the startup process waits to see mended. */
@@ -155,7 +145,6 @@ wait_until_mended(const ErrorData *message)
 	int64 pause = is_known ? PGR_FAILURE_PAUSE_MAX_MS : pgr_restart_pause_ms(pgr_failed_starts);
 	int64 since = pgr_now_ms();
 	int64 mended = 0;
-	uint64 lowest_room = least_room();
 	char failure[PGR_FAILURE_SIZE];
 
 	(void) pgr_restart_failure_get(failure, sizeof(failure));
@@ -168,14 +157,6 @@ wait_until_mended(const ErrorData *message)
 		int64 now = pgr_now_ms();
 
 		go_on_receiving();
-		if (cause.space)
-		{
-			uint64 room = least_room();
-
-			lowest_room = Min(lowest_room, room);
-			if (room - lowest_room >= FREED_ENOUGH)
-				pause = pgr_restart_pause_ms(pgr_failed_starts);
-		}
 		/* That there is little room may not have been the reason. */
 		if (mended == 0 && (is_mended(&cause) || (cause.directory[0] == '\0' && now - since >= pause)))
 			mended = now;

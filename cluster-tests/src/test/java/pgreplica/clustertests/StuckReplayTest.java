@@ -1,7 +1,6 @@
 package pgreplica.clustertests;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.Guarantee.P11;
 
 import java.io.IOException;
@@ -19,8 +18,6 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Launch;
 import pgreplica.harness.Node;
-import pgreplica.harness.run.Account;
-import pgreplica.harness.run.Exec;
 
 /** When a standby whose replay, start or promotion has failed tries again. */
 @Tag("cluster")
@@ -66,33 +63,6 @@ class StuckReplayTest {
         }
     }
 
-    @Test
-    @Guards(P11)
-    void itTriesAgainWhenLessThanThreeSegmentsAreFreed() throws IOException {
-        assumeTrue(Account.isRoot(), "mounting needs root");
-        try (var cluster = Cluster.of(3).defaultSegments().set("allow_in_place_tablespaces", "on").start()) {
-            var primary = cluster.awaitWhole().awaitPrimary();
-            primary.sql("create tablespace small location ''");
-            primary.sql("create table orders (id int) tablespace small");
-            var standby = cluster.others(primary).getFirst();
-            awaitOrders(standby, "0");
-            var place = standby.files().data().resolve("pg_tblspc")
-                    .resolve(primary.sql("select oid from pg_tablespace where spcname = 'small'").single());
-            // A server of another Debian sees only the mounts from before its start.
-            standby.stop();
-            try (var _ = FaultyDisk.under(standby, place, "16M")) {
-                standby.start();
-                cluster.awaitWhole();
-                // dd ends with "no space left", as it should.
-                Exec.attempt(List.of("dd", "if=/dev/zero", "of=" + place.resolve("filler"), "bs=64k"));
-                primary.sql("insert into orders select generate_series(1, 50000)");
-                standby.awaitLog("goes on by itself when this is corrected", 0, LIMIT);
-                Files.delete(place.resolve("filler"));
-                awaitOrders(standby, "50000");
-            }
-        }
-    }
-
     /** Each attempt uses up a timeline. */
     @Test
     @Guards(P11)
@@ -110,11 +80,6 @@ class StuckReplayTest {
                     () -> standbys.stream().anyMatch(standby -> standby.log().contains("again in 640 s")),
                     cluster::describe);
         }
-    }
-
-    private static void awaitOrders(Node standby, String count) {
-        Await.condition(standby + " has " + count + " orders", LIMIT,
-                () -> standby.sql("select count(*) from orders").single().equals(count), standby::describe);
     }
 
     /** What a restart in place passes on after nine failed starts, which would take minutes to bring about. */
