@@ -198,10 +198,27 @@ final class Operator {
             leftTraces = true;
             Calls.attempt(node, "select pg_replica.pause()");
         }
+        restoreSnapshot(node);
+    }
+
+    /** As the manual says: a snapshot from before the data directory was replaced is a copy, and waits for reinit(). */
+    void restoreSnapshot(Node node) {
         Calls.tell(node, "is set back");
         node.kill();
         Snapshots.restore(node);
+        boolean copy = Snapshots.isOfAnotherDirectory(node);
         node.start();
+        if (!copy) return;
+        Await.condition(node + " waits with a copy", Chaos.LIMIT, () -> holdsACopy(node), node::describe);
+        Await.condition(node + " is reinitialized", Chaos.LIMIT, () -> {
+            // He may have paused the failover, and there is no clone without a primary.
+            cluster.nodes().forEach(Operator::tidyUp);
+            return Calls.attempt(node, "select pg_replica.reinit('" + node.name() + "')");
+        }, this::describeMembers);
+    }
+
+    private static boolean holdsACopy(Node node) {
+        return node.status().extension().filter(own -> own.reason().contains("restored or copied data")).isPresent();
     }
 
     /** The snapshots are of different ages. He gives up what was written since the oldest one. */

@@ -1,5 +1,8 @@
 package pgreplica.harness.chaos;
 
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 
@@ -24,6 +27,21 @@ public final class Snapshots {
                     place(node).toString()));
         } finally {
             node.thaw();
+        }
+        Exec.run(List.of("touch", inodeMark(node).toString()));
+    }
+
+    /** Whether the data directory was made anew after the snapshot. The node can then tell that it gets a copy. */
+    static boolean isOfAnotherDirectory(Node node) {
+        return !inodeMark(node).toFile().exists();
+    }
+
+    /** A file in the snapshot that is named after the inode that the data directory has now. */
+    private static Path inodeMark(Node node) {
+        try {
+            return place(node).resolve("inode-" + Files.getAttribute(node.files().data(), "unix:ino"));
+        } catch (IOException failure) {
+            throw new UncheckedIOException(failure);
         }
     }
 
