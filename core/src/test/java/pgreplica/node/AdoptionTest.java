@@ -92,6 +92,19 @@ class AdoptionTest {
         }
     }
 
+    /** Right after a start the others may not have heard yet that the data is restored. */
+    @Test
+    void aNodeWithAnOutdatedStatusOfTheAdopterFollowsToo() {
+        cluster.loses = (from, sent) -> from.equals(N3) && sent.to().equals(N1)
+                && sent.envelope().message() instanceof PeerMessage.Status;
+        restore();
+        var consent = consent();
+        cluster.loses = (from, sent) -> false;
+        assertThat(ask(consent, 2).ok()).isTrue();
+        assertAdopted(14);
+        assertThat(cluster.member("n1").upstream).contains(N3);
+    }
+
     /** A9: in an election the node has reported a position far beyond the restored data's end. */
     @Test
     void whatWasReportedOfTheFormerDataIsForgotten() {

@@ -14,10 +14,12 @@ import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.Request;
 import pgreplica.node.server.GivenUpData;
@@ -191,6 +193,8 @@ public final class Adoption {
         nodes.add(turn.self());
         var highest = FollowedCluster.highestTimeline(turn);
         var unseen = new Timeline(archived.number() + OtherCluster.UNSEEN_TIMELINES);
+        // They follow only if their last status of this node shows data to adopt; one from its start may not.
+        for (var node : followers) turn.send(node, new PeerMessage.Status(OwnStatus.status(turn)));
         // Positions that this node has reported were those of other data (A9).
         OwnServer.disownData(turn);
         ClusterFounding.foundAlone(turn, new Founding(id, turn.observed.systemIdentifier(), turn.self(),
