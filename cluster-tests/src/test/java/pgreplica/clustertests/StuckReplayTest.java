@@ -96,7 +96,9 @@ class StuckReplayTest {
         }
         primary.sql("create table orders (id int)");
         for (var standby : standbys) {
-            standby.awaitLog("replay has stopped", 0, LIMIT);
+            // From 18 on PostgreSQL holds interrupts back while it works on a table's file, so the server must end.
+            boolean keepsRunning = Integer.parseInt(standby.version()) < 18;
+            standby.awaitLog(keepsRunning ? "replay has stopped" : "starts the server again in 30 s", 0, LIMIT);
             setPermissionsOfDatabase(standby, "rwx------");
         }
     }
