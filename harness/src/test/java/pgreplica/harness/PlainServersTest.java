@@ -95,9 +95,12 @@ class PlainServersTest {
     void aWriterSeesTheOutageOfAKilledServer() {
         var writer = cluster.startWriter(Writer.Options.following(java.util.List.of(node))).awaitRows(20);
         long killed = node.kill();
+        int before = writer.count();
+        Await.staysTrue("nothing is acknowledged", Duration.ofMillis(100), () -> writer.count() <= before + 2,
+                node::describe);
         node.start();
         writer.awaitRowAfter(System.nanoTime(), name -> name.equals("n1"), LIMIT);
-        assertThat(writer.outageAfter(killed).orElseThrow().millis()).isBetween(50.0, 20_000.0);
+        assertThat(writer.outageAfter(killed).orElseThrow().millis()).isBetween(100.0, 20_000.0);
         assertThat(writer.stop().acknowledgedButMissingFrom(node)).isEmpty();
     }
 
