@@ -76,6 +76,8 @@ pgr_raised_on_top(const char *name)
  * The added amounts are for our own workers and for the nodes' connections, which
  * have none, or one at a time.  So the WAL and pg_control say what the operator
  * planned, and this server starts as a standby without pg_replica, too.
+ *
+ * A higher value that the data has demanded is reported as it is: transactions can use that room.
  */
 void
 pgr_raised_numbers_to_report(void)
@@ -84,6 +86,8 @@ pgr_raised_numbers_to_report(void)
 	{
 		struct config_int *setting = PgrSettingAs(int, pgr_find_setting(numbers[i].name));
 
+		if (numbers[i].in_force != numbers[i].planned + numbers[i].more)
+			continue;
 		if (strcmp(numbers[i].name, "max_wal_senders") == 0 || strcmp(numbers[i].name, "max_worker_processes") == 0)
 			*setting->variable = numbers[i].planned;
 	}

@@ -101,6 +101,32 @@ class LoweringTest {
         }
     }
 
+    /** A standby that trusted a lower value in the WAL would lack room for the locks that this primary allows. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aPrimaryReportsTheWorkersThatARestartHasKept() {
+        try (var cluster = Cluster.of(3).set("max_worker_processes", "60").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            for (var node : cluster.nodes()) node.reconfigure(Map.of("max_worker_processes", "4"));
+            var next = cluster.others(first).getFirst();
+            next.restart();
+            cluster.awaitWhole();
+            Checks.switchOver(first, next);
+            cluster.awaitWhole();
+            assertThat(next.sql("show max_worker_processes").single()).isEqualTo("60");
+            assertThat(Exec.run(next.command("pg_controldata", next.files().data().toString())))
+                    .containsPattern("max_worker_processes setting: +60");
+
+            cluster.nodes().forEach(node -> node.sql("select pg_reload_conf()"));
+            next.sql("postgres", "select pg_replica.restart(all_servers => true)", Cluster.WHOLE_LIMIT);
+            cluster.awaitPrimaryOtherThan(next);
+            cluster.awaitWhole();
+            for (var node : cluster.nodes())
+                assertThat(Integer.parseInt(node.sql("show max_worker_processes").single())).isBetween(11, 12);
+        }
+    }
+
     @Test
     @Guards({P4, P11})
     void standbysTakeTheOldValueBackForMorePreparedTransactions() throws IOException, SqlFailure {
