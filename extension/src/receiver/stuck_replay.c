@@ -142,7 +142,7 @@ wait_until_mended(const ErrorData *message)
 {
 	Cause cause = cause_of(message);
 	bool is_known = cause.directory[0] != '\0' || cause.space;
-	int64 pause = is_known ? PGR_FAILURE_PAUSE_MAX_MS : pgr_restart_pause_ms(pgr_failed_starts);
+	int64 pause = is_known ? PGR_FAILURE_PAUSE_MAX_MS : pgr_restart_pause_ms(pgr_restart_recent_failures());
 	int64 since = pgr_now_ms();
 	int64 mended = 0;
 	char failure[PGR_FAILURE_SIZE];

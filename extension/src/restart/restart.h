@@ -72,6 +72,9 @@ extern void pgr_restart_state_init(void);
 /* In the postmaster, when all its children have ended: counts this start as good or failed. */
 extern void pgr_restart_judge_start(bool crashed);
 
+/* pgr_failed_starts, or 0 if this start has lasted long enough to set that count back. */
+extern int pgr_restart_recent_failures(void);
+
 /* In the postmaster, before it recovers from a crash: false if it has to start anew instead. */
 extern bool pgr_restart_note_recovery(void);
 

@@ -65,6 +65,14 @@ pgr_restart_judge_start(bool crashed)
 	pgr_start_pauses = !good && pg_atomic_read_u32(&restart->failure_waited) == 0;
 }
 
+int
+pgr_restart_recent_failures(void)
+{
+	int64 ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
+
+	return ready != 0 && pgr_now_ms() - ready >= GOOD_START_MS ? 0 : pgr_failed_starts;
+}
+
 /* A server that crashes again and again before it is open starts anew, because a start can pause and keep the vote. */
 bool
 pgr_restart_note_recovery(void)

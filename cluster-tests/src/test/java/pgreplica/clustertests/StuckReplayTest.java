@@ -82,6 +82,26 @@ class StuckReplayTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    void failuresBeforeAStartThatLastedDoNotLengthenThePause() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(primary);
+            for (var standby : standbys) {
+                standby.sql("alter system set recovery_end_command = 'no-such-program'");
+                standby.launchedBy(afterNineFailures(false)).restart();
+                cluster.awaitWhole();
+            }
+            Await.staysTrue("the standbys run for over a minute", Duration.ofSeconds(65),
+                    () -> standbys.stream().noneMatch(standby -> standby.processes().isEmpty()), cluster::describe);
+            primary.kill();
+            Await.condition("a pause of 10 s", LIMIT,
+                    () -> standbys.stream().anyMatch(standby -> standby.log().contains("tries again in 10 s")),
+                    cluster::describe);
+        }
+    }
+
     /** What a restart in place passes on after nine failed starts, which would take minutes to bring about. */
     private static Launch afterNineFailures(boolean pausesBeforeItsStart) {
         String variable = "PG_REPLICA_FAILED_STARTS=9 " + (pausesBeforeItsStart ? 1 : 0);
