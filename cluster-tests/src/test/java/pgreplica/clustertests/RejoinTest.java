@@ -259,7 +259,10 @@ class RejoinTest {
             Checks.commitUnreplicated(former, 10);
             former.kill();
             var promoted = cluster.awaitPrimaryOtherThan(former);
-            endWalWithAPage(promoted);
+            // About a second after its promotion a primary can still write WAL, without any client.
+            do {
+                endWalWithAPage(promoted);
+            } while (Await.comesTrue(Duration.ofSeconds(2), () -> offsetInPage(promoted) != PAGE_HEADER));
             former.start().awaitStreaming(Cluster.WHOLE_LIMIT).awaitAccepting(Cluster.PRIMARY_LIMIT);
             assertThat(offsetInPage(promoted)).as("nothing was written meanwhile").isEqualTo(PAGE_HEADER);
         }
