@@ -70,11 +70,7 @@ class StuckReplayTest {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(primary);
-            for (var standby : standbys) {
-                standby.sql("alter system set recovery_end_command = 'no-such-program'");
-                standby.launchedBy(afterNineFailures(false)).restart();
-                cluster.awaitWhole();
-            }
+            breakPromotionsAfterNineFailures(cluster, standbys);
             primary.kill();
             Await.condition("a pause of 640 s", LIMIT,
                     () -> standbys.stream().anyMatch(standby -> standby.log().contains("again in 640 s")),
@@ -88,17 +84,21 @@ class StuckReplayTest {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(primary);
-            for (var standby : standbys) {
-                standby.sql("alter system set recovery_end_command = 'no-such-program'");
-                standby.launchedBy(afterNineFailures(false)).restart();
-                cluster.awaitWhole();
-            }
+            breakPromotionsAfterNineFailures(cluster, standbys);
             Await.staysTrue("the standbys run for over a minute", Duration.ofSeconds(65),
                     () -> standbys.stream().noneMatch(standby -> standby.processes().isEmpty()), cluster::describe);
             primary.kill();
             Await.condition("a pause of 10 s", LIMIT,
                     () -> standbys.stream().anyMatch(standby -> standby.log().contains("tries again in 10 s")),
                     cluster::describe);
+        }
+    }
+
+    private static void breakPromotionsAfterNineFailures(Cluster cluster, List<Node> standbys) {
+        for (var standby : standbys) {
+            standby.sql("alter system set recovery_end_command = 'no-such-program'");
+            standby.launchedBy(afterNineFailures(false)).restart();
+            cluster.awaitWhole();
         }
     }
 
