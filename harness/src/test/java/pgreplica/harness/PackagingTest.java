@@ -64,7 +64,7 @@ class PackagingTest {
         // The release has at its top what the work tree has in extension/.
         assertThat(ROOT.resolve("extension").resolve(provided.get("file").toString())).exists();
         assertThat(ROOT.resolve(provided.get("docfile").toString())).exists();
-        assertThat(first("CHANGELOG.md", "(?m)^## (?:\\[)?(\\d[^\\] ]*)")).isEqualTo(version);
+        assertThat(first("CHANGELOG.md", "(?m)^## (?:\\[)?(\\d[^\\]\\s]*)")).isEqualTo(version);
     }
 
     /** {@code ./dev image} builds and runs all this, but takes minutes, and has a base and an image name of its own. */
