@@ -301,7 +301,8 @@ final class Postgres {
         phase = Phase.STOPPING;
         observer.lookForAwaited();
         after(stopping, mine, () -> {
-            // A fast shutdown writes a checkpoint.
+            // A fast shutdown writes a checkpoint, which flushes the WAL before it.
+            if (!ordered.immediate()) buffers.flush(data.wal);
             data.inProduction &= ordered.immediate();
             stop();
             later(dice.between(50, 300), this::start);

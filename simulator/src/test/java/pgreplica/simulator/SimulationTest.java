@@ -11,6 +11,7 @@ import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.RequiredWal;
 import pgreplica.codec.Session;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Action;
 
 class SimulationTest {
@@ -33,6 +34,27 @@ class SimulationTest {
     @Test
     void anEarlierFaultDoesNotEndAnOutage() {
         assertThatNoException().isThrownBy(new Run(7000504, false, line -> {})::go);
+    }
+
+    /** In this seed the shutdown begins before a commit with synchronous_commit = off has been flushed. */
+    @Test
+    void aFastShutdownKeepsACommitThatWasNotFlushed() {
+        assertThatNoException().isThrownBy(new Run(7872013662158854L, false, line -> {})::go);
+    }
+
+    /** As in PostgreSQL, where the checkpoint of a fast shutdown flushes all WAL before it. */
+    @Test
+    void onlyAnImmediateShutdownLosesWalThatWasNotFlushed() {
+        for (boolean immediate : new boolean[] {false, true}) {
+            var world = running();
+            var postgres = primaryOf(world).postgres;
+            var branch = postgres.wal().branch();
+            while (!postgres.hasWritten(branch, postgres.wal().end() + 1)) world.runUntil(world.nowMillis + 1);
+            long unflushed = postgres.wal().end() + 1;
+            postgres.restart(Action.Restart.of(immediate, "a test"));
+            while (postgres.phase() == Phase.STOPPING) world.runUntil(world.nowMillis + 1);
+            assertThat(postgres.wal().contains(branch, unflushed)).isEqualTo(!immediate);
+        }
     }
 
     /** In this seed a primary loses its state directory during a failover on request, while its standbys lag. */
