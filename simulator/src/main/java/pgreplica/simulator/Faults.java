@@ -213,6 +213,7 @@ final class Faults {
         for (var host : world.hosts) {
             long delay = begins + dice.between(1, 4000);
             if (host.present && !everywhere) continue;
+            world.restartsUntilMillis = Math.max(world.restartsUntilMillis, world.nowMillis + delay);
             world.in(delay, () -> {
                 host.listed = List.copyOf(world.listed);
                 if (!host.present) world.say(host, "IS ADDED");

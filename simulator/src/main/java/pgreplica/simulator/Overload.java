@@ -11,11 +11,14 @@ final class Overload {
     private final World world;
     private final Dice dice;
     private final int timeoutMillis;
+    private final long noticedWithinMillis;
 
     Overload(World world, Dice dice) {
         this.world = world;
         this.dice = dice;
         timeoutMillis = world.hosts.getFirst().knownTimeoutMillis;
+        // The stalls here earn a patience of 12 timeouts. One of an earlier fault may have earned more.
+        noticedWithinMillis = Math.max(12L * timeoutMillis, world.rememberedSilenceMillis()) + 8L * timeoutMillis;
     }
 
     void follow() {
@@ -38,7 +41,7 @@ final class Overload {
     void loseThePrimary() {
         open().ifPresent(host -> {
             host.losePower();
-            world.runUntil(world.nowMillis + 20L * timeoutMillis);
+            world.runUntil(world.nowMillis + noticedWithinMillis);
             boolean noticed = world.hosts.stream().flatMap(other -> other.state().stream())
                     .noneMatch(state -> state.raft().leader().filter(it -> it.node().equals(host.id)).isPresent());
             if (!noticed) throw new Promises.Broken("P11: " + host.id + " is still waited for after an overload");

@@ -162,6 +162,10 @@ final class Run {
     }
 
     private void haveAnOutage(Dice dice) {
+        if (world.nowMillis <= world.restartsUntilMillis) {
+            world.runUntil(world.restartsUntilMillis);
+            recoverWithin(RECOVERY_MILLIS, "after an operator's restarts");
+        }
         var primary = world.hosts.stream().filter(host -> host.postgres.isOpen()).findFirst();
         boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
                 && world.everyHostVotes() && primary.isPresent();

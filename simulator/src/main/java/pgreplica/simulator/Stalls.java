@@ -14,12 +14,15 @@ final class Stalls {
     private final Dice dice;
     private final Host primary;
     private final List<Host> others;
+    private final long replacedWithinMillis;
 
     Stalls(World world, Dice dice, Host primary) {
         this.world = world;
         this.dice = dice;
         this.primary = primary;
         others = world.hosts.stream().filter(host -> host != primary).toList();
+        // Nodes that remember a stall of an earlier fault bear a silence for longer, and then need their election.
+        replacedWithinMillis = Math.max(REPLACED_WITHIN_MILLIS, world.rememberedSilenceMillis() + 6000);
     }
 
     void strike(int kind) {
@@ -94,7 +97,7 @@ final class Stalls {
     }
 
     private void expectSuccessor(String although) {
-        expect(within(REPLACED_WITHIN_MILLIS, this::isReplaced), "is not replaced although " + although);
+        expect(within(replacedWithinMillis, this::isReplaced), "is not replaced although " + although);
     }
 
     /** The appointment counts, because a simulated promotion fails now and then. */

@@ -64,10 +64,18 @@ final class World {
     boolean tellsWrites;
     /** In so many of each six seconds a primary's host tells its core that clients commit, which shortens the lease. */
     long busySeconds;
+    /** An operator who has added a node may restart the other servers until then. */
+    long restartsUntilMillis;
     long nowMillis;
     long events;
     Optional<Recorder> recorder = Optional.empty();
     Optional<OtherSite> other = Optional.empty();
+
+    /** The longest silence of a primary that a node bears, because it remembers a stall; zero if none does. */
+    long rememberedSilenceMillis() {
+        return hosts.stream().flatMap(host -> host.state().stream())
+                .mapToLong(state -> state.overload().silenceMillis()).max().orElse(0);
+    }
 
     /** Told every event that any core is given. */
     interface Recorder {

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.Arrays;
+import java.util.Optional;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.Term;
@@ -34,6 +36,20 @@ class SimulationTest {
     @Test
     void anEarlierFaultDoesNotEndAnOutage() {
         assertThatNoException().isThrownBy(new Run(7000504, false, line -> {})::go);
+    }
+
+    /** In this seed an operator who has added a node has yet to restart the primary when an outage would begin. */
+    @Test
+    void anOutageWaitsForTheRestartsOfAnOperator() {
+        assertThatNoException().isThrownBy(new Run(9100673, false, line -> {})::go);
+    }
+
+    /** In this seed a write of 6.8 s makes all nodes bear 27 s of silence, and they still do in the last two faults. */
+    @Test
+    void aRememberedStallDelaysAFailover() {
+        assertThatNoException().isThrownBy(new Run(9100446, false, line -> {})::go);
+        var untilAStall = Optional.of(Set.of(10013, 10014, 10017));
+        assertThatNoException().isThrownBy(new Run(9100446, untilAStall, false, line -> {})::go);
     }
 
     /** In this seed the shutdown begins before a commit with synchronous_commit = off has been flushed. */
