@@ -109,6 +109,9 @@ force_settings(TimeLineID limit_reached_on)
 
 	if (limit_reached_on != 0 && n_needs > 0)
 		pgr_former_limits_restore(needs, limit_reached_on);
+	/* The primary's lock table has grown with what pg_replica adds there, and the WAL does not tell that amount. */
+	for (int i = 0; i < n_needs; i++)
+		needs[i].adds_to_least = limit_reached_on != 0;
 	pgr_settings_force(needs, n_needs);
 }
 

@@ -108,7 +108,8 @@ typedef struct PgrNeed
 {
 	const char *setting;
 	int least;
-	bool raised; /* pg_replica adds to the operator's value in any case */
+	bool raised;		/* pg_replica adds to the operator's value in any case */
+	bool adds_to_least; /* and to "least", as the primary that reported it may have done */
 } PgrNeed;
 
 /* False if the control file cannot be read. */
