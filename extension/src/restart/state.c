@@ -190,6 +190,6 @@ pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed)
 	if (text[0] == '\0' || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
 		return;
 	if (!recovering || replayed > position ||
-		(ready != 0 && pgr_now_ms() - ready >= doubled_pause_ms(pgr_failed_starts)))
+		(ready != 0 && pgr_now_ms() - ready >= pgr_restart_pause_ms(pgr_failed_starts)))
 		pgr_restart_failure_set(InvalidXLogRecPtr, "");
 }

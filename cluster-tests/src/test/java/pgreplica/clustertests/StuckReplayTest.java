@@ -63,6 +63,38 @@ class StuckReplayTest {
         }
     }
 
+    /** No further WAL comes by which the standby could show that its replay works again. */
+    @Test
+    @Guards(P11)
+    void aStandbyThatFailedAtTheEndOfTheWalIsPromoted() {
+        try (var cluster = Cluster.of(3).set("autovacuum", "off").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            cluster.others(primary).getLast().sql("alter system set pg_replica.priority = 0");
+            cluster.others(primary).getLast().restart();
+            cluster.awaitWhole();
+            standby.launchedBy(afterNineFailures(false)).restart();
+            cluster.awaitWhole();
+            while (writesWalSoon(primary)) cluster.awaitWhole();
+
+            long mark = standby.logMark();
+            ProcessHandle.of(standby.processesTitled("startup").getFirst()).orElseThrow().destroyForcibly();
+            standby.awaitLog("started streaming", mark, LIMIT);
+            primary.kill();
+            Await.condition("a wait for the standby", LIMIT,
+                    () -> cluster.others(primary).stream().anyMatch(node -> node.log().contains("rule 120")),
+                    cluster::describe);
+            Await.condition("its promotion", Duration.ofSeconds(45), standby::isWritable, cluster::describe);
+        }
+    }
+
+    /** Up to 15 s after its last change, a primary logs the running transactions. */
+    private static boolean writesWalSoon(Node primary) {
+        String end = primary.sql("select pg_current_wal_insert_lsn()").single();
+        return Await.comesTrue(Duration.ofSeconds(16),
+                () -> !primary.sql("select pg_current_wal_insert_lsn()").single().equals(end));
+    }
+
     /** Each attempt uses up a timeline. */
     @Test
     @Guards(P11)
