@@ -21,7 +21,6 @@ typedef struct Number
 	int planned;
 	int more;
 	int in_force;
-	int reported;
 	GucIntCheckHook check;
 } Number;
 
@@ -53,12 +52,12 @@ CHECK_NUMBER(5)
 static const GucIntCheckHook checks[lengthof(numbers)] = {check_0, check_1, check_2, check_3, check_4, check_5};
 
 void
-pgr_number_is_raised(const char *name, int planned, int more, int reported)
+pgr_number_is_raised(const char *name, int planned, int more)
 {
 	struct config_int *setting = PgrSettingAs(int, pgr_find_setting(name));
 
 	Assert(n_numbers < lengthof(numbers));
-	numbers[n_numbers] = (Number){name, planned, more, *setting->variable, reported, setting->check_hook};
+	numbers[n_numbers] = (Number){name, planned, more, *setting->variable, setting->check_hook};
 	setting->check_hook = checks[n_numbers++];
 }
 
@@ -78,7 +77,7 @@ pgr_raised_on_top(const char *name)
  * have none, or one at a time.  So the WAL and pg_control say what the operator
  * planned, and this server starts as a standby without pg_replica, too.
  *
- * A higher value that the data has demanded counts as planned: transactions can use that room.
+ * A higher value that the data has demanded is reported as it is: transactions can use that room.
  */
 void
 pgr_raised_numbers_to_report(void)
@@ -87,8 +86,10 @@ pgr_raised_numbers_to_report(void)
 	{
 		struct config_int *setting = PgrSettingAs(int, pgr_find_setting(numbers[i].name));
 
+		if (numbers[i].in_force != numbers[i].planned + numbers[i].more)
+			continue;
 		if (strcmp(numbers[i].name, "max_wal_senders") == 0 || strcmp(numbers[i].name, "max_worker_processes") == 0)
-			*setting->variable = numbers[i].reported;
+			*setting->variable = numbers[i].planned;
 	}
 }
 

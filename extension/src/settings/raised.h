@@ -5,11 +5,8 @@
 #ifndef PGR_RAISED_H
 #define PGR_RAISED_H
 
-/*
- * In _PG_init, when the setting has its new value: what it was, how much of the new
- * one comes on top of any, and what a promotion is to write into the WAL.
- */
-extern void pgr_number_is_raised(const char *name, int planned, int more, int reported);
+/* In _PG_init, when the setting has its new value: what it was, and how much of the new one comes on top of any. */
+extern void pgr_number_is_raised(const char *name, int planned, int more);
 
 /* In the startup process alone, between its choice of a timeline and its end: what it then writes into WAL. */
 extern void pgr_raised_numbers_to_report(void);

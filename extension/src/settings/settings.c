@@ -363,21 +363,15 @@ static void
 force_number(StringInfo changes, const char *name, int more, const PgrNeed *needs, int n_needs)
 {
 	int planned = atoi(GetConfigOption(name, false, false));
-	int base = planned;
 	int value = planned + more;
 
 	for (int i = 0; i < n_needs; i++)
-	{
-		if (strcmp(needs[i].setting, name) != 0)
-			continue;
-		if (needs[i].adds_to_least)
-			base = Max(planned, needs[i].least);
-		value = Max(base + more, needs[i].least);
-	}
+		if (strcmp(needs[i].setting, name) == 0)
+			value = Max(value, needs[i].least + (needs[i].adds_to_least ? more : 0));
 	if (value == planned)
 		return;
 	change(changes, name, psprintf("%d", value));
-	pgr_number_is_raised(name, planned, more, value == base + more ? base : value);
+	pgr_number_is_raised(name, planned, more);
 }
 
 static void

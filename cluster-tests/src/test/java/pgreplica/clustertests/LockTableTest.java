@@ -3,6 +3,8 @@ package pgreplica.clustertests;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.Guarantee.P11;
 
+import java.io.IOException;
+import java.time.Duration;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -13,64 +15,97 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /** The primary's lock table grows with the workers and WAL senders that pg_replica adds. The WAL does not say so. */
 @Tag("cluster")
 @Tag("long")
 @Timeout(300)
 class LockTableTest {
-    private static final String LOCKS_THAT_FIT = """
-            create function locks_that_fit(out n int) language plpgsql as $$ begin
-              n := 0;
-              loop n := n + 1; perform pg_advisory_xact_lock(n); end loop;
+    private static final Duration LIMIT = Cluster.WHOLE_LIMIT;
+    private static final String CREATE = "create view %I as select";
+    private static final String OUT_OF_ROOM = "replay has stopped: out of shared memory";
+    private static final String FILL_LOCK_TABLE = """
+            create function fill_lock_table(out locks int) language plpgsql as $$ begin
+              locks := 0;
+              loop locks := locks + 1; perform pg_advisory_lock(locks); end loop;
             exception when out_of_memory then return;
             end $$""";
-    private static final String FOR_EACH_VIEW = "do $$ begin for i in %d..%d loop execute format('%s', 'many' || i); end loop; end $$";
 
     @Test
     @Guards(P11)
-    void standbysWithLowerValuesMakeRoomForTheLocksOfTheirPrimary() {
-        try (var cluster = Cluster.of(3).syncMode("quorum").set("max_connections", "30").start()) {
-            var first = cluster.awaitWhole().awaitPrimary();
-            var primary = cluster.others(first).getFirst();
-            primary.reconfigure(Map.of("max_worker_processes", "32", "max_wal_senders", "50"));
-            primary.restart();
-            cluster.awaitWhole();
-            Checks.switchOver(first, primary);
-            for (var standby : cluster.others(primary))
-                awaitAnswer(cluster, standby, "show max_wal_senders", "50");
-            cluster.awaitWhole();
-
-            // The standbys have room for three quarters of what the primary allows.
-            primary.sql(LOCKS_THAT_FIT);
-            int locks = Integer.parseInt(primary.sql("select locks_that_fit()").single()) * 9 / 10;
-            for (int from = 1; from <= locks; from += 1000)
-                run(primary, FOR_EACH_VIEW.formatted(from, from + 999, "create view %I as select"));
-            run(primary, "set synchronous_commit = local; create table locked ();"
-                    + FOR_EACH_VIEW.formatted(1, locks, "lock %I"));
+    void standbysWithLowerValuesMakeRoomForTheLocksOfTheirPrimary() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).syncMode("quorum").set("max_connections", "30")
+                .set("pg_replica.allow_weaker_commit", "on").start()) {
+            var primary = promoteWithHigherValues(cluster);
+            int locks;
+            try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
+                // The standbys have room for three quarters of what the primary allows.
+                locks = Integer.parseInt(session.query("select fill_lock_table()", LIMIT).single()) * 9 / 10;
+                session.query("select pg_advisory_unlock_all()", LIMIT);
+            }
+            for (int from = 1; from <= locks; from += 1000) forViews(primary, from, from + 999, CREATE);
+            forViews(primary, 1, locks, "lock %I");
+            primary.sql("set synchronous_commit = local; create table afterwards ()");
             String senders = primary.sql("show max_wal_senders").single();
             for (var standby : cluster.others(primary)) {
-                standby.awaitLog("replay has stopped: out of shared memory", 0, Cluster.WHOLE_LIMIT);
-                standby.awaitLog("max_wal_senders = '" + senders + "'", 0, Cluster.WHOLE_LIMIT);
-                awaitAnswer(cluster, standby, "select to_regclass('locked')", "locked");
+                standby.awaitLog(OUT_OF_ROOM, 0, LIMIT);
+                standby.awaitLog("max_wal_senders = '" + senders + "'", 0, LIMIT);
+                awaitAnswer(cluster, standby, "select to_regclass('afterwards')", "afterwards");
             }
 
-            // A promotion must not write the added room into the WAL: the values would grow each time.
+            // Standbys of former releases get the same room only if the WAL demands it.
             cluster.awaitWhole();
             primary.kill();
             var next = cluster.awaitPrimaryOtherThan(primary);
-            next.sql("drop table locked");
+            next.sql("drop table afterwards");
             assertThat(Exec.run(next.command("pg_controldata", next.files().data().toString())))
-                    .containsPattern("max_worker_processes setting: +32").containsPattern("senders setting: +50");
+                    .containsPattern("max_wal_senders setting: +" + senders);
         }
     }
 
-    private static void run(Node node, String statements) {
-        node.sql("postgres", statements, Cluster.WHOLE_LIMIT);
+    @Test
+    @Guards(P11)
+    void aSessionThatFillsTheLockTableOfAStandbyRaisesNothing() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).set("max_connections", "30").start()) {
+            var primary = promoteWithHigherValues(cluster);
+            var standby = cluster.others(primary).getFirst();
+            awaitAnswer(cluster, standby, "select to_regproc('fill_lock_table')", "fill_lock_table");
+            try (var session = Session.open(standby.superuser("postgres"), LIMIT)) {
+                session.query("select fill_lock_table()", LIMIT);
+                long mark = standby.logMark();
+                forViews(primary, 1, 1000, CREATE);
+                standby.awaitLog(OUT_OF_ROOM, mark, LIMIT);
+                standby.awaitLog("entering standby mode", mark, LIMIT);
+            }
+            awaitAnswer(cluster, standby, "select to_regclass('many1000')", "many1000");
+            assertThat(standby.sql("show max_wal_senders").single()).isEqualTo("50");
+        }
+    }
+
+    /** Returns the new primary, once its standbys have restarted with the values from the WAL. */
+    private static Node promoteWithHigherValues(Cluster cluster) {
+        var first = cluster.awaitWhole().awaitPrimary();
+        var primary = cluster.others(first).getFirst();
+        primary.reconfigure(Map.of("max_worker_processes", "32", "max_wal_senders", "50"));
+        primary.restart();
+        cluster.awaitWhole();
+        Checks.switchOver(first, primary);
+        for (var standby : cluster.others(primary)) awaitAnswer(cluster, standby, "show max_wal_senders", "50");
+        cluster.awaitWhole();
+        primary.sql(FILL_LOCK_TABLE);
+        return primary;
+    }
+
+    /** In one transaction, whose commit waits for no standby. */
+    private static void forViews(Node node, int first, int last, String statement) {
+        node.sql("postgres", "set synchronous_commit = local; do $$ begin for i in " + first + ".." + last
+                + " loop execute format('" + statement + "', 'many' || i); end loop; end $$", LIMIT);
     }
 
     private static void awaitAnswer(Cluster cluster, Node node, String query, String expected) {
-        Await.condition(node.name() + " answers " + expected + " to " + query, Cluster.WHOLE_LIMIT,
+        Await.condition(node.name() + " answers " + expected + " to " + query, LIMIT,
                 () -> expected.equals(node.sql(query).single()), cluster::describe);
     }
 }
