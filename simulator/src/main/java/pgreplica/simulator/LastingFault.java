@@ -52,11 +52,13 @@ final class LastingFault {
     }
 
     private void awaitAnother(List<Host> others) {
-        long end = world.nowMillis + WRITABLE_WITHIN_MILLIS;
+        // Nodes that remember a stall of an earlier fault bear the primary's silence first.
+        long limit = WRITABLE_WITHIN_MILLIS + world.rememberedSilenceMillis();
+        long end = world.nowMillis + limit;
         while (primary().isEmpty()) {
             if (world.nowMillis >= end) {
                 throw new Promises.Broken(
-                        "P11: " + WRITABLE_WITHIN_MILLIS / 1000 + " s after the primary was lost one node that is "
+                        "P11: " + limit / 1000 + " s after the primary was lost one node that is "
                                 + "never promoted keeps the other " + (others.size() - 1) + " from taking over");
             }
             world.runUntil(world.nowMillis + 100);

@@ -460,7 +460,7 @@ final class Postgres {
         buffers.write((int) dice.between(40, 3000));
         observer.committed(buffers.endBehind(data.wal));
         if (!sync.isDemanded() && buffers.isNotWaitedFor()) {
-            world.promises.acknowledged(host, data.wal.branch(), buffers.endBehind(data.wal), false);
+            world.promises.acknowledgedUnflushed(host, data.wal.branch(), buffers.endBehind(data.wal));
             return;
         }
         buffers.flush(data.wal);

@@ -230,6 +230,12 @@ final class Promises {
         oneOpenFence();
     }
 
+    /** A quorum that is introduced later confirms the flushed WAL, and promises nothing for this commit (A8). */
+    void acknowledgedUnflushed(Host host, Wal.Branch branch, long lsn) {
+        acknowledged(host, branch, lsn, false);
+        unpromised.removeLast();
+    }
+
     /** P3: a primary that serves has every commit that a quorum confirmed. */
     void opens(Host host) {
         sortedBy = host.collation;

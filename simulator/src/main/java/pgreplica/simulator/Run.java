@@ -99,6 +99,10 @@ final class Run {
             faults.heal();
             recoverWithin(RECOVERY_MILLIS, "after the last fault");
         }
+        if (world.nowMillis <= world.restartsUntilMillis) {
+            world.runUntil(world.restartsUntilMillis);
+            recoverWithin(RECOVERY_MILLIS, "after an operator's restarts");
+        }
         new LastingFault(world, new Dice(world.seed, "lasting fault")).strike();
         recoverWithin(RECOVERY_MILLIS, "after a fault that lasted");
         runShort(new Dice(world.seed, "shortages"));
@@ -162,10 +166,6 @@ final class Run {
     }
 
     private void haveAnOutage(Dice dice) {
-        if (world.nowMillis <= world.restartsUntilMillis) {
-            world.runUntil(world.restartsUntilMillis);
-            recoverWithin(RECOVERY_MILLIS, "after an operator's restarts");
-        }
         var primary = world.hosts.stream().filter(host -> host.postgres.isOpen()).findFirst();
         boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
                 && world.everyHostVotes() && primary.isPresent();

@@ -38,16 +38,24 @@ class SimulationTest {
         assertThatNoException().isThrownBy(new Run(7000504, false, line -> {})::go);
     }
 
-    /** In this seed an operator who has added a node has yet to restart the primary when an outage would begin. */
+    /** In this seed quorum mode begins right after a commit with synchronous_commit = off, which a failover loses. */
     @Test
-    void anOutageWaitsForTheRestartsOfAnOperator() {
-        assertThatNoException().isThrownBy(new Run(9100673, false, line -> {})::go);
+    void aNewQuorumPromisesOnlyFlushedCommits() {
+        assertThatNoException().isThrownBy(new Run(9114114, false, line -> {})::go);
     }
 
-    /** In this seed a write of 6.8 s makes all nodes bear 27 s of silence, and they still do in the last two faults. */
+    /** In these seeds an operator who has added a node has yet to restart the others when the random faults end. */
+    @Test
+    void laterFaultsWaitForTheRestartsOfAnOperator() {
+        assertThatNoException().isThrownBy(new Run(9100673, false, line -> {})::go);
+        assertThatNoException().isThrownBy(new Run(9110039, false, line -> {})::go);
+    }
+
+    /** In these seeds one slow write makes all nodes bear over 20 s of silence, and they still do in later faults. */
     @Test
     void aRememberedStallDelaysAFailover() {
         assertThatNoException().isThrownBy(new Run(9100446, false, line -> {})::go);
+        assertThatNoException().isThrownBy(new Run(9106808, false, line -> {})::go);
         var untilAStall = Optional.of(Set.of(10013, 10014, 10017));
         assertThatNoException().isThrownBy(new Run(9100446, untilAStall, false, line -> {})::go);
     }
