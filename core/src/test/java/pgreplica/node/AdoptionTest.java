@@ -57,7 +57,10 @@ class AdoptionTest {
     }
 
     private Optional<String> consent() {
-        var reply = dryRun();
+        return consentIn(dryRun());
+    }
+
+    private static Optional<String> consentIn(Action.Reply reply) {
         assertThat(reply.ok()).as(reply.text()).isTrue();
         return Optional.of(reply.text().replaceAll(".*adopt\\('(.*)'\\)", "$1"));
     }
@@ -103,6 +106,42 @@ class AdoptionTest {
         assertThat(ask(consent, 2).ok()).isTrue();
         assertAdopted(14);
         assertThat(cluster.member("n1").upstream).contains(N3);
+    }
+
+    /** The way out that the manual gives. */
+    @Test
+    void afterTwoCallsAtOnceOneNodeAdoptsAlone() {
+        var n2 = cluster.member("n2");
+        n2.flags = RESTORED;
+        n2.identity = DataIdentity.NONE;
+        n2.end = TARGET;
+        cluster.start("n2");
+        // Here the time of a start seeds the random numbers, and so the ID of a new cluster.
+        cluster.run(100);
+        restore();
+        cluster.give("n2", new Event.Requested(8, new Request.Adopt(Optional.empty(), new Timeline(2))));
+        cluster.run(5);
+        var ofN2 = consentIn(cluster.last("n2", Action.Reply.class).orElseThrow());
+        var ofN3 = consent();
+        cluster.give("n2", new Event.Requested(9, new Request.Adopt(ofN2, new Timeline(2))));
+        assertThat(ask(ofN3, 2).ok()).isTrue();
+        cluster.run(8000);
+        assertThat(cluster.open()).isEmpty();
+
+        cluster.kill("n1");
+        cluster.kill("n2");
+        cluster.run(6000);
+        assertThat(ask(consent(), 2).ok()).isTrue();
+        for (var name : new String[] {"n1", "n2"}) {
+            var emptied = cluster.member(name);
+            emptied.flags = Observation.Flags.NONE;
+            emptied.identity = DataIdentity.NONE;
+            emptied.pristine = true;
+            cluster.forget(name);
+        }
+        cluster.run(8000);
+        assertThat(cluster.open()).contains(N3);
+        for (var name : new String[] {"n1", "n2"}) assertThat(cluster.member(name).upstream).contains(N3);
     }
 
     /** A9: in an election the node has reported a position far beyond the restored data's end. */
