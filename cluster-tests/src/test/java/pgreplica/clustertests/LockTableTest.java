@@ -18,7 +18,7 @@ import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
-/** The primary's lock table grows with the workers and WAL senders that pg_replica adds. The WAL does not say so. */
+/** Replay or a promotion needs more locks than a node has room for. */
 @Tag("cluster")
 @Tag("long")
 @Timeout(300)
@@ -33,19 +33,15 @@ class LockTableTest {
             exception when out_of_memory then return;
             end $$""";
 
+    /** The primary's table grows with the workers and WAL senders that pg_replica adds. The WAL does not say so. */
     @Test
     @Guards(P11)
     void standbysWithLowerValuesMakeRoomForTheLocksOfTheirPrimary() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(3).syncMode("quorum").set("max_connections", "30")
                 .set("pg_replica.allow_weaker_commit", "on").start()) {
             var primary = promoteWithHigherValues(cluster);
-            int locks;
-            try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
-                // The standbys have room for three quarters of what the primary allows.
-                locks = Integer.parseInt(session.query("select fill_lock_table()", LIMIT).single()) * 9 / 10;
-                session.query("select pg_advisory_unlock_all()", LIMIT);
-            }
-            for (int from = 1; from <= locks; from += 1000) forViews(primary, from, from + 999, CREATE);
+            // The standbys have room for three quarters of what the primary allows.
+            int locks = createViewsToFill(primary, 90);
             forViews(primary, 1, locks, "lock %I");
             primary.sql("set synchronous_commit = local; create table afterwards ()");
             String senders = primary.sql("show max_wal_senders").single();
@@ -84,6 +80,38 @@ class LockTableTest {
         }
     }
 
+    /** The limit that the manual states, and its way out. */
+    @Test
+    @Guards(P11)
+    void aHigherLimitAllowsThePromotionWithALargePreparedTransaction() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).syncMode("quorum").set("max_connections", "30")
+                .set("max_prepared_transactions", "1").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql(FILL_LOCK_TABLE);
+            int locks = createViewsToFill(primary, 75);
+            primary.sql("postgres", "begin; " + eachView(1, locks, "lock %I") + "; prepare transaction 'large'", LIMIT);
+            primary.kill();
+            Await.condition("a promotion that fails", LIMIT, () -> cluster.others(primary).stream()
+                    .anyMatch(node -> node.log().contains("out of shared memory")), cluster::describe);
+
+            cluster.nodes().forEach(node -> node.reconfigure(Map.of("max_locks_per_transaction", "512")));
+            cluster.others(primary).forEach(Node::restart);
+            primary.start();
+            cluster.awaitWhole().awaitPrimary().sql("commit prepared 'large'");
+        }
+    }
+
+    /** Returns how many locks fill so many percent of the lock table. There are at least as many views. */
+    private static int createViewsToFill(Node primary, int percent) throws IOException, SqlFailure {
+        int locks;
+        try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
+            locks = Integer.parseInt(session.query("select fill_lock_table()", LIMIT).single()) * percent / 100;
+            session.query("select pg_advisory_unlock_all()", LIMIT);
+        }
+        for (int from = 1; from <= locks; from += 1000) forViews(primary, from, from + 999, CREATE);
+        return locks;
+    }
+
     /** Returns the new primary, once its standbys have restarted with the values from the WAL. */
     private static Node promoteWithHigherValues(Cluster cluster) {
         var first = cluster.awaitWhole().awaitPrimary();
@@ -100,8 +128,12 @@ class LockTableTest {
 
     /** In one transaction, whose commit waits for no standby. */
     private static void forViews(Node node, int first, int last, String statement) {
-        node.sql("postgres", "set synchronous_commit = local; do $$ begin for i in " + first + ".." + last
-                + " loop execute format('" + statement + "', 'many' || i); end loop; end $$", LIMIT);
+        node.sql("postgres", "set synchronous_commit = local; " + eachView(first, last, statement), LIMIT);
+    }
+
+    private static String eachView(int first, int last, String statement) {
+        return "do $$ begin for i in " + first + ".." + last + " loop execute format('" + statement
+                + "', 'many' || i); end loop; end $$";
     }
 
     private static void awaitAnswer(Cluster cluster, Node node, String query, String expected) {
