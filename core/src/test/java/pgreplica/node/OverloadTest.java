@@ -56,6 +56,14 @@ class OverloadTest {
     }
 
     @Test
+    void aPrimaryThatStaysSilentAfterAStallIsReplaced() {
+        starved(600);
+        cluster.member("n1").up = false;
+        cluster.run(8000);
+        assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
+    }
+
+    @Test
     void theSilenceThatIsBorneGrowsWithTheStallsUpToALimit() {
         starved(3000);
         assertThat(isDeposedBy(11_000)).isFalse();
