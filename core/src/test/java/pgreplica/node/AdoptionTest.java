@@ -37,11 +37,15 @@ class AdoptionTest {
     }
 
     private void restore() {
-        var n3 = cluster.member("n3");
-        n3.flags = RESTORED;
-        n3.identity = DataIdentity.NONE;
-        n3.end = TARGET;
-        cluster.start("n3");
+        restore("n3");
+    }
+
+    private void restore(String name) {
+        var member = cluster.member(name);
+        member.flags = RESTORED;
+        member.identity = DataIdentity.NONE;
+        member.end = TARGET;
+        cluster.start(name);
         cluster.run(3000);
     }
 
@@ -111,14 +115,8 @@ class AdoptionTest {
     /** The way out that the manual gives. */
     @Test
     void afterTwoCallsAtOnceOneNodeAdoptsAlone() {
-        var n2 = cluster.member("n2");
-        n2.flags = RESTORED;
-        n2.identity = DataIdentity.NONE;
-        n2.end = TARGET;
-        cluster.start("n2");
-        // Here the time of a start seeds the random numbers, and so the ID of a new cluster.
-        cluster.run(100);
-        restore();
+        restore("n2");
+        restore("n3");
         cluster.give("n2", new Event.Requested(8, new Request.Adopt(Optional.empty(), new Timeline(2))));
         cluster.run(5);
         var ofN2 = consentIn(cluster.last("n2", Action.Reply.class).orElseThrow());
