@@ -24,7 +24,7 @@ import pgreplica.harness.run.ServerCopy;
 
 /**
  * A cluster of a former release is upgraded to this one. PGREPLICA_FORMER names the directory build/ of the last
- * release, PGREPLICA_1_0_0, PGREPLICA_1_1_0 and PGREPLICA_1_2_0 those of the earlier ones.
+ * release, PGREPLICA_1_0_0 to PGREPLICA_1_3_0 those of the earlier ones.
  */
 @Tag("cluster")
 @Tag("long")
@@ -32,7 +32,8 @@ class FormerReleaseTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     @ParameterizedTest
-    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_2_0", "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_3_0", "PGREPLICA_1_2_0", "PGREPLICA_1_1_0",
+            "PGREPLICA_1_0_0"})
     @Guards({P3, P11})
     @Timeout(300)
     void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile(String variable) throws IOException {
@@ -84,7 +85,7 @@ class FormerReleaseTest {
 
     /** The Raft log has a newer format while a standby is away, and the standby comes back with the former release. */
     @ParameterizedTest
-    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_2_0"})
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_3_0", "PGREPLICA_1_2_0"})
     @Guards({P3, P11})
     @Timeout(300)
     void aClusterGoesBackToTheFormerReleaseNodeByNode(String variable) throws IOException {
