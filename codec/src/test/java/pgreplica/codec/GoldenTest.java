@@ -37,6 +37,7 @@ class GoldenTest {
     static final List<Golden> OF_1_2_0 = Goldens120.all();
     static final List<Golden> OF_1_3_0 = Goldens130.all();
     static final List<Golden> OF_1_4_0 = Goldens140.all();
+    static final List<Golden> OF_1_5_0 = Goldens150.all();
 
     @ParameterizedTest
     @FieldSource("OF_1_0_0")
@@ -79,6 +80,19 @@ class GoldenTest {
         assertThat(golden.written()).isEqualTo(golden.kept("1.4.0"));
     }
 
+    @ParameterizedTest(allowZeroInvocations = true)
+    @FieldSource("OF_1_5_0")
+    void format3IsReadAndWrittenUnchanged(Golden golden) throws IOException {
+        assertThat(golden.decoded(golden.kept("1.5.0"))).isEqualTo(golden.meaning());
+        assertThat(golden.written()).isEqualTo(golden.kept("1.5.0"));
+    }
+
+    @Test
+    void eachReleaseGetsTheFormatThatItReads() {
+        assertThat(Stream.of("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0").map(Format::of))
+                .containsExactly(1, 1, 1, 2, 2, 3);
+    }
+
     @Test
     void aNodeOfAnOlderReleaseGetsAStatusWithoutTheNewField() throws IOException {
         var older = OF_1_0_0.stream().filter(one -> one.name().equals("message-status")).findFirst().orElseThrow();
@@ -109,6 +123,7 @@ class GoldenTest {
         for (var golden : OF_1_2_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_3_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_4_0) collect(golden.meaning(), kinds);
+        for (var golden : OF_1_5_0) collect(golden.meaning(), kinds);
         for (var family : List.of(PeerMessage.class, PeerMessage.Directive.class, Message.class, Payload.class,
                 ClusterCommand.class, Request.class, WalFinding.class)) {
             for (var kind : Anything.recordsOf(family)) assertThat(kinds).contains(kind.getName());
@@ -122,7 +137,7 @@ class GoldenTest {
     void aFileOfALaterReleaseIsRefusedWithTheWayOut(String name) throws IOException {
         var golden = OF_1_0_0.stream().filter(one -> one.name().equals(name)).findFirst().orElseThrow();
         var bytes = golden.kept("1.0.0");
-        int known = name.equals("file-log") ? 2 : 1;
+        int known = name.equals("file-log") ? 3 : 1;
         assertThatThrownBy(() -> golden.decoded(withVersion(name, bytes, known + 1))).isInstanceOf(NewerRelease.class)
                 .hasMessageContaining("has format " + (known + 1) + ", this release of pg_replica reads " + known)
                 .hasMessageContaining("install that release again");
@@ -140,9 +155,9 @@ class GoldenTest {
     @MethodSource("messages")
     void aMessageOfAnotherFormatIsRefused(Golden golden) throws IOException {
         var bytes = golden.kept("1.0.0");
-        bytes[0] = 3;
+        bytes[0] = 4;
         assertThatThrownBy(() -> golden.decoded(bytes)).isInstanceOf(Malformed.class)
-                .hasMessageContaining("it has format 3, this node reads 2");
+                .hasMessageContaining("it has format 4, this node reads 3");
     }
 
     /** The same file with another version and the checksum that belongs to it. */

@@ -10,14 +10,18 @@ public final class Format {
      * slots, its zone and restored data; the method of a clone.
      */
     public static final int SECOND = 2;
-    public static final int NEWEST = SECOND;
+    /** Release 1.5.0. */
+    public static final int THIRD = 3;
+    public static final int NEWEST = THIRD;
 
     private static final List<String> RELEASES_OF_FIRST = List.of("1.0.0", "1.1.0", "1.2.0");
+    private static final List<String> RELEASES_OF_SECOND = List.of("1.3.0", "1.4.0");
 
     private Format() {}
 
     /** The newest format that this release and that one both read. */
     public static int of(String release) {
-        return RELEASES_OF_FIRST.contains(release) ? FIRST : NEWEST;
+        if (RELEASES_OF_FIRST.contains(release)) return FIRST;
+        return RELEASES_OF_SECOND.contains(release) ? SECOND : NEWEST;
     }
 }

@@ -1,0 +1,20 @@
+package pgreplica.codec;
+
+import java.util.List;
+import pgreplica.node.message.Format;
+import pgreplica.node.message.PeerMessage;
+
+/** Format 3, and the verbs that release 1.5.0 added. */
+final class Goldens150 {
+    private Goldens150() {}
+
+    static List<Golden> all() {
+        return List.of();
+    }
+
+    static Golden message(String name, PeerMessage message) {
+        var envelope = Goldens100.envelope(message);
+        return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope, Format.THIRD),
+                EnvelopeCodec::decode);
+    }
+}
