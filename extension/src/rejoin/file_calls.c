@@ -6,6 +6,7 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <mntent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -42,6 +43,34 @@ read_lines(const char *path, StringInfo reply)
 	return good;
 }
 
+static bool
+may_empty(const char *directory)
+{
+	struct stat status;
+
+	if (stat(directory, &status) != 0)
+		return false;
+	if (access(directory, R_OK | W_OK | X_OK) != 0)
+		return errno == EACCES && status.st_uid == geteuid();
+	return status.st_uid == geteuid() || (status.st_mode & S_ISVTX) == 0;
+}
+
+/* A bind mount has no device number of its own, and statx() tells a mount point only since Linux 5.8. */
+static bool
+list_mount_points(const char *directory, StringInfo reply)
+{
+	FILE *table = setmntent("/proc/self/mounts", "re");
+	size_t length = strlen(directory);
+
+	if (table == NULL)
+		return false;
+	for (const struct mntent *mount; (mount = getmntent(table)) != NULL;)
+		if (strncmp(mount->mnt_dir, directory, length) == 0 && mount->mnt_dir[length] == '/')
+			(void) REPLY("%s", mount->mnt_dir + length + 1);
+	endmntent(table);
+	return true;
+}
+
 bool
 pgr_file_call(char **word, StringInfo reply)
 {
@@ -53,9 +82,10 @@ pgr_file_call(char **word, StringInfo reply)
 
 	if (IS("EXISTS"))
 		return pgr_file_exists(path);
-	if (IS("IS_WRITABLE"))
-		return access(path, W_OK) == 0 && stat(path, &status) == 0 &&
-			   (status.st_uid == geteuid() || (status.st_mode & S_ISVTX) == 0);
+	if (IS("MAY_EMPTY"))
+		return may_empty(path);
+	if (IS("MOUNT_POINTS"))
+		return list_mount_points(path, reply);
 	if (IS("EXAMINE"))
 		return stat(path, &status) == 0 &&
 			   REPLY("%u %lld %llu %llu %lld%09ld", status.st_mode, (long long) status.st_size,

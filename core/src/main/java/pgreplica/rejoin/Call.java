@@ -23,7 +23,10 @@ public enum Call {
 
     /** Does not follow a link. */
     EXISTS,
-    IS_WRITABLE,
+    /** Whether the server's user may remove the entries of a directory, if need be after a chmod. */
+    MAY_EMPTY,
+    /** Absolute path: the mount points below it, as relative paths. */
+    MOUNT_POINTS,
     /** : mode, size, device, inode and time of change in one word. Follows links. */
     EXAMINE,
     /** : names. */

@@ -49,7 +49,7 @@ final class Clone {
         }
         if (job.step() == Step.RETURNING) {
             tablespaces.putBack(CLONE);
-            new Swap(job.disk).moveIn(CLONE, new OwnFiles(job));
+            new Swap(job.disk).moveIn(CLONE, new OwnFiles(job), new ForeignFiles(job));
             job.reach(Step.FINISHING);
         }
         job.disk.removeTree(CLONE);

@@ -6,7 +6,6 @@ import java.util.Optional;
 /** Files and directories. A change that does not succeed ends the attempt, unless it is only tried. */
 record Disk(Host host) {
     /** Values of errno, which are the same on every Linux. */
-    static final int NOT_OWNER = 1;
     static final int NO_SUCH_FILE = 2;
     static final int NO_PERMISSION = 13;
     static final int BUSY = 16;
@@ -88,6 +87,10 @@ record Disk(Host host) {
 
     boolean isLink(String path) {
         return ask(Call.READ_LINK, path).isGood();
+    }
+
+    boolean mayEmpty(String directory) {
+        return ask(Call.MAY_EMPTY, directory).isGood();
     }
 
     boolean isSame(String path, String other) {

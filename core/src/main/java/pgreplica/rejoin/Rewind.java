@@ -71,7 +71,7 @@ final class Rewind {
         job.show(Job.Phase.SWAPPING);
         if (job.step() == Step.RETURNING) {
             tablespaces.putBack(REWIND);
-            new Swap(job.disk).moveIn(REWIND, new OwnFiles(job));
+            new Swap(job.disk).moveIn(REWIND, new OwnFiles(job), new ForeignFiles(job));
             job.reach(Step.FINISHING);
         }
         job.disk.removeTree(REWIND);

@@ -24,7 +24,7 @@ record Swap(Disk disk) {
             "backup_label.old", "tablespace_map.old");
     /** Template1's directory. Where it is missing, so is the data. */
     private static final String FIRST_DATABASE = "base/1";
-    private static final int OWNER_WRITES = 0x80;
+    private static final int OWNER_ALL = 0x1C0;
 
     void moveOut(String to) {
         makeDirectory(to);
@@ -41,12 +41,12 @@ record Swap(Disk disk) {
         disk.sync(".");
     }
 
-    void moveIn(String from, OwnFiles own) {
+    void moveIn(String from, OwnFiles own, ForeignFiles foreign) {
         returnWal(from + "/" + WAL);
         for (var name : disk.list(from)) {
             if (isMovedAsAWhole(name)) move(from + "/" + name, name);
             else if (!Layout.DIRECTORIES.contains(name) && !name.equals("PG_VERSION") && !own.contains(name)) {
-                replace(from, name);
+                replace(from, name, foreign);
             }
         }
         if (disk.exists(from + "/global")) moveEntries(from + "/global", "global", Swap::isNotControl);
@@ -106,10 +106,6 @@ record Swap(Disk disk) {
     private void copyContent(String from, String to) {
         disk.makeDirectory(to);
         removeEntries(to, _ -> true);
-        copyTree(from, to);
-    }
-
-    private void copyTree(String from, String to) {
         disk.must(Call.COPY_TREE, "copy", from, to + "/.");
         disk.syncTree(to + "/.");
     }
@@ -168,53 +164,37 @@ record Swap(Disk disk) {
     }
 
     /**
-     * The old entry of this name moves into "from", and is removed with it. If the old one is a link to a directory, or
-     * must stay, others may have files there: the new content is copied over it. A mounted file stays.
+     * The old entry moves into "from", and is removed with it. A directory with something foreign below it stays in
+     * place, and its entries are replaced one by one.
      */
-    private void replace(String from, String name) {
-        var path = from + "/" + name;
-        var old = from + "/pg_replica.old";
-        boolean areDirectories = disk.isDirectory(name) && disk.isDirectory(path);
-        if (areDirectories && disk.isLink(name) || mustStay(name)) {
-            if (areDirectories) copyOver(path, name);
+    private void replace(String from, String path, ForeignFiles foreign) {
+        var copy = from + "/" + path;
+        var kind = foreign.kindOf(path);
+        if (kind.isPresent()) {
+            foreign.logLeft(path, kind.get());
             return;
         }
-        disk.removeTree(old);
-        boolean isMounted = disk.exists(name) && disk.change(Call.RENAME, "move", List.of(Disk.BUSY), name, old) != 0;
-        if (!isMounted) move(path, name);
+        makeWritable(path);
+        makeWritable(copy);
+        if (!foreign.areBelow(path)) {
+            var old = from + "/pg_replica.old";
+            disk.removeTree(old);
+            if (disk.exists(path)) disk.rename(path, old);
+            move(copy, path);
+        } else if (disk.isDirectory(copy) && !disk.isLink(copy)) {
+            for (var name : disk.list(copy)) replace(from, path + "/" + name, foreign);
+            disk.sync(path);
+        } else {
+            foreign.logLeft(path, "a directory with a link, a mount point or another user's directory in it");
+        }
     }
 
-    /**
-     * Whether the tree has a mount point, or a directory that the server's user may not change. A bind mount has no
-     * device number of its own, so this asks rmdir(), which also removes empty directories.
-     */
-    private boolean mustStay(String path) {
-        if (!disk.isDirectory(path) || disk.isLink(path)) return false;
+    /** A read-only directory cannot move to another parent, because its entry ".." would change. */
+    private void makeWritable(String path) {
+        if (!disk.isDirectory(path) || disk.isLink(path)) return;
         long permissions = disk.examine(path).permissions();
-        int error = disk.host().call(Call.REMOVE_DIRECTORY, path).error();
-        if (error == Disk.BUSY || error == Disk.NO_PERMISSION || error == Disk.NOT_OWNER) return true;
-        if ((permissions & OWNER_WRITES) == 0)
-            disk.tried(Call.SET_MODE, path, Long.toString(permissions | OWNER_WRITES));
-        if (!disk.tried(Call.IS_WRITABLE, path)) return true;
-        for (var name : disk.ifAny(Call.LIST, path)) {
-            if (mustStay(path + "/" + name)) return true;
-        }
-        return false;
-    }
-
-    private void copyOver(String from, String to) {
-        removeSameNames(from, to);
-        copyTree(from, to);
-    }
-
-    /** A directory that the server's user may not change keeps its own entries, and gets no new ones. */
-    private void removeSameNames(String from, String to) {
-        boolean isWritable = disk.tried(Call.IS_WRITABLE, to);
-        for (var name : disk.list(from)) {
-            var old = to + "/" + name;
-            if (disk.isDirectory(old) && disk.isDirectory(from + "/" + name)) removeSameNames(from + "/" + name, old);
-            else disk.removeTree(isWritable ? old : from + "/" + name);
-        }
+        if ((permissions & OWNER_ALL) != OWNER_ALL)
+            disk.tried(Call.SET_MODE, path, Long.toString(permissions | OWNER_ALL));
     }
 
     /** The copy has a directory where there is a symbolic link. Where something is mounted, an empty one stays. */

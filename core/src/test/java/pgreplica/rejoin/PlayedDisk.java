@@ -10,6 +10,7 @@ import java.nio.file.NotDirectoryException;
 import java.nio.file.NotLinkException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermission;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -31,6 +32,8 @@ final class PlayedDisk {
 
     final Path data;
     final List<Path> mounts = new ArrayList<>();
+    /** Directories that the server's user may not change. */
+    final List<Path> ofRoot = new ArrayList<>();
     /** Directories that have got or lost data since they were synced. */
     final Set<Path> unsynced = new TreeSet<>();
     long freeBytes = 1L << 40;
@@ -58,11 +61,14 @@ final class PlayedDisk {
     List<String> call(Call call, String... words) throws IOException {
         if (words[0].isEmpty()) throw new Errno(Disk.NO_SUCH_FILE);
         var path = data.resolve(words[0]);
-        var questions = List.of(Call.EXISTS, Call.EXAMINE, Call.LIST, Call.READ, Call.READ_LINK, Call.RESOLVE);
+        var questions = List.of(Call.EXISTS, Call.EXAMINE, Call.LIST, Call.READ, Call.READ_LINK, Call.RESOLVE,
+                Call.MAY_EMPTY, Call.MOUNT_POINTS);
         if (questions.contains(call) && questionsBeforeError-- == 0) throw new Errno(5);
         return switch (call) {
             case EXISTS -> only(Files.exists(path, NOFOLLOW_LINKS));
-            case IS_WRITABLE -> only(Files.isWritable(path));
+            case MAY_EMPTY -> only(!ofRoot.contains(path.toRealPath()));
+            case MOUNT_POINTS -> mounts.stream().filter(point -> point.startsWith(path))
+                    .map(point -> path.relativize(point).toString()).toList();
             case EXAMINE -> List.of(Files.getAttribute(path, "unix:mode") + " " + Files.size(path) + " " + device(path)
                     + " " + Files.getAttribute(path, "unix:ino") + " "
                     + Files.getLastModifiedTime(path).to(TimeUnit.NANOSECONDS));
@@ -103,13 +109,17 @@ final class PlayedDisk {
             case COPY -> Files.copy(path, data.resolve(second), StandardCopyOption.REPLACE_EXISTING);
             case COPY_TREE -> copyTree(path, data.resolve(second));
             case REMOVE_TREE -> {
+                for (var entry : tree(path)) {
+                    if (isReadOnly(entry)) Files.setPosixFilePermissions(entry, Files.getPosixFilePermissions(data));
+                }
                 for (var entry : tree(path).reversed()) remove(entry);
             }
             case SYNC -> unsynced.remove(path.toRealPath());
             case SYNC_TREE -> {
                 for (var entry : tree(path)) unsynced.remove(entry.endsWith(".") ? entry.toRealPath() : real(entry));
             }
-            case SET_MODE, SET_TREE_MODES -> only(Files.exists(path));
+            case SET_MODE -> Files.setAttribute(path, "unix:mode", Integer.parseInt(second));
+            case SET_TREE_MODES -> only(Files.exists(path));
             default -> throw new IllegalArgumentException(call.name());
         }
     }
@@ -134,9 +144,18 @@ final class PlayedDisk {
         return path.getParent().toRealPath().resolve(path.getFileName());
     }
 
+    private static boolean isReadOnly(Path directory) throws IOException {
+        return Files.isDirectory(directory, NOFOLLOW_LINKS)
+                && !Files.getPosixFilePermissions(directory).contains(PosixFilePermission.OWNER_WRITE);
+    }
+
     private void rename(Path from, Path to) throws IOException {
         if (mounts.contains(real(from)) || mounts.contains(real(to))) throw new Errno(Disk.BUSY);
         if (device(from.getParent()) != device(to.getParent())) throw new Errno(Disk.OTHER_DEVICE);
+        // Tests may run as root, whom the kernel would allow this.
+        if (isReadOnly(from) || isReadOnly(from.getParent()) || isReadOnly(to.getParent())) {
+            throw new Errno(Disk.NO_PERMISSION);
+        }
         var moved = real(from);
         Files.move(from, to, StandardCopyOption.ATOMIC_MOVE);
         for (var directory : List.copyOf(unsynced)) {

@@ -59,6 +59,8 @@ final class PlayedNode implements Host {
     String refuses = "nobody";
     String failure = "";
     int refusal;
+    /** As {@link PlayedDisk#questionsBeforeError}, but counted from when the new data begins to move in. */
+    int questionsBeforeErrorInSwap = -1;
 
     private final Helper helper = new Helper();
     private String task = "";
@@ -202,6 +204,9 @@ final class PlayedNode implements Host {
                 assertThat(disk.unsynced).as("not synced before step " + words[0]).isEmpty();
                 step = Integer.parseInt(words[0]);
                 disk.removalsCount = step == Step.REMOVING;
+                if (step == Step.RETURNING && questionsBeforeErrorInSwap >= 0) {
+                    disk.questionsBeforeError = questionsBeforeErrorInSwap;
+                }
             }
             case FAILED -> {
                 failure = words[0];

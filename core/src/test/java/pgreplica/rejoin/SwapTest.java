@@ -118,7 +118,7 @@ class SwapTest {
         node.succeeds(work);
         assertThat(node.read("extension/1")).isEqualTo("new");
         assertThat(node.read("extension/gone")).isEqualTo("nothing");
-        assertThat(node.read("../disk/1")).isEqualTo("new");
+        assertThat(node.read("../disk/1")).isEqualTo("old");
         assertThat(node.read("backup.sh")).isEqualTo("old");
     }
 
@@ -160,6 +160,8 @@ class SwapTest {
         node.succeeds(work);
         hasTheSourcesData();
         for (var name : others) assertThat(node.read(name)).as(name).isEqualTo("own");
-        for (var name : common) assertThat(node.read(name)).as(name).isEqualTo("new");
+        assertThat(node.read("dumps/daily/tuesday")).isEqualTo("old");
+        assertThat(node.read("mounted/tuesday")).isEqualTo("old");
+        assertThat(node.read("exports/tuesday")).isEqualTo("new");
     }
 }
