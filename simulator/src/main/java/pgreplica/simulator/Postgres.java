@@ -157,7 +157,7 @@ final class Postgres {
     }
 
     boolean admits(String applicationName) {
-        return phase == Phase.PRIMARY && admitted.contains(applicationName);
+        return (phase == Phase.PRIMARY || phase == Phase.STANDBY) && admitted.contains(applicationName);
     }
 
     // ---- life --------------------------------------------------------------------------------

@@ -385,7 +385,8 @@ final class Promises {
             return;
         }
         var leader = leaders.get(follow.term());
-        if (leader == null || !leader.node().equals(follow.upstream())) {
+        // The leader itself may fetch WAL from a standby.
+        if (leader == null || !leader.node().equals(follow.upstream()) && !leader.node().equals(host.id)) {
             throw new Broken("P6: " + host.id + " follows " + follow.upstream() + ", the leader of term "
                     + follow.term() + " is " + leader);
         }
