@@ -345,9 +345,10 @@ check_unit() {
 tagged() {
     awk -v tag="@Tag(\"$1\")" '
         index($0, tag) { found = 1 }
+        { sub(/^public /, "") }
         /^class / { class = $2; if (found) print class; found = 0 }
         found && sub(/^    void /, "") { sub(/\(.*/, ""); print class "#" $0; found = 0 }
-    ' cluster-tests/src/test/java/pgreplica/clustertests/*Test.java | LC_ALL=C sort
+    ' cluster-tests/src/test/java/pgreplica/clustertests/*/*Test.java | LC_ALL=C sort
 }
 
 # What -Dtest is for the turn $1, which is 0 to 17. Of the tests with the tag "turn", every sixth runs. With $2, the

@@ -43,13 +43,18 @@ class PlantedBugsTest {
         if (net.equals("wire")) return;
         // Behind the version of PostgreSQL that it needs.
         var test = net.substring(net.indexOf(' ') + 1).split("#");
-        var code = Files.readString(
-                ROOT.resolve("cluster-tests/src/test/java/pgreplica/clustertests").resolve(test[0] + ".java"));
+        var code = Files.readString(clusterTest(test[0]));
         assertThat(code).contains("void " + test[1] + "(");
         // Neither the method nor its class has the tag "long", or "turn": each ./dev test has to run it.
         var before = code.substring(0, code.indexOf("void " + test[1] + "("));
         assertThat(before.substring(before.lastIndexOf("\n    }\n") + 1)).doesNotContainPattern(LEFT_OUT);
-        assertThat(before.substring(0, before.indexOf("\nclass "))).doesNotContainPattern(LEFT_OUT);
+        assertThat(before.substring(0, before.indexOf("class " + test[0]))).doesNotContainPattern(LEFT_OUT);
+    }
+
+    private static Path clusterTest(String name) throws IOException {
+        try (var found = Files.walk(ROOT.resolve("cluster-tests/src/test/java"))) {
+            return found.filter(file -> file.endsWith(name + ".java")).findFirst().orElseThrow();
+        }
     }
 
     private static void isThereOnce(Path source, String text) {

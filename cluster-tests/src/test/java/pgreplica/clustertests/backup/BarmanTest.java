@@ -1,0 +1,129 @@
+package pgreplica.clustertests.backup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P4;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.differential.DifferentialTools;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Recipe;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+
+/** docs/backup.md on Barman, followed: WAL and backups go on when the primary changes. */
+@Tag("cluster")
+@Timeout(300)
+class BarmanTest {
+    private static final String PAGE = "backup.md";
+    private static final String HEADING = "Barman";
+
+    @Test
+    @Guards({P4, P11})
+    @Tag("long")
+    void barmanGoesOnWithTheNewPrimary() throws IOException {
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v barman")).ok(), "no Barman");
+        DifferentialTools.assumeThisMachinesServer();
+        try (var cluster = Cluster.of(3).start()) {
+            cluster.awaitWhole().prepareLedger();
+            var home = configure(cluster);
+            var first = cluster.awaitPrimary();
+            var writer = cluster.startWriter().awaitRows(50);
+            Recipe.in(PAGE, HEADING).get(1).followOn(cluster, first);
+            var commands = Recipe.blocksIn(PAGE, HEADING).get(2);
+            try {
+                for (var command : commands) barman(home, command);
+                assertThat(backups(home)).isEqualTo(1);
+
+                Await.condition("every standby has a copy of the slot", Cluster.WHOLE_LIMIT,
+                        () -> cluster.nodes().stream().allMatch(node -> hasSlot(node)), cluster::describe);
+                var interrupted = CompletableFuture.runAsync(() -> attempt(home, commands.get(3)));
+                first.sql("select pg_replica.failover()");
+                var second = cluster.awaitPrimaryOtherThan(first);
+                writer.awaitRows(50);
+                Await.condition("Barman receives from " + second, Cluster.WHOLE_LIMIT, () -> {
+                    barman(home, "barman cron");
+                    return second.sql("select active from pg_replication_slots where slot_name = 'barman'").single()
+                            .equals("t");
+                }, cluster::describe);
+                interrupted.join();
+                var before = backups(home);
+                barman(home, commands.get(2));
+                barman(home, commands.get(3));
+                assertThat(backups(home)).isEqualTo(before + 1);
+                assertThat(segmentsMissing(home)).as("gaps in the archive").isEmpty();
+                writer.stop();
+            } finally {
+                attempt(home, "barman receive-wal --stop main");
+            }
+        }
+    }
+
+    /** Barman reaches the servers over sockets, which ask for no password. Its files are in the cluster's home. */
+    private static Path configure(Cluster cluster) throws IOException {
+        var home = Files.createDirectories(cluster.blueprint().home().resolve("barman"));
+        var hosts = cluster.nodes().stream().map(node -> node.files().socket().toString())
+                .collect(Collectors.joining(","));
+        var ports = cluster.nodes().stream().map(node -> String.valueOf(node.spec().port()))
+                .collect(Collectors.joining(","));
+        var page = String.join("\n", Recipe.blocksIn(PAGE, HEADING).getFirst());
+        assertThat(page).contains("host=db1,db2,db3");
+        Files.writeString(home.resolve("barman.conf"),
+                "[barman]\nbarman_user = " + Account.forServers().name() + "\nbarman_home = " + home
+                        + "\nbarman_lock_directory = " + home + "\nlog_file = " + home + "/log\n"
+                        + page.replace("host=db1,db2,db3", "host=" + hosts + " port=" + ports) + "\n");
+        Account.forServers().own(home);
+        return home;
+    }
+
+    private static boolean hasSlot(Node node) {
+        return node.sql("select count(*) from pg_replication_slots where slot_name = 'barman'").single().equals("1");
+    }
+
+    private static String barman(Path home, String command) {
+        var result = attempt(home, command);
+        assertThat(result).as(command + "\n" + result.output()).matches(Exec.Result::ok, "succeeds");
+        return result.output();
+    }
+
+    private static Exec.Result attempt(Path home, String command) {
+        var own = command.replace("barman ", "barman --config=" + home.resolve("barman.conf") + " ");
+        return Exec.attempt(Account.forServers().command(List.of("sh", "-c", "cd / && " + own + " 2>&1")));
+    }
+
+    private static int backups(Path home) {
+        return (int) barman(home, "barman list-backup main").lines().filter(line -> !line.contains("FAILED")).count();
+    }
+
+    /** The numbers of the segments that Barman lacks, whatever their timelines. */
+    private static List<Long> segmentsMissing(Path home) throws IOException {
+        var found = new ArrayList<Long>();
+        for (var line : Files.readAllLines(home.resolve("main/wals/xlog.db"))) {
+            var name = line.split("\t")[0];
+            if (name.matches("[0-9A-F]{24}")) {
+                found.add(Long.parseLong(name.substring(8, 16), 16) * 256 + Long.parseLong(name.substring(16), 16));
+            }
+        }
+        var missing = new ArrayList<Long>();
+        for (long number = found.stream().min(Long::compare).orElseThrow(); number <= found.stream().max(Long::compare)
+                .orElseThrow(); number++) {
+            if (!found.contains(number)) missing.add(number);
+        }
+        return missing;
+    }
+}

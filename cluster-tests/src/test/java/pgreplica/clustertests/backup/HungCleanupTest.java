@@ -1,0 +1,110 @@
+package pgreplica.clustertests.backup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+
+import java.io.IOException;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.clustertests.differential.Side;
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.wire.SqlFailure;
+
+/** An archive_cleanup_command hangs on the standbys, as it does when the archive is down. */
+@Tag("cluster")
+@Timeout(400)
+public class HungCleanupTest {
+    private static final String KILLS = "pg_replica kills archive_cleanup_command";
+
+    @Test
+    @Guards(P11)
+    void theFormerPrimaryIsRewoundAndAStreamingStandbyKeepsItsCommand() throws Exception {
+        try (var cluster = Cluster.of(3).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            for (var standby : cluster.others(former)) hang(former, standby);
+            Checks.commitUnreplicated(former, 3);
+            Checks.checkpoint(former);
+            former.kill();
+            var promoted = cluster.awaitPrimaryOtherThan(former);
+            var third = cluster.others(promoted).stream().filter(node -> node != former).findFirst().orElseThrow();
+
+            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+
+            assertThat(former.log()).contains("rewinding to " + promoted);
+            assertThat(promoted.log()).contains(KILLS);
+            assertThat(promoted.processesTitled("sleep")).isEmpty();
+            assertThat(third.log()).doesNotContain(KILLS);
+            assertThat(third.processesTitled("sleep")).isNotEmpty();
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {3600, 8})
+    @Guards(P11)
+    @Tag("turn")
+    void aStandbyWhoseReplayWaitsForTheCheckpointerIsPromoted(int seconds) throws Exception {
+        try (var cluster = Cluster.of(3).syncMode("quorum").set("max_wal_size", "32MB").start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            for (var standby : cluster.others(former)) delay(former, standby, seconds);
+            // Each round has enough WAL for another restartpoint, which runs the command again.
+            for (int i = 0; i < 10; i++) {
+                former.sql("postgres", "create database dropped", Cluster.WHOLE_LIMIT);
+                former.sql("postgres", "drop database dropped", Cluster.WHOLE_LIMIT);
+                former.sql("select pg_switch_wal()");
+            }
+            former.sql("create table afterwards as select 1 as i");
+            for (var standby : cluster.others(former))
+                Await.condition("replay waits", Cluster.WHOLE_LIMIT, () -> waitsFor(standby, "ProcSignalBarrier"),
+                        standby::describe);
+
+            former.kill();
+
+            var promoted = cluster.awaitPrimaryOtherThan(former);
+            assertThat(promoted.sql("update afterwards set i = i + 1 returning i").single()).isEqualTo("2");
+            assertThat(promoted.log().lines().filter(line -> line.contains("WARNING:  archive_cleanup_command")))
+                    .as("commands that were killed").hasSizeGreaterThan(2);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aStandbyGivesItsCopyForAClone() throws Exception {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var source = cluster.others(primary).getFirst();
+            hang(primary, source);
+            Checks.logOfRenewal(cluster, primary, cluster.others(primary).getLast());
+            assertThat(source.log()).contains(KILLS);
+        }
+    }
+
+    public static void hang(Node primary, Node standby) throws IOException, SqlFailure {
+        delay(primary, standby, 3600);
+    }
+
+    /** Has the standby make a restartpoint, whose command takes long. timeout(1) leaves the server's process group. */
+    private static void delay(Node primary, Node standby, int seconds) throws IOException, SqlFailure {
+        standby.sql("alter system set archive_cleanup_command = 'timeout 3600 sleep " + seconds + " | cat'");
+        standby.sql("select pg_reload_conf()");
+        try (var session = Side.session(standby)) {
+            session.query("set statement_timeout = 500", Side.LIMIT);
+            Await.condition("the command runs on " + standby, Cluster.WHOLE_LIMIT, () -> {
+                Checks.checkpoint(primary);
+                Side.outcome(session, "checkpoint");
+                return waitsFor(standby, "ArchiveCleanupCommand");
+            }, standby::describe);
+        }
+    }
+
+    private static boolean waitsFor(Node node, String event) {
+        return !node.sql("select from pg_stat_activity where wait_event = '" + event + "'").values().isEmpty();
+    }
+}

@@ -1,0 +1,206 @@
+package pgreplica.clustertests.clients;
+
+import java.io.IOException;
+import java.io.StringReader;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+
+import com.zaxxer.hikari.HikariConfig;
+import com.zaxxer.hikari.HikariDataSource;
+
+import pgreplica.harness.Await;
+import pgreplica.harness.Blueprint;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.Pool;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.Ports;
+
+/**
+ * Clients and proxies with the settings that docs/clients.md prints, and the addresses of one cluster. Each writes its
+ * name into the table "orders" every 50 ms.
+ */
+public final class PrintedClients implements AutoCloseable {
+    public static final int SECONDS = 600;
+    private static final String NODE = System.getProperty("pgreplica.node");
+    private static final String NODE_POOL = "Node.js pool";
+    private static final String TRANSACTION_POOL = "PgBouncer without errors";
+    private static final String DRIVERS = System.getProperty("pgreplica.drivers");
+
+    private final Cluster cluster;
+    private final Path directory;
+    private final String password;
+    private final List<Integer> ports;
+    private final List<String> names = new ArrayList<>();
+    private final List<Process> programs = new ArrayList<>();
+    private final List<HikariDataSource> pools = new ArrayList<>();
+    private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(2);
+
+    public PrintedClients(Cluster cluster) throws IOException {
+        this.cluster = cluster;
+        directory = Files.createDirectory(cluster.blueprint().home().resolve("clients"));
+        Account.forServers().own(directory);
+        password = cluster.blueprint().passwords().application();
+        ports = Ports.reserve(3, cluster.blueprint().home());
+    }
+
+    static boolean areInstalled() {
+        return DRIVERS != null && Pool.isInstalled() && Exec.attempt(List.of("sh", "-c", "command -v haproxy")).ok();
+    }
+
+    /** The name in the page's table for what a client writes. */
+    static String nameOf(String written) {
+        return written.equals("pg") ? NODE_POOL : written;
+    }
+
+    /** Returns the names of the clients. */
+    public List<String> start() throws IOException {
+        python("libpq", withAddresses(blocks("libpq: psql, psycopg").getFirst()));
+        hikari("HikariCP", blocks("JDBC").get(1));
+        hikari("HikariCP with its defaults", "");
+        if (NODE != null) {
+            run(NODE_POOL, List.of("env", "CLUSTER_URL=" + withAddresses("postgresql://app@db1,db2,db3/app"), "node",
+                    NODE + "/test/writers.js", "pg"));
+            names.add(NODE_POOL);
+        }
+        python("HAProxy", "postgresql://app@127.0.0.1:" + startHaproxy() + "/app");
+        pgbouncer("PgBouncer behind HAProxy", blocks("PgBouncer").stream()
+                .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
+        pgbouncerWithoutErrors();
+        return names;
+    }
+
+    private void python(String name, String url) throws IOException {
+        var loop = "import itertools, random, sys, time\nimport psycopg\nURL, order = sys.argv[1:]\n"
+                + blocks("libpq: psql, psycopg").get(1);
+        if (name.equals(TRANSACTION_POOL))
+            loop = loop.replace("autocommit=True", "autocommit=True, prepare_threshold=None");
+        var parts = loop.split("(?m)^(?=for )", 2);
+        var script = write(name + ".py", parts[0] + "while True:\n" + parts[1].indent(4) + "    time.sleep(0.05)\n");
+        run(name, List.of(DRIVERS, "python3", script.toString(), url, name));
+        names.add(name);
+    }
+
+    private void hikari(String name, String printed) throws IOException {
+        var settings = new Properties();
+        settings.load(new StringReader(printed));
+        var config = new HikariConfig(settings);
+        config.setJdbcUrl(withAddresses(blocks("JDBC").getFirst()));
+        config.setUsername(Blueprint.APPLICATION);
+        config.setPassword(password);
+        var pool = new HikariDataSource(config);
+        pools.add(pool);
+        var _ = threads.scheduleWithFixedDelay(() -> {
+            try (var connection = pool.getConnection(); var statement = connection.createStatement()) {
+                statement.executeUpdate("insert into orders values ('" + name + "')");
+            } catch (SQLException _) {
+                // The application does nothing about an error but to try again.
+            }
+        }, 0, 50, TimeUnit.MILLISECONDS);
+        names.add(name);
+    }
+
+    /** Each idle connection of a pool can cost time after a fault. */
+    void awaitFullPools() {
+        Await.condition("HikariCP has ten connections", Cluster.WHOLE_LIMIT,
+                () -> pools.stream().allMatch(pool -> pool.getHikariPoolMXBean().getTotalConnections() == 10),
+                cluster::describe);
+    }
+
+    /** Returns its port. */
+    public int startHaproxy() throws IOException {
+        var config = String.join("\n", blocks("HAProxy")).replace("*:5000", "127.0.0.1:" + ports.getFirst());
+        for (var node : cluster.nodes()) config = config.replace("db" + node.spec().number() + ":5432", at(node));
+        run("haproxy", List.of("haproxy", "-db", "-f", write("haproxy.cfg", config + "\n").toString()));
+        return ports.getFirst();
+    }
+
+    private void pgbouncer(String name, List<String> printed, int port) throws IOException {
+        var config = String.join("\n", printed) + """
+
+                listen_addr = 127.0.0.1
+                listen_port = %d
+                unix_socket_dir = %s
+                auth_type = trust
+                auth_file = %s
+                admin_users = pgbouncer
+                """.formatted(port, directory, write("users", "\"app\" \"" + password + "\"\n\"pgbouncer\" \"\"\n"));
+        run("pgbouncer-" + port, Account.forServers()
+                .command(List.of("/usr/sbin/pgbouncer", write(port + ".ini", config).toString())));
+        Await.condition("PgBouncer listens", Cluster.PRIMARY_LIMIT,
+                () -> Files.exists(directory.resolve(".s.PGSQL." + port)), this::logs);
+        python(name, "postgresql://app@127.0.0.1:" + port + "/app");
+    }
+
+    /** The servers share the pool's file system, so its socket stands for its host, and a shell for ssh. */
+    private void pgbouncerWithoutErrors() throws IOException {
+        var blocks = blocks(TRANSACTION_POOL).stream()
+                .map(block -> block.replace("/etc/pgbouncer", directory.toString())).toList();
+        write("primary.ini", "");
+        pgbouncer(TRANSACTION_POOL, blocks.subList(0, 2), ports.get(2));
+        for (var node : cluster.nodes()) {
+            var script = "ssh() { sh -c \"$2\"; }\nhostname() { echo " + node.spec().host() + "; }\n"
+                    + blocks.get(2).replace("psql -h pool -p 6432",
+                            node.program("psql") + " -h " + directory + " -p " + ports.get(2));
+            node.reconfigure(Map.of("pg_replica.announce_handover", "on", "pg_replica.role_change_command",
+                    "sh " + write(node + ".sh", script + "\n")));
+            node.sql("select pg_reload_conf()");
+        }
+    }
+
+    static String section(String heading) throws IOException {
+        return Files.readString(Path.of(System.getProperty("user.dir")).resolveSibling("docs").resolve("clients.md"))
+                .split("\n## " + heading + "\n\n", 2)[1].split("\n## ", 2)[0];
+    }
+
+    /** Unlike those of {@link Recipe}, these keep their indentation, which Python needs. */
+    private static List<String> blocks(String heading) throws IOException {
+        return List.of(section(heading).split("\n\n")).stream().filter(block -> block.startsWith("    "))
+                .map(block -> block.indent(-4).strip()).toList();
+    }
+
+    /** The program ends by itself if this JVM is killed. */
+    private void run(String name, List<String> program) throws IOException {
+        var command = new ArrayList<>(List.of("timeout", "--kill-after=1", String.valueOf(SECONDS)));
+        command.addAll(program);
+        programs.add(Exec.builder(command, Map.of("PGPASSWORD", password)).redirectErrorStream(true)
+                .redirectOutput(directory.resolve(name + ".log").toFile()).start());
+    }
+
+    private Path write(String name, String text) throws IOException {
+        var file = Files.writeString(directory.resolve(name), text);
+        Account.forServers().own(file);
+        return file;
+    }
+
+    private String withAddresses(String url) {
+        return url.replace("db1,db2,db3",
+                cluster.nodes().stream().map(PrintedClients::at).collect(Collectors.joining(",")));
+    }
+
+    private static String at(Node node) {
+        return node.spec().host() + ":" + node.spec().port();
+    }
+
+    String logs() {
+        return Exec.run(List.of("sh", "-c", "tail -n 12 '" + directory + "'/*.log"));
+    }
+
+    @Override
+    public void close() {
+        threads.shutdownNow();
+        programs.forEach(Process::destroy);
+        programs.forEach(program -> program.onExit().join());
+        pools.forEach(HikariDataSource::close);
+    }
+}

@@ -1,0 +1,59 @@
+package pgreplica.clustertests.differential;
+
+import static pgreplica.clustertests.support.Guarantee.P14;
+
+import java.util.Map;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Await;
+import pgreplica.harness.Node;
+
+/** The part "slots" of ./dev differential: failover slots of PostgreSQL 17 and later. */
+@Tag("cluster")
+@Timeout(300)
+class DifferentialSlots {
+    private static final String SYNC = "select pg_sync_replication_slots()";
+    private static final String POSITION = "select confirmed_flush_lsn from pg_replication_slots"
+            + " where failover and not temporary";
+
+    @Test
+    @Guards(P14)
+    void aSlotThatIsAheadOfThePrimaryDiffersAsThePageSays() throws Exception {
+        Comparison.of("slots", builder -> builder.set("wal_level", "logical").set("hot_standby_feedback", "on")
+                .set("autovacuum", "off"), side -> {
+                    side.useSlots();
+                    var former = side.primary();
+                    var ahead = side.standby();
+                    former.sql("select pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)");
+                    for (var standby : side.cluster().others(former)) advanceAndCopy(side, standby);
+                    side.switchOver();
+                    for (var standby : Map.of("former primary", former, "standby that is ahead", ahead).entrySet()) {
+                        var node = standby.getValue();
+                        side.awaitReplay(node);
+                        var before = node.sql(POSITION).single();
+                        try (var session = Side.session(node)) {
+                            side.note("synchronization on the " + standby.getKey(), Side.outcome(session, SYNC));
+                        }
+                        side.note("position is kept on the " + standby.getKey(),
+                                node.sql(POSITION).single().equals(before));
+                    }
+                }).isAsThePageSays();
+    }
+
+    private static void advanceAndCopy(Side side, Node standby) {
+        var primary = side.primary();
+        Await.condition(standby + " has the slot", Side.LIMIT, () -> {
+            primary.sql("checkpoint");
+            primary.sql("select pg_replication_slot_advance('cdc', pg_current_wal_flush_lsn())");
+            side.awaitReplay(standby);
+            standby.sql(SYNC);
+            return standby.sql(POSITION).values().equals(primary.sql(POSITION).values());
+        }, standby::describe);
+        // Saves the slot's position.
+        primary.sql("checkpoint");
+    }
+}

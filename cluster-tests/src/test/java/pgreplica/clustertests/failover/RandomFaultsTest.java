@@ -1,0 +1,88 @@
+package pgreplica.clustertests.failover;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.clustertests.support.Guarantee.P5;
+import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.clustertests.support.Guarantee.P8;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.chaos.Chaos;
+import pgreplica.harness.run.Account;
+
+/** Random faults under load, as many as the time allows (lesson 1); {@code ./dev chaos} does the same for longer. */
+@Tag("cluster")
+class RandomFaultsTest {
+    private static final String VERSION = System.getenv().getOrDefault("PGREPLICA_PG", "15");
+
+    /** Lost commits had not reached the survivors, by the positions that history() shows; all other rules hold. */
+    @Test
+    @Guards({P2, P4, P5, P7, P11})
+    @Timeout(300)
+    @Tag("long")
+    void inAsyncModeTheLossIsWithinWhatHistoryShows(@TempDir Path directory) throws IOException {
+        run(3, "off", Duration.ofSeconds(45), directory);
+    }
+
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P5, P7, P11})
+    @Timeout(400)
+    @Tag("long")
+    void inQuorumModeNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
+        run(3, "quorum", Duration.ofSeconds(100), directory);
+    }
+
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P5, P7, P11})
+    @Timeout(400)
+    @Tag("long")
+    void inQuorumModeOnFiveNodesNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
+        run(5, "quorum", Duration.ofSeconds(50), directory);
+    }
+
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P8})
+    @Timeout(200)
+    @Tag("turn")
+    void aFewMistakesOfAnOperatorCostNothing(@TempDir Path directory) throws IOException {
+        var mistakes = List.of("start_without_library", "call", "set_back");
+        run(new Chaos.Options(3, "quorum", mistakes.size(), Duration.ofMinutes(3), 1, false, VERSION, directory,
+                mistakes, true));
+    }
+
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P8})
+    @Timeout(900)
+    @Tag("long")
+    void aClumsyOperatorLosesOnlyWhatHeGivesUp(@TempDir Path directory) throws IOException {
+        run(new Chaos.Options(3, "quorum", Integer.MAX_VALUE, Duration.ofMinutes(10), System.currentTimeMillis(), false,
+                VERSION, directory, List.of("operator"), false));
+    }
+
+    private static void run(int nodes, String syncMode, Duration span, Path directory) throws IOException {
+        run(new Chaos.Options(nodes, syncMode, Integer.MAX_VALUE, span, System.currentTimeMillis(), Account.isRoot(),
+                VERSION, directory, List.of("machine"), false));
+    }
+
+    private static void run(Chaos.Options options) throws IOException {
+        var done = Chaos.run(options);
+        assertThat(done.wrong()).as("replay with: " + done.replay()).isEmpty();
+    }
+}

@@ -1,0 +1,57 @@
+package pgreplica.clustertests.quorum;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P3;
+
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
+
+/** In quorum mode a new primary waits for a standby's first segment of its timeline, so that gets no zeros first. */
+@Tag("cluster")
+@Timeout(180)
+class FirstSegmentTest {
+    private static final long SEGMENT_KIB = 16 * 1024;
+
+    /** Replay must not meet the new timeline's file before it has the rest of the old one: it would wait for 10 s. */
+    @Test
+    @Guards({P3, P11})
+    void aStandbyThatLacksTheEndOfTheOldTimelineConfirmsTheNewOne() {
+        try (var cluster = Cluster.of(3).defaultSegments().syncMode("quorum").start()) {
+            var primary = cluster.awaitPrimary();
+            var behind = cluster.others(primary).getFirst();
+            var ahead = cluster.others(primary).getLast();
+            primary.sql("select pg_switch_wal()");
+            var writer = cluster.startWriter().awaitRows(20);
+            Checks.awaitReceived(behind, primary);
+            behind.stop();
+            writer.awaitRows(50);
+
+            long killed = primary.kill();
+            long mark = behind.logMark();
+            behind.start();
+            writer.awaitRowAfter(killed, node -> node.equals(ahead.name()), Cluster.PRIMARY_LIMIT);
+            assertThat(writer.stop().acknowledgedButMissingFrom(ahead)).isEmpty();
+            assertThat(behind.logSince(mark)).doesNotContain("but previous recovered WAL file came from timeline");
+            assertThat(kibOfCurrentSegment(behind, ahead)).as("the first segment").isLessThan(SEGMENT_KIB / 2);
+
+            ahead.sql("select pg_switch_wal()");
+            cluster.startWriter().awaitRows(1).stop();
+            assertThat(kibOfCurrentSegment(behind, ahead)).as("the next one").isGreaterThanOrEqualTo(SEGMENT_KIB);
+        }
+    }
+
+    private static long kibOfCurrentSegment(Node standby, Node primary) {
+        var name = primary.sql("select pg_walfile_name(pg_current_wal_flush_lsn())").single();
+        Checks.awaitReceived(standby, primary);
+        var file = standby.files().data().resolve("pg_wal").resolve(name);
+        return Long.parseLong(Exec.run(List.of("du", "-k", file.toString())).split("\\s")[0]);
+    }
+}

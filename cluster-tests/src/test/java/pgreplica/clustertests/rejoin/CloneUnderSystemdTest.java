@@ -1,0 +1,79 @@
+package pgreplica.clustertests.rejoin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P11;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.util.List;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Machine;
+import pgreplica.clustertests.support.OnMachines;
+import pgreplica.clustertests.support.Recipe;
+import pgreplica.harness.Await;
+import pgreplica.harness.run.Exec;
+
+/**
+ * A new node closes its socket for the clone a moment after its start. pg_ctlcluster takes that for a failed start, and
+ * systemd must not end the server for it.
+ */
+@Tag("cluster")
+@Tag("long")
+@Timeout(400)
+class CloneUnderSystemdTest extends OnMachines {
+    /** An empty server's 22 MB then take longer than the 30 s for which pg_ctlcluster waits. */
+    private static final String SLOW_CLONE = "pg_replica.clone_max_rate = '512kB'";
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards(P11)
+    void aLongCloneOfAnAddedServerGoesOn(boolean withOurDropIn) throws IOException {
+        assumeThisIsADebianWithItsServer();
+        assumeTrue(Exec.attempt(List.of("findmnt", "-t", "cgroup2")).ok(), "systemd needs cgroup2");
+        var install = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
+        var add = Recipe.blocksIn("operations.md", "Add and remove nodes").stream().map(List::getFirst).toList();
+        var secret = startCluster(install);
+        var db4 = startMachine(4, Machine::boot);
+        asDistributionsLeaveIt(db4);
+        db4.run("root", "/shared", filledIn(install.get(0)));
+        if (withOurDropIn) installDropIn(db4);
+        asPostgres(db4, add.get(0).replace("SECRET", secret));
+        append(db4, "postgresql.conf", List.of(SLOW_CLONE));
+
+        asRoot(db4, add.get(1));
+
+        var state = "psql -XAtc \"select state from pg_replica.members() where node = 'db4'\"";
+        Await.condition("db4 streams", LIMIT.multipliedBy(2),
+                () -> asPostgres(machines.getFirst(), state).equals("streaming"), this::logs);
+        var journal = asRoot(db4, "journalctl -u postgresql@15-main");
+        assertThat(asRoot(db4, "cat /var/log/postgresql/*")).as(journal).containsOnlyOnce("then clones it");
+        var postmaster = asRoot(db4, "head -n 1 /var/lib/postgresql/15/main/postmaster.pid");
+        assertThat(asRoot(db4, "systemctl show -p ActiveState,NRestarts,MainPID postgresql@15-main").lines())
+                .as(journal).containsExactlyInAnyOrder("ActiveState=active", "NRestarts=0", "MainPID=" + postmaster);
+    }
+
+    /** Returns the cluster's secret. */
+    private String startCluster(List<String> install) throws IOException {
+        startMachines();
+        makePackage();
+        for (var machine : machines) installPackage(machine, install.get(0));
+        var secret = asPostgres(machines.getFirst(), install.get(1)).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
+        for (var machine : machines.subList(1, 3)) asPostgres(machine, install.get(2).replace("SECRET", secret));
+        for (var machine : machines) asRoot(machine, install.get(3));
+        Await.condition("two standbys stream", LIMIT, () -> isWhole(machines.getFirst()), this::logs);
+        return secret;
+    }
+
+    private void installDropIn(Machine machine) throws IOException {
+        Files.copy(root.resolve("packaging/systemd/restart-debian.conf"), home.resolve("shared/10-pg_replica.conf"));
+        asRoot(machine, "install -D -m 644 -t /etc/systemd/system/postgresql@15-main.service.d"
+                + " /shared/10-pg_replica.conf && systemctl daemon-reload");
+    }
+}

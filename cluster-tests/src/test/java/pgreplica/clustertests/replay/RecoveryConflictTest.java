@@ -1,0 +1,182 @@
+package pgreplica.clustertests.replay;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P3;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.ClusterBuilder;
+import pgreplica.harness.Node;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
+
+/** A standby that serves long reports replays nothing that would disturb them, for as long as its operator wants. */
+@Tag("cluster")
+@Timeout(200)
+class RecoveryConflictTest {
+    private static final Duration LIMIT = Duration.ofSeconds(30);
+
+    /** One of the standbys is promoted, the other one is needed by it, and both wait for reports that have no end. */
+    @Test
+    @Guards({P3, P11})
+    void reportsDoNotHoldUpAFailover() throws IOException, SqlFailure {
+        try (var cluster = waiting(Quorums.of(3)).set("recovery_min_apply_delay", "1h").start()) {
+            cluster.prepareLedger();
+            var writer = cluster.startWriter().awaitRows(50);
+            var former = cluster.awaitWhole().awaitPrimary();
+            var promoted = failOverDuringReports(cluster, former);
+            long opened = System.nanoTime();
+            writer.awaitRowAfter(opened, node -> node.equals(promoted.name()), Cluster.PRIMARY_LIMIT);
+            writer.stop();
+            former.start();
+            cluster.awaitWhole();
+            Checks.allNodesIdentical(cluster);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void theOperatorsDelayIsInForceAgainAfterAFailover() throws IOException, SqlFailure {
+        try (var cluster = waiting(Cluster.of(3)).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var promoted = failOverDuringReports(cluster, former);
+            var standby = cluster.others(former).stream().filter(node -> !node.name().equals(promoted.name()))
+                    .findFirst()
+                    .orElseThrow().awaitStreaming(LIMIT);
+            promoted.sql("app", "insert into reported select generate_series(1, 1000)");
+            Checks.awaitReceived(standby, promoted);
+            try (var report = report(standby)) {
+                promoted.sql("app", "delete from reported");
+                promoted.sql("app", "vacuum reported");
+                awaitConflict(standby);
+                Await.staysTrue("replay waits", Duration.ofSeconds(3), () -> conflicts(standby), standby::describe);
+                assertThat(report.query("select 'done'", LIMIT).single()).isEqualTo("done");
+            }
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aSwitchoverCancelsReportsWhileThePrimaryStillTakesWrites() throws IOException, SqlFailure {
+        try (var cluster = waiting(Quorums.of(3)).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(former);
+            var reports = holdReplayUp(former, standbys);
+            writeWal(former);
+            Await.condition("members() shows the replay lag", LIMIT, () -> former
+                    .sql("select count(*) from pg_replica.members() where replay_lag_bytes > 20e6").single()
+                    .equals("2"), former::describe);
+            former.sql("postgres", "select pg_replica.switchover('" + standbys.getFirst() + "')", LIMIT);
+            cluster.awaitPrimaryOtherThan(former);
+            assertThat(former.log()).doesNotContain("takes long");
+            for (var standby : standbys) assertThat(standby.log()).contains("because a switchover waits for this node");
+            reports.forEach(Session::abandon);
+        }
+    }
+
+    /** Without synchronous commits, no failover needs a standby of priority 0. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void maxReplayLagCancelsReportsOnTheStandbysThatAFailoverNeeds() throws IOException, SqlFailure {
+        try (var cluster = waiting(Cluster.of(3)).set("pg_replica.max_replay_lag", "16MB").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var needed = cluster.others(primary).getFirst();
+            var spared = cluster.others(primary).getLast();
+            spared.sql("alter system set pg_replica.priority = 0");
+            spared.sql("select pg_reload_conf()");
+            var reports = holdReplayUp(primary, List.of(needed, spared));
+            Await.staysTrue("a small lag is allowed", Duration.ofSeconds(1), () -> conflicts(needed), needed::describe);
+            writeWal(primary);
+            needed.awaitLog("terminating connection due to conflict with recovery", 0, LIMIT);
+            assertThat(needed.log()).contains("exceeds pg_replica.max_replay_lag");
+            Await.condition(spared + " lags by more than the limit", LIMIT, () -> spared
+                    .sql("select pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > 20e6").single().equals("t"),
+                    spared::describe);
+            Await.staysTrue("replay waits", Duration.ofSeconds(1), () -> conflicts(spared), spared::describe);
+            reports.forEach(Session::abandon);
+        }
+    }
+
+    private static List<Session> holdReplayUp(Node primary, List<Node> standbys) throws IOException, SqlFailure {
+        primary.sql("app", "create table locked ()");
+        var reports = new ArrayList<Session>();
+        for (var standby : standbys) {
+            Await.condition(standby + " has the table", LIMIT, () -> standby
+                    .sql("app", "select to_regclass('locked') is not null").single().equals("t"), standby::describe);
+            reports.add(locking(standby));
+        }
+        primary.sql("app", "drop table locked");
+        for (var standby : standbys) awaitConflict(standby);
+        return reports;
+    }
+
+    /** 24 MB, more than a handover leaves to the promotion. */
+    private static void writeWal(Node primary) {
+        primary.sql("postgres", "select count(pg_logical_emit_message(true, 'filler', repeat('x', 1 << 20)))"
+                + " from generate_series(1, 24)", LIMIT);
+    }
+
+    private static ClusterBuilder waiting(ClusterBuilder builder) {
+        return builder.set("max_standby_streaming_delay", "-1").set("max_standby_archive_delay", "-1");
+    }
+
+    private static Node failOverDuringReports(Cluster cluster, Node former) throws IOException, SqlFailure {
+        var standbys = cluster.others(former);
+        former.sql("app", "create table reported as select generate_series(1, 1000) as i; create table locked ()");
+        for (var standby : standbys) {
+            Await.condition(standby + " has the tables", LIMIT, () -> standby
+                    .sql("app", "select to_regclass('locked') is not null").single().equals("t"), standby::describe);
+        }
+        var reports = List.of(report(standbys.getFirst()), locking(standbys.getLast()));
+        former.sql("app", "delete from reported");
+        former.sql("app", "vacuum reported");
+        former.sql("app", "drop table locked");
+        for (var standby : standbys) awaitConflict(standby);
+        former.kill();
+        var promoted = cluster.awaitPrimaryOtherThan(former);
+        reports.forEach(Session::abandon);
+        return promoted;
+    }
+
+    /** Sees rows that a vacuum on the primary takes away. */
+    private static Session report(Node standby) throws IOException, SqlFailure {
+        return session(standby, "begin isolation level repeatable read; select count(*) from reported");
+    }
+
+    /** Has a table that is dropped on the primary. */
+    private static Session locking(Node standby) throws IOException, SqlFailure {
+        return session(standby, "begin; select count(*) from locked");
+    }
+
+    private static Session session(Node standby, String sql) throws IOException, SqlFailure {
+        var session = Session.open(standby.superuser("app"), LIMIT);
+        session.query(sql, LIMIT);
+        return session;
+    }
+
+    private static void awaitConflict(Node standby) {
+        Await.condition(standby + " waits for the report", LIMIT, () -> conflicts(standby), standby::describe);
+    }
+
+    private static boolean conflicts(Node standby) {
+        return standby.sql(
+                "select coalesce(bool_or(wait_event = 'RecoveryConflictSnapshot' or wait_event_type = 'Lock'), false)"
+                        + " from pg_stat_activity where backend_type = 'startup'")
+                .single().equals("t");
+    }
+}

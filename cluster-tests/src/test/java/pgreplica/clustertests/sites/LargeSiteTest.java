@@ -1,0 +1,74 @@
+package pgreplica.clustertests.sites;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P10;
+import static pgreplica.clustertests.support.Guarantee.P11;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.Map;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.run.Account;
+
+/** What large installations have does not hold up a promotion or the return of a former primary. */
+@Tag("cluster")
+@Timeout(180)
+class LargeSiteTest {
+    private static final String SYNC_METHOD = "show recovery_init_sync_method";
+
+    /** The summarizer doubles its sleep while nothing is written: at 25.4 s it begins one of 25.6 s. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aPromotionDoesNotWaitForTheWalSummarizerToWakeUp() {
+        var builder = Cluster.of(3);
+        assumeTrue(builder.majorVersion() >= 17, "incremental backups came with PostgreSQL 17");
+        try (var cluster = builder.set("archive_mode", "on").set("archive_command", "true").set("summarize_wal", "on")
+                .start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            Await.staysTrue("the cluster is idle", Duration.ofSeconds(32), former::isWritable, cluster::describe);
+            former.kill();
+            Await.condition("another node takes writes", Duration.ofSeconds(8), () -> cluster.primary().isPresent(),
+                    cluster::describe);
+        }
+    }
+
+    @Test
+    @Guards({P10, P11})
+    @Tag("turn")
+    void manyFilesAreSyncedByTheirFileSystem() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            assertThat(former.sql(SYNC_METHOD).single()).as("with few files").isEqualTo("fsync");
+            for (var node : cluster.nodes()) {
+                for (int i = 0; i < 4000; i++) {
+                    Account.forServers().own(Files.createFile(node.files().data().resolve("base/1/" + (900_000 + i))));
+                }
+            }
+            Checks.commitUnreplicated(former, 10);
+            Checks.checkpoint(former);
+            former.kill();
+            var promoted = cluster.awaitPrimaryOtherThan(former);
+            long mark = former.logMark();
+            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            assertThat(former.logSince(mark)).contains("pg_rewind: Done");
+            assertThat(former.sql(SYNC_METHOD).single()).isEqualTo("syncfs");
+
+            var standby = cluster.others(promoted).getLast();
+            standby.reconfigure(Map.of("recovery_init_sync_method", "fsync"));
+            standby.restart();
+            assertThat(standby.awaitAccepting(Cluster.WHOLE_LIMIT).sql(SYNC_METHOD).single())
+                    .as("the operator's choice").isEqualTo("fsync");
+        }
+    }
+}

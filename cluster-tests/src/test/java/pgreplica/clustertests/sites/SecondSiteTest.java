@@ -1,0 +1,396 @@
+package pgreplica.clustertests.sites;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.clustertests.support.Guarantee.P8;
+
+import java.io.IOException;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import pgreplica.clustertests.differential.Comparison;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Recipe;
+import pgreplica.harness.Await;
+import pgreplica.harness.Blueprint;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.ClusterBuilder;
+import pgreplica.harness.HarnessException;
+import pgreplica.harness.Node;
+import pgreplica.harness.chaos.Snapshots;
+import pgreplica.harness.run.Ports;
+
+/** A cluster follows another one, takes its place, and gives it back, by the commands of docs/second-site.md. */
+@Tag("cluster")
+class SecondSiteTest {
+    private static final String PAGE = "second-site.md";
+
+    /** A node's primary_slot_name is that of its own cluster, where the other site has a slot of another name. */
+    @Test
+    @Guards(P11)
+    @Tag("essential")
+    void theSecondSiteStreamsWithLogicalWal() throws IOException {
+        var site = Cluster.of(1).set("wal_level", "logical");
+        try (var first = site.start(); var second = found(Cluster.of(1).set("wal_level", "logical"))) {
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            insert(first, 1);
+            awaitRows(second, 1);
+        }
+    }
+
+    /** PostgreSQL lets nobody drop a synchronized slot on a standby, and its catalog_xmin reaches the other site. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void logicalSlotsThatStayAtTheFormerSiteCanBeDropped() throws IOException {
+        assumeTrue(Comparison.VERSION >= 17, "earlier versions do not synchronize slots");
+        Function<Integer, ClusterBuilder> site = nodes -> Cluster.of(nodes).set("wal_level", "logical")
+                .set("hot_standby_feedback", "on").set("sync_replication_slots", "on");
+        try (var first = site.apply(2).start(); var second = found(site.apply(1))) {
+            var primary = first.awaitPrimary();
+            name(second, "host=a1,a2,a3", first);
+            name(first, "host=b1,b2,b3", second);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            copyLogicalSlot(first);
+            primary.sql("select pg_replica.follow_cluster()");
+            follow("Planned switchover between sites", 1, second);
+            awaitFollowing(first, second);
+            Await.condition("no slot counts as synchronized", Cluster.WHOLE_LIMIT, () -> count(first.nodes(),
+                    "select count(*) from pg_replication_slots where failover and not synced") == 2, first::describe);
+            var marks = first.nodes().stream().collect(Collectors.toMap(node -> node, Node::logMark));
+            for (var node : first.nodes()) {
+                assertThat(node.sql("select value from pg_replica.check() where not ok").column(0)).contains("cdc");
+                node.sql("select pg_drop_replication_slot('cdc')");
+            }
+            Await.condition("the slot sync workers wait", Cluster.WHOLE_LIMIT, () -> count(first.nodes(),
+                    "select count(*) from pg_stat_activity where backend_type = 'slotsync worker'"
+                            + " and wait_event = 'Extension'") == 2,
+                    first::describe);
+            marks.forEach((node, mark) -> assertThat(node.logSince(mark)).doesNotContain("follows no primary"));
+
+            follow("Planned switchover between sites", 0, second);
+            follow("Planned switchover between sites", 1, first);
+            copyLogicalSlot(first);
+        }
+    }
+
+    private static void copyLogicalSlot(Cluster site) {
+        var primary = site.awaitWhole().awaitPrimary();
+        primary.sql("select pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)");
+        Await.condition("the standby has the slot", Cluster.WHOLE_LIMIT, () -> {
+            primary.sql("select pg_replication_slot_advance('cdc', pg_log_standby_snapshot())");
+            return count(site.nodes(), "select count(*) from pg_replication_slots where synced and not temporary") == 1;
+        }, site::describe);
+    }
+
+    /** One server each: the whole story is in the other test. */
+    @Test
+    @Guards({P2, P4})
+    @Tag("turn")
+    void theSecondSiteTakesOver() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = found(1)) {
+            name(second, "host=a1,a2,a3", first);
+            name(first, "host=b1,b2,b3", second);
+            assertThatThrownBy(() -> second.nodes().getFirst().sql("select pg_replica.follow_cluster()"))
+                    .hasMessageContaining("all data of this cluster would be replaced");
+            insert(first, 1);
+            assertThatThrownBy(() -> follow("Start the standby cluster", 0, first)).as("on the wrong site")
+                    .hasMessageContaining("there are tables here");
+            var discard = "select pg_replica.discard_and_follow('"
+                    + second.awaitPrimary().sql("select cluster_id from pg_replica.status()").single() + "')";
+            assertThatThrownBy(() -> first.awaitPrimary().sql(discard)).hasMessageContaining("not the cluster_id");
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            insert(first, 2);
+            awaitRows(second, 2);
+            awaitMetricsWithoutProblem(second);
+            findsThePrimary(second, first);
+            assertThatThrownBy(() -> second.nodes().getFirst().sql("select pg_replica.promote_cluster()"))
+                    .hasMessageContaining("the other cluster has a primary");
+
+            first.nodes().getFirst().kill();
+            follow("When the first site is lost", 0, second);
+            insert(second, 3);
+            assertThat(rows(second.awaitPrimary())).isEqualTo(3);
+
+            first.startAll();
+            awaitReplaced(first);
+            findsThePrimary(first, second);
+            second.nodes().getFirst().kill();
+            assertThatThrownBy(() -> first.nodes().getFirst().sql("select pg_replica.promote_cluster()"))
+                    .hasMessageContaining("the other cluster has taken over");
+            follow("When the first site is back", 1, first);
+            insert(first, 4);
+            assertThat(rows(first.awaitPrimary())).as("without the third").isEqualTo(3);
+        }
+    }
+
+    /**
+     * The first site starts from the same snapshot again and again, so each time it begins one timeline at one fork.
+     */
+    @Test
+    @Guards({P7, P8})
+    void aTimelineThatWasGivenTwiceIsNotFollowed() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = found(1)) {
+            var source = first.nodes().getFirst();
+            var follower = second.nodes().getFirst();
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            insert(first, 1);
+            source.stop();
+            Snapshots.take(source);
+            source.start();
+            first.awaitPrimary().sql("create table forgotten as select generate_series(1, 1000)");
+            insert(first, 2);
+            awaitRows(second, 2);
+            var timeline = "select max(timeline) from pg_replica.history()";
+            var given = source.sql(timeline).single();
+
+            // The second site sees nothing until the first one has more WAL than before.
+            follower.freeze();
+            source.kill();
+            Snapshots.restore(source);
+            source.start();
+            first.awaitPrimary().sql("create table more as select generate_series(1, 10000)");
+            assertThat(source.sql(timeline).single()).isEqualTo(given);
+            long mark = follower.logMark();
+            follower.thaw();
+            awaitRefusal(second);
+            assertThat(follower.logSince(mark)).doesNotContain("started streaming");
+            assertThat(rows(follower)).isEqualTo(2);
+
+            // This time the first site leaves the timeline before the end of the follower's WAL.
+            follower.stop();
+            source.kill();
+            Snapshots.restore(source);
+            source.start();
+            first.awaitPrimary();
+            source.restart();
+            first.awaitPrimary().sql("checkpoint");
+            follower.start();
+            awaitRefusal(second);
+            assertThat(rows(follower)).isEqualTo(2);
+        }
+    }
+
+    /** Each start is a promotion, and with an archive that renames the former timeline's last segment to .partial. */
+    @Test
+    @Guards({P7, P11})
+    void aFollowerThatMissedTwoPromotionsComesBack() throws IOException {
+        try (var first = Cluster.of(1).set("archive_mode", "on").set("archive_command", "true").start();
+                var second = found(1)) {
+            var source = first.nodes().getFirst();
+            var follower = second.nodes().getFirst();
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            follower.stop();
+            for (int row = 1; row <= 2; row++) {
+                insert(first, row);
+                source.kill();
+                source.start();
+                first.awaitPrimary();
+            }
+            insert(first, 3);
+            follower.start();
+            awaitRows(second, 3);
+        }
+    }
+
+    private static void awaitRefusal(Cluster cluster) {
+        Await.condition("members() says why it does not follow", Cluster.WHOLE_LIMIT, () -> count(cluster.nodes(),
+                "select count(*) from pg_replica.members() where reason like '%has another timeline%'") == 1,
+                cluster::describe);
+    }
+
+    @Test
+    @Tag("long")
+    @Guards({P2, P4, P11})
+    void theSitesChangePlaces() throws IOException {
+        try (var first = Cluster.of(3).start(); var second = found(3)) {
+            name(second, "host=a1,a2,a3", first);
+            name(first, "host=b1,b2,b3", second);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            insert(first, 1);
+
+            var lost = first.awaitPrimary();
+            lost.kill();
+            first.awaitPrimaryOtherThan(lost);
+            insert(first, 2);
+            awaitRows(second, 2);
+
+            first.killAll();
+            second.nodes().getLast().kill();
+            awaitLeaderOtherThan(second.nodes().getLast(), second);
+            follow("When the first site is lost", 0, second);
+            assertThat(rows(second.awaitPrimary())).isEqualTo(2);
+            second.nodes().getLast().start();
+            second.awaitWhole();
+            var killed = second.awaitPrimary();
+            killed.kill();
+            second.awaitPrimaryOtherThan(killed);
+            killed.start();
+            insert(second, 3);
+            second.awaitWhole();
+
+            first.startAll();
+            awaitReplaced(first);
+            assertThat(first.writableNodes()).isEmpty();
+            giveUpWhatIsLeft(first);
+            awaitFollowing(first, second);
+            awaitRows(first, 3);
+
+            insert(second, 4);
+            var leaving = second.awaitPrimary();
+            long mark = leaving.logMark();
+            follow("Planned switchover between sites", 0, second);
+            follow("Planned switchover between sites", 1, first);
+            assertThat(rows(first.awaitPrimary())).isEqualTo(4);
+            awaitFollowing(second, first);
+            insert(first, 5);
+            awaitRows(second, 5);
+            assertThat(leaving.logSince(mark)).contains("received fast shutdown request", "was shut down at")
+                    .doesNotContain("immediate shutdown", "rewinding to ");
+        }
+    }
+
+    private static Cluster found(int nodes) {
+        return found(Cluster.of(nodes));
+    }
+
+    private static Cluster found(ClusterBuilder site) {
+        var cluster = site.create();
+        try {
+            cluster.startAll();
+            cluster.awaitWhole();
+            cluster.awaitPrimary().sql("create extension pg_replica");
+            return cluster;
+        } catch (RuntimeException failure) {
+            cluster.close();
+            throw failure;
+        }
+    }
+
+    private static void follow(String heading, int block, Cluster cluster) throws IOException {
+        Recipe.in(PAGE, heading).get(block).followOn(cluster, cluster.nodes().getFirst());
+    }
+
+    /** The page's connection string, with the site that has no primary listed first. */
+    private static void findsThePrimary(Cluster without, Cluster with) throws IOException {
+        Function<Node, String> socket = node -> node.files().socket().toString().replace("/", "%2F") + ":"
+                + node.spec().port();
+        Recipe.in(PAGE, "Start the standby cluster").getLast()
+                .with("a1,a2,a3,b1,b2,b3", each(without, socket) + "," + each(with, socket))
+                .with("read-write\"", "read-write\" -c 'begin; create table found (); rollback'")
+                .followOn(with, with.nodes().getFirst());
+    }
+
+    private static void name(Cluster cluster, String example, Cluster other) throws IOException {
+        var where = "host=" + each(other, node -> node.spec().host()) + " port="
+                + each(other, node -> "" + node.spec().port());
+        int block = example.contains("a1") ? 0 : 1;
+        var recipe = Recipe.in(PAGE, "Tell each site about the other").get(block).with(example, where);
+        for (var node : cluster.nodes()) recipe.followOn(cluster, node);
+    }
+
+    private static String each(Cluster cluster, Function<Node, String> what) {
+        return cluster.nodes().stream().map(what).collect(Collectors.joining(","));
+    }
+
+    /** The last moments before the kill may have left some WAL of the server's own. */
+    private static void giveUpWhatIsLeft(Cluster cluster) throws IOException {
+        try {
+            follow("When the first site is back", 0, cluster);
+        } catch (AssertionError refused) {
+            cluster.nodes().getFirst().sql("select pg_replica.follow_cluster(allow_loss => true)");
+        }
+    }
+
+    private static void awaitLeaderOtherThan(Node lost, Cluster cluster) {
+        var query = "select count(*) from pg_replica.status() where leader <> '" + lost.name() + "'";
+        Await.condition("another node leads", Cluster.PRIMARY_LIMIT,
+                () -> count(cluster.nodes().subList(0, 1), query) == 1, cluster::describe);
+    }
+
+    private static void awaitReplaced(Cluster cluster) {
+        Await.condition("they know that they were replaced", Cluster.WHOLE_LIMIT, () -> count(cluster.nodes(),
+                "select count(*) from pg_replica.rules() where current and id = 23") > 0, cluster::describe);
+    }
+
+    private static void awaitFollowing(Cluster cluster, Cluster other) {
+        var following = "select count(*) from pg_replica.members() where state = 'following' and lag_bytes = 0";
+        int size = cluster.nodes().size();
+        Await.condition("all see all nodes follow", Cluster.WHOLE_LIMIT,
+                () -> count(cluster.nodes(), following) == size * size,
+                () -> cluster.describe() + other.describe());
+    }
+
+    /** The sum of the query over all nodes; 0 if one does not answer, as while it is being copied. */
+    private static int count(List<Node> nodes, String query) {
+        int count = 0;
+        for (var node : nodes) {
+            try {
+                count += Integer.parseInt(node.sql(query).single());
+            } catch (HarnessException notNow) {
+                return 0;
+            }
+        }
+        return count;
+    }
+
+    /** Waits until the metrics show no problem, so that no alert would fire. */
+    private static void awaitMetricsWithoutProblem(Cluster cluster) {
+        var node = cluster.nodes().getFirst();
+        int port = Ports.reserve(1, cluster.blueprint().home()).getFirst();
+        node.reconfigure(Map.of("pg_replica.http_listen", "127.0.0.1:" + port));
+        node.sql("select pg_reload_conf()");
+        Await.condition(node + " says that it follows", Cluster.PRIMARY_LIMIT,
+                () -> metrics(port).contains("\npg_replica_following 1\n"), () -> metrics(port));
+        assertThat(metrics(port)).contains("\npg_replica_member_problem{member=\"" + node.name() + "\"} 0\n");
+    }
+
+    private static String metrics(int port) {
+        try (var answer = URI.create("http://127.0.0.1:" + port + "/metrics").toURL().openStream()) {
+            return new String(answer.readAllBytes(), StandardCharsets.UTF_8);
+        } catch (IOException notYet) {
+            return "";
+        }
+    }
+
+    private static void insert(Cluster cluster, int number) {
+        var primary = cluster.awaitPrimary();
+        primary.sql(Blueprint.APPLICATION, "create table if not exists rows (number int)");
+        primary.sql(Blueprint.APPLICATION, "insert into rows values (" + number + ")");
+    }
+
+    private static int rows(Node node) {
+        return Integer.parseInt(node.sql(Blueprint.APPLICATION, "select count(*) from rows").single());
+    }
+
+    private static void awaitRows(Cluster cluster, int count) {
+        for (var node : cluster.nodes()) {
+            Await.condition(node + " has " + count + " rows", Cluster.PRIMARY_LIMIT, () -> {
+                try {
+                    return rows(node) == count;
+                } catch (HarnessException notYet) {
+                    return false;
+                }
+            }, cluster::describe);
+        }
+    }
+}

@@ -1,0 +1,177 @@
+package pgreplica.clustertests.support;
+
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+
+import org.junit.jupiter.api.AfterEach;
+
+import pgreplica.harness.Await;
+import pgreplica.harness.Homes;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.Json;
+import pgreplica.harness.run.Namespaces;
+import pgreplica.harness.run.Network;
+import pgreplica.harness.run.PgInstall;
+import pgreplica.harness.run.Ports;
+
+/**
+ * Machines that have nothing but a distribution's PostgreSQL and what is released, for commands of the manual. Only the
+ * password, the network's addresses, a server's own name and the version of PostgreSQL are replaced in them.
+ */
+public abstract class OnMachines {
+    public static final Duration LIMIT = Duration.ofSeconds(60);
+    private static final String DOCUMENTED_VERSION = "15";
+    private static final String PASSWORD = "se-cret";
+
+    public final String version = System.getenv().getOrDefault("PGREPLICA_PG", DOCUMENTED_VERSION);
+    public final Path home = Homes.ofName("install-" + ProcessHandle.current().pid());
+    public final Path root = Path.of(System.getProperty("user.dir")).getParent();
+    public String release;
+    public final List<Machine> machines = new ArrayList<>();
+    public Network network;
+
+    public void assumeThisIsADebianWithItsServer() {
+        assumeTrue(Account.isRoot(), "namespaces need root");
+        assumeTrue(PgInstall.find(version).system().isEmpty(), "PostgreSQL " + version + " is not this Debian's");
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v pg_createcluster")).ok(), "this is no Debian");
+    }
+
+    public interface Start {
+        Machine start(String name, Network network, int number, String hosts, Path home, Path shared)
+                throws IOException;
+    }
+
+    public void startMachines() throws IOException {
+        startMachines(Machine::start);
+    }
+
+    public void startMachines(Start how) throws IOException {
+        Files.createDirectories(home.resolve("shared"));
+        Exec.run(List.of("chmod", "755", home.toString()));
+        release = "pg_replica-" + Json.readObject(Files.readString(root.resolve("META.json"))).get("version");
+        Exec.run(List.of("tar", "-C", home.resolve("shared").toString(), "-xzf",
+                root.resolve("build/" + release + ".tar.gz").toString()));
+        network = Namespaces.choose(home);
+        network.create(4);
+        for (int number = 1; number <= 3; number++) startMachine(number, how);
+    }
+
+    public Machine startMachine(int number, Start how) throws IOException {
+        var hosts = new StringBuilder();
+        for (int other = 1; other <= 4; other++)
+            hosts.append(network.addressOf(other)).append(" db").append(other).append('\n');
+        var machine = how.start("db" + number, network, number, hosts.toString(), home.resolve("db" + number),
+                home.resolve("shared"));
+        machines.add(machine);
+        return machine;
+    }
+
+    @AfterEach
+    protected void endMachines() {
+        machines.forEach(Machine::kill);
+        if (network != null) network.remove();
+        Ports.release(home);
+        Exec.run(List.of("rm", "-rf", home.toString()));
+    }
+
+    /**
+     * Leaves the machine with one server, as it is a minute after the package was installed, and removes all others.
+     */
+    public void asDistributionsLeaveIt(Machine machine) {
+        asRoot(machine, "rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/log/postgresql/*");
+        asRoot(machine, "pg_createcluster 15 main --start");
+        // Autovacuum has done this by then.
+        asPostgres(machine, "vacuumdb --all --analyze --quiet");
+        // The machine reaches no other one: all packages must be there already, and apt must not know of newer ones.
+        asRoot(machine, "rm -rf /var/lib/apt/lists/*");
+    }
+
+    public void installPackage(Machine machine, String command) {
+        asDistributionsLeaveIt(machine);
+        asRoot(machine, """
+                cat >/usr/local/bin/systemctl <<'END' && chmod 755 /usr/local/bin/systemctl
+                #!/bin/sh
+                # pg_ctlcluster can take a clone that begins at once for a failed start. Debian's unit does not.
+                restart() {
+                    said=$(pg_ctlcluster "$@" restart 2>&1) && return
+                    echo "$said"
+                    case $said in *"failed to start"*"then clones it"*) pg_ctlcluster "$@" status ;; *) false ;; esac
+                }
+                case "$*" in
+                    "restart postgresql") restart 15 main ;;
+                    "restart postgresql@"*-*) name=${2#*@} && restart "${name%%-*}" "${name#*-}" ;;
+                    *) exit 1 ;;
+                esac
+                END""");
+        machine.run("root", "/shared", filledIn(command));
+    }
+
+    /** Makes a package like that of ./dev deb, as quickly as possible; ./dev deb tests its own. */
+    public void makePackage() {
+        var files = home.resolve("package");
+        var control = "Package: postgresql-" + version
+                + "-pg-replica\nVersion: 1\nArchitecture: all\nDepends: postgresql-" + version
+                + "\nMaintainer: nobody <nobody@localhost>\nDescription: pg_replica\n";
+        Exec.run(List.of("sh", "-ec", """
+                mkdir -p "$1/DEBIAN" "$1/usr/lib/postgresql/$2/lib" "$1/usr/share/postgresql/$2/extension"
+                printf %s "$3" >"$1/DEBIAN/control"
+                cp "$4/pg_replica.so" "$1/usr/lib/postgresql/$2/lib"
+                cp "$4"/pg_replica.control "$4"/pg_replica--*.sql "$1/usr/share/postgresql/$2/extension"
+                dpkg-deb --build --root-owner-group -Znone "$1" "$5/postgresql-$2-pg-replica_1_all.deb"
+                """, "sh", files.toString(), version, control, root.resolve("build").toString(),
+                home.resolve("shared").toString()));
+    }
+
+    public void append(Machine machine, String file, List<String> lines) {
+        asPostgres(machine,
+                "cat >>/etc/postgresql/15/main/" + file + " <<'END'\n" + filledIn(String.join("\n", lines)) + "\nEND");
+    }
+
+    public String asRoot(Machine machine, String line) {
+        return machine.run("root", "/shared/" + release, filledIn(line));
+    }
+
+    public String asPostgres(Machine machine, String line) {
+        return machine.run("postgres", "/", filledIn(line));
+    }
+
+    /** Repeats the command until it succeeds, and returns its output. */
+    public String awaitOutput(Machine machine, String line) {
+        return Await.value(line + " succeeds on " + machine.name(), LIMIT,
+                () -> Optional.of(machine.attempt("postgres", "/", filledIn(line))).filter(Exec.Result::ok), this::logs)
+                .output().strip();
+    }
+
+    public String filledIn(String line) {
+        return line.replace("nodes-password", PASSWORD).replace("10.0.0.0/24", network.range())
+                .replaceAll("\\b" + DOCUMENTED_VERSION + "([ -])(main|witness)\\b", version + "$1$2")
+                .replace("dev-15", "dev-" + version)
+                .replace("/postgresql/15/", "/postgresql/" + version + "/");
+    }
+
+    public static boolean isWhole(Machine machine) {
+        return machine
+                .attempt("postgres", "/",
+                        "psql -XAtc \"select count(*) from pg_replica.members() where state = 'streaming'\"")
+                .output().strip().equals("2");
+    }
+
+    public String logs() {
+        var said = new StringBuilder();
+        for (var machine : machines) {
+            said.append("== ").append(machine.name()).append('\n')
+                    .append(machine
+                            .attempt("root", "/", "grep -hEv 'ERROR|STATEMENT' /var/log/postgresql/* | tail -n 25")
+                            .output());
+        }
+        return said.toString();
+    }
+}

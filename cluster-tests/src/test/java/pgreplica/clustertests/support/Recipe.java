@@ -1,0 +1,96 @@
+package pgreplica.clustertests.support;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+
+/** Commands of a section of a page in docs/, in the words that operators find there. */
+public record Recipe(List<Step> steps) {
+    private static final String UNTIL = "# until it says: ";
+
+    /** @param until the output that the command must give in the end; it is repeated until then */
+    public record Step(String command, Optional<String> until) {}
+
+    /** The blocks of commands below this heading, in their order. */
+    public static List<Recipe> in(String page, String heading) throws IOException {
+        return blocksIn(page, heading).stream().map(lines -> new Recipe(lines.stream().map(Recipe::step).toList()))
+                .toList();
+    }
+
+    /**
+     * The indented blocks below this heading: commands, SQL, settings. A line that ends with a backslash is continued.
+     */
+    public static List<List<String>> blocksIn(String page, String heading) throws IOException {
+        var blocks = new ArrayList<List<String>>();
+        var text = Files.readString(Path.of(System.getProperty("user.dir")).resolveSibling("docs").resolve(page));
+        var section = text.split("\n## " + heading + "\n\n", 2)[1].split("\n## ", 2)[0];
+        for (var block : section.split("\n\n")) {
+            var lines = block.lines().toList();
+            if (!lines.stream().allMatch(line -> line.startsWith("    "))) continue;
+            blocks.add(block.replaceAll("\\\\\n *", "").lines().map(String::strip).toList());
+        }
+        return blocks;
+    }
+
+    /** Gives fresh data to a stopped server, as operations.md says. */
+    public static void freshData(Cluster cluster, Node node) throws IOException {
+        in("operations.md", "Reinitialize a node").getFirst()
+                .with("/var/lib/postgresql/15/main", node.files().data().toString()).followOn(cluster, node);
+    }
+
+    /** Gives fresh data to a stopped server whose data directory or pg_wal is a symbolic link or a mount point. */
+    public static void freshDataInPlace(Cluster cluster, Node node) throws IOException {
+        in("operations.md", "Reinitialize a node").get(1)
+                .with("/var/tmp/fresh", node.files().home().resolve("fresh").toString()).followOn(cluster, node);
+    }
+
+    /** This recipe with an operator's own value in place of an example, which must occur in it. */
+    public Recipe with(String example, String own) {
+        assertThat(steps).as("an example of " + own).anyMatch(step -> step.command().contains(example));
+        return new Recipe(
+                steps.stream().map(step -> new Step(step.command().replace(example, own), step.until())).toList());
+    }
+
+    private static Step step(String line) {
+        var parts = line.split(UNTIL, 2);
+        return new Step(parts[0].strip(), parts.length == 2 ? Optional.of(parts[1].strip()) : Optional.empty());
+    }
+
+    /** Runs the steps as the server's user, with an environment that names the node's server and its programs. */
+    public void followOn(Cluster cluster, Node node) {
+        for (var step : steps) {
+            if (step.until().isEmpty()) {
+                assertThat(run(cluster, node, step.command())).as(() -> step.command() + "\n" + node.describe())
+                        .matches(Exec.Result::ok, "succeeds");
+            } else {
+                Await.condition(step.command() + " says " + step.until().get() + " on " + node, Cluster.WHOLE_LIMIT,
+                        () -> run(cluster, node, step.command()).output().strip().equals(step.until().get()),
+                        node::describe);
+            }
+        }
+    }
+
+    private static Exec.Result run(Cluster cluster, Node node, String command) {
+        var psql = Path.of(node.program("psql"));
+        var surroundings = Map.of("PATH", psql.getParent() + ":" + System.getenv("PATH"), "PGDATA",
+                node.files().data().toString(),
+                "PGHOST", node.files().socket().toString(), "PGPORT", String.valueOf(node.spec().port()),
+                "PGUSER", node.superuser("postgres").user(), "PGDATABASE", "postgres");
+        // The server's own output belongs into its log.
+        var logged = command.startsWith("pg_ctl") ? command + " >>" + node.files().log() + " 2>&1" : command;
+        var asServer = Account.forServers().command(List.of("sh", "-c", logged));
+        return Exec.attempt(cluster.blueprint().install().inItsSystem(asServer), surroundings, "");
+    }
+}

@@ -1,0 +1,63 @@
+package pgreplica.clustertests.switchover;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static pgreplica.clustertests.support.Guarantee.P11;
+
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.SharedCluster;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+
+/** Operators see which nodes could be primary now, also with the SQL functions of the first release. */
+@Tag("cluster")
+@Timeout(180)
+class DryRunTest {
+    @Test
+    @Guards(P11)
+    void operatorsSeeWhoCouldTakeOver() throws Exception {
+        SharedCluster.use(cluster -> {
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            primary.sql("create database takeover");
+            primary.sql("takeover", "create extension pg_replica version '1.0.0'");
+            primary.sql("takeover", "create role takeover_reader; "
+                    + "grant execute on function pg_replica.members() to takeover_reader; "
+                    + "grant execute on function pg_replica.switchover(text, boolean) to takeover_reader");
+            primary.sql("takeover", "alter extension pg_replica update");
+            assertThat(primary.sql("takeover",
+                    "select count(*) from pg_proc where pronamespace = 'pg_replica'::regnamespace"
+                            + " and proname in ('members', 'switchover')"
+                            + " and has_function_privilege('takeover_reader', oid, 'execute')"
+                            + " and not has_function_privilege('public', oid, 'execute')")
+                    .values()).containsExactly(List.of("2"));
+
+            var mayCall = "select has_function_privilege('takeover_reader', 'pg_replica.switchover'::regproc::oid,"
+                    + " 'execute')";
+            for (var signature : List.of("(text, boolean)", "(node text, allow_loss bool)", "(text, bool, bool)", "")) {
+                var privilege = " execute on function pg_replica.switchover" + signature;
+                primary.sql("takeover", "revoke" + privilege + " from takeover_reader");
+                assertThat(primary.sql("takeover", mayCall).single()).as(signature).isEqualTo("f");
+                primary.sql("takeover", "grant" + privilege + " to takeover_reader");
+                assertThat(primary.sql("takeover", mayCall).single()).as(signature).isEqualTo("t");
+            }
+
+            var ready = "select node, takeover_obstacle from pg_replica.members() where can_take_over";
+            Await.condition("both standbys can take over", Cluster.PRIMARY_LIMIT,
+                    () -> primary.sql("takeover", ready).values().size() == 2, cluster::describe);
+            assertThat(primary.sql("takeover", ready).values()).allMatch(row -> row.getLast() == null);
+            assertThat(primary.sql("takeover", "select pg_replica.switchover('" + standby + "', dry_run => true)")
+                    .values())
+                    .containsExactly(List.of(standby + " can take over"));
+            assertThatThrownBy(() -> primary.sql("takeover", "select pg_replica.switchover('n9', dry_run => true)"))
+                    .hasMessageContaining("there is no node \"n9\"");
+            assertThat(cluster.awaitPrimary()).isEqualTo(primary);
+            primary.sql("drop database takeover");
+            primary.sql("drop role takeover_reader");
+        });
+    }
+}

@@ -1,0 +1,265 @@
+package pgreplica.clustertests.switchover;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P16;
+import static pgreplica.clustertests.support.Guarantee.P4;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Pattern;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.support.SentStatement;
+import pgreplica.clustertests.support.SharedCluster;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.NodeStatus;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ProcessTable;
+
+/** A primary that hands over in order ends with PostgreSQL's own shutdown, and its timeline ends there, too. */
+@Tag("cluster")
+@Timeout(240)
+class OrderlyStopTest {
+    private static final Duration LIMIT = Duration.ofSeconds(60);
+
+    /** The successor does not wait for the archiver, and the stop does. */
+    @Test
+    @Guards({P4, P11})
+    @Tag("essential")
+    void aFastStopLeavesCleanDataAndAWholeArchive() throws IOException {
+        try (var cluster = archiving()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var archive = new SlowArchive(cluster, former);
+            former.signalPostmaster("INT");
+            var next = cluster.awaitPrimaryOtherThan(former);
+            assertThat(former.postmaster()).as("the stop waits for the archiver").isPresent();
+            archive.release();
+            awaitDown(former);
+            archive.assertWhole();
+            assertEndsAtTheFork(former, next);
+            assertComesBackWithoutRecovery(cluster, former, former.logMark(), former::start);
+        }
+    }
+
+    @Test
+    @Guards({P4, P11})
+    void aSwitchoverLeavesCleanDataAndAWholeArchive() throws IOException {
+        try (var cluster = archiving()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var archive = new SlowArchive(cluster, former);
+            long mark = former.logMark();
+            former.sql("select pg_replica.failover()");
+            assertEndsAtTheFork(former, cluster.awaitPrimaryOtherThan(former));
+            archive.release();
+            assertComesBackWithoutRecovery(cluster, former, mark, () -> {});
+            archive.assertWhole();
+        }
+    }
+
+    /** Its immediate shutdown would kill the command, which PostgreSQL alone would not. */
+    @Test
+    @Guards(P11)
+    void aPrimaryThatWasReplacedLetsItsArchiveCommandEnd() throws IOException {
+        try (var cluster = archiving()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var archive = new SlowArchive(cluster, former);
+            cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
+            long mark = former.logMark();
+            former.freeze();
+            cluster.awaitPrimaryOtherThan(former);
+            former.thaw();
+            former.awaitLog("pg_replica restarts this server (immediate", mark, LIMIT);
+            archive.release();
+            archive.awaitWhole(former);
+        }
+    }
+
+    /** The postmaster's signal to the process group of the node worker can arrive just after the worker has forked. */
+    @Test
+    @Guards(P11)
+    @Tag("essential")
+    void signalsDoNotEndTheProcessThatFinishesASwitchover() throws Exception {
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v strace")).ok(), "no strace");
+        SharedCluster.use(cluster -> {
+            var former = cluster.awaitPrimary();
+            long mark = former.logMark();
+            // The first system call of a forked process gets a signal.
+            var strace = new ProcessBuilder("strace", "-f", "-e", "trace=set_robust_list", "-e",
+                    "inject=set_robust_list:signal=HUP", "-p", former.worker().orElseThrow().toString()).start();
+            try (var said = strace.errorReader()) {
+                assumeTrue(String.valueOf(said.readLine()).endsWith("attached"), "needs the right to trace a server");
+                former.sql("select pg_replica.failover()");
+                former.awaitLog("pg_replica restarts this server", mark, Cluster.PRIMARY_LIMIT);
+                assertThat(String.join("\n", said.lines().toList())).contains("set_robust_list")
+                        .doesNotContain("killed by SIGHUP");
+            } finally {
+                strace.destroy();
+            }
+            cluster.awaitPrimaryOtherThan(former);
+        });
+    }
+
+    /** As at a reboot without a service manager, or with systemd's KillMode=control-group. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards({P4, P11, P16})
+    @Tag("turn")
+    void sigtermToAllProcessesLosesNothing(boolean standbysLag) {
+        try (var cluster = Cluster.of(3).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            former.sql("app", "set role app; create table late (id int)");
+            if (standbysLag) cluster.others(former).forEach(standby -> standby.freezeTitled("walreceiver"));
+            former.sql("app", "insert into late select generate_series(1, 300000)");
+            ProcessTable.signal("TERM", former.processes().stream().map(ProcessTable.Entry::pid).toList());
+            // PostgreSQL's shutdown waits for a WAL sender that cannot send its last message.
+            if (standbysLag) former.awaitLog("no node is promoted that lacks WAL", 0, LIMIT);
+            cluster.others(former).forEach(Node::thaw);
+            awaitDown(former);
+            assertThat(Exec.run(former.command("pg_controldata", former.files().data().toString())))
+                    .containsPattern("state: +shut down\n");
+            former.start();
+            assertThat(cluster.awaitWhole().awaitPrimary().sql("app", "select count(*) from late").single())
+                    .isEqualTo("300000");
+        }
+    }
+
+    @Test
+    @Guards({P4, P11})
+    @Tag("essential")
+    void aSmartStopWaitsForItsSessionsAndHandsOverThen() throws Exception {
+        try (var cluster = Cluster.of(3).set("pg_replica.handover_patience", "1ms").start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            former.sql("app", "set role app; create table late (id int)");
+            try (var session = SentStatement.open(former)) {
+                former.signalPostmaster("TERM");
+                former.awaitLog("received smart shutdown request", 0, LIMIT);
+                assertThatThrownBy(() -> SentStatement.open(former)).hasMessageContaining("shutting down");
+                session.query("select pg_sleep(1)", LIMIT);
+                session.query("insert into late values (1)", LIMIT);
+            }
+            // The harness keeps a session for its questions.
+            ProcessTable.signal("TERM", former.processesTitled(" idle"));
+            awaitDown(former);
+            var next = cluster.awaitPrimaryOtherThan(former);
+            assertThat(next.sql("app", "select count(*) from late").single()).isEqualTo("1");
+            assertEndsAtTheFork(former, next);
+        }
+    }
+
+    /** The statement writes WAL behind the closed fence. */
+    @Test
+    @Guards({P4, P11})
+    @Tag("turn")
+    void aReaderOutsideOfTheClusterGetsNothingThatTheSuccessorLacks() throws Exception {
+        try (var cluster = Cluster.of(3).set("pg_replica.handover_patience", "100ms").start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            former.sql("app", "set role app; create table big (id int)");
+            var directory = Files.createDirectory(former.files().home().resolve("received"));
+            Account.forServers().own(directory);
+            var output = former.files().home().resolve("pg_receivewal.log");
+            var target = former.superuser("postgres");
+            var reader = Exec.builder(former.command("pg_receivewal", "-D", directory.toString(), "--synchronous", "-n",
+                    "-v", "-h", target.host(), "-p", "" + target.port(), "-U", target.user()), Map.of("LC_ALL", "C"))
+                    .redirectErrorStream(true).redirectOutput(output.toFile()).start();
+            try {
+                Await.condition("it streams", LIMIT, () -> former.sql("select count(*) from pg_stat_replication where "
+                        + "application_name = 'pg_receivewal' and state = 'streaming'").single().equals("1"),
+                        former::describe);
+                SentStatement.send(former, "insert into big select generate_series(1, 100000000)");
+                Await.condition("the statement writes", LIMIT,
+                        () -> !former.sql("app", "select pg_relation_size('big')").single().equals("0"),
+                        former::describe);
+                former.stop();
+                assertEndsAtTheFork(former, cluster.awaitPrimaryOtherThan(former));
+                assertThat(reader.waitFor(LIMIT)).isTrue();
+                assertThat(output).content().as("it was told that it has everything")
+                        .contains("replication stream was terminated before stop point");
+            } finally {
+                reader.destroyForcibly().waitFor();
+            }
+        }
+    }
+
+    private static Cluster archiving() {
+        return Cluster.of(3).set("archive_mode", "on").set("archive_command", "true").start();
+    }
+
+    /** Three segments wait for an archive that has begun to copy the first one, and that replaces no file. */
+    private static final class SlowArchive {
+        private final Path directory;
+        private final List<String> segments = new ArrayList<>();
+        private final long bytes;
+
+        SlowArchive(Cluster cluster, Node primary) throws IOException {
+            directory = Files.createDirectory(primary.files().home().resolve("archive"));
+            Account.forServers().own(directory);
+            Quorums.reconfigure(cluster, Map.of("archive_command", ("test ! -e HERE/%f && touch HERE/%f HERE/begun && "
+                    + "until test -e HERE/go; do sleep 0.1; done && cp %p HERE/%f").replace("HERE", "" + directory)));
+            bytes = Long.parseLong(primary.sql("select bytes_per_wal_segment from pg_control_init()").single());
+            Await.condition("a file is begun", LIMIT, () -> {
+                fillSegment(primary);
+                return Files.exists(directory.resolve("begun"));
+            }, primary::describe);
+            for (int i = 0; i < 3; i++) segments.add(fillSegment(primary));
+        }
+
+        private static String fillSegment(Node primary) {
+            primary.sql("select pg_logical_emit_message(true, 'filled', '')");
+            return primary.sql("select pg_walfile_name(pg_switch_wal())").single();
+        }
+
+        void release() throws IOException {
+            Files.createFile(directory.resolve("go"));
+        }
+
+        void awaitWhole(Node former) {
+            Await.condition("the archive has the segments", LIMIT,
+                    () -> segments.stream().allMatch(name -> directory.resolve(name).toFile().length() == bytes),
+                    former::describe);
+        }
+
+        void assertWhole() {
+            for (var segment : segments) assertThat(directory.resolve(segment)).hasSize(bytes);
+        }
+    }
+
+    private static void assertEndsAtTheFork(Node former, Node next) {
+        var control = Exec.run(former.command("pg_controldata", former.files().data().toString()));
+        assertThat(control).containsPattern("state: +shut down\n");
+        var checkpoint = Pattern.compile("Latest checkpoint location: +(\\S+)").matcher(control).results()
+                .findFirst().orElseThrow().group(1);
+        assertThat(next.sql("select max(fork_lsn::pg_lsn) > '" + checkpoint + "' from pg_replica.history()").single())
+                .as("the successor has the shutdown checkpoint\n" + former.describe()).isEqualTo("t");
+    }
+
+    /** The start after a crash syncs every file of the data directory. */
+    private static void assertComesBackWithoutRecovery(Cluster cluster, Node former, long mark, Runnable start) {
+        start.run();
+        former.awaitStreaming(Cluster.WHOLE_LIMIT);
+        cluster.awaitWhole();
+        assertThat(former.logSince(mark)).contains("database system was shut down at").doesNotContain("rewinding to ");
+    }
+
+    private static void awaitDown(Node node) {
+        Await.condition(node + " has stopped", LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
+    }
+}

@@ -1,0 +1,142 @@
+package pgreplica.clustertests.upgrade;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.clustertests.support.Quorums.LIMIT;
+
+import java.util.List;
+
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.wire.Session;
+
+/** What CREATE EXTENSION and ALTER EXTENSION UPDATE make of privileges, and what a dump then has. */
+@Tag("cluster")
+@Tag("essential")
+@Timeout(240)
+class ExtensionUpdateTest {
+    private static final String UPDATE = "alter extension pg_replica update";
+    private static final String DEFAULTS = """
+            alter default privileges grant all on functions to everywhere;
+            alter default privileges grant all on schemas to everywhere, public;""";
+    private static final String GRANTS = """
+            grant execute on all routines in schema pg_replica to "Team Lead" with grant option;
+            grant usage on schema pg_replica to watcher;
+            set role "Team Lead";
+            grant execute on function pg_replica.members, pg_replica.switchover to watcher;
+            reset role;
+            grant execute on function pg_replica.members to public;
+            revoke execute on function pg_replica.members, pg_replica.rules from pg_monitor;""";
+
+    private static Cluster cluster;
+    private static Node node;
+
+    @BeforeAll
+    static void start() {
+        cluster = Cluster.of(1).start();
+        node = cluster.awaitPrimary();
+        node.sql("create database updated");
+        sql("create role everywhere; create role watcher; create role \"Team Lead\"; create role admin superuser");
+    }
+
+    @AfterAll
+    static void stop() {
+        cluster.close();
+    }
+
+    @BeforeEach
+    void reset() {
+        sql("drop extension if exists pg_replica; alter default privileges revoke all on functions from everywhere;"
+                + " alter default privileges revoke all on schemas from everywhere, public");
+    }
+
+    @Test
+    @Guards(P12)
+    @Tag("turn")
+    void aDumpIsTheSameAfterAnUpdateFromEachRelease() {
+        var releases = sql("select version from pg_available_extension_versions v join pg_available_extensions"
+                + " using (name) where name = 'pg_replica' and version <> default_version");
+        assertThat(releases).contains("1.0.0", "1.3.0");
+        for (var release : releases) {
+            var create = "create extension pg_replica schema pg_catalog version '" + release + "';";
+            for (var history : List.of(DEFAULTS + create, create + DEFAULTS,
+                    "set role admin;" + create + "reset role;")) {
+                reset();
+                sql(history + GRANTS);
+                var before = dump();
+                assertThat(before).contains("GRANT ALL ON FUNCTION pg_replica.members() TO watcher;");
+                sql(UPDATE);
+                assertThat(dump()).as(history).isEqualTo(before);
+                assertThat(callable("everywhere")).as(history).doesNotContain("switchover", "reinit", "adopt");
+                sql("drop owned by \"Team Lead\"");
+                assertThat(dump()).as(history).noneMatch(line -> line.contains("Team Lead"));
+            }
+        }
+    }
+
+    /** ALTER EXTENSION ADD records grants as the extension's own, as the updates of 1.1.0 and 1.3.0 did. */
+    @Test
+    @Guards(P12)
+    void grantsThatAnEarlierUpdateHasHiddenAreDumpedAgain() {
+        sql("create extension pg_replica version '1.3.0';" + GRANTS);
+        var right = dump();
+        sql("create role gone; create role going");
+        for (var function : List.of("members", "switchover")) {
+            sql("grant execute on # to gone, going; alter extension pg_replica drop #; alter extension pg_replica add #"
+                    .replace("#", "function pg_replica." + function));
+        }
+        sql("drop owned by gone; drop role gone");
+        assertThat(dump()).doesNotContain("GRANT ALL ON FUNCTION pg_replica.members() TO watcher;");
+        sql(UPDATE);
+        sql("revoke all on all functions in schema pg_replica from going; drop role going");
+        assertThat(dump()).isEqualTo(right);
+    }
+
+    @Test
+    @Guards(P12)
+    void defaultPrivilegesLetNobodyAct() throws Exception {
+        var mayCreate = "select has_schema_privilege('everywhere', 'pg_replica', 'create')";
+        try (var session = Session.open(node.superuser("updated"), LIMIT)) {
+            session.query(DEFAULTS + "create extension pg_replica", LIMIT);
+            assertThat(session.notices()).isEmpty();
+            assertThat(callable("everywhere")).containsExactly("apply_setting", "last_commit", "wait_for");
+            assertThat(sql(mayCreate)).containsExactly("f");
+
+            sql("drop extension pg_replica; create extension pg_replica version '1.3.0'");
+            sql("set role everywhere; create function pg_replica.pause(int) returns int return 1");
+            session.query(UPDATE, LIMIT);
+            sql("drop function pg_replica.pause(int)");
+            assertThat(session.notices()).anyMatch(notice -> notice.contains("pause(integer) belongs to everywhere"));
+            assertThat(session.notices()).anyMatch(notice -> notice.matches("(?s).*revoked .*adopt.* everywhere.*"));
+            assertThat(callable("everywhere")).as("a monitor goes on working").isEqualTo(callable("pg_monitor"))
+                    .contains("members");
+            assertThat(sql(mayCreate)).containsExactly("f");
+        }
+    }
+
+    private static List<String> callable(String role) {
+        return sql("select proname from pg_proc where pronamespace = 'pg_replica'::regnamespace"
+                + " and has_function_privilege('" + role + "', oid, 'execute') order by 1");
+    }
+
+    /** Without comments, psql's commands, and the arguments and columns to which releases have added. */
+    private static List<String> dump() {
+        var target = node.superuser("updated");
+        return Exec.run(node.command("pg_dump", "-h", target.host(), "-p", String.valueOf(target.port()), "-U",
+                target.user(), "updated")).lines().filter(line -> !line.matches("|--.*|\\\\.*"))
+                .map(line -> line.replaceAll("(members|switchover)\\(.*\\)", "$1()")).toList();
+    }
+
+    private static List<String> sql(String sql) {
+        return node.sql("updated", sql).column(0);
+    }
+}

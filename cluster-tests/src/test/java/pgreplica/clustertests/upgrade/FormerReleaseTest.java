@@ -1,0 +1,184 @@
+package pgreplica.clustertests.upgrade;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P3;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.clustertests.differential.Comparison;
+import pgreplica.clustertests.server.StartsTest;
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Recipe;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Launch;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.PgInstall;
+import pgreplica.harness.run.ServerCopy;
+
+/**
+ * A cluster of a former release is upgraded to this one. PGREPLICA_FORMER names the directory build/ of the last
+ * release, PGREPLICA_1_0_0 to PGREPLICA_1_3_0 those of the earlier ones.
+ */
+@Tag("cluster")
+@Tag("long")
+public class FormerReleaseTest {
+    private static final Duration LIMIT = Duration.ofSeconds(30);
+
+    @ParameterizedTest
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_3_0", "PGREPLICA_1_2_0", "PGREPLICA_1_1_0",
+            "PGREPLICA_1_0_0"})
+    @Guards({P3, P11})
+    @Timeout(300)
+    void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile(String variable) throws IOException {
+        var former = buildNamedBy(variable);
+        try (var cluster = Cluster.of(3).configInside().syncMode("quorum").untraced().create()) {
+            cluster.install(former);
+            cluster.nodes().forEach(node -> node.launchedBy(byPgCtl(node)));
+            cluster.startAll();
+            cluster.awaitWhole().prepareLedger();
+            var primary = cluster.awaitPrimary();
+            var release = release(primary, primary);
+            var writer = cluster.startWriter().awaitRows(100);
+            cluster.install(ServerCopy.builtFor(primary.version()).orElseThrow());
+
+            var restart = Recipe.in("upgrades.md", "Minor upgrades of PostgreSQL");
+            var first = cluster.others(primary).getFirst();
+            var second = cluster.others(primary).getLast();
+            restart.getFirst().followOn(cluster, first);
+            assertThat(release(first, first)).isNotEqualTo(release);
+            assertThat(release(first, second)).isEqualTo(release);
+            cluster.nodes().forEach(FormerReleaseTest::functionsAnswer);
+            writer.awaitRows(20);
+
+            // Two releases elect, and one follows the other.
+            long postmaster = primary.postmaster().orElseThrow();
+            long killed = primary.kill();
+            writer.awaitRowAfter(killed, node -> true, Cluster.PRIMARY_LIMIT);
+            Await.condition("pg_ctl does not see the killed server", LIMIT,
+                    () -> ProcessHandle.of(postmaster).isEmpty(), primary::describe);
+            primary.start();
+            cluster.awaitWhole();
+            var last = cluster.awaitPrimary();
+            for (var standby : cluster.others(last)) restart.getFirst().followOn(cluster, standby);
+            restart.getLast().followOn(cluster, last);
+            cluster.awaitWhole();
+
+            var promoted = cluster.awaitPrimary();
+            Recipe.in("upgrades.md", "Upgrades of pg_replica").getFirst().followOn(cluster, promoted);
+            writer.awaitRows(50).stop();
+            assertThat(writer.acknowledgedButMissingFrom(promoted)).isEmpty();
+            for (var node : cluster.nodes()) {
+                functionsAnswer(node);
+                Await.condition("check() finds nothing on " + node, LIMIT, () -> problems(node).equals(List.of()),
+                        () -> problems(node).toString());
+            }
+            Checks.allNodesIdentical(cluster);
+        }
+    }
+
+    /** The Raft log has a newer format while a standby is away, and the standby comes back with the former release. */
+    @ParameterizedTest
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_3_0", "PGREPLICA_1_2_0"})
+    @Guards({P3, P11})
+    @Timeout(300)
+    void aClusterGoesBackToTheFormerReleaseNodeByNode(String variable) throws IOException {
+        var former = buildNamedBy(variable);
+        try (var cluster = Cluster.of(3).configInside().untraced().create()) {
+            cluster.install(ServerCopy.builtFor(cluster.node("n1").version()).orElseThrow());
+            cluster.nodes().forEach(node -> node.launchedBy(byPgCtl(node)));
+            cluster.startAll();
+            cluster.awaitWhole().prepareLedger();
+            var primary = cluster.awaitPrimary();
+            var release = release(primary, primary);
+            var writer = cluster.startWriter().awaitRows(100);
+            var first = cluster.others(primary).getFirst();
+            var second = cluster.others(primary).getLast();
+            long mark = primary.logMark();
+            first.stop();
+            primary.awaitLog("no node is promoted that lacks WAL up to", mark, LIMIT);
+
+            cluster.install(former);
+            first.start();
+            cluster.awaitWhole();
+            var restart = Recipe.in("upgrades.md", "Minor upgrades of PostgreSQL");
+            restart.getFirst().followOn(cluster, second);
+            restart.getLast().followOn(cluster, primary);
+            cluster.awaitWhole();
+            writer.awaitRows(50).stop();
+            assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
+            for (var node : cluster.nodes()) assertThat(release(node, node)).isNotEqualTo(release);
+            Recipe.in("upgrades.md", "Downgrade pg_replica").getFirst().followOn(cluster, cluster.awaitPrimary());
+            assertThat(cluster.awaitPrimary().sql("select extversion from pg_extension where extname = 'pg_replica'")
+                    .single()).isEqualTo(release(first, first));
+            Checks.allNodesIdentical(cluster);
+        }
+    }
+
+    /** Release 1.1.0 restarts a server with copies of its files, and then executes this release with them. */
+    @Test
+    @Guards(P11)
+    @Timeout(300)
+    void aServerThatItRestartedWithCopiesGoesOnWithoutThem() throws IOException {
+        var former = buildNamedBy("PGREPLICA_1_1_0");
+        try (var cluster = Cluster.of(1).configInside().untraced().create()) {
+            cluster.install(former);
+            cluster.startAll();
+            var node = cluster.awaitPrimary();
+            var whole = Files.readString(node.files().config());
+            Files.writeString(node.files().config(), whole + "work_mem = 4MB'\n");
+            Checks.crash(node);
+            assertThat(StartsTest.commandLine(cluster.awaitPrimary())).contains("settings.conf");
+
+            cluster.install(ServerCopy.builtFor(node.version()).orElseThrow());
+            long mark = node.logMark();
+            Checks.crash(node);
+            node.awaitLog("waits until it can start: syntax error", mark, LIMIT);
+            Files.writeString(node.files().config(), whole);
+            assertThat(StartsTest.commandLine(cluster.awaitPrimary())).doesNotContain("settings");
+            assertThat(node.files().state()).isDirectoryNotContaining("glob:**/{in_force,libraries*,settings.conf}");
+        }
+    }
+
+    public static Path buildNamedBy(String variable) {
+        var directory = System.getenv(variable);
+        assumeTrue(directory != null, variable + " names no former release");
+        var build = Path.of(directory);
+        if (PgInstall.find(String.valueOf(Comparison.VERSION)).system().isEmpty()) return build;
+        build = build.resolve(String.valueOf(Comparison.VERSION));
+        assumeTrue(Files.isDirectory(build), "there is no " + build);
+        return build;
+    }
+
+    private static Launch byPgCtl(Node node) {
+        return Launch.inside(_ -> List.of(node.program("pg_ctl"), "start", "-w", "-D", node.files().data().toString(),
+                "-l", node.files().log().toString()));
+    }
+
+    private static String release(Node observer, Node node) {
+        return observer.sql("select version from pg_replica.members() where node = '" + node + "'").single();
+    }
+
+    private static List<List<String>> problems(Node node) {
+        return node.sql("select setting, problem from pg_replica.check() where not ok").values();
+    }
+
+    private static void functionsAnswer(Node node) {
+        assertThat(node.sql("select node from pg_replica.status()").single()).isEqualTo(node.name());
+        assertThat(node.sql("select count(*) from pg_replica.members() where role is not null").single())
+                .isEqualTo("3");
+        assertThat(node.sql("select count(*) > 0 from pg_replica.history()").single()).isEqualTo("t");
+        assertThat(node.sql("select count(*) > 5 from pg_replica.rules()").single()).isEqualTo("t");
+    }
+}
