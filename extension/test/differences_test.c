@@ -2,10 +2,10 @@
  * differences_test.c
  *		What check() says where nodes differ, and where they may.
  *
- * A plain program: it has sql/differences.c inside and needs no server.  See
+ * A plain program: it has check/differences.c inside and needs no server.  See
  * run.sh beside it.
  */
-#include "../src/sql/differences.c"
+#include "../src/check/differences.c"
 
 #include "../src/settings/compared.c"
 

@@ -12,8 +12,8 @@
 
 #include "check.h"
 #include "peers/auth.h"
-#include "sql/configuration.h"
-#include "sql/installation.h"
+#include "check/configuration.h"
+#include "install/installation.h"
 
 /* Stand-ins for the rest of the host and for the server. */
 int PostPortNumber = 5432;

@@ -91,7 +91,7 @@ build archived_test archived_test.c ../fuzz/host.c ../src/wal/archive_status.c .
 "$work/archived_test" "$work"
 build options_test options_test.c ../src/base/command_line.c ../src/base/files.c
 "$work/options_test"
-build install_test install_test.c ../src/sql/{node_list,secret,restart_command,installed_files}.c \
+build install_test install_test.c ../src/install/{node_list,secret,restart_command,installed_files}.c \
     ../src/settings/nodes.c ../src/base/text.c
 "$work/install_test"
 build password_test password_test.c ../src/peers/password.c ../src/peers/auth.c ../src/base/files.c ../src/base/text.c

@@ -1,6 +1,6 @@
 /*
  * assistant/check_turns.c
- *		Starts the worker that runs check() (sql/check_worker.c) now and then, and after each reload.
+ *		Starts the worker that runs check() (check/check_worker.c) now and then, and after each reload.
  */
 #include "postgres.h"
 

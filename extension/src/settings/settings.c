@@ -5,7 +5,7 @@
  *
  * No setting is refused where it is read: a server with a mistake in its
  * configuration starts, as a fenced standby, and says what is wrong
- * (sql/configuration.c).
+ * (check/configuration.c).
  */
 #include "postgres.h"
 

@@ -20,7 +20,7 @@
 #define PGR_PUBLISHED_SETTINGS 3
 #define PGR_PUBLISHED_FILES 4
 #define PGR_PUBLISHED_EXTENSIONS 5
-#define PGR_PUBLISHED_SHARED 6 /* sql/shared_settings.c */
+#define PGR_PUBLISHED_SHARED 6 /* shared_settings/shared_settings.c */
 #define PGR_PUBLISHED_ALL 7
 
 /* One page.  Tables are encoded as in the action Publish. */

@@ -93,7 +93,7 @@ class ManualTest {
         assertThat(functions).hasSizeGreaterThan(10);
         var page = page("sql-functions.md");
         assertThat(functions).allSatisfy(name -> assertThat(page).contains(name + "("));
-        var looks = found(CHECKED, text(files("extension/src/sql", ".c")));
+        var looks = found(CHECKED, text(files("extension/src/check", ".c")));
         var core = Files.readString(ROOT.resolve("core/src/main/java/pgreplica/node/report/Checks.java"));
         looks.addAll(found(CHECKED_BY_CORE, core));
         assertThat(looks).contains("collations", "cluster");

@@ -13,8 +13,8 @@ import pgreplica.rejoin.Call;
 /** The layers of the C host: a file may use its own folder and those further down this list. */
 class HostLayersTest {
     /** The first are the files beside the folders. */
-    private static final List<String> FROM_THE_TOP = List.of("", "sql", "http", "node", "receiver", "rejoin",
-            "assistant", "peers", "restart", "fence", "state", "wal", "settings", "runtime", "base");
+    private static final List<String> FROM_THE_TOP = List.of("", "sql", "install", "check", "shared_settings", "http",
+            "node", "receiver", "rejoin", "assistant", "peers", "restart", "fence", "state", "wal", "settings", "runtime", "base");
 
     private final HostSources host = HostSources.in(Path.of("../extension/src"));
 

@@ -1,0 +1,373 @@
+/*
+ * check/check.c
+ *		The function check(): what is wrong on this server, and what to do.
+ */
+#include "postgres.h"
+
+#include "base/compat.h"
+
+#include <sys/stat.h>
+#include <time.h>
+
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "access/xlogrecovery.h"
+#include "fmgr.h"
+#include "funcapi.h"
+#include "miscadmin.h"
+#include "utils/guc.h"
+
+#include "assistant/archive_backlog.h"
+#include "assistant/assistant.h"
+#include "assistant/wal_room.h"
+#include "base/files.h"
+#include "base/text.h"
+#include "check/check.h"
+#include "check/configuration.h"
+#include "check/subjects.h"
+#include "node/worker.h"
+#include "restart/loaded_files.h"
+#include "restart/restart.h"
+#include "settings/problems.h"
+#include "settings/settings.h"
+#include "state/findings.h"
+#include "state/node_table.h"
+#include "state/published_tables.h"
+#include "wal/timeline_history.h"
+
+/* Barman starts its reader once a minute. */
+#define READERS_RETURN_WITHIN_S 120
+
+static const struct
+{
+	PgrFinding which;
+	const char *setting;
+	const char *fix;
+} findings[] = {
+	{PGR_FINDING_LISTEN, "pg_replica.port",
+	 "Free the port, or change pg_replica.port or pg_replica.listen_addresses and restart the server."},
+	{PGR_FINDING_HTTP, "pg_replica.http_listen", "Free the port, or change pg_replica.http_listen and reload."},
+	{PGR_FINDING_STORE, "pg_replica.state_dir",
+	 "Make the directory usable for the server's user, and for this server only."},
+	{PGR_FINDING_SECRET, "pg_replica.secret_file",
+	 "Put the same secret file on all nodes, readable for the server's user only, and reload."},
+	{PGR_FINDING_CORE, "node worker",
+	 "The worker starts anew from disk; if this stays, report it together with the server log."},
+	{PGR_FINDING_NAMES, "pg_replica.nodes",
+	 "Correct the name and restart the server, or fix the name service: getent ahosts shows what it says."},
+	{PGR_FINDING_UPSTREAM, "pg_replica.replication_user",
+	 "Fix what it names. The other rows, here and on that node, may say how."},
+	{PGR_FINDING_VERSION, "protocol", "Install the same release of pg_replica on all nodes, one after the other."},
+	{PGR_FINDING_TWIN, "copy of a node",
+	 "Stop the copy. If it is to replace the node, stop both, and start it after ten seconds."},
+	{PGR_FINDING_IS_TWIN, "pg_replica.node_name",
+	 "If this server is a copy, stop it, or give it a secret and pg_replica.nodes of its own."},
+	{PGR_FINDING_SESSIONS, "new sessions",
+	 "Fix what it names, and restart the server if that is not enough. A postmaster that does not answer may be "
+	 "stopped, or the machine can start no processes."},
+	{PGR_FINDING_UNCHECKED, "comparison of the nodes",
+	 "See the server log. If no background worker was free, raise max_worker_processes and restart the server."},
+};
+
+/* Good settings are listed as well, so that silence is never mistaken for health. */
+static const char *const settings[] = {
+	"pg_replica.node_name",
+	"pg_replica.nodes",
+	"pg_replica.listen_addresses",
+	"pg_replica.port",
+	"pg_replica.secret_file",
+	"pg_replica.state_dir",
+	"pg_replica.replication_user",
+	"pg_replica.passfile",
+	"pg_replica.sync_mode",
+	"pg_replica.election_timeout",
+	"pg_replica.priority",
+	"pg_replica.max_failover_lag",
+	"pg_replica.crash_restart_grace",
+	"pg_replica.last_primary_wait",
+	"pg_replica.sync_standbys",
+	"pg_replica.witness",
+	"pg_replica.allow_weaker_commit",
+	"pg_replica.allow_collation_mismatch",
+	"pg_replica.health_check_grace",
+	"pg_replica.http_listen",
+};
+
+static bool
+is_among(const char *setting, const PgrProblem *problems, int n)
+{
+	for (int i = 0; i < n; i++)
+		if (strcmp(problems[i].setting, setting) == 0)
+			return true;
+	return false;
+}
+
+/* The rows that the core has published. */
+static void
+report_core(PgrReport *to)
+{
+	PgrTable table;
+
+	if (!pgr_table_find("checks", &table))
+		return;
+	for (int i = 0; i < table.n_rows; i++)
+		pgr_check_report(to, pgr_table_value(&table, i, "setting"), pgr_table_value(&table, i, "value"),
+						 strcmp(pgr_table_value(&table, i, "ok"), "true") == 0, pgr_table_value(&table, i, "problem"),
+						 pgr_table_value(&table, i, "fix"));
+}
+
+static void
+report_findings(PgrReport *to)
+{
+	char *missing = pgr_worker_is_missing();
+	char text[PGR_FINDING_SIZE];
+
+	for (int i = 0; pgr_worker != NULL && i < lengthof(findings); i++)
+	{
+		pgr_finding_get(findings[i].which, text, sizeof(text));
+		if (text[0] != '\0')
+			pgr_check_report(to, findings[i].setting, "", false, text, findings[i].fix);
+	}
+	if (pgr_worker != NULL && !pgr_assistant_disks_are_well(text, sizeof(text)))
+		pgr_check_report(to, "disk", "", false, text, "Look at the disks, their space and the kernel's log.");
+	if (pgr_worker != NULL && pgr_log_is_blocked())
+		pgr_check_report(to, "server log", "blocked", false,
+						 "it takes no messages, so every process that logs one hangs",
+						 "Look at what reads it: the logging collector and its disk, journald, or the log driver.");
+	if (missing != NULL)
+		pgr_check_report(to, "node worker", "", false, missing,
+						 "See the other rows of this table and the server log. After a mistake in the configuration, "
+						 "restart the server.");
+	else
+		pgr_check_report(to, "node worker", psprintf("PID %u", pg_atomic_read_u32(&pgr_worker->pid)), true, "", "");
+}
+
+/* A restore to a later moment needs every piece of WAL. */
+static void
+report_unarchived(PgrReport *to)
+{
+	int files = pgr_archive_backlog_count();
+
+	pgr_check_judge(
+		to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
+		"this node had not archived it as primary, and it is missing in the archive until archive_command takes it",
+		psprintf("See the server log. With archive_library: bring them into the archive from pg_wal and "
+				 "from \"%s\", and remove those there.",
+				 PGR_BACKLOG_DIRECTORY));
+}
+
+/* A check in another module: it gives the row's value and, if it is false, the problem. */
+typedef bool (*Judgement)(char *value, size_t value_size, char *why, size_t why_size);
+
+static void
+report_judgement(PgrReport *to, const char *what, Judgement is_well, const char *fix)
+{
+	char value[64];
+	char why[256];
+	bool well = is_well(value, sizeof(value), why, sizeof(why));
+
+	pgr_check_report(to, what, value, well, why, well ? "" : fix);
+}
+
+/* Postgres asks for WAL of another timeline only when it has replayed what it has. */
+static void
+report_replay(PgrReport *to)
+{
+	bool well = !RecoveryInProgress() || GetRecoveryPauseState() == RECOVERY_NOT_PAUSED;
+	char failure[PGR_FAILURE_SIZE] = "";
+
+	if (pgr_restart != NULL)
+		(void) pgr_restart_failure_get(failure, sizeof(failure));
+	if (failure[0] != '\0')
+		pgr_check_report(to, "replay", "stopped", false, failure,
+						 "Fix what it names. The server goes on by itself, or when it is restarted.");
+	else
+		pgr_check_judge(to, "replay", well ? "not paused" : "paused", well,
+						"the server cannot follow another primary, and commits may wait for it",
+						"SELECT pg_wal_replay_resume() here.");
+}
+
+/* Files that the server has loaded, and that a restart would not find. */
+static void
+report_loaded_files(PgrReport *to)
+{
+	char path[MAXPGPATH];
+	bool gone = pgr_loaded_file_is_gone(path, sizeof(path));
+
+	pgr_check_judge(
+		to, "loaded files", gone ? path : "", !gone,
+		"the server has loaded this file, and it is gone from disk: the server cannot start again",
+		"Install its package again, or take the library out of shared_preload_libraries; then restart the server.");
+}
+
+/* An operator who has changed a setting looks at this row before the restart. */
+static void
+report_next_start(PgrReport *to)
+{
+	PgrNextStart next;
+	bool well = !pgr_next_start_get(0, &next) || next.obstacle[0] == '\0';
+
+	pgr_check_judge(to, "next start", "", well, next.obstacle,
+					"Fix it, or take the change back, before the server restarts.");
+}
+
+/* A server keeps what it had as a primary, and as a standby it may keep WAL for nobody. */
+static void
+report_slots(PgrReport *to)
+{
+	char names[1024];
+	bool left = pgr_slots_of_others(names, sizeof(names), InvalidXLogRecPtr) > 0 && RecoveryInProgress();
+
+	pgr_check_judge(to, "slots of others", names[0] == '\0' ? "none" : names, !left,
+					"nobody reads from them, and WAL is kept for them, and with hot_standby_feedback the primary keeps "
+					"dead rows of catalogs; slots stay on the server that was primary when they were made",
+					"Where no consumer reads from this standby: SELECT pg_drop_replication_slot('...') here.");
+}
+
+/* A reader that got more WAL from the former primary than this server did asks for a start that does not exist. */
+static void
+report_unread_slots(PgrReport *to)
+{
+	char names[1024];
+	char history[MAXPGPATH];
+	struct stat written;
+	TimeLineID parent;
+	XLogRecPtr fork;
+
+	if (RecoveryInProgress() || pgr_history_read(GetWALInsertionTimeLine(), &parent, &fork) != PGR_HISTORY_REAL)
+		return;
+	TLHistoryFilePath(history, GetWALInsertionTimeLine());
+	if (stat(history, &written) == 0 && time(NULL) - written.st_mtime > READERS_RETURN_WITHIN_S &&
+		pgr_slots_of_others(names, sizeof(names), fork) > 0)
+		pgr_check_report(to, "unread slots", names, false,
+						 psprintf("nobody has read from them since this server left timeline %u at %X/%X", parent,
+								  LSN_FORMAT_ARGS(fork)),
+						 "Start their readers, or drop the slots. A reader that has WAL of that timeline past this "
+						 "position cannot go on: see \"Slots of others\" in backup.md.");
+}
+
+static const PgrNode *
+node_among(const char *name, const PgrNode *nodes, int n)
+{
+	for (int i = 0; i < n; i++)
+		if (name[0] != '\0' && strcmp(nodes[i].name, name) == 0)
+			return &nodes[i];
+	return NULL;
+}
+
+/* The setting is for founding a cluster.  In a running cluster it may be out of date, which does no harm. */
+static void
+report_nodes(PgrReport *to)
+{
+	static PgrNode listed[PGR_MAX_NODES];
+	int n = pgr_nodes_parse(pgr_nodes, listed, PGR_MAX_NODES);
+	StringInfoData known;
+	StringInfoData other;
+
+	initStringInfo(&known);
+	initStringInfo(&other);
+	pgr_nodes_refresh();
+	for (int i = 0; i < pgr_config.n_nodes; i++)
+	{
+		const PgrNode *node = &pgr_config.nodes[i];
+		const PgrNode *written = node_among(node->name, listed, n);
+
+		if (node->name[0] == '\0')
+			continue;
+		appendStringInfo(&known, "%s%s", known.len == 0 ? "" : ", ", node->name);
+		if (written == NULL || memcmp(written, node, sizeof(PgrNode)) != 0)
+			appendStringInfo(&other, "%s%s is at %s, port %d", other.len == 0 ? "" : ", ", node->name, node->host,
+							 node->port);
+	}
+	for (int i = 0; i < n; i++)
+		if (node_among(listed[i].name, pgr_config.nodes, pgr_config.n_nodes) == NULL)
+			appendStringInfo(&other, "%s%s is not in the cluster", other.len == 0 ? "" : ", ", listed[i].name);
+	pgr_check_report(
+		to, "nodes", known.data, true, "",
+		other.len == 0 ? ""
+					   : psprintf("Nothing has to be done. pg_replica.nodes says otherwise here, but %s.", other.data));
+}
+
+/* Not a mistake, but somebody may want what is there, or the space. */
+static void
+report_rewound(PgrReport *to)
+{
+	char *directory = psprintf("%s/rewound", pgr_state_dir);
+	int sets = 0;
+
+	pgr_file_foreach (set, directory, NULL)
+		sets++;
+	if (sets == 0)
+		pgr_check_report(to, "rewound WAL", "none", true, "", "");
+	else
+		pgr_check_report(
+			to, "rewound WAL",
+			psprintf("%d kept in \"%s\", " UINT64_FORMAT " bytes", sets, directory, pgr_file_tree_size(directory)),
+			true, "", "It holds commits that this server had and no other, for pg_waldump. Remove what nobody needs.");
+}
+
+void
+pgr_check_report_all(PgrReport *to)
+{
+	PgrProblem *problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
+	int n = 0;
+
+	/* Without preloading, the settings do not exist. */
+	if (pgr_node_name != NULL)
+		n = pgr_configuration_problems(problems, PGR_MAX_PROBLEMS);
+	if (pgr_config.valid)
+		n += pgr_rejoin_problems(problems + n, PGR_MAX_PROBLEMS - n);
+	for (int i = 0; i < n; i++)
+		pgr_check_report(to, problems[i].setting, problems[i].value, false, problems[i].problem, problems[i].fix);
+	report_findings(to);
+	report_core(to);
+	report_replay(to);
+	if (pgr_worker != NULL)
+	{
+		report_nodes(to);
+		to->of_the_others = true;
+		if (!to->only_here)
+		{
+			pgr_report_connections(to);
+			pgr_report_held_rows(to);
+		}
+		to->of_the_others = false;
+		report_slots(to);
+		report_unread_slots(to);
+		report_judgement(to, "disk of pg_wal", pgr_wal_room_is_enough,
+						 "Make room, start the node that is away or take it out with pg_replica.remove_node(), or set "
+						 "max_slot_wal_keep_size to less than the disk holds.");
+		report_judgement(to, "disk of state_dir", pgr_state_disk_has_room,
+						 "Make room on the disk of pg_replica.state_dir.");
+		report_judgement(to, "disks of tablespaces", pgr_disk_tablespaces_have_room,
+						 "Make room there, on all nodes: a standby with a full disk stops replaying.");
+		report_loaded_files(to);
+		report_next_start(to);
+		pgr_report_load(to);
+		pgr_report_limits(to);
+		pgr_report_cpu(to);
+		report_judgement(to, "replication password", pgr_role_password_is_well,
+						 "Reload this server: then it gives the role its password, or the server log says why not.");
+	}
+	if (pgr_worker != NULL && pgr_health_check_command[0] != '\0')
+		report_judgement(to, "health check", pgr_assistant_health_is_well,
+						 "The server log says how the command ended.");
+	if (pgr_worker != NULL && pgr_role_change_command[0] != '\0')
+		report_judgement(to, "role change command", pgr_role_command_is_well,
+						 "The server log has what it wrote to standard error. Fix it, and reload: it then runs again.");
+	if (pgr_node_name != NULL)
+	{
+		report_rewound(to);
+		report_unarchived(to);
+		report_judgement(to, "archiving", pgr_archiver_keeps_up,
+						 "See the server log for what the command says, and make room in the archive or fix "
+						 "archive_command. The server then goes on by itself.");
+	}
+	for (int i = 0; pgr_node_name != NULL && i < lengthof(settings); i++)
+	{
+		const char *value = GetConfigOption(settings[i], true, false);
+
+		if (value != NULL && !is_among(settings[i], problems, n))
+			pgr_check_report(to, settings[i], value, true, "", "");
+	}
+}

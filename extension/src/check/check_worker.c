@@ -1,0 +1,60 @@
+/*
+ * check/check_worker.c
+ *		check() without anybody who asks: a worker of its own leaves what it finds
+ *		in shared memory, for the health port.  Then it applies the shared settings.
+ */
+#include "postgres.h"
+
+#include "base/compat.h"
+
+#include "base/own_session.h"
+#include "check/check.h"
+#include "check/differences.h"
+#include "settings/settings.h"
+#include "shared_settings/shared_settings.h"
+#include "state/published_tables.h"
+
+extern PGDLLEXPORT void pgr_check_main(Datum argument);
+
+static const char *const columns[] = {"setting", "value", "ok", "problem", "fix", "of_the_others"};
+
+static void
+take_row(PgrReport *to, char **values)
+{
+	char *row[] = {values[0], values[1], values[2], values[3], values[4], to->of_the_others ? "true" : "false"};
+
+	pgr_table_add(to->table, row);
+}
+
+/* A session on each of them costs more than all the rest, so what they said is good for some turns. */
+static void
+repeat_others(PgrTableWriter *table, const PgrTable *before)
+{
+	for (int row = 0; row < before->n_rows; row++)
+		if (strcmp(pgr_table_value(before, row, "of_the_others"), "true") == 0)
+			pgr_table_add(table, before->rows[row]);
+}
+
+/* The assistant starts it, and says whether to ask the other nodes and look into all databases (check_turns.c). */
+void
+pgr_check_main(Datum argument)
+{
+	PgrTableWriter table;
+	PgrTable before;
+	PgrReport to = {.take = take_row, .table = &table};
+
+	pgr_session_begin(PGR_DATABASE, InvalidOid);
+	pgr_server_files_tell(DatumGetBool(argument));
+	pgr_session_transaction_begin();
+	to.only_here = pgr_table_find("findings", &before) && !DatumGetBool(argument);
+	pgr_table_begin(&table, "findings", columns, lengthof(columns));
+	if (to.only_here)
+		repeat_others(&table, &before);
+	pgr_check_report_all(&to);
+	pgr_table_publish(&table, &pgr_published[PGR_PUBLISHED_FINDINGS]);
+	pgr_session_transaction_end();
+
+	pgr_session_transaction_begin();
+	pgr_shared_settings_apply(NULL);
+	pgr_session_transaction_end();
+}

@@ -1,0 +1,24 @@
+/*
+ * check/configuration.h
+ *		Finds the mistakes in the configuration of this node.
+ */
+#ifndef PGR_CONFIGURATION_H
+#define PGR_CONFIGURATION_H
+
+#include "settings/problems.h"
+
+extern void pgr_configuration_load(void); /* in _PG_init: fill pgr_config, log */
+
+/*
+ * Look at everything again and list what is wrong, most important first.
+ * Returns how many; never throws, callable from any process.
+ */
+extern int pgr_configuration_problems(PgrProblem *out, int max);
+
+/* The part that is about files and directories. */
+extern void pgr_configuration_check_files(PgrProblems *problems);
+
+/* check/rejoin_needs.c: in a session; what other nodes will need of this server. */
+extern int pgr_rejoin_problems(PgrProblem *out, int max);
+
+#endif /* PGR_CONFIGURATION_H */

@@ -1,0 +1,28 @@
+/*
+ * check/subjects.h
+ *		The rows of check(), by subject.
+ */
+#ifndef PGR_SUBJECTS_H
+#define PGR_SUBJECTS_H
+
+#include "check/check_report.h"
+
+/* check/check_load.c: what the server's data and its clients ask of the cluster. */
+extern void pgr_report_load(PgrReport *to);
+
+/* check/check_limits.c: limits that are passed, and settings that nobody knows. */
+extern void pgr_report_limits(PgrReport *to);
+
+/* check/check_cpu.c: a CPU limit that has throttled this server. */
+extern void pgr_report_cpu(PgrReport *to);
+
+/* check/connections.c: whether the other nodes would let this one in. */
+extern void pgr_report_connections(PgrReport *to);
+
+/* check/held_rows.c: what VACUUM on this primary keeps for a standby. */
+extern void pgr_report_held_rows(PgrReport *to);
+
+/* Somebody is about to restart the server: what that costs, if there are such tables in any database. */
+extern void pgr_check_warn_of_unlogged_tables(void);
+
+#endif /* PGR_SUBJECTS_H */

@@ -1,0 +1,91 @@
+/*
+ * install/secret.c
+ *		The secret that found() makes and join() is given.
+ *
+ * MAJOR-SYSTEM-RANDOM-CHECK: besides what nobody can guess it says of which
+ * server it is, so that join() knows what it joins before any server listens,
+ * and a part that was not copied is missed.  To the nodes it is any text.
+ */
+#include "postgres.h"
+
+#include <ctype.h>
+
+#include "access/xlog.h"
+
+#include "base/text.h"
+#include "install/installation.h"
+#include "peers/auth.h"
+
+#define RANDOM_SIZE 24
+#define CHECK_SIZE 8
+StaticAssertDecl(2 * RANDOM_SIZE == 48, "the width in the format of sscanf() below");
+
+char *
+pgr_secret_new(void)
+{
+	uint8 random[RANDOM_SIZE];
+	char hex[2 * RANDOM_SIZE + 1];
+	char *text;
+
+	if (!pg_strong_random(random, sizeof(random)))
+		ereport(ERROR, (errcode(ERRCODE_INTERNAL_ERROR), errmsg("could not generate random values for the secret")));
+	(void) pgr_text_to_hex(random, sizeof(random), hex);
+	text = psprintf("%d-" UINT64_FORMAT "-%s-", PG_VERSION_NUM / 10000, GetSystemIdentifier(), hex);
+	return psprintf("%s%08x", text, pgr_text_checksum(text, strlen(text)));
+}
+
+bool
+pgr_secret_facts(const char *secret, int *major, uint64 *system_identifier)
+{
+	char random[2 * RANDOM_SIZE + 1];
+	unsigned int check;
+	int end = 0;
+
+	return sscanf(secret, "%d-" UINT64_FORMAT "-%48[0-9a-f]-%8x%n", major, system_identifier, random, &check, &end) ==
+			   4 &&
+		   secret[end] == '\0' && end > CHECK_SIZE && check == pgr_text_checksum(secret, end - CHECK_SIZE);
+}
+
+char *
+pgr_secret_given(const char *text)
+{
+	char *whole = palloc(strlen(text) + 1);
+	char *to = whole;
+	char *secret;
+	uint64 system_identifier;
+	int major;
+	int end = 0;
+	size_t length;
+
+	/* without what mails, tables and terminals add */
+	for (const char *at = text; *at != '\0'; at++)
+		if (isgraph((unsigned char) *at) && (unsigned char) *at < 0x80)
+			*to++ = *at;
+	*to = '\0';
+	if (pgr_secret_facts(whole, &major, &system_identifier))
+		return whole;
+	if (sscanf(whole, "%d-" UINT64_FORMAT "-%n", &major, &system_identifier, &end) == 2 && end > 0)
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+						errmsg("the secret is not complete, or a character of it is wrong"),
+						errhint("Copy the whole line that found() answered with.")));
+
+	/* an operator's own, which the nodes take as it is, but for a line end */
+	secret = pstrdup(text);
+	length = strlen(secret);
+	while (length > 0 && (secret[length - 1] == '\n' || secret[length - 1] == '\r'))
+		secret[--length] = '\0';
+	if (length < PGR_SECRET_MIN || length > PGR_SECRET_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("the secret must have %d to %d bytes, and has %zu", PGR_SECRET_MIN, PGR_SECRET_MAX, length),
+				 errhint("Copy the line that found() answered with.")));
+	return secret;
+}
+
+void
+pgr_secret_password(const char *secret, char password[PGR_PASSWORD_SIZE])
+{
+	pgr_auth_use(secret);
+	if (!pgr_password_make(false, password))
+		ereport(ERROR, (errcode(ERRCODE_INTERNAL_ERROR), errmsg("could not derive the password from the secret")));
+}

@@ -1,0 +1,478 @@
+/*
+ * shared_settings/shared_settings.c
+ *		Each node writes the rows of pg_replica.settings into its own files.
+ *
+ * That is a view, or a table where release 1.3.0 has made it.
+ * WAL replicates the rows.  A node tests each change with a trial of its next start
+ * before it writes it, and undoes it if the nodes cannot log in afterwards.
+ */
+#include "postgres.h"
+
+#include <signal.h>
+
+#include "base/compat.h"
+
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+#include "catalog/objectaccess.h"
+#include "catalog/pg_parameter_acl.h"
+#include "catalog/pg_type.h"
+#include "commands/dbcommands.h"
+#include "executor/spi.h"
+#include "funcapi.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "replication/walreceiver.h"
+#include "storage/lock.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/formatting.h"
+#include "utils/lsyscache.h"
+#include "utils/resowner.h"
+#include "utils/timestamp.h"
+
+#include "base/own_session.h"
+#include "base/refuse.h"
+#include "base/text.h"
+#include "node/worker.h"
+#include "peers/check_connections.h"
+#include "restart/next_start.h"
+#include "restart/trial.h"
+#include "settings/auto_conf.h"
+#include "settings/hba_file.h"
+#include "settings/raised.h"
+#include "shared_settings/mapping_access.h"
+#include "shared_settings/shared_settings.h"
+#include "state/facts.h"
+#include "state/node_table.h"
+#include "state/published_tables.h"
+
+#define HBA "pg_hba.conf"
+
+/* Whoever chooses the rows can run programs, and a role with CREATE on the schema can make a relation of this name. */
+#define TRUSTED_TABLE                                                                                  \
+	"SELECT objid FROM pg_depend, pg_class c, pg_roles r WHERE classid = c.tableoid AND objid = c.oid" \
+	" AND deptype = 'e' AND c.oid = to_regclass('pg_replica.settings') AND r.oid = relowner AND rolsuper"
+
+/* The OID of the table that the view has replaced.  The files of a node may still name it. */
+#define REPLACED_TABLE \
+	"SELECT srvversion FROM pg_foreign_server WHERE srvname = 'pg_replica_settings' AND srvowner = 10"
+
+/* $2 are the names that were written here.  One without a row gets the value NULL. */
+#define ROWS                                                                                                 \
+	"SELECT DISTINCT ON (name) name, value FROM (SELECT name, node, value FROM pg_replica.settings"          \
+	" WHERE node IN ('', $1) UNION ALL SELECT string_to_table($2, ' '), NULL, NULL) wanted WHERE name <> ''" \
+	" ORDER BY name, node DESC NULLS LAST"
+
+/* They identify one server, or cannot be tested before a start. */
+#define NEVER_SHARED                                                                                       \
+	"SELECT 'yes' WHERE $1 ~ '^(port|data_directory|(config|hba|ident|external_pid)_file|unix_socket_.*"   \
+	"|(dynamic_)?shared_memory_type|io_method|allow_alter_system|synchronous_standby_names|pg_replica_.*"  \
+	"|pg_replica[.](node_name|nodes|port|listen_addresses|state_dir|secret_file|passfile|replication_user" \
+	"|conninfo_options|witness|other_cluster|sync_generation|share_settings))$'"
+
+/* The trial runs without the data, so it sees no slots. */
+#define SLOT_IN_THE_WAY                                                                 \
+	"SELECT min(slot_name::text) FROM pg_replication_slots WHERE slot_type = 'logical'" \
+	" AND lower($1) <> 'logical' AND current_setting('server_version_num')::int < 190000"
+
+#define ASK_LIMIT_MS 30000
+
+/* Every process parses the value at each reload.  A much longer one stalls the node worker. */
+#define VALUE_LIMIT 16000
+
+/* A refusal can quote a long line, and all refusals are published in one page. */
+#define REFUSAL_LIMIT 1000
+
+PG_FUNCTION_INFO_V1(pgr_sql_apply_setting);
+
+typedef struct Change
+{
+	Oid table;
+	char *name;
+	char *value;	/* NULL: it is not shared any more */
+	char *refusal;	/* NULL: the files have it */
+	bool locks_out; /* the nodes could not log in with it */
+} Change;
+
+static bool shares_settings = true;
+static object_access_hook_type_str previous_object_access = NULL;
+
+char *
+pgr_setting_attempt(void (*function)(void *), void *argument)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ResourceOwner owner = CurrentResourceOwner;
+	ErrorData *volatile error = NULL;
+
+	BeginInternalSubTransaction(NULL);
+	MemoryContextSwitchTo(context);
+	PG_TRY();
+	{
+		function(argument);
+		ReleaseCurrentSubTransaction();
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		RollbackAndReleaseCurrentSubTransaction();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	CurrentResourceOwner = owner;
+	if (error != NULL && error->sqlerrcode == ERRCODE_QUERY_CANCELED)
+		ReThrowError(error);
+	if (error != NULL)
+		error->message[pg_mbcliplen(error->message, strlen(error->message), REFUSAL_LIMIT)] = '\0';
+	return error == NULL		 ? NULL
+		   : error->hint == NULL ? error->message
+								 : psprintf("%s. %s", error->message, error->hint);
+}
+
+static Oid
+oid_from(const char *query)
+{
+	char *value = pgr_session_value(query, NULL);
+
+	return value != NULL ? atooid(value) : InvalidOid;
+}
+
+/* " work_mem jit " */
+static char *
+names_written(Oid table)
+{
+	char *written = pgr_conf_value(pgr_auto_conf_read(), PGR_SHARED_NAMES);
+
+	if (written == NULL || strchr(written, ' ') == NULL)
+		return " ";
+	return atooid(written) == table || atooid(written) == oid_from(REPLACED_TABLE) ? strchr(written, ' ') : " ";
+}
+
+/* With "hba" NULL the two settings are written. */
+static void
+write_and_reload(const PgrNewSetting *settings, const char *hba)
+{
+	if (hba == NULL)
+		pgr_auto_conf_change(settings, 2);
+	else if (!pgr_hba_write(hba))
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", HbaFileName)));
+	/* The postmaster reloads before it accepts another connection. */
+	(void) kill(PostmasterPid, SIGHUP);
+}
+
+static void
+try_and_write(Change *change, const PgrNewSetting *settings, const char *hba)
+{
+	ConfigVariable *present = pgr_auto_conf_read();
+	PgrNewSetting former[] = {{settings[0].name, pgr_conf_value(present, settings[0].name)},
+							  {PGR_SHARED_NAMES, pgr_conf_value(present, PGR_SHARED_NAMES)}};
+	char *former_hba = hba == NULL ? NULL : pgr_hba_read();
+	char *obstacle = pgr_trial_of_files(pgr_state_dir, pgr_auto_conf_text(present, settings, hba == NULL ? 2 : 0), hba);
+	PgrQuery query;
+	bool let_in;
+
+	if (obstacle != NULL)
+		ereport(ERROR, (errmsg("%s", obstacle)));
+	let_in = pgr_connections_are_accepted(&query, pgr_config.self);
+	if (!let_in && strncmp(settings[0].name, "ssl", 3) == 0)
+		ereport(ERROR, (errmsg("TLS cannot be tested, because this server %s", query.problem)));
+	CHECK_FOR_INTERRUPTS();
+	write_and_reload(settings, hba);
+	if (!let_in || pgr_connections_are_accepted(&query, pgr_config.self))
+		return;
+	write_and_reload(former, former_hba);
+	change->locks_out = true;
+	ereport(ERROR, (errmsg("the nodes could not log in with it: this server %s", query.problem)));
+}
+
+/* Besides invalid values, this refuses those that pass a start and make a standby or the archiver fail afterwards. */
+static void
+check_value(const char *name, const char *value)
+{
+	const char *rival = strcmp(name, "archive_command") == 0   ? "archive_library"
+						: strcmp(name, "archive_library") == 0 ? "archive_command"
+															   : NULL;
+	const char *its_value = rival != NULL ? pgr_conf_value(pgr_conf_files_read(), rival) : NULL;
+
+	if (strlen(value) > VALUE_LIMIT)
+		ereport(ERROR, (errmsg("a value must fit into %d kB", VALUE_LIMIT / 1000)));
+	(void) set_config_option(name, value, PGC_POSTMASTER, PGC_S_TEST, GUC_ACTION_SET, false, ERROR, false);
+	if (strcmp(name, "default_transaction_isolation") == 0 && pg_strcasecmp(value, "serializable") == 0)
+		ereport(ERROR, (errmsg("every query on a standby would fail"),
+						errhint("Use ALTER ROLE ... SET for the roles that connect only to the primary.")));
+	if (PG_VERSION_NUM >= 160000 && value[0] != '\0' && its_value != NULL && its_value[0] != '\0')
+		ereport(ERROR, (errmsg("nothing is archived while %s is set too; set that to '' first", rival)));
+}
+
+static void
+check_setting(const Change *change)
+{
+	char *slot;
+
+	if (pgr_session_value(NEVER_SHARED, change->name) != NULL ||
+		(GetConfigOptionFlags(change->name, true) & GUC_DISALLOW_IN_FILE) != 0)
+		ereport(ERROR, (errmsg("this setting cannot be shared; set it on each node")));
+	if (!pgr_settings_may_alter_system())
+		ereport(ERROR, (errmsg("allow_alter_system is off")));
+	if (change->value != NULL)
+		check_value(change->name, change->value);
+	if (strcmp(change->name, "wal_level") == 0 &&
+		(slot = pgr_session_value(SLOT_IN_THE_WAY, change->value != NULL ? change->value : "")) != NULL)
+		ereport(ERROR, (errmsg("logical replication slot \"%s\" has to be dropped first", slot)));
+	if (strcmp(change->name, "max_replication_slots") == 0 &&
+		atoi(pgr_session_value("SELECT count(*) FROM pg_replication_slots", NULL)) >
+			atoi(change->value != NULL ? change->value : "0") + pgr_raised_on_top(change->name))
+		ereport(ERROR, (errmsg("this server has more replication slots than that")));
+}
+
+static void
+take(void *argument)
+{
+	Change *change = argument;
+	char *names = names_written(change->table);
+	char *listed = strstr(names, psprintf(" %s ", change->name));
+	char *present = pgr_conf_value(pgr_auto_conf_read(), change->name);
+	char *hba = NULL;
+
+	if (strcmp(change->name, HBA) == 0)
+	{
+		present = pgr_hba_read();
+		hba = pgr_hba_with_block(present, change->table, change->value);
+		if (strcmp(hba, present) == 0)
+			return;
+	}
+	else if (listed != NULL && present != NULL && change->value != NULL && strcmp(present, change->value) == 0)
+		return;
+	else
+		check_setting(change);
+	if (!shares_settings)
+		ereport(ERROR, (errmsg("pg_replica.share_settings is off")));
+	if (listed != NULL)
+		names = psprintf("%.*s%s", (int) (listed - names), names, listed + 1 + strlen(change->name));
+	names = change->value == NULL ? psprintf("%u%s", change->table, names)
+								  : psprintf("%u%s%s ", change->table, names, change->name);
+	try_and_write(change, (PgrNewSetting[]){{change->name, change->value}, {PGR_SHARED_NAMES, names}}, hba);
+	/* The statement may hold a password. */
+	ereport(LOG, (errmsg("pg_replica has applied the shared setting \"%s\"", change->name), errhidestmt(true),
+				  errhidecontext(true)));
+}
+
+static List *
+changes_wanted(Oid table)
+{
+	char *hba = pgr_hba_read();
+	bool has_block = pgr_hba_has_block(hba, table) || pgr_hba_has_block(hba, oid_from(REPLACED_TABLE));
+	char *written = psprintf("%s%s", names_written(table), has_block ? HBA : "");
+	List *changes = NIL;
+	int level = pgr_session_secure_path();
+
+	/* Not "read_only": the snapshot must be newer than the lock. */
+	(void) SPI_execute_with_args(ROWS, 2, (Oid[]){TEXTOID, TEXTOID},
+								 (Datum[]){CStringGetTextDatum(pgr_node_name), CStringGetTextDatum(written)}, NULL,
+								 false, 0);
+	AtEOXact_GUC(true, level);
+	for (uint64 row = 0; row < SPI_processed; row++)
+	{
+		Change *change = palloc(sizeof(Change));
+
+		*change = (Change){table, SPI_getvalue(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 1),
+						   SPI_getvalue(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 2), "not tried"};
+		changes = lappend(changes, change);
+	}
+	return changes;
+}
+
+/* The name of the published fact that this value has locked the nodes out. */
+static char *
+lockout_of(const Change *change)
+{
+	const char *value = change->value != NULL ? change->value : "";
+
+	return psprintf("%s %08x", change->name, pgr_text_checksum(value, strlen(value)));
+}
+
+/* Publishes a fact for each shared name: why it was refused here, or an empty one. */
+static void
+publish(List *changes)
+{
+	StringInfoData facts;
+	ListCell *cell;
+
+	initStringInfo(&facts);
+	foreach (cell, changes)
+	{
+		Change *change = lfirst(cell);
+
+		if (change->value != NULL || change->refusal != NULL)
+			pgr_fact_add(&facts, change->name, change->refusal != NULL ? change->refusal : "");
+		if (change->locks_out)
+			pgr_fact_add(&facts, lockout_of(change), change->refusal);
+	}
+	pgr_facts_publish(PGR_PUBLISHED_SHARED, &facts);
+}
+
+/*
+ * A standby that began with a backup replays rows that are older than its files, such as rules that were revoked.  That
+ * is over when it has replayed a commit from after its own start, or all WAL that the primary is known to have.
+ */
+static bool
+replays_old_rows(void)
+{
+	XLogRecPtr end = pg_atomic_read_u64(&pgr_worker->primary_lsn);
+
+	if (!RecoveryInProgress() || GetLatestXTime() > PgStartTime)
+		return false;
+	SpinLockAcquire(&WalRcv->mutex);
+	end = Max(end, WalRcv->latestWalEnd);
+	SpinLockRelease(&WalRcv->mutex);
+	return XLogRecPtrIsInvalid(end) || GetXLogReplayRecPtr(NULL) < end;
+}
+
+void
+pgr_shared_settings_apply(const char *asked_for)
+{
+	Oid table = oid_from(TRUSTED_TABLE);
+	bool waits = asked_for == NULL && replays_old_rows();
+	List *changes;
+	char *published;
+	ListCell *cell;
+	LOCKTAG tag;
+
+	/* One process at a time, until its commit.  SQL can take advisory locks only with 1 or 2 in the last field. */
+	SET_LOCKTAG_ADVISORY(tag, MyDatabaseId, 0, 0, 0x5052);
+	(void) LockAcquire(&tag, ExclusiveLock, false, false);
+	/* The rows of a restored backup are not the cluster's. */
+	changes = OidIsValid(table) && !(pgr_config.restored && RecoveryInProgress()) ? changes_wanted(table) : NIL;
+	published = pgr_facts_published(PGR_PUBLISHED_SHARED);
+	/* One change may need another, as "ssl" needs its key.  So the refused ones are repeated while others succeed. */
+	for (int left = list_length(changes), before = left + 1; left > 0 && left < before;)
+	{
+		before = left;
+		foreach (cell, changes)
+		{
+			Change *change = lfirst(cell);
+			bool is_asked_for = asked_for != NULL && strcmp(asked_for, change->name) == 0;
+			char *lockout = pgr_fact_find(published, lockout_of(change));
+
+			if (change->refusal == NULL || change->locks_out)
+				continue;
+			change->locks_out = lockout != NULL && !is_asked_for;
+			change->refusal = change->locks_out ? lockout : waits ? NULL : pgr_setting_attempt(take, change);
+			left -= change->refusal == NULL;
+		}
+	}
+	publish(changes);
+}
+
+static void
+take_answer(char *const *values, void *argument)
+{
+	for (int i = 0; i < 2; i++)
+		((const char **) argument)[i] = pstrdup(values[i]);
+}
+
+/* The answer of these two is an outcome, and its cause or an empty text. */
+static void
+ask_node(const char *name, const char *node, const char **answer)
+{
+	char *position = pgr_session_value("SELECT pg_replica.last_commit()", NULL);
+	PgrQuery query;
+
+	if (!pgr_check_connect(&query, pgr_node_number(node), ASK_LIMIT_MS) ||
+		!pgr_query_ask(&query, psprintf("CALL pg_replica.wait_for('%s')", position), NULL, NULL) ||
+		!pgr_query_ask(&query, psprintf("SELECT * FROM pg_replica.apply_setting(%s)", quote_literal_cstr(name)),
+					   take_answer, answer))
+	{
+		answer[0] = "will apply it later";
+		answer[1] = psprintf("it %s", query.problem);
+	}
+	pgr_query_close(&query);
+	CHECK_FOR_INTERRUPTS();
+}
+
+static void
+apply_here(const char *name, const char **answer)
+{
+	char *refusal;
+
+	pgr_shared_settings_apply(name);
+	refusal = pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), name);
+	/* Without a row, a block is left only if it names another table. */
+	if (refusal == NULL && strcmp(name, HBA) == 0 && *pgr_hba_block(pgr_hba_read()) != '\0')
+		refusal = "its rules were shared before the extension was created again; set '' to remove them";
+	answer[1] = refusal != NULL ? refusal : "";
+	/* Reading the view marks the settings that need a restart, in this process. */
+	(void) pgr_session_value("SELECT count(*) FROM pg_file_settings", NULL);
+	answer[0] = answer[1][0] != '\0' ? "refused" : strcmp(name, HBA) == 0 ? "in effect" : pgr_next_start_state_of(name);
+	if (answer[1][0] == '\0' && strcmp(name, HBA) == 0 && pgr_hba_rejects_after_block(pgr_hba_read()))
+		answer[1] =
+			"the shared rules come before this node's own \"reject\" rules; move those above them if they must win";
+}
+
+/* apply_setting(name, node): runs with its owner's rights, and every role has EXECUTE. */
+Datum
+pgr_sql_apply_setting(PG_FUNCTION_ARGS)
+{
+	char *name = text_to_cstring(PG_GETARG_TEXT_PP(0));
+	char *node = text_to_cstring(PG_GETARG_TEXT_PP(1));
+	bool is_here = node[0] == '\0' || strcmp(node, pgr_node_name) == 0;
+	const char *answer[2] = {"", ""};
+	TupleDesc columns;
+	Datum result;
+
+	if (!superuser_arg(GetOuterUserId()) && GetOuterUserId() != get_role_oid(pgr_replication_user, true))
+		ereport(ERROR, (errcode(ERRCODE_INSUFFICIENT_PRIVILEGE), errmsg("must be superuser to call apply_setting()")));
+	if (node[0] != '\0' && pgr_worker != NULL && pgr_node_number(node) < 0)
+		ereport(ERROR, (errcode(ERRCODE_UNDEFINED_OBJECT), errmsg("there is no node \"%s\"", node)));
+	if (pgr_worker == NULL || strcmp(get_database_name(MyDatabaseId), PGR_DATABASE) != 0)
+		REFUSE(errmsg("settings are shared in the database \"" PGR_DATABASE "\" of a node"));
+	if (oid_from("SELECT to_regclass('pg_replica.settings')::oid") != oid_from(TRUSTED_TABLE))
+		REFUSE(errmsg("pg_replica.settings was not made by set(), or its owner is not a superuser"));
+	SPI_connect();
+	if (is_here)
+		apply_here(name, answer);
+	else
+		ask_node(name, node, answer);
+	(void) get_call_result_type(fcinfo, NULL, &columns);
+	result = HeapTupleGetDatum(BuildTupleFromCStrings(TupleDescGetAttInMetadata(columns), (char **) answer));
+	result = SPI_datumTransfer(result, false, -1);
+	SPI_finish();
+	return result;
+}
+
+/* A refusal can quote the value, so only a superuser's session sees it. */
+/* PostgreSQL calls this before ALTER SYSTEM writes the file. */
+static void
+refuse_alter_system(ObjectAccessType access, Oid class_id, const char *name, int kind, void *argument)
+{
+	if (class_id == ParameterAclRelationId && kind == ACL_ALTER_SYSTEM && name != NULL && shares_settings &&
+		pgr_published != NULL &&
+		pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), asc_tolower(name, strlen(name))) != NULL)
+		REFUSE(errmsg("parameter \"%s\" is shared between the nodes", name),
+			   errhint("Use CALL pg_replica.set() on the primary. For a repair without a primary, turn "
+					   "pg_replica.share_settings off here."));
+	if (previous_object_access != NULL)
+		previous_object_access(access, class_id, name, kind, argument);
+}
+
+void
+pgr_shared_settings_init(void)
+{
+	DefineCustomBoolVariable("pg_replica.share_settings", "This node applies what pg_replica.set() shares.", NULL,
+							 &shares_settings, true, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	previous_object_access = object_access_hook_str;
+	object_access_hook_str = refuse_alter_system;
+	pgr_mapping_access_init();
+}
+
+bool
+pgr_settings_may_alter_system(void)
+{
+	/* since 17 */
+	const char *allowed = GetConfigOption("allow_alter_system", true, false);
+
+	return allowed == NULL || strcmp(allowed, "on") == 0;
+}
