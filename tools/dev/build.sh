@@ -293,7 +293,7 @@ deb_here() {
     local packages
     command -v dh >/dev/null || install_packages build-essential fakeroot debhelper
     command -v pg_buildext >/dev/null || install_packages postgresql-server-dev-all
-    packages=$(packaging/test-deb "$BUILD/pg_replica-$VERSION.tar.gz" "$BUILD")
+    packages=$(packaging/test/test-deb "$BUILD/pg_replica-$VERSION.tar.gz" "$BUILD")
     if [ "$(id -u)" != 0 ]; then
         say "NOT TESTED: the packages' installation, which needs root for its namespaces"
         return
@@ -312,11 +312,11 @@ debs_of_its_debian() {
     whole_debian "$1"
     mkdir -p "$BUILD/builder"
     nice tools/machine "$SERVERS/$1-debian" "$BUILD/builder" "$ROOT" builder \
-        /shared/packaging/test-deb "/shared/build/pg_replica-$VERSION.tar.gz" /shared/build
+        /shared/packaging/test/test-deb "/shared/build/pg_replica-$VERSION.tar.gz" /shared/build
 }
 
 # $1 the files of a machine, $2 packages in build/, one a line.
 try_debs() {
     local package
-    for package in $2; do packaging/try-deb "$BUILD/$package" "$1"; done
+    for package in $2; do packaging/test/try-deb "$BUILD/$package" "$1"; done
 }

@@ -10,7 +10,7 @@ chart() {
         return
     fi
     need_promtool
-    PATH=$PATH:${PROMTOOL%/*} packaging/helm/test-chart "$@"
+    PATH=$PATH:${PROMTOOL%/*} packaging/test/test-chart "$@"
 }
 
 # $@: compose or kubernetes, and stories of that test. Without any: all of both.
@@ -31,8 +31,8 @@ image() {
     fi
     build_for 15
     rm -rf "$store/old"
-    packaging/copy-server 15 "$(server_tree_of 15)" "$(build_of 15)" "$SERVERS/17-debian-trixie" "$store/old"
-    packaging/docker/test/build "$store" "$SERVERS/podman" "$SERVERS/17-debian-trixie"
+    packaging/test/copy-server 15 "$(server_tree_of 15)" "$(build_of 15)" "$SERVERS/17-debian-trixie" "$store/old"
+    packaging/test/containers/build "$store" "$SERVERS/podman" "$SERVERS/17-debian-trixie"
     if ! from_conda_forge "$SERVERS/orchestrators" docker-compose etcd kubernetes-{client,server}=1.34 ||
         ! need_helm; then
         say "NOT TESTED: the image's containers. Docker Compose and Kubernetes cannot be fetched from conda-forge here"
@@ -42,9 +42,9 @@ image() {
     PATH=$PATH:${PROMTOOL%/*}
     [ "$*" = compose ] || tools/servers "$SERVERS" 17-libc || true
     if [[ $# -gt 1 && $2 != compose && $2 != kubernetes ]]; then
-        "packaging/docker/test/$1" "$store" "$SERVERS/orchestrators/bin" "${@:2}"
+        "packaging/test/containers/$1" "$store" "$SERVERS/orchestrators/bin" "${@:2}"
         return
     fi
     [ $# -gt 0 ] || set -- compose kubernetes
-    for test in "$@"; do "packaging/docker/test/$test" "$store" "$SERVERS/orchestrators/bin"; done
+    for test in "$@"; do "packaging/test/containers/$test" "$store" "$SERVERS/orchestrators/bin"; done
 }

@@ -134,7 +134,8 @@ fuzz() {
 # The rules for Prometheus, by its own tool.
 alerts() {
     need_promtool
-    (cd packaging/prometheus && "$PROMTOOL" check rules alerts.yml && "$PROMTOOL" test rules alerts-test.yml) >&2
+    (cd packaging/prometheus && "$PROMTOOL" check rules alerts.yml &&
+        "$PROMTOOL" test rules ../test/alerts-test.yml) >&2
 }
 
 # A hash of all that decides whether TeaVM needs our changes, and whether they are enough.
@@ -279,8 +280,8 @@ containers() {
         return
     fi
     has ip || install_packages iproute2
-    packaging/kubernetes/test-label
-    packaging/docker/test-entrypoint "$BUILD" "$("$PG_CONFIG" --bindir)"
+    packaging/test/test-label
+    packaging/test/test-entrypoint "$BUILD" "$("$PG_CONFIG" --bindir)"
 }
 
 # Whether the compiler for arm64 takes the host, with this machine's headers of the server. There char is unsigned, and
@@ -323,7 +324,7 @@ arm64() {
     GENERATED_OBJECT=$out/extension/generated.o nice extension/test/run.sh
     link_twin gcc "$out/extension/generated.o" "$out/twin"
     run_twin arm64/twin 100000
-    packaging/docker/test-entrypoint "$out" "$("$PG_CONFIG" --bindir)"
+    packaging/test/test-entrypoint "$out" "$("$PG_CONFIG" --bindir)"
 }
 
 # The example names a version of PostgreSQL that need not be the one that is here.

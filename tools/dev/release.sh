@@ -55,7 +55,7 @@ release_debs() {
         # shellcheck disable=SC2016 # The inner shell expands it.
         nice tools/machine "$SERVERS/$1" "$BUILD/builder" "$ROOT" builder \
             sh -ec '[ ! -d "/srv/$0" ] || cp -a "/srv/$0/usr" /; exec "$@"' "$architecture" \
-            /shared/packaging/test-deb "/shared/build/pg_replica-$VERSION.tar.gz" "/shared/build/$(pool_of "$1")" \
+            /shared/packaging/test/test-deb "/shared/build/pg_replica-$VERSION.tar.gz" "/shared/build/$(pool_of "$1")" \
             "$architecture" "/shared/build/generated-$architecture.o"
     done
 }
@@ -65,11 +65,11 @@ release_debs() {
 try_released() {
     local version=${1%%-*} package library=$BUILD/released.so
     package=$(echo "$BUILD/$(pool_of "$1")/postgresql-$version-"*"_$(dpkg --print-architecture).deb")
-    packaging/try-deb "$package" "$SERVERS/$1" "$BUILD/release/apt"
+    packaging/test/try-deb "$package" "$SERVERS/$1" "$BUILD/release/apt"
     [[ $(dpkg-deb --field "$package" Depends) != *"postgresql-$version ("* ]] || return 0
     if tools/servers "$SERVERS" "$version.1"; then
         dpkg-deb --fsys-tarfile "$package" | tar -xO "./usr/lib/postgresql/$version/lib/pg_replica.so" >"$library"
-        packaging/test-symbols "$library" "$SERVERS/$version.1/bin/postgres"
+        packaging/test/test-symbols "$library" "$SERVERS/$version.1/bin/postgres"
     else
         say "NOT TESTED: whether PostgreSQL $version.1 can load the package, since it cannot be fetched here"
     fi
@@ -112,7 +112,7 @@ rpm_package() {
         die "rpmbuild fails"
     }
     if [ "$(id -u)" = 0 ]; then
-        packaging/try-rpm "$work"/RPMS/*/*.rpm "$("$PG_CONFIG" --bindir)"
+        packaging/test/try-rpm "$work"/RPMS/*/*.rpm "$("$PG_CONFIG" --bindir)"
     else
         say "NOT TESTED: the package's installation, which needs root for its namespaces"
     fi

@@ -255,6 +255,7 @@ stages_of_change() {
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
     [[ ! " ${files[*]} " =~ (\ clients/|/clients\.(md|sh)\ |/DriversTest\.java\ ) ]] || stage clients
     ! concerns_arm64 || on_arm64
-    [[ ! " ${files[*]}" =~ \ packaging/(helm|kubernetes|prometheus|grafana)/ ]] || stage chart
-    [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|helm|debian)/|tools/dev/image.sh) ]] || stage image
+    [[ ! " ${files[*]}" =~ \ packaging/(helm|kubernetes|prometheus|grafana|test/test-chart) ]] || stage chart
+    [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|helm|debian|test/containers)/|tools/dev/image.sh) ]] ||
+        stage image
 }

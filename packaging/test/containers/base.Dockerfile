@@ -11,5 +11,5 @@ RUN apt-get update \
 # An image with an extension may load a library, and bring a script.
 RUN echo "shared_preload_libraries = 'pg_stat_statements'" >>/usr/share/postgresql/17/postgresql.conf.sample \
     && echo 'CREATE EXTENSION vector' >/docker-entrypoint-initdb.d/10-vector.sql
-COPY packaging/docker/test/docker-ensure-initdb.sh /usr/local/bin/docker-ensure-initdb.sh
+COPY packaging/test/containers/docker-ensure-initdb.sh /usr/local/bin/docker-ensure-initdb.sh
 ENV PG_MAJOR=17 LANG=C.UTF-8 PGDATA=/var/lib/postgresql/data PATH=$PATH:/usr/lib/postgresql/17/bin

@@ -1,6 +1,6 @@
 # Tests which series raise an alert, and which do not: ./dev alerts
 rule_files:
-  - alerts.yml
+  - ../prometheus/alerts.yml
 evaluation_interval: 15s
 tests:
   - name: a failover, and a former primary that comes back
