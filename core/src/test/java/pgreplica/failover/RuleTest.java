@@ -78,7 +78,7 @@ class RuleTest {
         for (var quote : quotes) {
             assertThat(Rule.ALL).anySatisfy(rule -> {
                 assertThat(rule.id()).isEqualTo(Integer.parseInt(quote.group(1)));
-                assertThat(rule.why()).isEqualTo(quote.group(2));
+                assertThat(rule.why()).matches(Pattern.quote(quote.group(2)).replace("...", "\\E.+\\Q"));
             });
         }
     }

@@ -86,7 +86,7 @@ class CrashGraceTest {
         assertThat(cluster.open()).as("after the third").isPresent().isNotEqualTo(Optional.of(N1));
     }
 
-    /** The limit in durability.md: the cluster's history does not tell a restart from a crash recovery. */
+    /** The limit in rare-cases.md: the cluster's history does not tell a restart from a crash recovery. */
     @ParameterizedTest
     @CsvSource({"5000, true", "300000, false"})
     void aRestartCountsAsARecoveryForAMinutePlusTheGrace(int graceMillis, boolean waitedFor) {

@@ -42,7 +42,7 @@ class ElectionDuringPromotionTest {
         assertThat(cluster.open()).as(this::log).isPresent().get().isNotEqualTo(N1);
     }
 
-    /** The limit in limits.md, and its remedy. */
+    /** The limit in rare-cases.md, and its remedy. */
     @Test
     void withOnlyAWitnessLeftAHungPromotionWaitsForARestartByHand() {
         cluster.kill("n2");

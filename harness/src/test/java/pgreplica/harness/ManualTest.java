@@ -30,6 +30,8 @@ class ManualTest {
             .compile("(?:pgr_check_report|report_judgement)\\(\\s*to, \"([^\"]+)\"");
     /** Finds the rows of check() in the core, which begin with their names. */
     private static final Pattern CHECKED_BY_CORE = Pattern.compile("(?:List\\.of|row)\\(\"([\\w ]+)\", ");
+    /** The sentence with which an entry for a fault begins. */
+    private static final Pattern SYMPTOM = Pattern.compile("(?m)^You see ((?:`[^`]+`|[^`.]+)+)");
     private static final Pattern LESSONS = Pattern.compile("[Ll]essons? (\\d+(?:(?:,| and) \\d+)*)");
     /** A C file, a class of tests, a planted bug. */
     private static final Pattern SOURCE = Pattern
@@ -77,6 +79,14 @@ class ManualTest {
         }
     }
 
+    /** Some hints of the server name a section and its page. */
+    @Test
+    void everyHintLeadsSomewhere() throws IOException {
+        var hints = Pattern.compile("\"([A-Z][\\w -]+)\" in ([\\w-]+\\.md)").matcher(messages()).results().toList();
+        assertThat(hints).hasSizeGreaterThan(1);
+        for (var hint : hints) assertThat(page(hint.group(2))).contains("# " + hint.group(1));
+    }
+
     @Test
     void everySettingIsDescribed() throws IOException {
         var settings = found(SETTING, text(files("extension/src", ".c")));
@@ -98,7 +108,8 @@ class ManualTest {
         looks.addAll(found(CHECKED_BY_CORE, core));
         assertThat(looks).contains("collations", "cluster");
         assertThat(looks).hasSizeGreaterThan(8);
-        assertThat(looks).allSatisfy(name -> assertThat(page).contains("`" + name + "`"));
+        var checks = page("internals/checks.md");
+        assertThat(looks).allSatisfy(name -> assertThat(checks).contains("`" + name + "`"));
     }
 
     @Test
@@ -129,11 +140,12 @@ class ManualTest {
     /** People look for what they see, so a message that is worded anew is worded anew there, too. */
     @Test
     void troubleshootingQuotesTheMessagesThatThereAre() throws IOException {
-        var sources = files("extension/src", ".c");
-        sources.addAll(files("core/src/main", ".java"));
-        var messages = text(sources).replaceAll("(?<!\\\\)\"\\s*\\+?\\s*\"", "").replace("\\\"", "\"");
+        var messages = messages();
         var quotes = quotesIn(page("troubleshooting.md"));
         assertThat(quotes).hasSizeGreaterThan(10);
+        var symptoms = found(SYMPTOM, page("troubleshooting.md") + page("internals/rare-cases.md"));
+        assertThat(symptoms).hasSizeGreaterThan(10);
+        symptoms.forEach(symptom -> quotes.addAll(quotedParts(symptom)));
         assertThat(quotes).allSatisfy(quote -> assertThat(messages.contains(quote)).as(quote).isTrue());
     }
 
@@ -146,14 +158,14 @@ class ManualTest {
         for (var row : page.split("\n## ", 2)[0].lines().filter(line -> line.startsWith("| ")).toList()) {
             var cells = row.split(" \\| ");
             if (cells[1].contains("PostgreSQL")) continue;
-            var quoted = Pattern.compile("`([^`]+)`").matcher(cells[0]);
-            while (quoted.find()) {
-                for (var part : quoted.group(1).split("\\.\\.\\.")) {
-                    if (!part.isBlank()) quotes.add(part.strip());
-                }
-            }
+            quotes.addAll(quotedParts(cells[0]));
         }
         return quotes;
+    }
+
+    private static List<String> quotedParts(String text) {
+        return found(Pattern.compile("`([^`]+)`"), text).stream().flatMap(quote -> Stream.of(quote.split("\\.{3}")))
+                .map(String::strip).filter(part -> !part.isEmpty()).toList();
     }
 
     /** The anchors of a page's headings, as GitHub names them, and those that the page defines itself. */
@@ -168,6 +180,13 @@ class ManualTest {
     private static List<String> found(Pattern pattern, String text) {
         return pattern.matcher(text).results().map(result -> result.group(1)).distinct()
                 .collect(Collectors.toCollection(ArrayList::new));
+    }
+
+    /** The shipped source, with string literals that continue on the next line joined. */
+    private static String messages() throws IOException {
+        var sources = files("extension/src", ".c");
+        sources.addAll(files("core/src/main", ".java"));
+        return text(sources).replaceAll("(?<!\\\\)\"\\s*\\+?\\s*\"", "").replace("\\\"", "\"");
     }
 
     private static String page(String name) throws IOException {

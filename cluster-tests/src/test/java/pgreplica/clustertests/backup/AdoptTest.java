@@ -315,7 +315,7 @@ class AdoptTest {
     }
 
     private static List<Recipe> recipes() throws IOException {
-        return Recipe.in("backup.md", "Point-in-time recovery");
+        return Recipe.in("backup.md", "Point-in-time recovery").stream().map(Recipe::withoutDebian).toList();
     }
 
     private static Path archive(Cluster cluster) {

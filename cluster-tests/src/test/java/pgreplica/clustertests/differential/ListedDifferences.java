@@ -13,8 +13,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The differences that docs/differences.md lists for one part of ./dev differential. Below each of its tables a comment
- * has them as this part sees them. docs/internals/testing.md describes the lines.
+ * The differences that differences.md and rare-cases.md list for one part of ./dev differential. Below each table a
+ * comment has them as this part sees them. docs/internals/testing.md describes the lines.
  */
 record ListedDifferences(List<Line> lines) {
     static final List<String> PARTS = List.of("server", "suites", "pg_ctl", "promotion", "tools", "pgbackrest",
@@ -35,7 +35,9 @@ record ListedDifferences(List<Line> lines) {
     }
 
     static String page() throws IOException {
-        return Files.readString(Path.of(System.getProperty("user.dir")).resolveSibling("docs/differences.md"));
+        var docs = Path.of(System.getProperty("user.dir")).resolveSibling("docs");
+        return Files.readString(docs.resolve("differences.md"))
+                + Files.readString(docs.resolve("internals/rare-cases.md"));
     }
 
     static ListedDifferences in(String page, String part, int version) {

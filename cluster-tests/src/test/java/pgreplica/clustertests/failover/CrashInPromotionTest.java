@@ -146,7 +146,7 @@ class CrashInPromotionTest {
 
     /**
      * The third node may vote before it has received the shutdown checkpoint. It then asks for the timeline before both
-     * promotions, from a file that PostgreSQL has renamed. docs/limits.md says that such a standby is cloned.
+     * promotions, from a file that PostgreSQL has renamed. rare-cases.md says that such a standby is cloned.
      */
     private static boolean lackedWalOfPartialFile(String log, Node primary) {
         var asked = REMOVED_SEGMENT.matcher(log);

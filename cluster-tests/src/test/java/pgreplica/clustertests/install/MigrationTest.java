@@ -296,18 +296,15 @@ class MigrationTest extends OnMachines {
                 .containsAll(acknowledged);
     }
 
-    /** With Debian's commands in place of pg_ctl. */
     private void backToPlainReplication() throws IOException {
         var page = Recipe.blocksIn("operations.md", "Stop using pg_replica").stream()
-                .map(block -> String.join("\n", block).replace("pg_ctl ", "pg_ctlcluster 15 main ").replace("$PGDATA",
-                        DATA))
-                .toList();
+                .map(block -> String.join("\n", block)).toList();
         var db1 = machines.getFirst();
         var user = ask(db1, "show pg_replica.replication_user");
         for (var standby : standbys()) asPostgres(standby, page.get(0));
         for (var machine : machines.reversed()) asRoot(machine, page.get(1));
         for (var machine : machines) {
-            asPostgres(machine, page.get(2).replace("/var/lib/postgresql/pg_replica", DATA + ".pg_replica/state"));
+            asPostgres(machine, page.get(2));
             asPostgres(machine,
                     "sed -Ei '/^pg_replica[.]|standby_slot_names/d; /^shared_preload/s/, pg_replica|pg_replica, //' "
                             + "/etc/postgresql/15/main/postgresql.conf "
@@ -315,7 +312,6 @@ class MigrationTest extends OnMachines {
             asPostgres(machine,
                     "cat >>" + DATA + "/postgresql.auto.conf <<'END'\n"
                             + page.get(3).replace("=db2", "=" + machine.name()).replace("=replicator", "=" + user)
-                                    .replace("/etc/postgresql/pg_replica.passfile", DATA + ".pg_replica/passfile")
                             + "\nEND");
         }
         asPostgres(db1, page.get(4));

@@ -325,18 +325,19 @@ class LayoutsTest {
             Habits.everyNodeFailsOverAndComesBack(cluster);
 
             var last = cluster.awaitPrimary();
-            var recipes = Recipe.in("operations.md", "Stop using pg_replica");
+            var recipes = Recipe.in("operations.md", "Stop using pg_replica").stream().map(Recipe::withoutDebian)
+                    .toList();
             for (var other : cluster.others(last)) recipes.getFirst().followOn(cluster, other);
             for (var other : cluster.others(last)) recipes.get(1).followOn(cluster, other);
             recipes.get(1).followOn(cluster, last);
             for (var node : cluster.nodes())
-                recipes.get(2).with("/var/lib/postgresql/pg_replica", node.files().state().toString())
+                recipes.get(2).with("/var/lib/postgresql/15/main.pg_replica/state", node.files().state().toString())
                         .followOn(cluster, node);
             for (var node : cluster.nodes()) {
                 node.reconfigure(Map.of("shared_preload_libraries", ""));
                 var lines = recipes.get(3).with("ANY 1 (db1, db2, db3)", "")
                         .with("host=db1", "host=" + last.spec().host() + " port=" + last.spec().port())
-                        .with("/etc/postgresql/pg_replica.passfile", node.files().passfile().toString());
+                        .with("/var/lib/postgresql/15/main.pg_replica/passfile", node.files().passfile().toString());
                 Files.write(node.files().data().resolve("postgresql.auto.conf"),
                         lines.steps().stream().map(Recipe.Step::command).toList(), StandardOpenOption.APPEND);
             }

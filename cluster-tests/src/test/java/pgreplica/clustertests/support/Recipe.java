@@ -52,7 +52,7 @@ public record Recipe(List<Step> steps) {
 
     /** Gives fresh data to a stopped server whose data directory or pg_wal is a symbolic link or a mount point. */
     public static void freshDataInPlace(Cluster cluster, Node node) throws IOException {
-        in("operations.md", "Reinitialize a node").get(1)
+        in("internals/rare-cases.md", "Reinitialize behind a link or a mount point").getFirst()
                 .with("/var/tmp/fresh", node.files().home().resolve("fresh").toString()).followOn(cluster, node);
     }
 
@@ -61,6 +61,15 @@ public record Recipe(List<Step> steps) {
         assertThat(steps).as("an example of " + own).anyMatch(step -> step.command().contains(example));
         return new Recipe(
                 steps.stream().map(step -> new Step(step.command().replace(example, own), step.until())).toList());
+    }
+
+    /** A recipe for Debian's instance "15 main", for a server of the harness, which Debian's tools do not know. */
+    public Recipe withoutDebian() {
+        return new Recipe(steps.stream()
+                .map(step -> new Step(step.command().replace("pg_ctlcluster 15 main ", "pg_ctl ")
+                        .replace("runuser -u postgres -- ", "").replace("/var/lib/postgresql/15/main/", "$PGDATA/"),
+                        step.until()))
+                .toList());
     }
 
     private static Step step(String line) {
