@@ -137,6 +137,20 @@ class ManualTest {
         assertThat(named).allSatisfy(name -> assertThat(sources).anyMatch(file -> file.endsWith("/" + name)));
     }
 
+    @Test
+    void everyFileThatGoesBeyondTheHooksIsListed() throws IOException {
+        var intrusion = Pattern.compile("WalReceiverFunctions->\\w+ = |PqCommMethods = |RmgrTable\\[|->message_id"
+                + "|update_controlfile\\(|XLogInsert\\(|SendPostmasterSignal\\(|->(show|check|assign)_hook = ");
+        var names = new ArrayList<String>();
+        for (var file : files("extension/src", ".c")) {
+            if (intrusion.matcher(Files.readString(file)).find()) {
+                names.add("`" + ROOT.resolve("extension/src").relativize(file) + "`");
+            }
+        }
+        assertThat(names).hasSizeGreaterThan(10);
+        assertThat(page("internals/beyond-hooks.md")).contains(names);
+    }
+
     /** People look for what they see, so a message that is worded anew is worded anew there, too. */
     @Test
     void troubleshootingQuotesTheMessagesThatThereAre() throws IOException {
