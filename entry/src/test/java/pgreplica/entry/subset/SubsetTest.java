@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
 import java.net.URISyntaxException;
+import java.nio.file.FileSystems;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -24,7 +25,9 @@ class SubsetTest {
         int classes = 0;
         for (var one : List.of(NodeId.class, ByteReader.class, NativeEntry.class)) {
             var root = Path.of(one.getProtectionDomain().getCodeSource().getLocation().toURI());
-            try (var files = Files.walk(root)) {
+            // From the phase "package" on, Maven gives the other modules as jars.
+            try (var jar = Files.isDirectory(root) ? null : FileSystems.newFileSystem(root);
+                    var files = Files.walk(jar == null ? root : jar.getPath("/"))) {
                 for (var file : files.filter(f -> f.toString().endsWith(".class")).sorted().toList()) {
                     found.addAll(violations(Bytecode.usesOf(file)));
                     classes++;
