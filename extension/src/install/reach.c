@@ -108,7 +108,7 @@ finish(void)
 			fds[i] = (struct pollfd){attempts[i].fd, POLLOUT, 0};
 			open += attempts[i].fd >= 0;
 		}
-		if (poll(fds, n_attempts, STEP_MS) <= 0)
+		if (poll(fds, (unsigned) n_attempts, STEP_MS) <= 0)
 			continue;
 		for (int i = 0; i < n_attempts; i++)
 		{
