@@ -150,7 +150,6 @@
             <parameters>true</parameters>
             <compilerArgs>
               <arg>-Xlint:all</arg>
-              <arg>-Werror</arg>
             </compilerArgs>
           </configuration>
         </plugin>
@@ -184,6 +183,18 @@
   </build>
 
   <profiles>
+    <!-- ./dev sets this variable for the checks of a contributor. A user's build does not fail on a warning. -->
+    <profile>
+      <id>no-warnings</id>
+      <activation>
+        <property>
+          <name>env.PGREPLICA_WERROR</name>
+        </property>
+      </activation>
+      <properties>
+        <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
+      </properties>
+    </profile>
     <!-- Says what to do, where the compiler would only say "release version 25 not supported". -->
     <profile>
       <id>older-jdk</id>

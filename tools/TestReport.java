@@ -81,8 +81,9 @@ final class TestReport {
         var method = Pattern.compile("\\bvoid " + Pattern.quote(name.replaceFirst("\\W.*", "")) + "\\(")
                 .matcher(source.get());
         int end = method.find() ? method.start() : 0;
-        int begin = Math.max(source.get().lastIndexOf("\n    }\n", end), source.get().lastIndexOf("\nclass ", end));
-        var ofMethod = begin < 0 ? Optional.<String>empty() : guaranteeIn(source.get().substring(begin, end));
+        int begin = Math.max(source.get().lastIndexOf("\n    }\n", end), source.get().indexOf("class "));
+        var ofMethod = begin < 0 || begin > end ? Optional.<String>empty()
+                : guaranteeIn(source.get().substring(begin, end));
         return ofMethod.or(() -> guaranteeIn(source.get().substring(0, Math.max(0, source.get().indexOf("class ")))));
     }
 

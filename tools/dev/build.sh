@@ -51,7 +51,7 @@ make_extension() {
     shift 2
     [ "$(compiler_for "$pg_config")" = gcc ] || set -- CC="$(compiler_for "$pg_config")" "$@"
     nice make -s -j "$(nproc)" -C "$out/extension" -f "${SOURCES:-$ROOT/extension}/Makefile" PG_CONFIG="$pg_config" \
-        GENERATED="$BUILD/generated" WERROR=-Werror "$@"
+        GENERATED="$BUILD/generated" WERROR="${PGREPLICA_WERROR:+-Werror}" "$@"
 }
 
 # Objects in the directory $1 whose source has moved or gone would be linked all the same.
@@ -78,16 +78,21 @@ build_extension() {
     local out=$1 pg_config=$2 server
     server=$("$pg_config" --version)${TARGET_ARCH:+ with $TARGET_ARCH}
     mkdir -p "$out/extension"
-    if [ "$(cat "$out/SERVER" 2>/dev/null)" != "$server" ]; then
+    # Objects of an earlier build that let warnings pass would hide them from one that does not.
+    if [[ $(cat "$out/SERVER" 2>/dev/null) != "$server" || -n ${PGREPLICA_WERROR:-} && -s $out/warnings ]]; then
         # PGXS calls objects intermediate files, so make would not miss them beside a library that is up to date.
-        rm -rf "$out"/extension/{src,pg_replica.so}
+        rm -rf "$out"/extension/{src,pg_replica.so} "$out/warnings"
         echo "$server" >"$out/SERVER"
     fi
     remove_orphans "$out/extension"
     set -- "$@" -f "$ROOT/tools/dev/precompiled.mk"
     if ! make_extension "$out" "$pg_config" "${@:3}" -q all; then
         say "compiling C for $server (about a minute after a translation)"
-        make_extension "$out" "$pg_config" "${@:3}" all
+        if [ -n "${PGREPLICA_WERROR:-}" ]; then
+            make_extension "$out" "$pg_config" "${@:3}" all
+        else
+            make_extension "$out" "$pg_config" "${@:3}" all 2>&1 | tee -a "$out/warnings" >&2
+        fi
     fi
     put "$out" extension/pg_replica.control extension/sql/*.sql "$out/extension/pg_replica.so"
 }

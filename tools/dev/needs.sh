@@ -68,11 +68,32 @@ missing_for_more_tests() {
     has clang-format-14 || ! grep -qs '^12' /etc/debian_version || echo clang-format-14
 }
 
+# Prints the names that Fedora and RHEL have for Debian's packages $@.
+names_for_dnf() {
+    local package
+    for package in "$@"; do
+        case $package in
+            openjdk-25-jdk-headless) echo java-25-openjdk-devel ;;
+            libc6-dev) echo glibc-devel ;;
+            libssl-dev) echo openssl-devel ;;
+            libkrb5-dev) echo krb5-devel ;;
+            postgresql) echo postgresql-server postgresql-contrib ;;
+            # The server's compiler flags name files of redhat-rpm-config.
+            postgresql-server-dev-all) echo postgresql-server-devel redhat-rpm-config ;;
+            shellcheck) echo ShellCheck ;;
+            *) echo "$package" ;;
+        esac
+    done | xargs
+}
+
 # Installs the packages $2..., or names them with the one command that does: ./dev needs $1.
 provide() {
     local purpose=$1 package packages=()
     shift
     [ $# -gt 0 ] || return 0
+    has apt-get || ! has dnf || die "packages are missing. To install them: sudo dnf install $(names_for_dnf "$@")." \
+        "PostgreSQL must be 15 or later. For one of PostgreSQL's own repository, install postgresql17-server and" \
+        "postgresql17-devel instead, and set PG_CONFIG=/usr/pgsql-17/bin/pg_config"
     has apt-get || die "missing, by their names in Debian: $*. Install what has them on this system, or use" \
         "a container: ${IN_A_CONTAINER:-}"
     [ "$(id -u)" = 0 ] || die "missing: $*. To install them: sudo ./dev needs $purpose"
@@ -87,19 +108,19 @@ provide() {
 needs() {
     local more
     case ${1:-} in
-        build | demo) provide "$1" $(missing_for_java && missing_for_c) ;;
-        test)
-            provide test $(missing_for_java && missing_for_c && missing_for_tests)
+        build | demo | test) provide "$1" $(missing_for_java && missing_for_c) ;;
+        test-more)
+            provide test-more $(missing_for_java && missing_for_c && missing_for_tests)
             more=$(missing_for_more_tests | xargs)
             if [ "$(id -u)" != 0 ]; then
                 say "NOT TESTED without root: network partitions, disk faults, packages, containers, and" \
                     "PostgreSQL of other Debians"
-                [ -z "$more" ] || say "NOT TESTED: what needs $more. To install them: sudo ./dev needs test"
+                [ -z "$more" ] || say "NOT TESTED: what needs $more. To install them: sudo ./dev needs test-more"
             elif [ -n "$more" ]; then
                 (install_packages --no-install-recommends $more) || true
             fi
             ;;
-        *) die "needs takes: build, demo or test" ;;
+        *) die "needs takes: build, demo, test or test-more" ;;
     esac
 }
 
@@ -121,6 +142,9 @@ need_c() {
     # Which server the harness runs, unless it is told another.
     OWN=$(major "$("$PG_CONFIG" --version)")
     export PGREPLICA_PG=${PGREPLICA_PG:-$OWN}
+    # A server that ./dev servers has fetched is found by its folder: its pg_config tells the paths of another system.
+    local programs=PGREPLICA_PG_BIN_$OWN
+    [[ -n ${!programs:-} || $PG_CONFIG = "$SERVERS"/* ]] || export "$programs=$("$PG_CONFIG" --bindir)"
 }
 
 # "PostgreSQL 17.12 (Debian ...)" is 17.

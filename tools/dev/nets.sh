@@ -398,22 +398,29 @@ need_companions() (
 # left out, and with --turn=N also those whose turn it is not.
 cluster_tests() {
     local version groups='' turn='' excluded=none failed=0 properties=() traces begun reports runs=('') tests
+    local basic=''
     for argument in "$@"; do
         case $argument in
             -D*) properties+=("$argument") ;;
             --essential) groups=essential ;;
+            --basic) basic=$(basic_tests) excluded=long ;;
             --short) excluded=long ;;
             --turn=[0-9] | --turn=1[0-7]) excluded=long turn=${argument#*=} ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "cluster-tests does not know \"$argument\"." \
-                "It takes: [--pg VERSION] [--essential] [--short | --turn=0..17] [-Dtest=NAME]" ;;
+                "It takes: [--pg VERSION] [--essential] [--basic | --short | --turn=0..17] [-Dtest=NAME]" ;;
         esac
     done
     version=$(versions_in "$@")
     [ "${version%%[!0-9]*}" = "$version" ] || die "cluster-tests takes one version at a time, not ${version//$'\n'/ }"
     build_for ${version:+"$version"}
-    build_variants "${version:-$PGREPLICA_PG}" "$groups"
-    need_companions
+    if [ -n "$basic" ]; then
+        properties+=("-Dtest=$basic")
+    else
+        build_variants "${version:-$PGREPLICA_PG}" "$groups"
+        need_companions
+        pack
+    fi
     # All copies of conda-forge's server load the library from one directory, and tests install different builds there.
     [ ! -d "$SERVERS/${version:-$PGREPLICA_PG}/conda-meta" ] || properties+=(-Dcluster.forks=1)
     # Only long tests need the backup tools and sqlsmith.
@@ -423,7 +430,6 @@ cluster_tests() {
     # Only MigrationTest needs the other failover managers.
     [ "$excluded$groups" != none ] || [[ ${properties[*]} == *-Dtest=* && ${properties[*]} != *Migration* ]] ||
         fetch_managers || true
-    pack
     if [ "$version" = 17 ] && [ -z "$groups" ] && ! (tools/servers "$SERVERS" 17-libc); then
         say "NOT TESTED: servers with two versions of libc, of which the other cannot be fetched here"
     fi

@@ -3,7 +3,8 @@
 
 # The stages, one a line. $@: directories with more tests, each an executable file.
 release_stages() {
-    printf '%s\n' test former-releases "cluster-tests --pg "{15,17,18} "cluster-tests --pg "{16,19}" --essential" \
+    printf '%s\n' test test-more former-releases \
+        "cluster-tests --pg "{15,17,18} "cluster-tests --pg "{16,19}" --essential" \
         differential "differential --pg 17" clients major-upgrade "major-upgrade 17 18" "image "{compose,kubernetes}
     [ $# = 0 ] || find "$@" -type f -executable -printf 'script %p\n' | LC_ALL=C sort
 }

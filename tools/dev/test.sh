@@ -22,15 +22,48 @@ homes_in_memory() {
 # an old bug, and comes again with the same number.
 seed_of_commit() { printf '%d' "0x$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)"; }
 
-# Without --pg: everything on the server that pg_config names, and what is essential on others.
-test_all() {
+# Runs the stages of the function $1 for the command $2... of ./dev.
+run_tests() {
     need_java
     need_c
-    homes_in_memory test "$@"
-    run_stages stages_of_test "$@"
+    homes_in_memory "${@:2}"
+    run_stages "$1" "${@:3}"
 }
 
+# The cluster tests of ./dev test: election, failover, fencing, switchover, rejoin, and no commit lost. They need
+# nothing but a server.
+BASIC_TESTS=(
+    ColdStartTest#nodesThatAreEqualAgreeOnOnePrimary
+    KilledPrimaryTest#allProcessesKilled
+    FencingTest#aFrozenPrimaryAcknowledgesNothingWhenItThaws
+    RequestedFailoverTest#asynchronousCommitsAreHandedOverAsWell
+    RejoinTest#aDivergedPrimaryIsRewound
+    CloneTest#aWipedNodeClones
+    QuorumElectionTest#theStandbyThatConfirmedIsPromoted
+)
+
+# What -Dtest is for them. Maven would pass over a name that fits no test.
+basic_tests() {
+    local test
+    for test in "${BASIC_TESTS[@]}"; do
+        grep -rqF --include="${test%#*}.java" "void ${test#*#}(" cluster-tests/src || die "there is no test $test"
+    done
+    with_commas "${BASIC_TESTS[@]}"
+}
+
+# The same on each commit. The seeded simulation is among the simulator's unit tests.
 stages_of_test() {
+    # shellcheck disable=SC2034 # For watch_stage: a run that passes fits on one screen.
+    PROGRESS_SECONDS=90
+    stage translate
+    stage compile-tests
+    beside "unit core codec entry simulator"
+    stage build
+    stage cluster-tests --basic -Dpgreplica.cheap=true
+}
+
+# Without --pg: everything on the server that pg_config names, and what is essential on others.
+stages_of_test_more() {
     local version versions seed turn search of_turn
     versions=$(versions_in "$@")
     seed=$(seed_of_commit)
@@ -40,19 +73,20 @@ stages_of_test() {
     search="--short --deviations 1 --walks 50 --seed $seed"
     of_turn=("verify 30000 $seed" "sanitized 15000 $seed" "fuzz 2" "explore split-brain $search" containers
         "explore durability $search")
-    beside alerts chart first-command stages rebuild "arm64 --syntax" "lint c shell" wire
+    beside alerts chart workflows first-command stages rebuild "arm64 --syntax" "lint c shell" wire
     stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
     stage compile-tests
     # Lines of about the same length, so that both processors have work until the end.
     beside "lint java"
-    beside "unit core codec entry simulator"
+    beside maven-verify
     beside "twin --promises 200000 $seed" "${of_turn[turn % 6]}"
     beside "explore directed --short"
     stage build
     for version in $versions; do stage cluster-tests --pg "$version"; done
     [ -n "$versions" ] || cluster_tests_of_turn "$turn"
+    stage hardened
     ! concerns_arm64 || on_arm64
 }
 
@@ -169,6 +203,8 @@ stages_of_prove() {
     stage first-command
     stage stages
     stage rebuild
+    stage hardened
+    stage maven-verify
     stage dist
     deb_of_all
     stage major-upgrade

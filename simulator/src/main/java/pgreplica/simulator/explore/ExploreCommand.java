@@ -45,7 +45,7 @@ public final class ExploreCommand implements Callable<Integer> {
     @Option(names = "--states", defaultValue = "40000000", description = "give up beyond this many")
     private long states;
 
-    @Option(names = "--short", description = "the directed searches give up early, as in ./dev test")
+    @Option(names = "--short", description = "the directed searches give up early, as in ./dev test-more")
     private boolean brief;
 
     @Option(names = "--seconds", defaultValue = "600", description = "for each search (default: ${DEFAULT-VALUE})")

@@ -45,7 +45,7 @@ class PlantedBugsTest {
         var test = net.substring(net.indexOf(' ') + 1).split("#");
         var code = Files.readString(clusterTest(test[0]));
         assertThat(code).contains("void " + test[1] + "(");
-        // Neither the method nor its class has the tag "long", or "turn": each ./dev test has to run it.
+        // Neither the method nor its class has the tag "long", or "turn": each ./dev test-more has to run it.
         var before = code.substring(0, code.indexOf("void " + test[1] + "("));
         assertThat(before.substring(before.lastIndexOf("\n    }\n") + 1)).doesNotContainPattern(LEFT_OUT);
         assertThat(before.substring(0, before.indexOf("class " + test[0]))).doesNotContainPattern(LEFT_OUT);
