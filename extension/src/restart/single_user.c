@@ -8,14 +8,18 @@
 
 #include <unistd.h>
 
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
 #include "utils/guc.h"
 
+#include "base/control_file.h"
 #include "base/files.h"
 #include "base/text.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/identity.h"
 #include "state/published_tables.h"
+#include "wal/minimal_level.h"
 
 /* This file is there while the server is down, if it stopped as the primary during a pause. */
 #define PAUSED_FILE pgr_sprintf("%s/stopped_paused", pgr_state_dir)
@@ -32,11 +36,24 @@ pgr_single_user_note_pause(bool stops_as_primary)
 		(void) unlink(PAUSED_FILE);
 }
 
+/* Without standby.signal, a standby writes WAL on its primary's timeline, which would be taken for the primary's. */
+static void
+disown_standby(void)
+{
+	ControlFileData control;
+
+	if (!pgr_file_may_exist(STANDBY_SIGNAL_FILE) && pgr_control_read(XLOG_CONTROL_FILE, &control) &&
+		control.state == DB_SHUTDOWNED_IN_RECOVERY && !pgr_identity_mark_copy(false))
+		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
+}
+
 void
 pgr_single_user_begin(void)
 {
 	if (pgr_node_name[0] == '\0' || !pgr_file_exists(PGR_IDENTITY_FILE))
 		return;
+	pgr_minimal_level_disown();
+	disown_standby();
 	/* pg_rewind refuses for good data that has once run without these. */
 	SetConfigOption("wal_log_hints", "on", PGC_POSTMASTER, PGC_S_OVERRIDE);
 	SetConfigOption("full_page_writes", "on", PGC_POSTMASTER, PGC_S_OVERRIDE);

@@ -8,6 +8,8 @@
  * missing in the data.  Then the level is only the setting of the last start,
  * and pg_control is given the one that is in force from now on, as Postgres
  * itself does at the start of a primary.
+ *
+ * A node never runs at this level.  In a node's data it was left by pg_resetwal.
  */
 #include "postgres.h"
 
@@ -18,6 +20,7 @@
 
 #include "base/control_file.h"
 #include "base/files.h"
+#include "state/identity.h"
 #include "wal/minimal_level.h"
 
 /*
@@ -33,6 +36,22 @@ ends_with_a_shutdown(const ControlFileData *control)
 					   !control->backupEndRequired && XLogRecPtrIsInvalid(control->backupStartPoint);
 
 	return at_a_shutdown && (control->state == DB_SHUTDOWNED || was_refused);
+}
+
+/* pg_resetwal skips to a new segment, so the data would seem to be ahead of the nodes that have all commits. */
+void
+pgr_minimal_level_disown(void)
+{
+	ControlFileData control;
+
+	if (!pgr_control_read(XLOG_CONTROL_FILE, &control) || control.wal_level != WAL_LEVEL_MINIMAL ||
+		!pgr_identity_names_a_node())
+		return;
+	if (!pgr_identity_mark_copy(false))
+		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
+	ereport(WARNING, (errmsg("pg_replica treats this data as a copy, because pg_resetwal was run on it"),
+					  errhint("pg_replica.reinit() replaces it by a clone. If no node has better data, call "
+							  "pg_replica.adopt() here.")));
 }
 
 bool
@@ -53,6 +72,7 @@ pgr_minimal_level_leave(void)
 						 pgr_file_exists(STANDBY_SIGNAL_FILE)
 							 ? ", after removing the file \"standby.signal\" from the data directory"
 							 : "")));
+	pgr_minimal_level_disown();
 	control.wal_level = WAL_LEVEL_REPLICA;
 	update_controlfile(DataDir, &control, true);
 	ereport(LOG, (errmsg("pg_replica raised the level of the WAL in pg_control from minimal to replica"),

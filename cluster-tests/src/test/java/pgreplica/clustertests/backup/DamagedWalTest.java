@@ -1,0 +1,104 @@
+package pgreplica.clustertests.backup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P3;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.util.Map;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
+
+/** What an administrator does to the WAL of one node costs no commit, and the node can be brought back. */
+@Tag("cluster")
+@Timeout(300)
+class DamagedWalTest {
+    @Test
+    @Guards(P3)
+    void aStandbyIsNotPromotedAfterPgResetwal() {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var reset = cluster.others(primary).getLast();
+            Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
+            stopAfterCheckpoint(primary, reset);
+            resetWal(reset);
+            reset.start().awaitAccepting(Cluster.PRIMARY_LIMIT);
+            primary.sql("create table acknowledged ()");
+            primary.kill();
+            primary.start();
+
+            var next = cluster.awaitPrimary();
+            assertThat(next.sql("select to_regclass('acknowledged')").single()).isEqualTo("acknowledged");
+            awaitCalledACopy(next, reset);
+            Checks.logOfRenewal(cluster, next, reset);
+            Checks.allNodesIdentical(cluster);
+        }
+    }
+
+    @Test
+    @Guards(P3)
+    @Tag("turn")
+    void aStandbyThatHasWrittenInSingleUserModeIsACopy() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getLast();
+            stopAfterCheckpoint(primary, standby);
+            Files.delete(standby.files().data().resolve("standby.signal"));
+            writeAsSingleUser(standby);
+            awaitCalledACopy(primary, standby.start());
+        }
+    }
+
+    /** Single-user mode removes the sign of the reset from pg_control. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void theOnlyDataCanBeAdoptedAfterPgResetwalAndARepair() {
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            node.stop();
+            resetWal(node);
+            writeAsSingleUser(node);
+            awaitCalledACopy(node, node.start());
+            var offer = node.sql("select pg_replica.adopt()").single();
+            node.sql(offer.substring(offer.lastIndexOf("SELECT")));
+            cluster.awaitPrimary().sql("insert into repaired default values");
+        }
+    }
+
+    private static void stopAfterCheckpoint(Node primary, Node standby) {
+        Checks.checkpoint(primary);
+        var replayed = "select pg_last_wal_replay_lsn() >= '"
+                + primary.sql("select pg_current_wal_flush_lsn()").single()
+                + "'";
+        Await.condition(replayed, Cluster.PRIMARY_LIMIT, () -> standby.sql(replayed).single().equals("t"),
+                standby::describe);
+        standby.stop();
+    }
+
+    private static void resetWal(Node node) {
+        Exec.run(node.command("pg_resetwal", "-f", "-D", node.files().data().toString()));
+    }
+
+    private static void writeAsSingleUser(Node node) {
+        Exec.run(node.command("postgres", "--single", "-D", node.files().data().toString(), "-c",
+                "config_file=" + node.files().config(), "postgres"), Map.of(), "create table repaired ()\n");
+    }
+
+    private static void awaitCalledACopy(Node asked, Node node) {
+        var called = "select count(*) from pg_replica.members() where node = '" + node + "' and reason ~ 'reinit'";
+        Await.condition("members() says what to do", Cluster.PRIMARY_LIMIT,
+                () -> asked.sql(called).single().equals("1"), node::describe);
+    }
+}
