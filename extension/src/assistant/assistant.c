@@ -293,8 +293,6 @@ static const struct
 	{pgr_check_tend, .after_reload = pgr_check_reloaded},
 	{pgr_archive_backlog_tend},
 	{pgr_cleanup_command_tend},
-	{pgr_passphrase_command_tend, .at_start = pgr_passphrase_command_begin,
-	 .after_reload = pgr_passphrase_command_reloaded},
 	{pgr_replay_resume},
 	{pgr_restored_tend},
 	{tend_next_start, .at_start = pgr_next_start_look, .after_reload = pgr_next_start_look},

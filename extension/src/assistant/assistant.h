@@ -130,7 +130,7 @@ typedef struct PgrAssistantShared
 	pg_atomic_uint64 log_waits_since_ms;  /* 0: the server log takes messages */
 	pg_atomic_uint32 no_sessions;		  /* not 0: no new one gets in, and another server may do better */
 	pg_atomic_uint32 sessions_overloaded; /* not 0: the cause of that may be the load */
-	pg_atomic_uint64 passphrase_until_ms; /* until then ssl_passphrase_command explains a silent postmaster */
+	pg_atomic_uint32 reloads_passphrase;  /* the postmaster runs ssl_passphrase_command at each reload */
 	pg_atomic_uint64 health_passed_ms;	  /* when the operator's check last did, here as primary; 0: never */
 	pg_atomic_uint64 health_failing_ms;	  /* since when it fails; 0: it does not, or is not run */
 	pg_atomic_uint32 role_told;			  /* PgrRole that role_change_command was run for last */
@@ -191,10 +191,7 @@ extern void pgr_check_reloaded(void);
 extern void pgr_replay_resume(void);	  /* paused_replay.c */
 extern void pgr_refused_files_look(void); /* refused_files.c */
 extern void pgr_refused_files_tend(void);
-extern void pgr_cleanup_command_tend(void);	   /* cleanup_command.c */
-extern void pgr_passphrase_command_tend(void); /* passphrase_command.c */
-extern void pgr_passphrase_command_begin(void);
-extern void pgr_passphrase_command_reloaded(void);
+extern void pgr_cleanup_command_tend(void); /* cleanup_command.c */
 
 /* Copies the next slot in use, from *index on, and moves *index behind it; false: there is none.  May wait for a lock.
  */

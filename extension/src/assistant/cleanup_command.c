@@ -5,38 +5,103 @@
  * The checkpointer runs that command after a restartpoint, and does nothing else until it ends, even after a promotion.
  * But a rewind needs a checkpoint of the new primary, a change of sync_mode needs the checkpointer to reload, and the
  * replay of DROP DATABASE waits for it.  Postgres only warns of a command that was killed, and the next restartpoint
- * runs it again.  A restored backup is left alone, and so is a streaming standby on which nothing waits.
+ * runs it again.  If only a base backup or a CHECKPOINT waits, the command is left alone, as Postgres leaves it.
  */
 #include "postgres.h"
 #include "base/compat.h"
 
 #include "access/xlog.h"
+#include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "storage/proc.h"
 #include "utils/wait_event.h"
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
+#include "base/guard.h"
 #include "base/program.h"
+#include "fence/fence.h"
+#include "fence/sync_readers.h"
 #include "restart/restart.h"
+#include "state/published_tables.h"
 
 #define LIMIT_MS 10000
+#define GRACE_MS 3000
 #define TURN_MS 200
 
-/* Whether replay, a base backup or a CHECKPOINT waits for the checkpointer. */
 static bool
-is_awaited(void)
+clone_waits(void)
 {
-	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	for (int i = 0; i < MaxBackends; i++)
 	{
 		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
-		uint32 event = proc->pid != 0 ? proc->wait_event_info : 0;
+		bool waits =
+			proc->wait_event_info == WAIT_EVENT_CHECKPOINT_START || proc->wait_event_info == WAIT_EVENT_CHECKPOINT_DONE;
+		const PgrSyncReader *sender = waits ? pgr_sync_reader_of(proc->pid) : NULL;
 
-		if (event == WAIT_EVENT_CHECKPOINT_START || event == WAIT_EVENT_CHECKPOINT_DONE ||
-			event == WAIT_EVENT_PROC_SIGNAL_BARRIER || event == WAIT_EVENT_REGISTER_SYNC_REQUEST)
+		if (sender != NULL && pgr_admission_is_of_a_clone(sender->name))
 			return true;
 	}
 	return false;
+}
+
+/* A node in one of these states may need the primary's first checkpoint for a rewind. */
+static void
+find_returning_node(void *found)
+{
+	PgrTable members;
+
+	(void) pgr_table_find("members", &members);
+	for (int i = 0; i < members.n_rows; i++)
+	{
+		const char *state = pgr_table_value(&members, i, "state");
+
+		if (strcmp(state, "rewinding") == 0 || strcmp(state, "waiting") == 0 || strcmp(state, "starting") == 0 ||
+			strcmp(state, "connecting") == 0)
+			*(bool *) found = true;
+	}
+}
+
+/* Whether a promotion, or the return of this or another node, waits for the checkpointer. */
+static bool
+is_awaited(bool streams)
+{
+	bool node_returns = false;
+
+	if (clone_waits())
+		return true;
+	if (streams)
+		return false;
+	/* It is the checkpointer that turns the wait for synchronous standbys on and off. */
+	if (pgr_sync_lets_pass() != (pgr_sync_names()[0] == '\0'))
+		return true;
+	/* Replay must reach the end of the WAL before this node is promoted, or follows another one. */
+	if (RecoveryInProgress())
+		return pgr_archiver_waiting_for(WAIT_EVENT_PROC_SIGNAL_BARRIER) != 0 ||
+			   pgr_archiver_waiting_for(WAIT_EVENT_REGISTER_SYNC_REQUEST) != 0;
+	(void) pgr_guarded(find_returning_node, &node_returns, NULL, 0);
+	return node_returns;
+}
+
+/* Not by the process group, because the checkpointer is in it. */
+static void
+end_command(pid_t command)
+{
+	static pid_t asked = 0;
+	static int64 asked_ms;
+
+	if (command != 0 && command != asked)
+	{
+		ereport(LOG,
+				(errmsg("pg_replica kills archive_cleanup_command, for which a promotion or a node has waited %d s",
+						LIMIT_MS / 1000),
+				 errdetail("It gets SIGTERM, or SIGINT if it ignores that, and SIGKILL after %d s.", GRACE_MS / 1000)));
+		asked = command;
+		asked_ms = pgr_now_ms();
+		pgr_program_end_tree(command, SIGTERM);
+	}
+	else if (command != 0 && pgr_now_ms() - asked_ms >= GRACE_MS)
+		pgr_program_end_tree(command, SIGKILL);
 }
 
 void
@@ -44,32 +109,21 @@ pgr_cleanup_command_tend(void)
 {
 	/* Replay may have many restartpoints ahead, so the limit is for all runs together. */
 	static int64 blocked_ms = 0;
-	static int64 seen_ms = 0; /* 0: no command ran at the last turn */
-	bool has_killed = blocked_ms >= LIMIT_MS;
+	static int64 seen_ms = 0; /* 0: nothing waited at the last turn */
 	pid_t checkpointer = pgr_archiver_waiting_for(WAIT_EVENT_ARCHIVE_CLEANUP_COMMAND);
 	bool standby = RecoveryInProgress();
 	/* The state is set before the WAL receiver connects, and the flag afterwards. */
 	bool streams = WalRcv->walRcvState == WALRCV_STREAMING && WalRcv->ready_to_display;
-	bool is_harmless = streams && (checkpointer == 0 || !is_awaited());
+	bool blocks = checkpointer != 0 && pgr_config.valid && !(standby && pgr_config.restored) && is_awaited(streams);
 	int64 now = pgr_now_ms();
 
-	if (!pgr_config.valid || (standby ? pgr_config.restored || is_harmless : checkpointer == 0))
-	{
-		blocked_ms = seen_ms = 0;
-		return;
-	}
-	if (checkpointer != 0 && seen_ms != 0)
+	if (checkpointer == 0 && (streams || !standby))
+		blocked_ms = 0;
+	if (blocks && seen_ms != 0)
 		blocked_ms += now - seen_ms;
-	seen_ms = checkpointer != 0 ? now : 0;
-	if (checkpointer != 0 || blocked_ms > 0)
+	seen_ms = blocks ? now : 0;
+	if (blocks || blocked_ms > 0)
 		pgr_assistant_turn_within(TURN_MS);
-	if (checkpointer == 0 || blocked_ms < LIMIT_MS)
-		return;
-	if (!has_killed)
-		ereport(LOG, (errmsg("pg_replica kills archive_cleanup_command, which has blocked the checkpointer for %d s",
-							 LIMIT_MS / 1000),
-					  errdetail("Replay, a rewind or a base backup may wait for it. Further runs are killed at once "
-								"while that is so.")));
-	/* Not by the process group: the checkpointer is in it, and its children inherit that it ignores SIGTERM. */
-	pgr_program_kill_descendants(checkpointer);
+	if (blocks && blocked_ms >= LIMIT_MS)
+		end_command(pgr_program_child_of(checkpointer));
 }

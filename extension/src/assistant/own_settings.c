@@ -7,6 +7,9 @@
  */
 #include "postgres.h"
 
+#include "libpq/libpq.h"
+#include "postmaster/postmaster.h"
+
 #include "assistant/assistant.h"
 #include "settings/compared.h"
 #include "state/facts.h"
@@ -27,4 +30,7 @@ pgr_settings_tell(void)
 	}
 	pgr_facts_publish(PGR_PUBLISHED_SETTINGS, &facts);
 	pfree(facts.data);
+	/* For check(), and for the session probe, which reads no configuration file. */
+	pg_atomic_write_u32(&pgr_assistant->reloads_passphrase,
+						EnableSSL && ssl_passphrase_command_supports_reload && ssl_passphrase_command[0] != '\0');
 }

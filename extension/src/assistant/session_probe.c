@@ -42,6 +42,8 @@
 #define PAUSE_LIMIT_MS (1024 * SESSION_EVERY_MS)
 
 #define SILENCE "the postmaster answers no new connection"
+#define PASSPHRASE_HINT \
+	"; if it waits for ssl_passphrase_command, put timeout in front of that, and kill the running one"
 
 #define NO_TRIGGERS "" PGR_SINCE_17("-c event_triggers=off")
 
@@ -231,7 +233,7 @@ ask(int fd)
 	if (send(fd, &request, sizeof(request), MSG_NOSIGNAL) != sizeof(request))
 		return NULL; /* it hung up: that is no silence */
 	if (poll(&wait, 1, ANSWER_WITHIN_MS) <= 0)
-		return SILENCE;
+		return pg_atomic_read_u32(&pgr_assistant->reloads_passphrase) != 0 ? SILENCE PASSPHRASE_HINT : SILENCE;
 	if (recv(fd, &answer, 1, MSG_DONTWAIT) != 1)
 		return NULL;
 	/* An error message instead says that no process could be forked. */
@@ -279,10 +281,6 @@ pgr_sessions_probe(void)
 	asked_ms = now;
 	session.leaves = session.lacks = true;
 	wrong = connect_and_ask();
-	/* An ssl_passphrase_command that hangs is killed soon, and a former primary could not start again without it. */
-	if (wrong != NULL && strcmp(wrong, SILENCE) == 0 &&
-		now < (int64) pg_atomic_read_u64(&pgr_assistant->passphrase_until_ms))
-		wrong = NULL;
 	if (wrong != NULL)
 		ran_ns = pgr_cpu_times_of(PostmasterPid).ran_ns;
 	if (wrong == NULL)

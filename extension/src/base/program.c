@@ -24,8 +24,9 @@
 #define STALL_LIMIT_MS (10 * 60 * 1000)
 #endif
 #define POLL_MS 200
-/* Linux's flag of a process that has not called exec() since its fork(); ps(1) shows it in the column F. */
-#define PF_FORKNOEXEC 0x40
+/* Fields of /proc/PID/stat, as proc(5) numbers them. */
+#define STAT_PARENT 4
+#define STAT_IGNORED_SIGNALS 33
 
 /*
  * pg_basebackup and pg_rewind end by SIGTERM at once, the single-user server when its recovery comes
@@ -90,61 +91,52 @@ used_ms(pid_t pid)
 	return (int64) used.tv_sec * 1000 + used.tv_nsec / 1000000;
 }
 
-PgrProcessOrigin
-pgr_program_origin(pid_t pid)
+/* 0 if the process is gone. */
+static int64
+stat_field(pid_t pid, int wanted)
 {
-	char path[32];
-	char text[512] = "";
-	int fd;
-	const char *field;
-	PgrProcessOrigin origin = {0};
+	char text[1024] = "";
+	int fd PGR_CLOSES = open(pgr_sprintf("/proc/%d/stat", (int) pid), O_RDONLY | O_CLOEXEC);
+	/* The second field is a name in parentheses, which may have spaces. */
+	const char *field = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
 
-	snprintf(path, sizeof(path), "/proc/%d/stat", (int) pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	/* "pid (name) S parent ...": the 9th field has the flags, the 22nd the start in clock ticks since the boot. */
-	field = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
-	pgr_file_close(&fd);
-	if (field != NULL)
-		origin.parent = atoi(field + strlen(") S"));
-	for (int number = 2; field != NULL && number < 22; number++)
-	{
-		if (number == 9)
-			origin.has_own_program = (atoll(field) & PF_FORKNOEXEC) == 0;
+	for (int number = 2; field != NULL && number < wanted; number++)
 		field = strchr(field + 1, ' ');
-	}
-	if (field != NULL)
-		origin.started_ms = atoll(field) * 1000 / sysconf(_SC_CLK_TCK);
-	return origin;
+	return field != NULL ? atoll(field) : 0;
 }
 
-bool
-pgr_program_kill_descendants(pid_t parent)
+pid_t
+pgr_program_child_of(pid_t parent)
 {
-	bool found = false;
-
 	pgr_file_foreach (entry, "/proc", NULL)
-	{
-		pid_t pid = atoi(entry.name);
-
-		if (pid > 0 && pgr_program_origin(pid).parent == parent)
-		{
-			pgr_program_kill_tree(pid);
-			found = true;
-		}
-	}
-	return found;
+		if (stat_field(atoi(entry.name), STAT_PARENT) == parent)
+			return atoi(entry.name);
+	return 0;
 }
 
 /*
- * It is stopped first, so that it starts no further process, and killed last, so that its children are still found.
- * A postmaster with PID 1 would inherit the killed children, and take them for crashed backends.  There a parent goes
+ * It is stopped first, so that it starts no further process, and signalled last, so that its children are still found.
+ * A postmaster with PID 1 would inherit the ended children, and take them for crashed backends.  There a parent goes
  * on and collects them.
  */
 void
-pgr_program_kill_tree(pid_t pid)
+pgr_program_end_tree(pid_t pid, int signal_number)
 {
+	bool has_children = false;
+
 	(void) kill(pid, SIGSTOP);
-	(void) kill(pid, pgr_program_kill_descendants(pid) && PostmasterPid == 1 ? SIGCONT : SIGKILL);
+	pgr_file_foreach (entry, "/proc", NULL)
+		if (stat_field(atoi(entry.name), STAT_PARENT) == pid)
+		{
+			pgr_program_end_tree(atoi(entry.name), signal_number);
+			has_children = true;
+		}
+	/* The checkpointer's commands inherit that SIGTERM is ignored, and a shell cannot trap such a signal. */
+	if (signal_number == SIGTERM && (stat_field(pid, STAT_IGNORED_SIGNALS) & 1 << (SIGTERM - 1)) != 0)
+		signal_number = SIGINT;
+	if (!has_children || PostmasterPid != 1)
+		(void) kill(pid, signal_number);
+	(void) kill(pid, SIGCONT);
 }
 
 /* Whether it or an ancestor is in our process group.  Wrappers such as timeout(1) make a group of their own. */
@@ -152,7 +144,7 @@ static bool
 is_ours(pid_t pid)
 {
 	while (pid > 0 && getpgid(pid) != getpid())
-		pid = pgr_program_origin(pid).parent;
+		pid = stat_field(pid, STAT_PARENT);
 	return pid > 0;
 }
 
@@ -207,7 +199,7 @@ pgr_program_kill(const PgrProgram *program)
 {
 	for (int64 since = pgr_now_ms(); !has_ended(program) && pgr_now_ms() - since <= TERM_LIMIT_MS;)
 	{
-		pgr_program_kill_tree(program->pid);
+		pgr_program_end_tree(program->pid, SIGKILL);
 		(void) poll(NULL, 0, 10);
 	}
 }

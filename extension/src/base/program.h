@@ -45,16 +45,8 @@ extern void pgr_program_kill(const PgrProgram *program);
 /* Waits for its end, and ends it first if it is stuck or "now" is set.  True if it ended by itself, with 0. */
 extern bool pgr_program_finish(PgrProgram *program, bool now);
 
-typedef struct PgrProcessOrigin
-{
-	pid_t parent;		  /* 0 if the process is gone, or has no parent */
-	int64 started_ms;	  /* on the clock of pgr_now_ms() */
-	bool has_own_program; /* false for a mere fork, such as a backend */
-} PgrProcessOrigin;
-
-/* These three are for any process, such as a command that Postgres has started.  A tree includes the process itself. */
-extern PgrProcessOrigin pgr_program_origin(pid_t pid);
-extern bool pgr_program_kill_descendants(pid_t parent); /* false if it has none */
-extern void pgr_program_kill_tree(pid_t pid);
+/* These two are for any process, such as a command that Postgres has started.  A tree includes the process itself. */
+extern pid_t pgr_program_child_of(pid_t parent); /* 0 if it has none */
+extern void pgr_program_end_tree(pid_t pid, int signal_number);
 
 #endif /* PGR_PROGRAM_H */

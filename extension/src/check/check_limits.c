@@ -12,6 +12,7 @@
 
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "libpq/libpq.h"
 #include "utils/guc.h"
 #include "utils/varlena.h"
 
@@ -54,6 +55,17 @@ report_tablespaces(PgrReport *to)
 		pgr_check_report(to, "tablespaces", psprintf("%d", n), false,
 						 psprintf("with more than %d no node can be rewound or cloned", MOST_TABLESPACES),
 						 "Move their tables together, and drop the tablespaces that are empty then.");
+}
+
+/* The row does not show the command, which may have the passphrase in it. */
+static void
+report_passphrase_command(PgrReport *to)
+{
+	if (pg_atomic_read_u32(&pgr_assistant->reloads_passphrase) != 0)
+		pgr_check_judge(to, "ssl_passphrase_command", "", strstr(ssl_passphrase_command, "timeout") != NULL,
+						"it runs at each reload without a time limit: while it hangs, nobody can log in and this node "
+						"cannot be promoted",
+						"Put \"timeout -k 1 2\" in front of it, or turn ssl_passphrase_command_supports_reload off.");
 }
 
 /* A minor release keeps the interfaces of extensions as a rule, and there have been exceptions. */
@@ -165,5 +177,6 @@ pgr_report_limits(PgrReport *to)
 	report_shared_settings(to);
 	report_uncopied_slots(to);
 	report_tablespaces(to);
+	report_passphrase_command(to);
 	report_build(to);
 }

@@ -108,6 +108,12 @@ pgr_admission_is_of_a_node(const char *name)
 	return is_of_a_receiver(name);
 }
 
+bool
+pgr_admission_is_of_a_clone(const char *name)
+{
+	return strcmp(name, CLONE_NAME) == 0;
+}
+
 /* Postgres finds synchronous standbys by name, and would count this one for the node. */
 static void
 refuse_namesake(const char *name)

@@ -167,4 +167,6 @@ extern void pgr_admission_allow(const char **names, int n);
  */
 extern bool pgr_admission_is_of_a_node(const char *name);
 
+extern bool pgr_admission_is_of_a_clone(const char *name);
+
 #endif /* PGR_FENCE_H */

@@ -41,7 +41,6 @@ static struct
 
 static PgrNextStart found;
 static int64 due_ms = 0; /* of the next trial; 0: none is planned */
-static int64 postponed_until_ms = 0;
 
 void
 pgr_next_start_init(void)
@@ -207,11 +206,6 @@ look(bool is_due)
 	static PgrNextStart next;
 
 	find_waiting(&next);
-	if (pgr_now_ms() < postponed_until_ms && memcmp(next.settings, found.settings, sizeof(next.settings)) == 0)
-	{
-		due_ms = postponed_until_ms;
-		return;
-	}
 	if (is_due || next.n_settings > 0 || found.obstacle[0] != '\0')
 		find_obstacle(&next);
 	else
@@ -230,12 +224,6 @@ void
 pgr_next_start_look(void)
 {
 	look(false);
-}
-
-void
-pgr_next_start_postpone(int64 until_ms)
-{
-	postponed_until_ms = until_ms;
 }
 
 void

@@ -218,9 +218,6 @@ extern void pgr_next_start_look(void);
 /* In the assistant, now and then: looks again when that is due. */
 extern void pgr_next_start_tend(void);
 
-/* In the assistant: no trial until then, unless the list of settings that wait for a restart changes. */
-extern void pgr_next_start_postpone(int64 until_ms);
-
 /* True, and what waits, if that is not "version". */
 extern bool pgr_next_start_get(uint32 version, PgrNextStart *out);
 

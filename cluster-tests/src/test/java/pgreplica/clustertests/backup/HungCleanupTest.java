@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 
 import java.io.IOException;
+import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -15,6 +16,7 @@ import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.SqlFailure;
 
 /** An archive_cleanup_command hangs on the standbys, as it does when the archive is down. */
@@ -80,9 +82,38 @@ public class HungCleanupTest {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var source = cluster.others(primary).getFirst();
-            hang(primary, source);
+            var trapped = source.files().home().resolve("trapped");
+            // Only SIGKILL ends this command.
+            begin(primary, source, "trap 'touch " + trapped + "' INT TERM; while :; do sleep 3600; done");
             Checks.logOfRenewal(cluster, primary, cluster.others(primary).getLast());
             assertThat(source.log()).contains(KILLS);
+            assertThat(trapped).exists();
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aCommandForWhichOnlyABackupWaitsEndsByItself() throws Exception {
+        try (var cluster = Cluster.of(3).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(former).getFirst();
+            var next = cluster.others(former).getLast();
+            for (var node : List.of(standby, next)) {
+                var done = node.files().home().resolve("done");
+                begin(former, node, "test -e " + done + " || sleep 25 && touch " + done);
+            }
+            Checks.switchOver(former, next);
+            cluster.awaitWhole();
+
+            assertThat(Exec.attempt(Side.client(standby, "pg_basebackup", "--target=blackhole", "--wal-method=none",
+                    "--checkpoint=fast")).ok()).isTrue();
+            next.sql("postgres", "checkpoint", Cluster.WHOLE_LIMIT);
+
+            for (var node : List.of(standby, next)) {
+                assertThat(node.log()).doesNotContain(KILLS);
+                assertThat(node.files().home().resolve("done")).exists();
+            }
         }
     }
 
@@ -92,7 +123,11 @@ public class HungCleanupTest {
 
     /** Has the standby make a restartpoint, whose command takes long. timeout(1) leaves the server's process group. */
     private static void delay(Node primary, Node standby, int seconds) throws IOException, SqlFailure {
-        standby.sql("alter system set archive_cleanup_command = 'timeout 3600 sleep " + seconds + " | cat'");
+        begin(primary, standby, "timeout 3600 sleep " + seconds + " | cat");
+    }
+
+    private static void begin(Node primary, Node standby, String command) throws IOException, SqlFailure {
+        standby.sql("alter system set archive_cleanup_command = $$" + command + "$$");
         standby.sql("select pg_reload_conf()");
         try (var session = Side.session(standby)) {
             session.query("set statement_timeout = 500", Side.LIMIT);
@@ -104,7 +139,7 @@ public class HungCleanupTest {
         }
     }
 
-    private static boolean waitsFor(Node node, String event) {
+    public static boolean waitsFor(Node node, String event) {
         return !node.sql("select from pg_stat_activity where wait_event = '" + event + "'").values().isEmpty();
     }
 }

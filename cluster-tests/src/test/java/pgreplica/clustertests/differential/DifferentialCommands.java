@@ -2,15 +2,14 @@ package pgreplica.clustertests.differential;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.io.IOException;
-import java.nio.file.Files;
+import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.backup.HungCleanupTest;
 import pgreplica.clustertests.security.HungPassphraseTest;
+import pgreplica.harness.Await;
 import pgreplica.harness.Node;
-import pgreplica.harness.run.Exec;
 
 /** The part "commands" of ./dev differential: external commands that refuse a file or hang. */
 @Tag("cluster")
@@ -22,7 +21,6 @@ class DifferentialCommands {
                 .set("archive_command", "case %f in *.partial) false;; esac"), side -> {
                     refusePartialFile(side);
                     hangCleanup(side);
-                    hangPassphrase(side);
                 }).isAsThePageSays();
     }
 
@@ -41,21 +39,17 @@ class DifferentialCommands {
                 .anyMatch(name -> name.endsWith(".partial.ready"));
     }
 
-    private static void hangPassphrase(Side side) throws IOException {
-        var node = side.standby();
-        Files.writeString(HungPassphraseTest.usePassphrase(node), HungPassphraseTest.HANG);
-        node.sql("select pg_reload_conf()");
-        boolean answers = Exec.attempt(Side.client(node, "pg_isready", "--timeout=30")).ok();
-        side.note("a connection after a reload, while ssl_passphrase_command hangs", answers ? "is accepted" : "hangs");
-    }
-
     private static void hangCleanup(Side side) throws Exception {
-        HungCleanupTest.hang(side.primary(), side.cluster().others(side.primary()).getFirst());
-        side.switchOver();
-        try (var session = Side.session(side.primary())) {
-            session.query("set statement_timeout = '30s'", Side.LIMIT);
-            side.note("CHECKPOINT after a promotion, while archive_cleanup_command hangs",
-                    Side.outcome(session, "checkpoint"));
-        }
+        var primary = side.primary();
+        var standby = side.cluster().others(primary).getFirst();
+        HungCleanupTest.hang(primary, standby);
+        primary.sql("postgres", "create database dropped", Side.LIMIT);
+        primary.sql("postgres", "drop database dropped", Side.LIMIT);
+        BooleanSupplier waits = () -> HungCleanupTest.waitsFor(standby, "ProcSignalBarrier");
+        Await.condition("replay waits", Side.LIMIT, waits, standby::describe);
+        side.cluster().others(standby).forEach(Node::kill);
+        side.awaitOfNodes("replay goes on", () -> !waits.getAsBoolean());
+        side.note("replay of DROP DATABASE without a primary, while archive_cleanup_command hangs",
+                waits.getAsBoolean() ? "waits" : "goes on");
     }
 }

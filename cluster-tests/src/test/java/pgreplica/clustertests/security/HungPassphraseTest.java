@@ -10,19 +10,15 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.differential.Side;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
-import pgreplica.harness.Launch;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
@@ -32,23 +28,24 @@ import pgreplica.harness.run.Exec;
 @Timeout(400)
 public class HungPassphraseTest {
     public static final String HANG = "sleep 3600";
+    private static final String TIME_LIMIT = "timeout -k 1 2";
 
-    @ParameterizedTest
-    @ValueSource(strings = {HANG, "sleep 9; echo phrase"})
+    @Test
     @Guards(P11)
-    @Tag("turn")
-    void aSynchronousClusterFailsOverAndNoOtherProcessIsKilled(String command) throws IOException {
+    @Tag("long")
+    void withTheTimeLimitThatCheckAsksForASynchronousClusterFailsOver() throws IOException {
         try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
             var former = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(former);
-            // A start script's background job becomes a child of the postmaster.
-            var script = List.of("sh", "-c", "sleep 3599 & exec \"$@\"", "-");
             for (var standby : standbys) {
-                standby.stop();
-                standby.launchedBy(Launch.inside(server -> Stream.concat(script.stream(), server.stream()).toList()));
-                standby.start();
-                cluster.awaitWhole();
-                Files.writeString(usePassphrase(standby), command);
+                var script = usePassphrase(standby);
+                Await.condition("check() asks for a time limit", Cluster.PRIMARY_LIMIT,
+                        () -> fixOf(standby).contains('"' + TIME_LIMIT + '"'), standby::describe);
+                standby.reconfigure(Map.of("ssl_passphrase_command", TIME_LIMIT + " sh " + script));
+                standby.sql("select pg_reload_conf()");
+                Await.condition("check() is content", Cluster.PRIMARY_LIMIT, () -> fixOf(standby).isEmpty(),
+                        standby::describe);
+                Files.writeString(script, HANG);
             }
 
             former.kill();
@@ -56,14 +53,33 @@ public class HungPassphraseTest {
             Await.condition("a standby takes writes", Duration.ofMinutes(1),
                     () -> standbys.stream().anyMatch(node -> node.log().contains("writes are accepted here")),
                     cluster::describe);
-            var promoted = cluster.awaitPrimaryOtherThan(former);
-            promoted.sql("create table afterwards ()");
-            assertThat(promoted.log()).contains("pg_replica kills ssl_passphrase_command");
-            for (var standby : standbys) {
-                Await.condition("no command is left", Cluster.PRIMARY_LIMIT,
-                        () -> standby.processesTitled(HANG).isEmpty(), standby::describe);
-                assertThat(standby.processesTitled("sleep 3599")).isNotEmpty();
-            }
+            cluster.awaitPrimaryOtherThan(former).sql("postgres", "create table afterwards ()", Cluster.WHOLE_LIMIT);
+        }
+    }
+
+    private static String fixOf(Node node) {
+        return String.join("", node
+                .sql("select fix from pg_replica.check() where setting = 'ssl_passphrase_command' and not ok")
+                .column(0));
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aSlowCommandIsNamedAndEndsByItself() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            var script = usePassphrase(standby);
+            Files.writeString(script, "sleep 20; echo phrase");
+
+            standby.sql("select pg_reload_conf()");
+
+            Await.condition("members() names the command", Cluster.WHOLE_LIMIT, () -> !primary
+                    .sql("select from pg_replica.members() where reason ~ 'waits for ssl_passphrase_command'").values()
+                    .isEmpty(), primary::describe);
+            standby.awaitAccepting(Cluster.WHOLE_LIMIT);
+            assertThat(standby.log()).doesNotContain("SSL configuration was not reloaded");
         }
     }
 
@@ -98,28 +114,6 @@ public class HungPassphraseTest {
 
     @Test
     @Guards(P11)
-    void aBackendThatStallsRightAfterItsForkIsNotKilled() throws IOException, InterruptedException {
-        assumeTrue(Account.isRoot() && Exec.attempt(List.of("sh", "-c", "command -v strace")).ok(), "no strace");
-        try (var cluster = Cluster.of(1).start()) {
-            var node = cluster.awaitPrimary();
-            usePassphrase(node);
-            var trace = node.files().home().resolve("system-calls");
-            var strace = new ProcessBuilder("strace", "-f", "-o", trace.toString(), "-e", "trace=setsid", "-e",
-                    "inject=setsid:delay_enter=15s", "-p", node.postmaster().orElseThrow().toString()).start();
-            try (var said = strace.errorReader()) {
-                assertThat(said.readLine()).contains("attached");
-                Exec.attempt(Side.client(node, "pg_isready", "--timeout=25"));
-            } finally {
-                strace.destroy();
-                strace.waitFor();
-            }
-            assertThat(node.log()).doesNotContain("pg_replica kills", "terminated by signal");
-            assertThat(trace).content().contains("(DELAYED)");
-        }
-    }
-
-    @Test
-    @Guards(P11)
     void aPostmasterWithPid1SurvivesTheKill() throws IOException {
         assumeTrue(Account.isRoot(), "a PID namespace needs root");
         try (var cluster = Cluster.of(1).start()) {
@@ -127,39 +121,16 @@ public class HungPassphraseTest {
             node.stop();
             node.launchedBy(Habits.container()).start();
             cluster.awaitPrimary();
-            Files.writeString(usePassphrase(node), HANG + " | cat; " + HANG);
             long mark = node.logMark();
 
-            node.sql("select pg_reload_conf()");
+            // The reload is over by now. A trial of the next start follows it, and runs the command again.
+            Files.writeString(usePassphrase(node), HANG + " | cat; " + HANG);
 
-            node.awaitLog("SSL configuration was not reloaded", mark, Cluster.WHOLE_LIMIT);
             node.awaitLog("a trial of the start did not end", mark, Cluster.WHOLE_LIMIT);
             cluster.awaitPrimary().sql("create table afterwards ()");
-            assertThat(node.log()).contains("pg_replica kills ssl_passphrase_command")
-                    .as("a trial that is killed alone leaves its command to the postmaster")
+            assertThat(node.log()).as("a trial that is killed alone leaves its command to the postmaster")
                     .doesNotContain("pg_replica kills process")
                     .doesNotContainPattern("[(]PID [0-9]+[)] (was terminated|exited with exit code [0-9]{2})");
-        }
-    }
-
-    @Test
-    @Guards(P11)
-    @Tag("turn")
-    void reloadsShareTheLimitWhileASettingWaitsForARestart() throws IOException {
-        try (var cluster = Cluster.of(1).start()) {
-            var node = cluster.awaitPrimary();
-            var script = usePassphrase(node);
-            leaveASettingWaiting(node);
-            Files.writeString(script, "sleep 8; echo phrase");
-            long mark = node.logMark();
-
-            for (int i = 0; i < 4; i++) {
-                long before = node.logMark();
-                node.signalPostmaster("HUP");
-                node.awaitLog("received SIGHUP", before, Cluster.WHOLE_LIMIT);
-            }
-
-            assertThat(node.logSince(mark)).contains("pg_replica kills ssl_passphrase_command");
         }
     }
 
