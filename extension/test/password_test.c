@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/files.h"
 #include "check.h"
 #include "peers/auth.h"
 #include "peers/password.h"
@@ -117,6 +118,7 @@ main(int argc, char **argv)
 		CHECK(strcmp(content_of(pgr_passfile), psprintf("%s*:*:*:replicator:%s%s", saved[i][0], next, saved[i][1])) ==
 			  0);
 		CHECK(!pgr_password_is_left_over(is_in_force));
+		CHECK(pgr_password_file_flaw() == NULL);
 	}
 
 	/* somebody has edited it */
@@ -130,5 +132,9 @@ main(int argc, char **argv)
 	CHECK(pgr_auth_load(pgr_secret_file, problem, sizeof(problem)) && strstr(pgr_auth_invisible_part(), "byte order"));
 	write_file(pgr_secret_file, "the second secret of all \n");
 	CHECK(pgr_auth_load(pgr_secret_file, problem, sizeof(problem)) && strstr(pgr_auth_invisible_part(), "blanks"));
+	CHECK(pgr_file_write(pgr_secret_file, "\xFF\xFEt\0h\0e\0 \0s\0e\0c\0r\0e\0t\0", 22));
+	CHECK(pgr_auth_load(pgr_secret_file, problem, sizeof(problem)) && strstr(pgr_auth_invisible_part(), "UTF-16"));
+	write_file(pgr_passfile, "\xEF\xBB\xBF# host:port \n  # user:password\n \n*:*:*:replicator:two words\n");
+	CHECK(pgr_password_file_flaw() == NULL);
 	return verdict("password_test");
 }

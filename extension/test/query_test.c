@@ -45,6 +45,12 @@ pgr_conninfo_limit_was_short(void)
 	silences++;
 }
 
+const char *
+pgr_password_file_flaw(void)
+{
+	return NULL;
+}
+
 bool
 pgr_password_is_made(void)
 {

@@ -158,6 +158,9 @@ pgr_auth_invisible_part(void)
 		return "";
 	if (memcmp(current.bytes, "\xEF\xBB\xBF", 3) == 0)
 		return "; its file here begins with a byte order mark, which counts as a part of it";
+	/* In UTF-16, every other byte of an ASCII text is zero. */
+	if ((current.bytes[2] == 0 && current.bytes[4] == 0) || (current.bytes[3] == 0 && current.bytes[5] == 0))
+		return "; its file here is in UTF-16, and must have the same bytes on all nodes";
 	if (current.bytes[0] <= ' ' || current.bytes[current.length - 1] <= ' ')
 		return "; its file here begins or ends with blanks, which count as a part of it";
 	return "";

@@ -133,3 +133,33 @@ pgr_password_exchange(void)
 
 	return pgr_password_other(other) && pgr_password_write(other);
 }
+
+static const char *
+flaw_in(char *content, size_t length)
+{
+	if (memchr(content, '\0', length) != NULL)
+		return "pg_replica.passfile is in UTF-16: save it as UTF-8 without a byte order mark";
+	for (char *line; (line = strsep(&content, "\r\n")) != NULL;)
+	{
+		bool has_mark = strncmp(line, "\xEF\xBB\xBF", 3) == 0;
+
+		if (strchr(line, ':') == NULL || line[has_mark ? 3 : strspn(line, " \t")] == '#')
+			continue;
+		if (has_mark)
+			return "pg_replica.passfile begins with a byte order mark: save it without one";
+		if (strchr(" \t", line[0]) != NULL || strchr(" \t", line[strlen(line) - 1]) != NULL)
+			return "a line of pg_replica.passfile begins or ends with blanks, which count as a part of it";
+	}
+	return NULL;
+}
+
+const char *
+pgr_password_file_flaw(void)
+{
+	size_t length;
+	char *content = pgr_file_read(pgr_passfile, FILE_LIMIT, &length);
+	const char *flaw = content == NULL ? NULL : flaw_in(content, length);
+
+	free(content);
+	return flaw;
+}

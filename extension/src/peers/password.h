@@ -27,4 +27,7 @@ extern bool pgr_password_exchange(void);
 /* The password from the current or former secret that the file does not have; false: there is none. */
 extern bool pgr_password_other(char other[PGR_PASSWORD_SIZE]);
 
+/* What an editor does not show in the password file, and libpq takes literally; or NULL. */
+extern const char *pgr_password_file_flaw(void);
+
 #endif /* PGR_PASSWORD_H */

@@ -135,9 +135,12 @@ what_to_do(const char *sqlstate, const char *text)
 		{"3D000", "CREATE DATABASE " PGR_DATABASE},
 		{"55000", "ALTER DATABASE " PGR_DATABASE " ALLOW_CONNECTIONS true"},
 		{"53300", "all connections are in use: end some, or raise the limit"}};
+	const char *flaw;
 
 	if (strcmp(sqlstate, "28P01") == 0 && pgr_password_is_made())
 		return "SELECT pg_reload_conf() on the primary gives the role its password again; see also its VALID UNTIL";
+	if (strcmp(sqlstate, "28P01") == 0 && (flaw = pgr_password_file_flaw()) != NULL)
+		return flaw;
 	/* PostgreSQL has one SQLSTATE for a missing privilege and for a file that cannot be opened for writing. */
 	if (strcmp(sqlstate, "42501") == 0 && strstr(text, ", md.c:") != NULL)
 		return "look at its disks, and at the permissions of its files";
@@ -180,7 +183,11 @@ refused(PgrQuery *query, const char *message)
 
 	if (text == NULL)
 	{
+		const char *flaw = strstr(message, "no password supplied") != NULL ? pgr_password_file_flaw() : NULL;
+
 		query->refusal = is_denied_by_client(message) ? PGR_REFUSAL_DENIED : PGR_REFUSAL_LOST;
+		if (flaw != NULL)
+			return pgr_fail(query->problem, sizeof(query->problem), "asks for a password, but %s", flaw);
 		return pgr_fail(query->problem, sizeof(query->problem), "cannot be reached: %s", message);
 	}
 	length = strcspn(text, "\n");
