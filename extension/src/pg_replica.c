@@ -40,6 +40,7 @@
 #include "settings/settings.h"
 #include "shared_settings/own_files.h"
 #include "shared_settings/shared_settings.h"
+#include "sql/statement_hints.h"
 #include "state/facts.h"
 #include "state/findings.h"
 #include "state/former_limits.h"
@@ -169,6 +170,7 @@ _PG_init(void)
 	pgr_recovery_target_init();
 	pgr_fence_init();
 	pgr_fence_statements_init();
+	pgr_statement_hints_init();
 	pgr_admission_init();
 
 	pgr_findings_init();

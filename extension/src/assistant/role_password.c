@@ -18,6 +18,7 @@
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/role_password.h"
 #include "base/clock.h"
 #include "base/own_session.h"
 #include "base/process.h"
@@ -126,6 +127,14 @@ pgr_role_password_tend(void)
 		start_worker(secret);
 	else
 		pg_atomic_write_u32(&pgr_assistant->password_of, secret);
+}
+
+bool
+pgr_role_password_will_be_reset(void)
+{
+	char password[PGR_PASSWORD_SIZE];
+
+	return pgr_password_is_made() && !(follows_from_secret(password) && is_in_force(password));
 }
 
 bool

@@ -1,5 +1,6 @@
 package pgreplica.clustertests.security;
 
+import static java.nio.charset.StandardCharsets.UTF_16;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
@@ -13,6 +14,7 @@ import java.security.GeneralSecurityException;
 import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
@@ -28,6 +30,8 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.ProcessTable;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /** The cluster's secret is replaced as docs/operations.md says it. */
 @Tag("cluster")
@@ -125,6 +129,43 @@ class SecretTest {
             cluster.killAll();
             cluster.startAll();
             cluster.awaitWhole().awaitPrimary().sql("create table written ()");
+        }
+    }
+
+    @Test
+    @Guards(P12)
+    @Tag("turn")
+    void alterRoleWarnsIfTheFormerPasswordWillComeBack() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(1).start();
+                var session = Session.open(cluster.awaitPrimary().superuser("postgres"), LIMIT)) {
+            var node = cluster.awaitPrimary();
+            session.query("alter role replicator password 'chosen'", LIMIT);
+            Files.writeString(node.files().passfile(), lineWith(passwordOf(node)));
+            session.query("alter role replicator login; alter role app password 'other';"
+                    + " alter role replicator password '" + passwordOf(node) + "'", LIMIT);
+            assertThat(session.notices()).isEmpty();
+            session.query("alter role replicator password null; alter user replicator password 'new'", LIMIT);
+            assertThat(session.notices()).hasSize(2).allMatch(it -> it.contains("will be valid again"));
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void checkNamesWhatAnEditorHasDoneToThePasswordFile() throws IOException {
+        try (var cluster = Cluster.of(2).start()) {
+            var node = cluster.awaitWhole().awaitPrimary();
+            var line = Files.readString(node.files().passfile()).strip();
+            var saved = Map.of("begins with a byte order mark", ("\uFEFF" + line).getBytes(UTF_8), "UTF-16",
+                    line.getBytes(UTF_16), "begins or ends", ("  " + line).getBytes(UTF_8), "ends with blanks",
+                    (line + " \r\n").getBytes(UTF_8));
+            var problems = "select problem from pg_replica.check() where not ok";
+            for (var file : saved.entrySet()) {
+                Files.write(node.files().passfile(), file.getValue());
+                assertThat(node.sql(problems).column(0).toString().replaceAll("\\s+", " ")).contains(file.getKey());
+            }
+            Files.writeString(node.files().passfile(), line + "\r\n");
+            assertThat(node.sql(problems).column(0).toString()).doesNotContain("passfile");
         }
     }
 

@@ -125,7 +125,7 @@ public class SharedSettingsTest {
             assertThatThrownBy(() -> set(primary, "search_path", "a\nb")).hasMessageContaining("one line");
             assertThatThrownBy(() -> set(standby, "jit", "off")).hasMessageContaining("on the primary");
             assertThatThrownBy(() -> ask(primary, "begin; call pg_replica.set('jit', 'off')"))
-                    .hasMessageContaining("invalid transaction termination");
+                    .hasMessageContainingAll("invalid transaction termination", "Turn autocommit on");
             assertThatThrownBy(() -> ask(primary, "call pg_replica.set('jit', 'off', node => 'n9')"))
                     .hasMessageContaining("no node \"n9\"");
             assertThat(autoConf(primary) + Files.readString(primary.files().hba())).isEqualTo(files);
