@@ -260,6 +260,7 @@ final class StateCodec {
         out.optional(reported.moving(), StateCodec::writeMoving);
         out.i64(reported.publishAtMillis());
         out.optional(reported.settled(), StateCodec::writeSettled);
+        out.i64(reported.degradedSinceMillis());
     }
 
     private static void writeMoving(ByteWriter out, Reported.Moving moving) {

@@ -114,7 +114,9 @@ final class Metrics {
             if (!names.contains(name)) names.add(name);
             if (!findings.is(row, "ok")) problems.add(name);
         }
-        number("problems", problems.size(), "How many problems check() named here when it was looked at last.");
+        // A missing node is in member_problem already, and would raise a second alert on each node that is left.
+        number("problems", problems.size() - (problems.contains("redundancy") ? 1 : 0),
+                "How many problems check() named here when it was looked at last, apart from redundancy.");
         seconds("check_age_seconds", ageMillis, "Since when check() was not looked at.");
         begin("check_problem", "Whether check() named a problem here, for each thing that it looks at.");
         for (var name : names) sample("check_problem", label("check", name), problems.contains(name) ? "1" : "0");

@@ -237,6 +237,15 @@ class HealthPortTest {
         assertThat(get("/metrics")).contains("\npg_replica_term 0\n", "\npg_replica_leader 0\n");
     }
 
+    /** PgReplicaNodeAway goes by member_problem, and PgReplicaProblem by problems. */
+    @Test
+    void aMissingNodeCountsForOneAlert() {
+        tables.put("members", table("node|state", "n3|unreachable"));
+        tables.put("findings", table("setting|ok", "redundancy|false"));
+        assertThat(get("/metrics")).contains("\npg_replica_member_problem{member=\"n3\"} 1\n",
+                "\npg_replica_problems 0\n", "\npg_replica_check_problem{check=\"redundancy\"} 1\n");
+    }
+
     /** Prometheus refuses an answer that has two samples of one name. */
     @Test
     void eachCheckHasOneSample() {

@@ -54,7 +54,7 @@ public class PrivilegesTest {
         }
     }
 
-    /** PostgreSQL cannot add a column to a function that a view uses. */
+    /** The update to 1.3.0 adds no column to a function that a view uses. That to 1.5.0 makes up for it. */
     @Test
     @Guards(P12)
     @Timeout(120)
@@ -69,7 +69,7 @@ public class PrivilegesTest {
                     primary.sql("updated", "alter extension pg_replica update");
                     assertThat(primary.sql("updated", "select has_function_privilege('pg_monitor',"
                             + " 'pg_replica.members()', 'execute') || ' ' || (to_jsonb(m) ? 'replay_lag_bytes')"
-                            + " from pg_replica.members() m limit 1").single()).isEqualTo("true " + view.isEmpty());
+                            + " from pg_replica.members() m limit 1").single()).isEqualTo("true true");
                 }
                 assertThat(primary.sql("updated", "table nodes").values()).hasSize(3);
             } finally {

@@ -133,7 +133,7 @@ class ExtensionUpdateTest {
         var target = node.superuser("updated");
         return Exec.run(node.command("pg_dump", "-h", target.host(), "-p", String.valueOf(target.port()), "-U",
                 target.user(), "updated")).lines().filter(line -> !line.matches("|--.*|\\\\.*"))
-                .map(line -> line.replaceAll("(members|switchover)\\(.*\\)", "$1()")).toList();
+                .map(line -> line.replaceAll("(members|history|switchover)\\(.*\\)", "$1()")).toList();
     }
 
     private static List<String> sql(String sql) {

@@ -70,7 +70,7 @@ public final class Publisher {
 
     private static void publishSettled(Turn turn) {
         var latest = turn.cluster.latest();
-        var checks = Checks.rows(turn);
+        var checks = checks(turn);
         var facts = Optional.of(new Reported.Settled(turn.raft.isLeader(), turn.leadership.rule(),
                 turn.leadership.ruleText(), latest.map(Appointment::timeline).orElse(Timeline.NONE),
                 latest.flatMap(Appointment::fork).isPresent(), checks));
@@ -80,13 +80,22 @@ public final class Publisher {
                 new Action.Table("checks", List.of("setting", "value", "ok", "problem", "fix"), checks))));
     }
 
+    private static List<List<String>> checks(Turn turn) {
+        var redundancy = Redundancy.of(turn);
+        if (redundancy.isDegraded() != (turn.reported.degradedSinceMillis() != 0))
+            turn.reported = turn.reported.withDegradedSince(redundancy.isDegraded() ? turn.now : 0);
+        var rows = new ArrayList<>(Checks.rows(turn));
+        rows.add(redundancy.row(turn));
+        return List.copyOf(rows);
+    }
+
     private static Action.Table status(Turn turn) {
         var observed = turn.observed;
         var obstacle = Primary.obstacleToWrites(turn);
         return new Action.Table("status",
                 List.of("node", "role", "raft_role", "term", "leader", "primary", "timeline", "received_lsn",
                         "replayed_lsn", "flushed_lsn", "fenced", "fence_reason", "state", "reason", "cluster_id",
-                        "system_identifier", "version", "sync_mode", "sync_state", "paused"),
+                        "system_identifier", "version", "sync_mode", "sync_state", "paused", "risk"),
                 List.of(List.of(turn.self().name(), role(observed.phase()), raftRole(turn), turn.term().toString(),
                         turn.leaderNode().map(NodeId::name).orElse(""), primary(turn), number(observed.timeline()),
                         lsn(observed.flushed()), lsn(observed.replayed()), lsn(observed.flushed()),
@@ -94,7 +103,7 @@ public final class Publisher {
                         OwnStatus.state(turn).toString(), OwnStatus.reason(turn, true), turn.clusterId(),
                         Long.toString(observed.systemIdentifier()),
                         turn.settings.version(), Quorum.mode(turn), Quorum.state(turn),
-                        Boolean.toString(turn.cluster.paused()))));
+                        Boolean.toString(turn.cluster.paused()), Redundancy.of(turn).risk())));
     }
 
     public static Action.Table members(Turn turn) {
@@ -120,7 +129,7 @@ public final class Publisher {
         return new Action.Table("members",
                 List.of("node", "role", "state", "address", "timeline", "received_lsn", "replayed_lsn", "lag_bytes",
                         "lag_seconds", "last_heard_ms", "version", "voter", "priority", "reason",
-                        "can_take_over", "takeover_obstacle", "pending_restart", "replay_lag_bytes"),
+                        "can_take_over", "takeover_obstacle", "pending_restart", "replay_lag_bytes", "attention"),
                 judged(turn, rows));
     }
 
@@ -139,6 +148,7 @@ public final class Publisher {
             row.add(obstacle);
             row.add(Texts.list(turn.restarts.server(node).waiting()));
             row.add(replayLagBytes(turn, node));
+            row.add(Overview.attention(turn, node, member.getLast(), obstacle));
             judged.add(List.copyOf(row));
         }
         return List.copyOf(judged);

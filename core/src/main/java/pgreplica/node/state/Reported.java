@@ -8,12 +8,13 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
 /**
  * What the other nodes and the SQL functions were last told, so that nothing is sent twice without need.
  *
- * @param status          without the parts whose change may wait
- * @param publishAtMillis when the moving tables are published at the latest
+ * @param status              without the parts whose change may wait
+ * @param publishAtMillis     when the moving tables are published at the latest
+ * @param degradedSinceMillis since when missing nodes have left the cluster without redundancy; 0: they have not
  */
 public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optional<Moving> moving, long publishAtMillis,
-        Optional<Settled> settled) {
-    public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty());
+        Optional<Settled> settled, long degradedSinceMillis) {
+    public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty(), 0);
 
     /** The facts whose change is published at once in {@code status()} and {@code members()}. */
     public record Moving(Optional<NodeStatus> status, boolean leads, boolean knowsLeader, String primary,
@@ -24,14 +25,18 @@ public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optiona
             List<List<String>> checks) {}
 
     public Reported withStatus(Optional<NodeStatus> sent, long atMillis) {
-        return new Reported(sent, atMillis, moving, publishAtMillis, settled);
+        return new Reported(sent, atMillis, moving, publishAtMillis, settled, degradedSinceMillis);
     }
 
     public Reported withMoving(Optional<Moving> published, long nextAtMillis) {
-        return new Reported(status, statusAtMillis, published, nextAtMillis, settled);
+        return new Reported(status, statusAtMillis, published, nextAtMillis, settled, degradedSinceMillis);
     }
 
     public Reported withSettled(Optional<Settled> published) {
-        return new Reported(status, statusAtMillis, moving, publishAtMillis, published);
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, published, degradedSinceMillis);
+    }
+
+    public Reported withDegradedSince(long millis) {
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, millis);
     }
 }

@@ -78,6 +78,7 @@ final class Normal {
             Map.entry("Reported.statusAtMillis", new Rule.Fixed(-TIMEOUT / 2)),
             Map.entry("Instructed.atMillis", new Rule.Fixed(-TIMEOUT / 2)),
             Map.entry("Reported.publishAtMillis", new Rule.Fixed(TIMEOUT)),
+            Map.entry("Reported.degradedSinceMillis", new Rule.Zero()),
             Map.entry("KeptSlots.atMillis", new Rule.Fixed(0)),
             Map.entry("Told.floorAtMillis", new Rule.Fixed(0)),
             Map.entry("NodeState.looksOftenUntilMillis", new Rule.Zero()),

@@ -1,0 +1,57 @@
+package pgreplica.node.report;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import pgreplica.base.Division;
+import pgreplica.base.NodeId;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Texts;
+import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.state.Turn;
+
+/** The column {@code attention} of {@code members()} and of the view {@code overview}. */
+@OnlyReads
+final class Overview {
+    private Overview() {}
+
+    /**
+     * Empty if all is well. What concerns the whole cluster is in the row of the leader, which is normally the primary.
+     *
+     * @param reason   the node's {@code reason} in {@code members()}
+     * @param obstacle its {@code takeover_obstacle}
+     */
+    static String attention(Turn turn, NodeId node, String reason, String obstacle) {
+        if (!Membership.answers(turn, node)) return silence(turn, node, reason);
+        var notes = new ArrayList<String>();
+        var status = OwnStatus.of(turn, node);
+        boolean isCandidate = status.state() == State.STREAMING && status.priority() > 0;
+        if (!reason.isEmpty()) notes.add(reason);
+        else if (isCandidate && !obstacle.isEmpty()) notes.add("cannot take over: " + obstacle);
+        if (turn.leaderNode().equals(Optional.of(node))) {
+            String risk = Redundancy.of(turn).risk();
+            if (!risk.isEmpty()) notes.add(risk);
+            if (turn.cluster.paused()) notes.add("failover is paused");
+        }
+        var waiting = turn.restarts.server(node).waiting();
+        if (!waiting.isEmpty()) notes.add("pending restart: " + Texts.list(waiting));
+        return joined(notes);
+    }
+
+    private static String silence(Turn turn, NodeId node, String reason) {
+        var peer = turn.peer(node);
+        if (peer.status().isEmpty() || !Membership.oneWay(turn, node).isEmpty()) return reason;
+        long seconds = Division.quotient(turn.now - peer.heardAtMillis(), 1000);
+        long minutes = Division.quotient(seconds, 60);
+        return "not heard for " + (seconds < 120 ? seconds + " s"
+                : minutes < 120 ? minutes + " min" : Division.quotient(minutes, 60) + " h");
+    }
+
+    private static String joined(List<String> notes) {
+        var text = new StringBuilder();
+        for (var note : notes) text.append(text.isEmpty() ? "" : "; ").append(note);
+        return text.toString();
+    }
+}

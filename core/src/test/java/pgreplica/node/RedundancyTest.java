@@ -1,0 +1,98 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.Request;
+import pgreplica.node.message.SyncWish;
+
+/** A cluster that cannot bear another failure looks so in check() and in the column attention. */
+class RedundancyTest {
+    private static final String NO_MAJORITY = "one more failure leaves no majority";
+
+    private SmallCluster cluster;
+
+    private void found(int size, SyncWish sync) {
+        cluster = new SmallCluster(size, _ -> size, sync);
+        cluster.run(8000);
+    }
+
+    private Action.Table published(String node, Action.Page page, String name) {
+        return cluster.last(node, Action.Publish.class, publish -> publish.page() == page).orElseThrow().tables()
+                .stream().filter(table -> table.name().equals(name)).findFirst().orElseThrow();
+    }
+
+    private List<String> attention(String node) {
+        var members = published(node, Action.Page.MOVING, "members");
+        return members.rows().stream().map(row -> row.get(members.columns().indexOf("attention"))).toList();
+    }
+
+    private List<String> problems(String node) {
+        return published(node, Action.Page.SETTLED, "checks").rows().stream().filter(row -> row.get(2).equals("false"))
+                .map(row -> row.getFirst() + ": " + row.get(3)).toList();
+    }
+
+    @Test
+    void aDeadNodeOfThreeShowsAtOnceAndIsAProblemAfterTenSeconds() {
+        found(3, SyncWish.OFF);
+        assertThat(attention("n2")).containsOnly("");
+        cluster.kill("n3");
+        cluster.run(2000);
+        assertThat(attention("n2").getFirst()).isEqualTo(NO_MAJORITY);
+        assertThat(problems("n2")).isEmpty();
+        cluster.run(130_000);
+        for (var node : List.of("n1", "n2")) {
+            assertThat(attention(node)).containsExactly(NO_MAJORITY, "", "not heard for 2 min");
+            assertThat(problems(node)).containsExactly("redundancy: without n3, " + NO_MAJORITY);
+        }
+        cluster.start("n3");
+        cluster.run(3000);
+        assertThat(attention("n1")).containsOnly("");
+        assertThat(problems("n1")).isEmpty();
+    }
+
+    @Test
+    void fiveNodesBearASecondFailureAndNoThird() {
+        found(5, SyncWish.OFF);
+        cluster.kill("n5");
+        cluster.run(15_000);
+        assertThat(problems("n1")).isEmpty();
+        cluster.kill("n4");
+        cluster.run(15_000);
+        assertThat(problems("n1")).containsExactly("redundancy: without n4, n5, " + NO_MAJORITY);
+        cluster.kill("n3");
+        cluster.run(15_000);
+        assertThat(problems("n1")).singleElement().asString().startsWith("primary: ");
+    }
+
+    @Test
+    void aLayoutWithoutRedundancyShowsAndIsNoProblem() {
+        found(2, SyncWish.OFF);
+        cluster.run(15_000);
+        assertThat(attention("n1")).containsExactly(NO_MAJORITY, "");
+        assertThat(problems("n1")).isEmpty();
+    }
+
+    @Test
+    void aStandbyThatVotesAndDoesNotStreamIsMissingForCommits() {
+        found(3, new SyncWish(SyncWish.Mode.QUORUM, 0));
+        assertThat(attention("n1")).containsOnly("");
+        cluster.crash("n3");
+        cluster.run(15_000);
+        assertThat(problems("n1")).containsExactly("redundancy: without n3, one more failure blocks commits");
+    }
+
+    @Test
+    void priorityPauseAndPendingRestartsShow() {
+        found(3, SyncWish.OFF);
+        for (var node : List.of("n2", "n3")) cluster.give(node, new Event.FailoverConfigured(0, 5000, -1, 0));
+        cluster.give("n1", new Event.Requested(1, new Request.Pause(true)));
+        cluster.change("n3", "shared_buffers");
+        cluster.run(4000);
+        assertThat(attention("n2")).containsExactly("no standby can take over; failover is paused", "",
+                "pending restart: shared_buffers");
+    }
+}
