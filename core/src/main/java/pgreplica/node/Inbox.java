@@ -92,6 +92,6 @@ final class Inbox {
         var before = turn.peer(node).status();
         Peers.heard(turn, envelope, status);
         if (before.isPresent()) Consensus.noteCrashOfLeader(turn, node, before.get(), status);
-        PendingRestarts.askIfUnknown(turn, node, status);
+        PendingRestarts.askIfUnknown(turn, node);
     }
 }

@@ -49,7 +49,7 @@ public final class Consensus {
      */
     public static void lost(Turn turn, NodeId node, long refusedMillis) {
         Peers.disconnected(turn, node);
-        boolean older = turn.peer(node).runsOtherThan(turn.settings.version());
+        boolean older = turn.peer(node).runsBefore("1.2.0");
         boolean gone = refusedMillis >= (older ? RESTARTED_WITHIN_MILLIS : GONE_AFTER_MILLIS);
         if (gone && !turn.raft.gone().contains(node)) feed(turn, new Input.ProcessGone(node));
     }
@@ -66,12 +66,12 @@ public final class Consensus {
     }
 
     /**
-     * The lease stays long during an upgrade. Release 1.1.0 stores the length of its last promise, so after a restart
-     * it would have forgotten a long one that still runs.
+     * The lease stays long during an upgrade from release 1.1.0. It stores the length of its last promise, so after a
+     * restart it would have forgotten a long one that still runs.
      */
     public static void commitsSeen(Turn turn) {
         for (var voter : turn.raft.configuration().voters()) {
-            if (turn.peer(voter.node()).runsOtherThan(turn.settings.version())) return;
+            if (turn.peer(voter.node()).runsBefore("1.2.0")) return;
         }
         feed(turn, new Input.CommitsSeen());
     }

@@ -2,7 +2,6 @@ package pgreplica.node.handover;
 
 import pgreplica.base.NodeId;
 import pgreplica.node.message.PeerMessage;
-import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.ServerStart;
 import pgreplica.node.report.Publisher;
 import pgreplica.node.state.Turn;
@@ -32,12 +31,12 @@ public final class PendingRestarts {
     }
 
     /**
-     * Asks a node for its pending restarts if they are unknown: it may have sent them before it was listed here. An
-     * older release would not understand the question.
+     * Asks a node for its pending restarts if they are unknown: it may have sent them before it was listed here. A
+     * release before 1.2.0 would not understand the question.
      */
-    public static void askIfUnknown(Turn turn, NodeId node, NodeStatus status) {
+    public static void askIfUnknown(Turn turn, NodeId node) {
         boolean asks = turn.restarts.servers().containsKey(turn.self())
-                && status.version().equals(turn.settings.version());
+                && !turn.peer(node).runsBefore("1.2.0");
         if (asks && turn.restarts.server(node).equals(ServerStart.UNKNOWN)) {
             turn.send(node, new PeerMessage.ServerWaitsQuestion());
         }

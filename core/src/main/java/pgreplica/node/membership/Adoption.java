@@ -124,7 +124,7 @@ public final class Adoption {
         if (highest - turn.observed.timeline().number() > MOST_TIMELINES)
             return Optional.of("it is more than " + MOST_TIMELINES + " timelines old; restore a newer backup");
         for (var node : followers) {
-            if (Lineage.isFull(turn.clusterId()) && turn.peer(node).runsOtherThan(turn.settings.version()))
+            if (Lineage.isFull(turn.clusterId()) && turn.peer(node).runsBefore("1.4.0"))
                 return Optional.of(node + " runs another release of pg_replica; finish the upgrade first");
         }
         return Optional.empty();

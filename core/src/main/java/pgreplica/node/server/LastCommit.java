@@ -31,7 +31,7 @@ public final class LastCommit {
     /** Releases before 1.4.0 would answer with a refusal. */
     public static void tell(Turn turn, NodeId node) {
         var peer = turn.peer(node);
-        if (!peer.connected() || peer.runsOtherThan(turn.settings.version())) return;
+        if (!peer.connected() || peer.runsBefore("1.4.0")) return;
         if (!turn.server.commits().equals(CommitsEnd.UNKNOWN)) turn.send(node, turn.server.commits());
     }
 

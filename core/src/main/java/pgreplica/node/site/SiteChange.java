@@ -85,7 +85,7 @@ public final class SiteChange {
         if (!turn.cluster.foundingComplete()) return Optional.of("the cluster is not founded completely yet");
         for (var voter : turn.raft.configuration().voters()) {
             var status = turn.peer(voter.node()).status();
-            boolean older = status.isPresent() && !status.get().version().equals(turn.settings.version());
+            boolean older = turn.peer(voter.node()).runsBefore("1.4.0");
             if (older)
                 return Optional.of(
                         voter.node() + " runs release " + status.get().version() + " of pg_replica; upgrade it first");

@@ -7,6 +7,7 @@ import pgreplica.base.VoterId;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.Releases;
 
 /**
  * Another node as this one sees it.
@@ -106,9 +107,9 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
                 && status.equals(before.status) && heardAtMillis - before.heardAtMillis <= patienceMillis;
     }
 
-    /** Whether the node was last heard with another release of pg_replica. */
-    public boolean runsOtherThan(String version) {
-        return status.isPresent() && !status.get().version().equals(version);
+    /** Whether the node was last heard with a release of pg_replica that is older than this one. */
+    public boolean runsBefore(String release) {
+        return status.isPresent() && Releases.isBefore(status.get().version(), release);
     }
 
     /** The newest format that the node is known to read. */
