@@ -71,6 +71,19 @@ class LeaderViewTest {
     }
 
     @Test
+    void amongFiveEqualsTheHighestPriorityIsPrimaryWhoeverIsElected() {
+        for (var elected : List.of("n2", "n3", "n4", "n5")) {
+            var five = SmallCluster.founded(5);
+            for (int i = 1; i <= 5; i++) five.give("n" + i, new Event.FailoverConfigured(100 + i, 5000, -1, 0));
+            five.run(1000);
+            Elections.letWin(five, elected);
+            five.kill("n1");
+            five.run(6000);
+            assertThat(five.open()).as("%s was elected", elected).contains(new NodeId("n5"));
+        }
+    }
+
+    @Test
     void moreWalGoesBeforePriority() {
         configure("n3", 101, -1);
         leaveBehind("n3");

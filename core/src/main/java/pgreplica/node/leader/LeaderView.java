@@ -83,7 +83,7 @@ public final class LeaderView implements View {
     @Override
     public Optional<NodeId> relief() {
         boolean waited = Primary.servesHere(turn) && Quorum.awaitsReliefFor(turn, reliefPatience(turn));
-        return waited ? bestOther(turn) : Optional.empty();
+        return waited ? Candidates.bestOther(turn) : Optional.empty();
     }
 
     @Override
@@ -156,7 +156,7 @@ public final class LeaderView implements View {
         if (last.isEmpty() || last.get().equals(turn.self())) return Optional.empty();
         var reports = Reports.of(turn);
         var report = reports.get(last.get());
-        if (report == null || !mayLead(turn, last.get(), report)) return Optional.empty();
+        if (report == null || !Candidates.mayLead(turn, last.get(), report)) return Optional.empty();
         reports.put(turn.self(), OwnData.report(turn));
         // If another node has more WAL, that may have been acknowledged: then an operator decides.
         for (var other : reports.values()) {
@@ -190,7 +190,7 @@ public final class LeaderView implements View {
 
     @Override
     public Optional<String> selfObstacle() {
-        return selfObstacle(turn, OwnData.report(turn));
+        return Candidates.selfObstacle(turn, OwnData.report(turn));
     }
 
     /**
@@ -237,7 +237,7 @@ public final class LeaderView implements View {
 
     @Override
     public Optional<NodeId> better() {
-        return best(turn, Reports.of(turn), OwnData.report(turn), true);
+        return Candidates.best(turn, Reports.of(turn), OwnData.report(turn), true);
     }
 
     /**
@@ -246,7 +246,7 @@ public final class LeaderView implements View {
     @Override
     public Optional<NodeId> successor() {
         var better = better();
-        return better.isPresent() ? better : bestOther(turn);
+        return better.isPresent() ? better : Candidates.bestOther(turn);
     }
 
     @Override
@@ -254,7 +254,7 @@ public final class LeaderView implements View {
         var own = OwnData.report(turn);
         for (var report : Reports.of(turn).entrySet()) {
             boolean more = own.isValid() && report.getValue().compareProgress(own) > 0;
-            if (more && mayLead(turn, report.getKey(), report.getValue())) return true;
+            if (more && Candidates.mayLead(turn, report.getKey(), report.getValue())) return true;
         }
         return false;
     }
@@ -394,7 +394,7 @@ public final class LeaderView implements View {
         boolean spokeNow = turn.now - peer.heardAtMillis() < turn.settings.reportPatienceMillis();
         if (reported || !spokeNow || said.phase() != Phase.STANDBY || said.data() != DataCondition.OURS) return false;
         var likely = new WalReport("", said.incarnation(), said.timeline(), said.flushed(), said.endProven(), false);
-        return isBetter(turn, node, likely, OwnData.report(turn));
+        return Candidates.isBetter(turn, node, likely, OwnData.report(turn));
     }
 
     private static boolean isRecovering(Phase phase, boolean endKnown) {
@@ -425,70 +425,5 @@ public final class LeaderView implements View {
         return last.node().equals(former.node()) && last.node().equals(first.node())
                 && last.atMillis() - former.atMillis() < CRASHES_APART_MILLIS + turn.settings.crashRestartGraceMillis()
                 && turn.wallClockMillis() - last.atMillis() < CRASHES_APART_MILLIS;
-    }
-
-    private static Optional<String> selfObstacle(Turn turn, WalReport own) {
-        if (turn.settings.beforeStart()) return Optional.of("Postgres is down here for a rewind or clone");
-        if (turn.settings.priority() == 0) return Optional.of("its priority is 0: it is never primary");
-        if (turn.operation.restarting()) return Optional.of("its Postgres is being restarted");
-        if (!turn.observed.isPrimary() && turn.observed.fails()) return Optional.of(turn.observed.failure());
-        if (!own.isValid()) return Optional.of(own.voidReason());
-        var collation = Collations.obstacle(turn);
-        if (collation.isPresent()) return collation;
-        if (OldData.isOld(turn, own)) return Optional.of("it lacks WAL that the last primary is known to have had");
-        return Reports.isOutside(turn, turn.self(), own)
-                ? Optional.of("its data is not in the sync set (" + turn.cluster.sync() + ")")
-                : Optional.empty();
-    }
-
-    private static boolean mayLead(Turn turn, NodeId node, WalReport report) {
-        if (!report.isValid() || Reports.isOutside(turn, node, report)) return false;
-        if (turn.vacancy.tried().contains(node)) return false;
-        if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
-        if (Collations.isHeldBack(turn, node) || OldData.isOld(turn, report)) return false;
-        var status = turn.peer(node).status();
-        return status.isEmpty() || status.get().priority() > 0;
-    }
-
-    /** The node that would lead if this one did not, even if it has less WAL. */
-    static Optional<NodeId> bestOther(Turn turn) {
-        return best(turn, Reports.of(turn), OwnData.report(turn), false);
-    }
-
-    /** The node with the most WAL; with {@code betterOnly}, only if it is better than this one. */
-    private static Optional<NodeId> best(Turn turn, SortedMap<NodeId, WalReport> reports, WalReport own,
-            boolean betterOnly) {
-        Optional<NodeId> best = Optional.empty();
-        for (var entry : reports.entrySet()) {
-            var node = entry.getKey();
-            if (!mayLead(turn, node, entry.getValue())) continue;
-            if (betterOnly && !isBetter(turn, node, entry.getValue(), own)) continue;
-            boolean first = best.isEmpty();
-            if (first || entry.getValue().compareProgress(reports.get(best.get())) > 0) best = Optional.of(node);
-        }
-        return best;
-    }
-
-    /**
-     * Only a strictly better node is worth another election, or leadership would go round in circles. A node that was
-     * told to take over keeps leadership, unless a standby has more WAL (B8, P4).
-     */
-    private static boolean isBetter(Turn turn, NodeId node, WalReport report, WalReport own) {
-        if (!own.isValid()) return false;
-        int progress = report.compareProgress(own);
-        // A primary that handed over may have more, written behind its closed fence. A standby with more WAL was passed
-        // over only because it could not lead for a moment.
-        if (turn.leadership.toldToLead()) return progress > 0 && !report.primary();
-        if (progress != 0) return progress > 0;
-        if (turn.cluster.paused()) return false; // With equal WAL the primary keeps its place.
-        if (report.primary() != own.primary()) return report.primary();
-        // A server whose promotion hangs would be asked again for its priority at each election.
-        if (Primary.isPromotedInVain(turn, node)) return false;
-        var status = turn.peer(node).status();
-        if (status.isEmpty()) return false;
-        int priority = status.get().priority();
-        if (priority != turn.settings.priority()) return priority > turn.settings.priority();
-        // A promotion waits for the replay of all WAL.
-        return status.get().replayed().bytesAfter(turn.observed.replayed()) > turn.settings.nearBytes();
     }
 }

@@ -57,7 +57,7 @@ public final class SyncSetChange {
         var sync = turn.cluster.sync();
         boolean starved = Quorum.answering(turn, sync) < sync.standbys();
         boolean deaf = sync.waits() && !Quorum.isReady(turn);
-        boolean relief = (starved || deaf) && LeaderView.bestOther(turn).isPresent();
+        boolean relief = (starved || deaf) && Candidates.bestOther(turn).isPresent();
         turn.syncing = syncing.withStarvedSince(since(turn, starved, syncing.starvedSinceMillis()),
                 since(turn, relief, syncing.reliefSinceMillis()));
     }
