@@ -194,6 +194,7 @@ final class StateCodec {
         out.i64(leadership.appointedMillis());
         out.bool(leadership.recordingFork());
         out.bool(leadership.lossAllowed());
+        out.bool(leadership.lossAccepted());
     }
 
     private static void writeVacancy(ByteWriter out, Vacancy vacancy) {

@@ -1,6 +1,7 @@
 package pgreplica.codec;
 
 import java.util.List;
+import pgreplica.base.Term;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 
@@ -9,7 +10,7 @@ final class Goldens150 {
     private Goldens150() {}
 
     static List<Golden> all() {
-        return List.of();
+        return List.of(message("loss-accepted", new PeerMessage.LossAccepted(new Term(7))));
     }
 
     static Golden message(String name, PeerMessage message) {

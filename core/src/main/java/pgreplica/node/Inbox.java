@@ -68,6 +68,7 @@ final class Inbox {
             case PeerMessage.RestartServer(var startedMillis) -> RollingRestart.obey(turn, from, startedMillis);
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
+            case PeerMessage.LossAccepted(var term) -> Leading.lossAccepted(turn, term);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
             case PeerMessage.AnswersLate(var millis) -> Overloads.answersLate(turn, millis);
             case PeerMessage.CommitsEnd commits -> LastCommit.heard(turn, commits);
@@ -84,6 +85,7 @@ final class Inbox {
         if (message instanceof Message.TimeoutNow(var term, _) && term.equals(turn.term())) {
             Leading.toldToLead(turn, from.node(), term.next());
         }
+        if (message instanceof Message.VoteRequest) LastCommit.tellCandidate(turn, from.node());
         Consensus.feed(turn, new Input.Received(from, SlowDisk.pass(turn, from, message)));
     }
 

@@ -188,7 +188,8 @@ class LeaderViewTest {
     void aNodeThatWasToldToTakeOverPassesLeadershipOnAndNotBack() {
         leaveBehind("n2");
         leaveBehind("n3");
-        assertThat(outlook("n2", turn -> turn.leadership = turn.leadership.leading(cluster.now, true)).successor())
+        assertThat(outlook("n2",
+                turn -> turn.leadership = turn.leadership.leading(cluster.now, true).accepting(true)).successor())
                 .contains(new NodeId("n3"));
     }
 

@@ -99,7 +99,16 @@ class OldDataTest {
     }
 
     @Test
-    void aWitnessThatLeadsSaysWhy() {
+    void aWitnessLeavesItToTheStandbyToSayWhy() {
+        cluster.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
+        Elections.letWin(cluster, "n3");
+        loseThePrimaryLongAfterItsStreams();
+        assertThat(whyNoPrimary("n3")).contains("the leader n2 says: rule 95", "n2 has less");
+    }
+
+    @Test
+    void aWitnessThatLeadsAnOlderStandbySaysWhy() {
+        cluster.inside("n2", turn -> turn.settings = FenceTest.ofRelease("1.4.0", turn.settings));
         cluster.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
         cluster.loses = (from, sent) -> from.equals(N2) && SmallCluster.isCandidacy(sent);
         loseThePrimaryLongAfterItsStreams();

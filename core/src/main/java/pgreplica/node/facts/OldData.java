@@ -24,6 +24,19 @@ import pgreplica.raft.Payload;
 public final class OldData {
     private OldData() {}
 
+    /**
+     * Whether this node, as the leader, hands over without applying its own limits of data loss. It is never promoted,
+     * so its settings are not compared with those of the others, and a witness takes no shared ones. A successor of a
+     * release before 1.5.0 relies on the leader.
+     */
+    public static boolean isJudgedBySuccessor(Turn turn) {
+        if (!turn.settings.witness() && turn.settings.priority() > 0) return false;
+        for (var node : Membership.standbys(turn)) {
+            if (Membership.answers(turn, node) && turn.peer(node).runsBefore("1.5.0")) return false;
+        }
+        return !Primary.isLatest(turn, turn.self());
+    }
+
     /** Whether the report ends before the WAL that the Raft log requires. */
     public static boolean isOld(Turn turn, WalReport report) {
         var required = turn.cluster.required();
@@ -191,6 +204,14 @@ public final class OldData {
     public static Action.Remember memory(Turn turn) {
         var followed = turn.overload.postponed().isEmpty() ? turn.server.followed() : Timeline.NONE;
         return new Action.Remember(followed, turn.server.commits().timeline(), turn.server.commits().end());
+    }
+
+    /** Whether this node has followed that timeline, or another one that tells it the last commit that it heard of. */
+    public static boolean isFollowerHeard(Turn turn, Timeline timeline) {
+        for (var node : reports(turn).keySet()) {
+            if (!turn.peer(node).runsBefore("1.4.0") && hasFollowed(turn, node, timeline)) return true;
+        }
+        return false;
     }
 
     /** An older release does not say, and would not wait itself. */

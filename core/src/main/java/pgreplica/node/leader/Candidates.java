@@ -36,9 +36,13 @@ final class Candidates {
         if (!report.isValid() || Reports.isOutside(turn, node, report)) return false;
         if (turn.vacancy.tried().contains(node)) return false;
         if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
-        if (Collations.isHeldBack(turn, node) || OldData.isOld(turn, report)) return false;
+        if (Collations.isHeldBack(turn, node) || isTooOld(turn, report)) return false;
         var status = turn.peer(node).status();
         return status.isEmpty() || status.get().priority() > 0;
+    }
+
+    private static boolean isTooOld(Turn turn, WalReport report) {
+        return OldData.isOld(turn, report) && !OldData.isJudgedBySuccessor(turn);
     }
 
     /** The node that would lead if this one did not, even if it has less WAL. */
@@ -82,7 +86,8 @@ final class Candidates {
         int progress = report.compareProgress(own);
         // A primary that handed over may have more, written behind its closed fence. A standby with more WAL was passed
         // over only because it could not lead for a moment.
-        if (turn.leadership.toldToLead()) return progress > 0 && !report.primary();
+        boolean handedOver = report.primary() && turn.leadership.lossAccepted();
+        if (turn.leadership.toldToLead()) return progress > 0 && !handedOver;
         if (progress != 0) return progress > 0;
         if (turn.cluster.paused()) return false; // With equal WAL the primary keeps its place.
         if (report.primary() != own.primary()) return report.primary();

@@ -130,7 +130,7 @@ public final class LeaderView implements View {
 
     @Override
     public Optional<NodeId> recoveringPrimary() {
-        return recovering(turn);
+        return OldData.isJudgedBySuccessor(turn) ? Optional.empty() : recovering(turn);
     }
 
     @Override
@@ -230,7 +230,7 @@ public final class LeaderView implements View {
     @Override
     public Optional<NodeId> awaitedPrimary() {
         boolean decided = turn.cluster.sync().waits() || turn.cluster.following() != Following.NO
-                || turn.leadership.toldToLead() || turn.leadership.lossAllowed();
+                || turn.leadership.toldToLead() || turn.leadership.lossAllowed() || OldData.isJudgedBySuccessor(turn);
         boolean waited = turn.now - turn.leadership.sinceMillis() >= turn.settings.lastPrimaryWaitMillis();
         return decided || waited ? Optional.empty() : OldData.unheardPrimary(turn);
     }
@@ -283,15 +283,17 @@ public final class LeaderView implements View {
     }
 
     /**
-     * A node that was told to take over does not check the loss again: the leader before it has, or was a primary that
-     * still ran. The exception is a leader that handed over because its own promotion did not end.
+     * A node that was told to take over applies its own limit to the loss that it knows of, unless that loss was
+     * accepted. For the rest it relies on the leader before it, except on one whose own promotion did not end.
      */
     @Override
     public boolean lossAllowed() {
         long most = turn.settings.maxFailoverLagBytes();
+        if (most < 0 || turn.cluster.sync().waits() || OldData.isJudgedBySuccessor(turn)) return true;
+        boolean told = turn.leadership.toldToLead() && turn.vacancy.tried().isEmpty();
         boolean judged = turn.cluster.following() == Following.ENDS || turn.leadership.lossAllowed()
-                || turn.leadership.toldToLead() && turn.vacancy.tried().isEmpty();
-        return most < 0 || turn.cluster.sync().waits() || judged || isLossKnown() && lossBytes() <= most;
+                || told && turn.leadership.lossAccepted();
+        return judged || (told || isLossKnown()) && lossBytes() <= most;
     }
 
     /**
@@ -301,7 +303,7 @@ public final class LeaderView implements View {
         var primary = Primary.last(turn);
         if (primary.isEmpty() || OldData.endOfStopped(turn, primary.get()).isPresent()) return true;
         var node = primary.get().node();
-        boolean followed = !primary.get().timeline().isAfter(turn.server.followed());
+        boolean followed = OldData.isFollowerHeard(turn, primary.get().timeline());
         var end = followed ? knownEndOf(primary.get()) : Primary.lastKnownEndOf(turn, primary.get());
         return node.equals(turn.self()) || turn.cluster.removed().contains(node) || end.isAfter(Lsn.ZERO);
     }

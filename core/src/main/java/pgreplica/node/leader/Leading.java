@@ -11,6 +11,7 @@ import pgreplica.cluster.Following;
 import pgreplica.failover.Decision;
 import pgreplica.failover.Rule;
 import pgreplica.failover.View;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
@@ -20,6 +21,7 @@ import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.WalComparison;
 import pgreplica.node.state.Leadership;
@@ -64,11 +66,33 @@ public final class Leading {
 
     /** The leader of the term before asks this node to take over. */
     public static void toldToLead(Turn turn, NodeId by, Term next) {
-        begin(turn, next, true);
+        boolean accepted = turn.leadership.lossAccepted() || vouchesForLoss(turn, by);
+        // After a leader that has applied no limits, this node decides as if it had won the election itself.
+        begin(turn, next, accepted || turn.cluster.paused() || !onlyPassesOn(turn, by));
+        turn.leadership = turn.leadership.accepting(accepted);
         // A leader whose promotion did not end is not handed leadership again at once, whatever WAL it has.
         boolean inVain = Primary.isPromotedInVain(turn, by);
         forgetFormerVacancy(turn);
         if (inVain) noteTried(turn, by);
+    }
+
+    /** The other side of {@link OldData#isJudgedBySuccessor}. */
+    private static boolean onlyPassesOn(Turn turn, NodeId leader) {
+        var peer = turn.peer(leader);
+        boolean neverPrimary = peer.isWitness() || peer.status().filter(said -> said.priority() > 0).isEmpty();
+        return neverPrimary && !Primary.isLatest(turn, leader);
+    }
+
+    /** A running primary knows the loss best. A release before 1.5.0 does not say that an operator has accepted it. */
+    private static boolean vouchesForLoss(Turn turn, NodeId leader) {
+        var peer = turn.peer(leader);
+        if (peer.runsBefore("1.5.0")) return !peer.isWitness();
+        return Primary.isLatest(turn, leader) && peer.status()
+                .filter(said -> said.phase() == Phase.STARTING || said.phase() == Phase.STANDBY).isEmpty();
+    }
+
+    public static void lossAccepted(Turn turn, Term term) {
+        if (term.equals(turn.term())) turn.leadership = turn.leadership.accepting(true);
     }
 
     public static void noteTried(Turn turn, NodeId node) {
@@ -129,6 +153,10 @@ public final class Leading {
         if (voter.isEmpty() || turn.raft.handover().isPresent()) return;
         noteTried(turn, target);
         turn.log("handing leadership to " + target);
+        boolean accepted = turn.leadership.lossAllowed()
+                || turn.leadership.toldToLead() && turn.leadership.lossAccepted();
+        if (accepted && !turn.peer(target).runsBefore("1.5.0"))
+            turn.send(target, new PeerMessage.LossAccepted(turn.term()));
         // A leader whose fence is closed gives its lease up, too, so that the next leader need not wait for its end.
         Consensus.feed(turn, new Input.Transfer(voter.get(), turn.fence.untilMillis() == 0));
     }

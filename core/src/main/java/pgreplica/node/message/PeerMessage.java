@@ -59,6 +59,9 @@ public sealed interface PeerMessage {
     /** The leader prepares a handover that waits for the receiver's replay. Repeated for as long as it does. */
     record CatchUp() implements PeerMessage {}
 
+    /** The leader of {@code term} is about to hand over, and {@code max_failover_lag} is not to stop the receiver. */
+    record LossAccepted(Term term) implements PeerMessage {}
+
     /** A primary was overloaded. For {@code forMillis} more, the sender bears so long a silence of the leader. */
     record Overloaded(long silenceMillis, long forMillis) implements PeerMessage {}
 

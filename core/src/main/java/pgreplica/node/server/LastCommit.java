@@ -35,6 +35,11 @@ public final class LastCommit {
         if (!turn.server.commits().equals(CommitsEnd.UNKNOWN)) turn.send(node, turn.server.commits());
     }
 
+    /** This node may have heard the primary for longer than the candidate, which measures its loss by that. */
+    public static void tellCandidate(Turn turn, NodeId node) {
+        if (turn.settings.maxFailoverLagBytes() >= 0 || OldData.isJudgedBySuccessor(turn)) tell(turn, node);
+    }
+
     public static void heard(Turn turn, CommitsEnd commits) {
         if (!commits.isAfter(turn.server.commits())) return;
         turn.server = turn.server.with(turn.server.writes(), commits);

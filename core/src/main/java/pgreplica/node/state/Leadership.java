@@ -11,34 +11,41 @@ import pgreplica.base.Term;
  * @param appointing      this node proposed a reservation in this term: it appoints once
  * @param lossAllowed     an operator accepts that acknowledged commits may be lost, and waits for the answer
  * @param appointedMillis when it proposed that reservation; 0 before
+ * @param lossAccepted    a running primary or an operator has accepted what a handover to this node loses
  */
 public record Leadership(Term term, long sinceMillis, boolean toldToLead, int rule, String ruleText, boolean appointing,
-        boolean recordingFork, boolean lossAllowed, long appointedMillis) {
+        boolean recordingFork, boolean lossAllowed, long appointedMillis, boolean lossAccepted) {
     public static Leadership of(Term term, boolean toldToLead) {
-        return new Leadership(term, 0, toldToLead, 0, "", false, false, false, 0);
+        return new Leadership(term, 0, toldToLead, 0, "", false, false, false, 0, false);
     }
 
     public Leadership leading(long since, boolean told) {
         return new Leadership(term, since, told, rule, ruleText, appointing, recordingFork, lossAllowed,
-                appointedMillis);
+                appointedMillis, lossAccepted);
     }
 
     public Leadership withRule(int id, String text) {
         return new Leadership(term, sinceMillis, toldToLead, id, text, appointing, recordingFork, lossAllowed,
-                appointedMillis);
+                appointedMillis, lossAccepted);
     }
 
     public Leadership proposing(boolean appointment, boolean fork) {
         return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointment, fork, lossAllowed,
-                appointedMillis);
+                appointedMillis, lossAccepted);
     }
 
     public Leadership appointedAt(long now) {
-        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, true, false, lossAllowed, now);
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, true, false, lossAllowed, now,
+                lossAccepted);
     }
 
     public Leadership allowing(boolean loss) {
         return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, loss,
-                appointedMillis);
+                appointedMillis, lossAccepted);
+    }
+
+    public Leadership accepting(boolean loss) {
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, lossAllowed,
+                appointedMillis, loss);
     }
 }

@@ -1,0 +1,123 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
+
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.server.LastCommit;
+
+/** The limits of the node that is promoted hold, whichever node wins the election (P4). */
+class LossLimitsTest {
+    private static final int LAG = 1000;
+
+    private final SmallCluster cluster = new SmallCluster(3);
+
+    /** n3 is a witness that sets no limit and waits for nothing. */
+    private void withWitness(String elected, long maxLag) {
+        cluster.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
+        start(elected, maxLag);
+    }
+
+    private void start(String elected, long maxLag) {
+        cluster.give("n2", new Event.FailoverConfigured(200, 20_000, maxLag, 20_000));
+        cluster.give("n3", new Event.FailoverConfigured(100, 0, -1, 0));
+        cluster.run(8000);
+        Elections.letWin(cluster, elected);
+    }
+
+    private void losePrimaryAfterLag(long millis) {
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = true;
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + LAG);
+        cluster.run(millis);
+        cluster.kill("n1");
+    }
+
+    private void primaryAfter(long millis, String expected) {
+        cluster.run(millis);
+        assertThat(cluster.open().map(NodeId::name).orElse("none")).as(() -> String.join("\n", cluster.log))
+                .isEqualTo(expected);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"n2", "n3"})
+    void aLossAboveTheLimitNeedsAnOperator(String elected) {
+        withWitness(elected, LAG - 1);
+        losePrimaryAfterLag(1000);
+        primaryAfter(30_000, "none");
+        cluster.give("n3", request(1, "failover", "allow_loss"));
+        primaryAfter(2000, "n2");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"n2", "n3"})
+    void anAbsentStandbyMayLackAsMuchAsItsLimit(String elected) {
+        withWitness(elected, LAG);
+        losePrimaryAfterLag(8000);
+        assertThat(cluster.member("n3").state.cluster().required()).isPresent();
+        primaryAfter(4000, "n2");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"n2", "n3"})
+    void theLastPrimaryIsWaitedForOnce(String elected) {
+        withWitness(elected, -1);
+        cluster.kill("n1");
+        cluster.start("n2");
+        cluster.start("n3");
+        primaryAfter(19_000, "none");
+        primaryAfter(6000, "n2");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"n2", "n3"})
+    void aCrashedPrimaryHasItsGraceOnce(String elected) {
+        withWitness(elected, -1);
+        cluster.crash("n1");
+        primaryAfter(19_000, "none");
+        primaryAfter(6000, "n2");
+    }
+
+    @Test
+    void commitsThatOnlyTheWitnessHasHeardOfCount() {
+        withWitness("n2", LAG - 1);
+        var primary = cluster.member("n1");
+        var commits = new PeerMessage.CommitsEnd(primary.timeline, new Lsn(primary.end.value() + LAG));
+        cluster.inside("n3", turn -> LastCommit.heard(turn, commits));
+        cluster.kill("n1");
+        primaryAfter(6000, "none");
+    }
+
+    @Test
+    void aWitnessOfAnOlderReleaseIsNotReliedOn() {
+        cluster.inside("n3", turn -> turn.settings = FenceTest.ofRelease("1.4.0", turn.settings));
+        withWitness("n3", LAG - 1);
+        losePrimaryAfterLag(1000);
+        primaryAfter(6000, "none");
+    }
+
+    @Test
+    void aStandbyWithoutALimitDoesNotLiftThatOfItsSuccessor() {
+        start("n3", LAG - 1);
+        losePrimaryAfterLag(1000);
+        primaryAfter(6000, "none");
+        cluster.restartWorker("n1");
+        primaryAfter(4000, "n1");
+    }
+
+    @Test
+    void anAllowedLossIsPassedOnWithLeadership() {
+        start("n3", LAG - 1);
+        cluster.give("n3", new Event.FailoverConfigured(100, 0, LAG - 1, 0));
+        losePrimaryAfterLag(1000);
+        primaryAfter(6000, "none");
+        cluster.give("n3", request(1, "failover", "allow_loss"));
+        primaryAfter(2000, "n2");
+    }
+}
