@@ -20,6 +20,9 @@ extern PGDLLEXPORT void pgr_http_main(Datum argument);
 /* http/listen.c: whether pg_replica.http_listen names an address and a port. */
 extern bool pgr_http_listen_is_valid(const char *value);
 
+/* Whether this server could listen with that value instead of the present one.  errno says why not. */
+extern bool pgr_http_can_listen(const char *value);
+
 /*
  * Tries to listen where it does not yet, and returns when to try again, or
  * PG_INT64_MAX.  A new listener is added to the epoll set with its number.

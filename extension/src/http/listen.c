@@ -55,6 +55,27 @@ pgr_http_listen_is_valid(const char *value)
 	return read_setting(value, unused) > 0;
 }
 
+bool
+pgr_http_can_listen(const char *value)
+{
+	PgrListener tried[PGR_HTTP_ADDRESSES];
+	const PgrListener *failed;
+	int n = read_setting(value, tried);
+	bool keeps_port = n > 0 && pgr_http_listen_is_valid(pgr_http_listen_at) &&
+					  atoi(strrchr(value, ':') + 1) == atoi(strrchr(pgr_http_listen_at, ':') + 1);
+	bool listens;
+
+	/* This server holds its present port, so then only the address is tried. */
+	for (int i = 0; keeps_port && i < n; i++)
+		pgr_socket_with_port(&tried[i].address, 0);
+	listens = pgr_socket_listen(tried, n, &failed);
+	for (int i = 0; i < n; i++)
+		if (tried[i].fd >= 0)
+			close(tried[i].fd);
+	errno = failed != NULL ? failed->error : EADDRNOTAVAIL;
+	return listens;
+}
+
 static void
 complain(int64 now, int error)
 {

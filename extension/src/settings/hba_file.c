@@ -11,12 +11,14 @@
 #include <sys/stat.h>
 
 #include "lib/stringinfo.h"
+#include "utils/builtins.h"
 #include "utils/guc.h"
 
 #include "base/files.h"
 #include "base/own_session.h"
 #include "settings/auto_conf.h"
 #include "settings/hba_file.h"
+#include "settings/hba_history.h"
 #include "settings/settings.h"
 
 #define SIZE_LIMIT (1024 * 1024)
@@ -30,6 +32,14 @@
 	" AND $1 = ANY (user_name) HAVING bool_or('replication' = ANY (database))"                             \
 	" AND bool_or(database && '{all," PGR_DATABASE "}')"                                                   \
 	" AND bool_and((to_jsonb(r) ->> 'file_name' = current_setting('hba_file')) IS NOT FALSE)"
+
+/* Whether the database and the user of one of the rules $1 can be those of a node.  %s is the replication user. */
+#define MAY_MATCH_NODES                                                                                       \
+	"SELECT 'yes' FROM regexp_matches($1, '(?n)^[ \t]*host[a-z]*[ \t]+([^ \t]+)[ \t]*([^ \t]*)', 'g') field"  \
+	" WHERE field[1] || field[2] ~ '[^[:alnum:]_]' OR field[1] IN ('all', 'replication', '" PGR_DATABASE "')" \
+	" AND field[2] IN ('all', %s)"
+
+#define FIRST_INVALID_LINE "SELECT min(line_number) FROM pg_hba_file_rules WHERE type IS NULL"
 
 char *
 pgr_hba_read(void)
@@ -72,12 +82,18 @@ pgr_hba_has_block(const char *text, Oid table)
 	return begin != NULL && atooid(begin + strlen(BLOCK_BEGIN)) == table;
 }
 
+static bool
+is_end_mark(const char *line)
+{
+	return strncmp(line + strspn(line, " \t"), BLOCK_END, strlen(BLOCK_END)) == 0;
+}
+
 /* Behind the line that ends the block.  Release 1.3.0 has accepted the mark as a comment after a rule, too. */
 static const char *
 end_of_block(const char *begin)
 {
 	for (const char *line = begin; *line != '\0'; line += pgr_hba_line_length(line))
-		if (strncmp(line + strspn(line, " \t"), BLOCK_END, strlen(BLOCK_END)) == 0)
+		if (is_end_mark(line))
 			return line + pgr_hba_line_length(line);
 	return NULL;
 }
@@ -133,15 +149,116 @@ place_of_new_block(const char *text)
 	return text + pgr_hba_line_length(text);
 }
 
+static int
+count_newlines(const char *from, const char *to)
+{
+	int n = 0;
+
+	for (; from < to; from++)
+		n += *from == '\n';
+	return n;
+}
+
+static bool
+has_rule(const char *text, const char *type)
+{
+	for (; *text != '\0'; text += pgr_hba_line_length(text))
+		if (strncmp(text + strspn(text, " \t\r"), type, strlen(type)) == 0)
+			return true;
+	return false;
+}
+
+/* A tool that sorts the file leaves both marks, in any order, with no rule between them. */
+static bool
+has_empty_block(const char *text)
+{
+	return strstr(text, BLOCK_BEGIN) != NULL && end_of_block(text) != NULL && !has_rule(pgr_hba_block(text), "host");
+}
+
+/*
+ * Removes the empty block, and the lines "moved" that have its rules.  The new block takes the place of the first of
+ * them, so that no other rule comes to win over a shared one; but it must not win over the rules for the nodes.
+ */
+static char *
+with_block_restored(const char *text, char *moved, const char *block)
+{
+	const char *begin = strstr(text, BLOCK_BEGIN);
+	const char *end = begin + Max(strlen(pgr_hba_block(text)), pgr_hba_line_length(begin));
+	long next_moved = strtol(moved, &moved, 10);
+	long first_moved = next_moved;
+	bool follows_nodes =
+		first_moved == 0 ||
+		pgr_session_value(psprintf(MAY_MATCH_NODES, quote_literal_cstr(pgr_replication_user)), block) != NULL;
+	const char *earliest = follows_nodes ? place_of_new_block(text) : text;
+	StringInfoData result;
+	int number = 1;
+
+	initStringInfo(&result);
+	for (const char *line = text, *next; *line != '\0'; number += count_newlines(line, next), line = next)
+	{
+		next = line + pgr_hba_line_length(line);
+		if (number >= first_moved && line >= earliest)
+		{
+			appendStringInfoString(&result, block);
+			block = "";
+		}
+		if (number == next_moved)
+			next_moved = strtol(moved, &moved, 10);
+		else if ((next <= begin || line >= end) && !is_end_mark(line))
+			appendBinaryStringInfo(&result, line, next - line);
+	}
+	appendStringInfoString(&result, block);
+	return result.data;
+}
+
 char *
 pgr_hba_with_block(const char *text, Oid table, const char *rules)
 {
 	const char *begin = strstr(text, BLOCK_BEGIN);
 	const char *end = begin == NULL ? NULL : end_of_block(begin);
+	const char *block = rules == NULL ? "" : block_of(table, rules);
 
+	if (has_empty_block(text))
+	{
+		char *moved = pgr_hba_history_shared_lines();
+
+		if (moved != NULL || end == NULL)
+			return with_block_restored(text, moved != NULL ? moved : "", block);
+	}
 	if (begin == NULL)
 		begin = end = place_of_new_block(text);
 	else if (end == NULL)
 		ereport(ERROR, (errmsg("the line \"%s\" is missing in \"%s\"", BLOCK_END, HbaFileName)));
-	return psprintf("%.*s%s%s", (int) (begin - text), text, rules == NULL ? "" : block_of(table, rules), end);
+	return psprintf("%.*s%s%s", (int) (begin - text), text, block, end);
+}
+
+void
+pgr_hba_record_block(const char *text)
+{
+	const char *begin = strstr(text, BLOCK_BEGIN);
+	const char *end = begin == NULL ? NULL : end_of_block(begin);
+
+	if (strcmp(text, pgr_hba_read()) != 0)
+		return;
+	if (end == NULL)
+		pgr_hba_history_record(0, 0);
+	else
+		pgr_hba_history_record(count_newlines(text, begin) + 1, count_newlines(text, end));
+}
+
+char *
+pgr_hba_obstacle(const char *text)
+{
+	char *lines = pgr_session_value(FIRST_INVALID_LINE, NULL);
+
+	if (lines != NULL)
+		return psprintf("the server keeps its former rules, because line %s is invalid; see pg_hba_file_rules", lines);
+	if ((lines = pgr_hba_history_revoked_lines()) != NULL)
+		return psprintf(
+			"a rule that is no longer shared still applies, because \"%s\" has it outside the shared block; "
+			"to revoke it, remove line %.200s and reload",
+			HbaFileName, lines);
+	if (has_rule(pgr_hba_block(text), "hostssl") && strcmp(GetConfigOption("ssl", false, false), "on") != 0)
+		return "\"hostssl\" rules match no connection until you set ssl = on";
+	return NULL;
 }

@@ -41,14 +41,17 @@
 #include "restart/trial.h"
 #include "settings/auto_conf.h"
 #include "settings/hba_file.h"
-#include "settings/raised.h"
 #include "shared_settings/mapping_access.h"
 #include "shared_settings/shared_settings.h"
+#include "shared_settings/shared_values.h"
 #include "state/facts.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
 
 #define HBA "pg_hba.conf"
+
+/* The answer for a change that was made, and does not have its full effect. */
+#define NEEDS_ATTENTION "needs attention"
 
 /* Whoever chooses the rows can run programs, and a role with CREATE on the schema can make a relation of this name. */
 #define TRUSTED_TABLE                                                                                  \
@@ -59,28 +62,17 @@
 #define REPLACED_TABLE \
 	"SELECT srvversion FROM pg_foreign_server WHERE srvname = 'pg_replica_settings' AND srvowner = 10"
 
-/* $2 are the names that were written here.  One without a row gets the value NULL. */
-#define ROWS                                                                                                 \
-	"SELECT DISTINCT ON (name) name, value FROM (SELECT name, node, value FROM pg_replica.settings"          \
-	" WHERE node IN ('', $1) UNION ALL SELECT string_to_table($2, ' '), NULL, NULL) wanted WHERE name <> ''" \
-	" ORDER BY name, node DESC NULLS LAST"
-
-/* They identify one server, or cannot be tested before a start. */
-#define NEVER_SHARED                                                                                       \
-	"SELECT 'yes' WHERE $1 ~ '^(port|data_directory|(config|hba|ident|external_pid)_file|unix_socket_.*"   \
-	"|(dynamic_)?shared_memory_type|io_method|allow_alter_system|synchronous_standby_names|pg_replica_.*"  \
-	"|pg_replica[.](node_name|nodes|port|listen_addresses|state_dir|secret_file|passfile|replication_user" \
-	"|conninfo_options|witness|other_cluster|sync_generation|share_settings))$'"
-
-/* The trial runs without the data, so it sees no slots. */
-#define SLOT_IN_THE_WAY                                                                 \
-	"SELECT min(slot_name::text) FROM pg_replication_slots WHERE slot_type = 'logical'" \
-	" AND lower($1) <> 'logical' AND current_setting('server_version_num')::int < 190000"
+/*
+ * $2 are the names that were written here.  One without a row gets the value NULL.  If the user mapping of the view $3
+ * was dropped, the rows are lost and not revoked, so nothing changes.
+ */
+#define ROWS                                                                                                   \
+	"SELECT DISTINCT ON (name) name, value FROM (SELECT name, node, value FROM pg_replica.settings"            \
+	" WHERE node IN ('', $1) UNION ALL SELECT string_to_table($2, ' '), NULL, NULL) wanted WHERE name <> ''"   \
+	" AND (SELECT relkind = 'r' OR EXISTS (SELECT FROM pg_user_mappings WHERE srvname = 'pg_replica_settings'" \
+	" AND umuser = 0) FROM pg_class WHERE oid = $3) ORDER BY name, node DESC NULLS LAST"
 
 #define ASK_LIMIT_MS 30000
-
-/* Every process parses the value at each reload.  A much longer one stalls the node worker. */
-#define VALUE_LIMIT 16000
 
 /* A refusal can quote a long line, and all refusals are published in one page. */
 #define REFUSAL_LIMIT 1000
@@ -164,12 +156,11 @@ write_and_reload(const PgrNewSetting *settings, const char *hba)
 }
 
 static void
-try_and_write(Change *change, const PgrNewSetting *settings, const char *hba)
+try_and_write(Change *change, const PgrNewSetting *settings, const char *former_hba, const char *hba)
 {
 	ConfigVariable *present = pgr_auto_conf_read();
 	PgrNewSetting former[] = {{settings[0].name, pgr_conf_value(present, settings[0].name)},
 							  {PGR_SHARED_NAMES, pgr_conf_value(present, PGR_SHARED_NAMES)}};
-	char *former_hba = hba == NULL ? NULL : pgr_hba_read();
 	char *obstacle = pgr_trial_of_files(pgr_state_dir, pgr_auto_conf_text(present, settings, hba == NULL ? 2 : 0), hba);
 	PgrQuery query;
 	bool let_in;
@@ -180,52 +171,14 @@ try_and_write(Change *change, const PgrNewSetting *settings, const char *hba)
 	if (!let_in && strncmp(settings[0].name, "ssl", 3) == 0)
 		ereport(ERROR, (errmsg("TLS cannot be tested, because this server %s", query.problem)));
 	CHECK_FOR_INTERRUPTS();
+	if (hba != NULL && strcmp(former_hba, pgr_hba_read()) != 0)
+		ereport(ERROR, (errmsg("another program has just changed \"%s\"", HbaFileName)));
 	write_and_reload(settings, hba);
 	if (!let_in || pgr_connections_are_accepted(&query, pgr_config.self))
 		return;
 	write_and_reload(former, former_hba);
 	change->locks_out = true;
 	ereport(ERROR, (errmsg("the nodes could not log in with it: this server %s", query.problem)));
-}
-
-/* Besides invalid values, this refuses those that pass a start and make a standby or the archiver fail afterwards. */
-static void
-check_value(const char *name, const char *value)
-{
-	const char *rival = strcmp(name, "archive_command") == 0   ? "archive_library"
-						: strcmp(name, "archive_library") == 0 ? "archive_command"
-															   : NULL;
-	const char *its_value = rival != NULL ? pgr_conf_value(pgr_conf_files_read(), rival) : NULL;
-
-	if (strlen(value) > VALUE_LIMIT)
-		ereport(ERROR, (errmsg("a value must fit into %d kB", VALUE_LIMIT / 1000)));
-	(void) set_config_option(name, value, PGC_POSTMASTER, PGC_S_TEST, GUC_ACTION_SET, false, ERROR, false);
-	if (strcmp(name, "default_transaction_isolation") == 0 && pg_strcasecmp(value, "serializable") == 0)
-		ereport(ERROR, (errmsg("every query on a standby would fail"),
-						errhint("Use ALTER ROLE ... SET for the roles that connect only to the primary.")));
-	if (PG_VERSION_NUM >= 160000 && value[0] != '\0' && its_value != NULL && its_value[0] != '\0')
-		ereport(ERROR, (errmsg("nothing is archived while %s is set too; set that to '' first", rival)));
-}
-
-static void
-check_setting(const Change *change)
-{
-	char *slot;
-
-	if (pgr_session_value(NEVER_SHARED, change->name) != NULL ||
-		(GetConfigOptionFlags(change->name, true) & GUC_DISALLOW_IN_FILE) != 0)
-		ereport(ERROR, (errmsg("this setting cannot be shared; set it on each node")));
-	if (!pgr_settings_may_alter_system())
-		ereport(ERROR, (errmsg("allow_alter_system is off")));
-	if (change->value != NULL)
-		check_value(change->name, change->value);
-	if (strcmp(change->name, "wal_level") == 0 &&
-		(slot = pgr_session_value(SLOT_IN_THE_WAY, change->value != NULL ? change->value : "")) != NULL)
-		ereport(ERROR, (errmsg("logical replication slot \"%s\" has to be dropped first", slot)));
-	if (strcmp(change->name, "max_replication_slots") == 0 &&
-		atoi(pgr_session_value("SELECT count(*) FROM pg_replication_slots", NULL)) >
-			atoi(change->value != NULL ? change->value : "0") + pgr_raised_on_top(change->name))
-		ereport(ERROR, (errmsg("this server has more replication slots than that")));
 }
 
 static void
@@ -242,19 +195,27 @@ take(void *argument)
 		present = pgr_hba_read();
 		hba = pgr_hba_with_block(present, change->table, change->value);
 		if (strcmp(hba, present) == 0)
+		{
+			pgr_hba_record_block(hba);
 			return;
+		}
 	}
 	else if (listed != NULL && present != NULL && change->value != NULL && strcmp(present, change->value) == 0)
 		return;
+	else if (!pgr_settings_may_alter_system())
+		ereport(ERROR, (errmsg("allow_alter_system is off")));
 	else
-		check_setting(change);
+		pgr_shared_value_check(change->name, change->value);
 	if (!shares_settings)
 		ereport(ERROR, (errmsg("pg_replica.share_settings is off")));
 	if (listed != NULL)
 		names = psprintf("%.*s%s", (int) (listed - names), names, listed + 1 + strlen(change->name));
 	names = change->value == NULL ? psprintf("%u%s", change->table, names)
 								  : psprintf("%u%s%s ", change->table, names, change->name);
-	try_and_write(change, (PgrNewSetting[]){{change->name, change->value}, {PGR_SHARED_NAMES, names}}, hba);
+	try_and_write(change, (PgrNewSetting[]){{change->name, change->value}, {PGR_SHARED_NAMES, names}},
+				  hba != NULL ? present : NULL, hba);
+	if (hba != NULL)
+		pgr_hba_record_block(hba);
 	/* The statement may hold a password. */
 	ereport(LOG, (errmsg("pg_replica has applied the shared setting \"%s\"", change->name), errhidestmt(true),
 				  errhidecontext(true)));
@@ -270,9 +231,10 @@ changes_wanted(Oid table)
 	int level = pgr_session_secure_path();
 
 	/* Not "read_only": the snapshot must be newer than the lock. */
-	(void) SPI_execute_with_args(ROWS, 2, (Oid[]){TEXTOID, TEXTOID},
-								 (Datum[]){CStringGetTextDatum(pgr_node_name), CStringGetTextDatum(written)}, NULL,
-								 false, 0);
+	(void) SPI_execute_with_args(
+		ROWS, 3, (Oid[]){TEXTOID, TEXTOID, OIDOID},
+		(Datum[]){CStringGetTextDatum(pgr_node_name), CStringGetTextDatum(written), ObjectIdGetDatum(table)}, NULL,
+		false, 0);
 	AtEOXact_GUC(true, level);
 	for (uint64 row = 0; row < SPI_processed; row++)
 	{
@@ -394,22 +356,61 @@ ask_node(const char *name, const char *node, const char **answer)
 }
 
 static void
+answer_for_rules(bool is_shared, const char **answer)
+{
+	char *text = pgr_hba_read();
+	const char *obstacle;
+
+	/* Without a row, a block is left only if it names another table. */
+	if (!is_shared && *pgr_hba_block(text) != '\0')
+	{
+		answer[0] = "refused";
+		answer[1] = "its rules were shared before the extension was created again; set '' to remove them";
+		return;
+	}
+	if (!is_shared)
+		pgr_hba_record_block(text);
+	/* Another program may have given the file its present text, without a reload. */
+	(void) kill(PostmasterPid, SIGHUP);
+	obstacle = pgr_hba_obstacle(text);
+	answer[0] = obstacle != NULL ? NEEDS_ATTENTION : "in effect";
+	if (obstacle != NULL)
+		answer[1] = obstacle;
+	else if (pgr_hba_rejects_after_block(text))
+		answer[1] =
+			"the shared rules come before this node's own \"reject\" rules; move those above them if they must win";
+}
+
+static void
 apply_here(const char *name, const char **answer)
 {
 	char *refusal;
 
+	/* Only set() has changed the rows in this transaction, and an error takes that back. */
+	if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		pgr_shared_values_check_promotion(name);
 	pgr_shared_settings_apply(name);
+	/* NULL: the name is not shared.  Empty: it is, and the files have its value. */
 	refusal = pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), name);
-	/* Without a row, a block is left only if it names another table. */
-	if (refusal == NULL && strcmp(name, HBA) == 0 && *pgr_hba_block(pgr_hba_read()) != '\0')
-		refusal = "its rules were shared before the extension was created again; set '' to remove them";
-	answer[1] = refusal != NULL ? refusal : "";
-	/* Reading the view marks the settings that need a restart, in this process. */
-	(void) pgr_session_value("SELECT count(*) FROM pg_file_settings", NULL);
-	answer[0] = answer[1][0] != '\0' ? "refused" : strcmp(name, HBA) == 0 ? "in effect" : pgr_next_start_state_of(name);
-	if (answer[1][0] == '\0' && strcmp(name, HBA) == 0 && pgr_hba_rejects_after_block(pgr_hba_read()))
-		answer[1] =
-			"the shared rules come before this node's own \"reject\" rules; move those above them if they must win";
+	if (refusal != NULL && refusal[0] != '\0')
+	{
+		answer[0] = "refused";
+		answer[1] = refusal;
+	}
+	else if (strcmp(name, HBA) == 0)
+		answer_for_rules(refusal != NULL, answer);
+	else if (refusal == NULL && pgr_conf_value(pgr_auto_conf_read(), name) != NULL)
+	{
+		answer[0] = NEEDS_ATTENTION;
+		answer[1] = "postgresql.auto.conf keeps a value from ALTER SYSTEM, or one that was shared before the extension "
+					"was created again; to remove it, share a value and then NULL";
+	}
+	else
+	{
+		/* Reading the view marks the settings that need a restart, in this process. */
+		(void) pgr_session_value("SELECT count(*) FROM pg_file_settings", NULL);
+		answer[0] = pgr_next_start_state_of(name);
+	}
 }
 
 /* apply_setting(name, node): runs with its owner's rights, and every role has EXECUTE. */
@@ -448,9 +449,15 @@ pgr_sql_apply_setting(PG_FUNCTION_ARGS)
 static void
 refuse_alter_system(ObjectAccessType access, Oid class_id, const char *name, int kind, void *argument)
 {
-	if (class_id == ParameterAclRelationId && kind == ACL_ALTER_SYSTEM && name != NULL && shares_settings &&
-		pgr_published != NULL &&
-		pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), asc_tolower(name, strlen(name))) != NULL)
+	bool applies =
+		class_id == ParameterAclRelationId && kind == ACL_ALTER_SYSTEM && shares_settings && pgr_published != NULL;
+	char *shared = applies ? pgr_facts_published(PGR_PUBLISHED_SHARED) : "";
+
+	/* RESET ALL has no name. */
+	if (name == NULL && shared[0] != '\0')
+		ereport(WARNING, (errmsg("the settings that are shared between the nodes will be written again"),
+						  errhint("To remove one, use CALL pg_replica.set(name, NULL) on the primary.")));
+	if (name != NULL && applies && pgr_fact_find(shared, asc_tolower(name, strlen(name))) != NULL)
 		REFUSE(errmsg("parameter \"%s\" is shared between the nodes", name),
 			   errhint("Use CALL pg_replica.set() on the primary. For a repair without a primary, turn "
 					   "pg_replica.share_settings off here."));
