@@ -57,7 +57,7 @@ differential_part() {
             tools/servers "$SERVERS" "$1-source"
             ;;
         extensions)
-            test=DifferentialExtensions
+            test=DifferentialExtensions,FirstWritesTest
             need_extensions "$1"
             [ "$1" = "$OWN" ] || local -x PGREPLICA_SERVERS=$SERVERS/extensions
             ;;
@@ -73,6 +73,8 @@ differential_part() {
 need_extensions() {
     local package missing=()
     if [ "$1" != "$OWN" ]; then
+        # Debian has TimescaleDB for 17.
+        [ "$1" != 17 ] || local EXTENSION_PACKAGES="$EXTENSION_PACKAGES timescaledb"
         EXTENSIONS=$EXTENSION_PACKAGES tools/servers "$SERVERS" "$1-extensions"
         return
     fi

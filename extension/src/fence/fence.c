@@ -26,6 +26,7 @@
 #include "base/hot.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
+#include "fence/opening.h"
 #include "fence/sleepers.h"
 #include "settings/settings.h"
 #include "state/wake.h"
@@ -125,6 +126,7 @@ void
 pgr_fence_init(void)
 {
 	pgr_lease_init();
+	pgr_opening_init();
 	pgr_drain_init();
 	pgr_sleepers_init();
 	pgr_fence_functions_init();

@@ -14,6 +14,7 @@
 #include "base/hot.h"
 #include "base/shared_text.h"
 #include "fence/fence.h"
+#include "fence/opening.h"
 #include "fence/sleepers.h"
 #include "runtime/shared_numbers.h"
 #include "settings/settings.h"
@@ -206,6 +207,24 @@ wait_for_renewal(bool interruptible)
 	return (int64) deadline > now;
 }
 
+static void
+wait_for_first_opening(void)
+{
+	for (;;)
+	{
+		int64 patience_ms;
+
+		pgr_sleepers_expect(PGR_NEWS_OF_LEASE);
+		patience_ms = pgr_opening_patience_ms(pgr_fence);
+		if (patience_ms == 0)
+			break;
+		pgr_sleepers_sleep(patience_ms, PG_WAIT_EXTENSION);
+		CHECK_FOR_INTERRUPTS();
+	}
+	/* The latch may have been set for a background worker's own loop. */
+	SetLatch(MyLatch);
+}
+
 bool
 pgr_fence_reopens(void)
 {
@@ -232,8 +251,12 @@ refuse_unless_renewed(int sqlstate_at_the_end)
 	if (RecoveryInProgress())
 		return;
 	/* autovacuum comes again by itself */
-	if (!PgrAmAutovacuum() && wait_for_renewal(true))
-		return;
+	if (!PgrAmAutovacuum())
+	{
+		wait_for_first_opening();
+		if (wait_for_renewal(true))
+			return;
+	}
 
 	if (pg_atomic_read_u32(&pgr_fence->handed_over) == 0)
 		pgr_fence_reason(why, sizeof(why));

@@ -27,6 +27,7 @@
 #include "base/hot.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
+#include "fence/opening.h"
 #include "settings/settings.h"
 #include "fence/former_signature.h"
 
@@ -154,7 +155,7 @@ static PGR_HOT void
 executor_run(PGR_EXECUTOR_RUN_ARGUMENTS)
 {
 	if (!XactReadOnly && query->operation == CMD_SELECT && !pgr_fence_is_open() && pgr_fence_stays_closed() &&
-		!pgr_drain_is_set() && !pgr_fence_function_has_written)
+		!pgr_drain_is_set() && !pgr_fence_function_has_written && pgr_opening_patience_ms(pgr_fence) == 0)
 		run_read_only(PGR_EXECUTOR_RUN_VALUES);
 	else
 		pass_run_on(PGR_EXECUTOR_RUN_VALUES);

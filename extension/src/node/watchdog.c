@@ -22,6 +22,7 @@
 #include "assistant/assistant.h"
 #include "base/clock.h"
 #include "fence/fence.h"
+#include "fence/opening.h"
 #include "node/worker.h"
 #include "runtime/shared_numbers.h"
 #include "settings/settings.h"
@@ -153,6 +154,8 @@ pgr_watchdog_main(Datum argument)
 		CHECK_FOR_INTERRUPTS();
 	}
 
+	/* The postmaster tells all background workers to end at the same moment. */
+	pgr_opening_give_up();
 	/* 0 would mean: never start it again. */
 	proc_exit(1);
 }

@@ -1,0 +1,52 @@
+/*
+ * fence/opening.c
+ *		Writes wait between a promotion and the first opening of the fence.
+ *
+ * PostgreSQL starts background workers when recovery ends, and the fence opens a moment later.  Some workers, such
+ * as TimescaleDB's scheduler, are never started again after an error, so they wait for long.  A client can try
+ * another node, and waits for one election timeout.
+ */
+#include "postgres.h"
+
+#include "base/compat.h"
+
+#include "access/xlog.h"
+#include "miscadmin.h"
+
+#include "base/clock.h"
+#include "fence/opening.h"
+#include "settings/settings.h"
+#include "state/shared_memory.h"
+
+#define WORKERS_WAIT_MS 60000
+#define GIVEN_UP PG_UINT64_MAX
+
+/* When the first process found recovery over and the fence closed; 0: none has yet. */
+static pg_atomic_uint64 *awaited_since;
+
+void
+pgr_opening_init(void)
+{
+	awaited_since = pgr_shared_part(sizeof(pg_atomic_uint64));
+}
+
+int64
+pgr_opening_patience_ms(PgrFenceShared *fence)
+{
+	int64 limit_ms = MyBackendType == B_BG_WORKER ? WORKERS_WAIT_MS : pgr_election_timeout;
+	int64 now = pgr_now_ms();
+	uint64 since = 0;
+
+	if (pg_atomic_read_u32(&fence->changes) != 0 || !IsUnderPostmaster || !pgr_config.valid || pgr_witness ||
+		RecoveryInProgress())
+		return 0;
+	if (pg_atomic_compare_exchange_u64(awaited_since, &since, now))
+		since = now;
+	return since == GIVEN_UP ? 0 : Max((int64) since + limit_ms - now, 0);
+}
+
+void
+pgr_opening_give_up(void)
+{
+	pg_atomic_write_u64(awaited_since, GIVEN_UP);
+}

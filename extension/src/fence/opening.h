@@ -1,0 +1,19 @@
+/*
+ * fence/opening.h
+ *		Writes wait between a promotion and the first opening of the fence.
+ */
+#ifndef PGR_OPENING_H
+#define PGR_OPENING_H
+
+#include "fence/fence.h"
+
+/* In _PG_init. */
+extern void pgr_opening_init(void);
+
+/* How many more milliseconds a write of this process waits for that; 0 once the fence has been open. */
+extern int64 pgr_opening_patience_ms(PgrFenceShared *fence);
+
+/* The server shuts down.  A background worker with a signal handler of its own would not notice that while it waits. */
+extern void pgr_opening_give_up(void);
+
+#endif /* PGR_OPENING_H */
