@@ -60,13 +60,13 @@ public abstract class OnMachines {
         Exec.run(List.of("tar", "-C", home.resolve("shared").toString(), "-xzf",
                 root.resolve("build/" + release + ".tar.gz").toString()));
         network = Namespaces.choose(home);
-        network.create(4);
+        network.create(5);
         for (int number = 1; number <= 3; number++) startMachine(number, how);
     }
 
     public Machine startMachine(int number, Start how) throws IOException {
         var hosts = new StringBuilder();
-        for (int other = 1; other <= 4; other++)
+        for (int other = 1; other <= 5; other++)
             hosts.append(network.addressOf(other)).append(" db").append(other).append('\n');
         var machine = how.start("db" + number, network, number, hosts.toString(), home.resolve("db" + number),
                 home.resolve("shared"));
