@@ -107,6 +107,9 @@ extern bool pgr_reception_is_open(void);
 /* A new secret, which says of which server it is. */
 extern char *pgr_secret_new(void);
 
+/* A new secret for somebody else to write.  It stays the same until the server restarts. */
+extern char *pgr_secret_proposed(void);
+
 /* Without what copying adds to it; an error if a part is missing. */
 extern char *pgr_secret_given(const char *text);
 

@@ -25,6 +25,8 @@
 #include "receiver/gate.h"
 #include "settings/hba_file.h"
 #include "shared_settings/shared_settings.h"
+#include "state/node_table.h"
+#include "state/published_tables.h"
 
 #define LIBRARIES "shared_preload_libraries"
 #define ADDRESSES "listen_addresses"
@@ -176,6 +178,31 @@ want_addresses(PgrInstallation *it)
 		pgr_install_want(it, ADDRESSES, "*");
 }
 
+/*
+ * A member of a cluster learns by itself of nodes that join or leave.  So a longer or shorter list asks for no change,
+ * unless it gives a known node another address.
+ */
+static bool
+cluster_agrees_with_list(const PgrInstallation *it)
+{
+	PgrTable status;
+
+	if (pgr_worker == NULL || !pgr_table_find("status", &status) || status.n_rows == 0 ||
+		pgr_table_value(&status, 0, "cluster_id")[0] == '\0')
+		return false;
+	for (int i = 0; i < it->config.n_nodes; i++)
+	{
+		const PgrNode *listed = &it->config.nodes[i];
+		int number = pgr_node_number(listed->name);
+		const PgrNode *known = number < 0 ? listed : &pgr_config.nodes[number];
+
+		if (pg_strcasecmp(known->host, listed->host) != 0 || known->port != listed->port ||
+			known->raft_port != listed->raft_port)
+			return false;
+	}
+	return true;
+}
+
 static char *
 password_line(const PgrInstallation *it)
 {
@@ -204,7 +231,8 @@ pgr_install_compare(PgrInstallation *it)
 	want_library(it);
 	want_addresses(it);
 	pgr_install_want(it, "pg_replica.node_name", it->config.nodes[it->config.self].name);
-	pgr_install_want(it, "pg_replica.nodes", it->nodes);
+	if (pgr_install_file_setting("pg_replica.nodes") == NULL || !cluster_agrees_with_list(it))
+		pgr_install_want(it, "pg_replica.nodes", it->nodes);
 	pgr_install_want(it, "pg_replica.secret_file", it->secret_file);
 	pgr_install_want(it, "pg_replica.state_dir", it->state_dir);
 	pgr_install_want(it, "pg_replica.replication_user", it->user);

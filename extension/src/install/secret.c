@@ -11,6 +11,8 @@
 #include <ctype.h>
 
 #include "access/xlog.h"
+#include "storage/lwlock.h"
+#include "storage/shmem.h"
 
 #include "base/text.h"
 #include "install/installation.h"
@@ -32,6 +34,22 @@ pgr_secret_new(void)
 	(void) pgr_text_to_hex(random, sizeof(random), hex);
 	text = psprintf("%d-" UINT64_FORMAT "-%s-", PG_VERSION_NUM / 10000, GetSystemIdentifier(), hex);
 	return psprintf("%s%08x", text, pgr_text_checksum(text, strlen(text)));
+}
+
+/* A library that is not preloaded gets the shared memory that the server has left over. */
+char *
+pgr_secret_proposed(void)
+{
+	char *secret = pgr_secret_new();
+	char *kept;
+	bool found;
+
+	LWLockAcquire(AddinShmemInitLock, LW_EXCLUSIVE);
+	kept = ShmemInitStruct("pg_replica proposed secret", PGR_SECRET_MAX, &found);
+	if (!found)
+		strlcpy(kept, secret, PGR_SECRET_MAX);
+	LWLockRelease(AddinShmemInitLock);
+	return pstrdup(kept);
 }
 
 bool

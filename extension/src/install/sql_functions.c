@@ -178,13 +178,17 @@ static void
 refuse_if_running(const PgrInstallation *it)
 {
 	if (pgr_worker != NULL)
-		REFUSE(errmsg("this server runs as node \"%s\" of a cluster already, with other settings", pgr_node_name),
-			   it->n_settings > 0
-				   ? errdetail("This call would change %s to \"%s\".", it->settings[0].name, it->settings[0].value)
-				   : errdetail("The file \"%s\" is missing or has another content; each other server of "
-							   "the cluster has a copy.",
-							   it->secret_is_new ? it->secret_file : it->passfile),
-			   errhint("SELECT * FROM pg_replica.check() says what is wrong with its configuration."));
+		REFUSE(
+			errmsg("this server runs as node \"%s\" of a cluster already, with other settings", pgr_node_name),
+			it->n_settings > 0
+				? errdetail("This call would change %s to \"%s\".", it->settings[0].name, it->settings[0].value)
+				: errdetail("The file \"%s\" is missing or has another content; each other server of "
+							"the cluster has a copy.",
+							it->secret_is_new ? it->secret_file : it->passfile),
+			it->n_settings > 0 && strcmp(it->settings[0].name, "pg_replica.nodes") == 0
+				? errhint("List the nodes as pg_replica.members() shows them. To change an address, or the list of a "
+						  "cluster that has not started yet, edit pg_replica.nodes and restart.")
+				: errhint("SELECT * FROM pg_replica.check() says what is wrong with its configuration."));
 }
 
 /* ---- found() ------------------------------------------------------------ */
@@ -218,7 +222,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	pgr_install_places(it, text_argument(fcinfo, 2), text_argument(fcinfo, 3));
 	it->secret = pgr_install_text_of(it->secret_file);
 	if (it->secret == NULL)
-		it->secret = pgr_secret_new();
+		it->secret = write ? pgr_secret_new() : pgr_secret_proposed();
 	else if (pgr_worker == NULL)
 		it->secret = pgr_secret_given(it->secret); /* as join() does */
 	pgr_secret_password(it->secret, it->password);
