@@ -110,13 +110,6 @@ force_settings(TimeLineID limit_reached_on)
 
 	if (limit_reached_on != 0 && n_needs > 0)
 		pgr_former_limits_restore(needs, limit_reached_on);
-
-	/*
-	 * The primary's lock table has grown with what pg_replica adds there, which the WAL does not tell.
-	 * One failure is no sign of that: a session here may have filled the table, and the restart ends it.
-	 */
-	for (int i = 0; i < n_needs; i++)
-		needs[i].adds_to_least = limit_reached_on != 0 && pgr_failed_starts > 0;
 	pgr_settings_force(needs, n_needs);
 }
 

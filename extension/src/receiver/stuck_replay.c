@@ -170,11 +170,14 @@ wait_until_mended(const ErrorData *message)
 }
 
 static void
-note_failure(const char *text)
+note_failure(const ErrorData *message)
 {
+	bool lacks_locks = message->sqlerrcode == ERRCODE_OUT_OF_MEMORY && strcmp(message->filename, "lock.c") == 0;
 	char line[PGR_FAILURE_SIZE];
 
-	snprintf(line, sizeof(line), "%s: %s", PromoteIsTriggered() ? pgr_promotion_failed : "replay has stopped", text);
+	snprintf(line, sizeof(line), "%s: %s%s", PromoteIsTriggered() ? pgr_promotion_failed : "replay has stopped",
+			 message->message,
+			 lacks_locks ? "; if that stays, raise max_locks_per_transaction on all nodes and restart them" : "");
 	line[strcspn(line, "\n")] = '\0';
 	pgr_restart_failure_set(GetXLogReplayRecPtr(NULL), line);
 	pg_atomic_write_u64(&pgr_restart->failed_ms, pgr_now_ms());
@@ -262,7 +265,7 @@ on_message(ErrorData *message)
 		return;
 	inside = true;
 	if (tells_the_end_of_startup(message))
-		note_failure(message->message);
+		note_failure(message);
 	if (IsUnderPostmaster && PgrAmStartup())
 	{
 		pgr_restart_note_startup();
@@ -270,7 +273,7 @@ on_message(ErrorData *message)
 			pgr_raised_numbers_to_report();
 		if (message->elevel >= FATAL && !pgr_restart_server_is_stopping())
 		{
-			note_failure(message->message);
+			note_failure(message);
 			note_reached_limit(message);
 			/*
 			 * With a lock that others wait for, or a page that is half changed, it

@@ -6,7 +6,10 @@
 
 #include "base/compat.h"
 
+#include "access/twophase.h"
 #include "lib/stringinfo.h"
+#include "miscadmin.h"
+#include "storage/lock.h"
 #include "utils/guc.h"
 
 #include "settings/compared.h"
@@ -21,6 +24,10 @@ const PgrCompared pgr_compared[] = {
 	 "Install the same release on all nodes, one after the other."},
 	{"data_checksums", PGR_AS_IT_IS, "damaged pages are not noticed where they are off",
 	 "Where they are off, stop the server, run \"pg_checksums --enable\" and start it: the standbys first."},
+	{"lock table", PGR_LOCKS, "or before it, a transaction with many locks can stop replay where the table is smaller",
+	 "Give all nodes the same max_locks_per_transaction, max_connections, max_prepared_transactions, "
+	 "max_worker_processes, max_wal_senders and autovacuum_max_workers (from PostgreSQL 18 on, "
+	 "autovacuum_worker_slots), and restart them; or name lock table in pg_replica.expected_differences."},
 	{"shared_preload_libraries", PGR_LIBRARIES, LIBRARIES},
 	{"session_preload_libraries", PGR_LIBRARIES, LIBRARIES},
 	{"local_preload_libraries", PGR_LIBRARIES, LIBRARIES},
@@ -137,6 +144,8 @@ pgr_compared_value(const PgrCompared *compared)
 	struct config_generic *setting = pgr_find_setting(compared->setting);
 	const char *value = GetConfigOption(compared->setting, true, false);
 
+	if (compared->as == PGR_LOCKS)
+		return psprintf(INT64_FORMAT " locks", (int64) max_locks_per_xact * (MaxBackends + max_prepared_xacts));
 	if (setting == NULL || value == NULL)
 		return NULL;
 	switch (compared->as)
@@ -153,6 +162,7 @@ pgr_compared_value(const PgrCompared *compared)
 			if (pgr_sync_mode == PGR_SYNC_OFF || pgr_sync_standbys == 0)
 				return pstrdup(value);
 			return psprintf("%s with pg_replica.sync_standbys = %d", value, pgr_sync_standbys);
+		case PGR_LOCKS:
 		case PGR_AS_IT_IS:
 			break;
 	}

@@ -15,6 +15,7 @@ typedef enum PgrComparedAs
 	PGR_WHETHER_SET,
 	PGR_LIBRARIES, /* in any order, from any directory */
 	PGR_ARCHIVING, /* archive_mode, and whether anything is done then */
+	PGR_LOCKS,	   /* no setting: the number of locks for which the server has room */
 	PGR_SYNC	   /* pg_replica.sync_mode, and for how many standbys */
 } PgrComparedAs;
 

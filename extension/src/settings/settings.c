@@ -367,7 +367,7 @@ force_number(StringInfo changes, const char *name, int more, const PgrNeed *need
 
 	for (int i = 0; i < n_needs; i++)
 		if (strcmp(needs[i].setting, name) == 0)
-			value = Max(value, needs[i].least + (needs[i].adds_to_least ? more : 0));
+			value = Max(value, needs[i].least);
 	if (value == planned)
 		return;
 	change(changes, name, psprintf("%d", value));

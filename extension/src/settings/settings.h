@@ -108,8 +108,7 @@ typedef struct PgrNeed
 {
 	const char *setting;
 	int least;
-	bool raised;		/* pg_replica adds to the operator's value in any case */
-	bool adds_to_least; /* and to "least", as the primary that reported it may have done */
+	bool raised; /* pg_replica adds to the operator's value in any case */
 } PgrNeed;
 
 /* False if the control file cannot be read. */

@@ -16,7 +16,6 @@ import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
-import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
@@ -26,6 +25,8 @@ import pgreplica.harness.wire.SqlFailure;
 @Timeout(300)
 class LockTableTest {
     private static final Duration LIMIT = Cluster.WHOLE_LIMIT;
+    private static final Map<String, String> HIGHER_VALUES = Map.of("max_worker_processes", "32", "max_wal_senders",
+            "50");
     private static final String CREATE = "create view %I as select";
     private static final String OUT_OF_ROOM = "replay has stopped: out of shared memory";
     private static final String FILL_LOCK_TABLE = """
@@ -38,28 +39,32 @@ class LockTableTest {
     /** The primary's table grows with the workers and WAL senders that pg_replica adds. The WAL does not say so. */
     @Test
     @Guards(P11)
-    void standbysWithLowerValuesMakeRoomForTheLocksOfTheirPrimary() throws IOException, SqlFailure {
+    void aSmallerLockTableIsReportedAndTheRemedyLetsReplayGoOn() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(3).syncMode("quorum").set("max_connections", "30")
                 .set("pg_replica.allow_weaker_commit", "on").start()) {
             var primary = promoteWithHigherValues(cluster);
+            var differs = "select count(*) from pg_replica.check() where setting = 'lock table' and not ok";
+            awaitAnswer(cluster, primary, differs, "1");
             // The standbys have room for three quarters of what the primary allows.
             int locks = createViewsToFill(primary, 90);
             forViews(primary, 1, locks, "lock %I");
             primary.sql("set synchronous_commit = local; create table afterwards ()");
-            String senders = primary.sql("show max_wal_senders").single();
+            awaitAnswer(cluster, primary, "select bool_or(reason ~ '" + OUT_OF_ROOM
+                    + ".*raise max_locks_per_transaction on all nodes') from pg_replica.members()", "t");
+
+            cluster.nodes().forEach(node -> node.reconfigure(Map.of("max_locks_per_transaction", "512")));
             for (var standby : cluster.others(primary)) {
-                standby.awaitLog(OUT_OF_ROOM, 0, LIMIT);
-                standby.awaitLog("max_wal_senders = '" + senders + "'", 0, LIMIT);
+                standby.restart();
                 awaitAnswer(cluster, standby, "select to_regclass('afterwards')", "afterwards");
+                assertThat(standby.sql("show max_wal_senders").single()).isEqualTo("50");
             }
 
-            // Standbys of former releases get the same room only if the WAL demands it.
-            cluster.awaitWhole();
-            primary.kill();
-            var next = cluster.awaitPrimaryOtherThan(primary);
-            next.sql("drop table afterwards");
-            assertThat(Exec.run(next.command("pg_controldata", next.files().data().toString())))
-                    .containsPattern("max_wal_senders setting: +" + senders);
+            for (var node : cluster.nodes()) {
+                cluster.awaitWhole();
+                node.reconfigure(HIGHER_VALUES);
+                node.restart();
+            }
+            awaitAnswer(cluster, cluster.awaitWhole().awaitPrimary(), differs, "0");
         }
     }
 
@@ -118,7 +123,7 @@ class LockTableTest {
     private static Node promoteWithHigherValues(Cluster cluster) {
         var first = cluster.awaitWhole().awaitPrimary();
         var primary = cluster.others(first).getFirst();
-        primary.reconfigure(Map.of("max_worker_processes", "32", "max_wal_senders", "50"));
+        primary.reconfigure(HIGHER_VALUES);
         primary.restart();
         cluster.awaitWhole();
         Checks.switchOver(first, primary);
