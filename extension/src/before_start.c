@@ -77,7 +77,7 @@ can_start(void)
 	else
 		snprintf(text, sizeof(text), "the server waits until it can start: %s", why);
 	(void) pgr_restart_failure_get(before, sizeof(before));
-	pgr_restart_failure_set(InvalidXLogRecPtr, text);
+	pgr_restart_failure_set(PGR_FAILURE_START, InvalidXLogRecPtr, text);
 	if (strcmp(text, before) != 0)
 		ereport(LOG, (errmsg("pg_replica votes, and %s", text),
 					  errhint("Fix that, and the server starts by itself. Or stop it, and start it by hand.")));
@@ -97,7 +97,7 @@ await_startable(void)
 	if (can_start())
 		return;
 	pgr_children_vote(PG_INT64_MAX, can_start_by_now);
-	pgr_restart_failure_set(InvalidXLogRecPtr, "");
+	pgr_restart_failure_set(PGR_FAILURE_NONE, InvalidXLogRecPtr, "");
 }
 
 static void

@@ -49,6 +49,8 @@ build golden_files_test golden_files_test.c ../src/state/{state_directory,identi
     ../src/rejoin/{job_file,backup_label}.c ../src/wal/{timeline_history,standby_signal}.c ../src/settings/nodes.c \
     ../src/base/{files,text,shared_text}.c ../src/peers/socket.c ../src/state/former_limits.c
 "$work/golden_files_test" "$work" "$PWD/goldens"
+build failure_test failure_test.c ../src/restart/state.c
+"$work/failure_test"
 build sync_test sync_test.c ../src/node/sync_setting.c ../src/base/text.c
 "$work/sync_test"
 build http_test http_test.c ../src/http/verdict.c

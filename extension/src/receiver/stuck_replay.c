@@ -166,20 +166,20 @@ wait_until_mended(const ErrorData *message)
 	/* The next start does not wait as well. */
 	pg_atomic_write_u32(&pgr_restart->failure_waited, 1);
 	if (is_mended(&cause))
-		pgr_restart_failure_set(InvalidXLogRecPtr, "");
+		pgr_restart_failure_set(PGR_FAILURE_NONE, InvalidXLogRecPtr, "");
 }
 
 static void
 note_failure(const ErrorData *message)
 {
+	bool promotes = PromoteIsTriggered();
 	bool lacks_locks = message->sqlerrcode == ERRCODE_OUT_OF_MEMORY && strcmp(message->filename, "lock.c") == 0;
 	char line[PGR_FAILURE_SIZE];
 
-	snprintf(line, sizeof(line), "%s: %s%s", PromoteIsTriggered() ? pgr_promotion_failed : "replay has stopped",
-			 message->message,
+	snprintf(line, sizeof(line), "%s: %s%s", promotes ? "its promotion failed" : "replay has stopped", message->message,
 			 lacks_locks ? "; if that stays, raise max_locks_per_transaction on all nodes and restart them" : "");
 	line[strcspn(line, "\n")] = '\0';
-	pgr_restart_failure_set(GetXLogReplayRecPtr(NULL), line);
+	pgr_restart_failure_set(promotes ? PGR_FAILURE_PROMOTION : PGR_FAILURE_REPLAY, GetXLogReplayRecPtr(NULL), line);
 	pg_atomic_write_u64(&pgr_restart->failed_ms, pgr_now_ms());
 }
 

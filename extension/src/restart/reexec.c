@@ -125,8 +125,8 @@ is_our_variable(const char *text)
 }
 
 /*
- * CRASH_VARIABLE holds pgr_failed_starts, pgr_start_pauses and limit_reached_on.  FAILURE_VARIABLE holds a WAL position
- * and a text.
+ * CRASH_VARIABLE holds pgr_failed_starts, pgr_start_pauses, limit_reached_on and, since release 1.5.0, the kind of the
+ * failure.  FAILURE_VARIABLE holds its WAL position and text.
  */
 static void
 read_former_starts(void)
@@ -134,17 +134,18 @@ read_former_starts(void)
 	const char *starts = getenv(CRASH_VARIABLE);
 	const char *failure = getenv(FAILURE_VARIABLE);
 	int pauses = 0;
+	int kind = PGR_FAILURE_REPLAY;
 	uint32 limit_reached_on = 0;
 	uint32 high, low;
 	int length = 0;
 
 	if (starts != NULL)
-		(void) sscanf(starts, "%d %d %u", &pgr_failed_starts, &pauses, &limit_reached_on);
+		(void) sscanf(starts, "%d %d %u %d", &pgr_failed_starts, &pauses, &limit_reached_on, &kind);
 	pg_atomic_write_u32(&pgr_restart->limit_reached_on, limit_reached_on);
 	pgr_start_pauses = pauses != 0;
 	pgr_start_follows_limit = limit_reached_on != 0;
 	if (failure != NULL && sscanf(failure, "%X/%X %n", &high, &low, &length) == 2)
-		pgr_restart_failure_set((uint64) high << 32 | low, failure + length);
+		pgr_restart_failure_set(kind, (uint64) high << 32 | low, failure + length);
 }
 
 /* Reads the environment as it was at the start: Postgres has put its locale into "environ" by now. */
@@ -192,8 +193,9 @@ add_to_environment(void)
 		(void) fcntl(pgr_data_lock_fd, F_SETFD, 0);
 		add_variable(PGR_LOCK_VARIABLE, text);
 	}
-	snprintf(text, sizeof(text), "%d %d %u", pgr_failed_starts, pgr_start_pauses, limit_reached_on);
-	if (pgr_failed_starts > 0 || limit_reached_on != 0)
+	snprintf(text, sizeof(text), "%d %d %u %d", pgr_failed_starts, pgr_start_pauses, limit_reached_on,
+			 (int) pgr_restart->failure_kind);
+	if (pgr_failed_starts > 0 || limit_reached_on != 0 || failure[0] != '\0')
 		add_variable(CRASH_VARIABLE, text);
 	snprintf(text, sizeof(text), "%X/%X %s", LSN_FORMAT_ARGS(position), failure);
 	if (failure[0] != '\0')

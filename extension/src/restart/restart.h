@@ -28,6 +28,15 @@ typedef struct PgrNextStart
 	bool would_not_start;			 /* the obstacle ends the start itself */
 } PgrNextStart;
 
+/* What has failed.  A restart in place passes the number on, perhaps to a later release. */
+typedef enum PgrFailureKind
+{
+	PGR_FAILURE_NONE,
+	PGR_FAILURE_START,
+	PGR_FAILURE_REPLAY,
+	PGR_FAILURE_PROMOTION
+} PgrFailureKind;
+
 typedef struct PgrRestartShared
 {
 	pg_atomic_uint32 mode;			/* PgrRestartMode that was asked for */
@@ -50,6 +59,7 @@ typedef struct PgrRestartShared
 	pg_atomic_uint32 failure_waited;   /* the startup process has waited before it ended */
 	pg_atomic_uint32 limit_reached_on; /* the timeline on which it ran out of room, or 0 (state/former_limits.c) */
 	slock_t mutex;					   /* protects the next */
+	PgrFailureKind failure_kind;
 	XLogRecPtr failure_position;
 	char failure[PGR_FAILURE_SIZE];
 	PgrNextStart next_start;
@@ -97,14 +107,11 @@ extern bool pgr_restart_server_is_stopping(void);
  * Why a start, replay or a promotion could not go on, in this start or an earlier
  * one, and up to where WAL was replayed; empty if nothing failed.  For any process.
  */
-extern void pgr_restart_failure_set(XLogRecPtr position, const char *text);
+extern void pgr_restart_failure_set(PgrFailureKind kind, XLogRecPtr position, const char *text);
 extern XLogRecPtr pgr_restart_failure_get(char *text, size_t size);
 
 /* The longest that a node stays away for a failure: from promotions, or while it watches a disk that is full. */
 #define PGR_FAILURE_PAUSE_MAX_MS 640000
-
-/* How the text of a failure begins if the server was being promoted. */
-extern const char pgr_promotion_failed[];
 
 /* How long to wait before the next start, after so many failed ones. */
 extern int64 pgr_restart_pause_ms(int failures);

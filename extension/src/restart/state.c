@@ -24,7 +24,6 @@ PgrRestartShared *pgr_restart = NULL;
 int pgr_failed_starts = 0;
 bool pgr_start_pauses = false;
 bool pgr_start_follows_limit = false;
-const char pgr_promotion_failed[] = "its promotion failed";
 
 /* Set in the postmaster, and inherited by its children. */
 static bool recovers_from_crash = false;
@@ -135,11 +134,12 @@ pgr_restart_server_is_stopping(void)
 }
 
 void
-pgr_restart_failure_set(XLogRecPtr position, const char *text)
+pgr_restart_failure_set(PgrFailureKind kind, XLogRecPtr position, const char *text)
 {
 	PgrRestartShared *restart = pgr_restart;
 
 	SpinLockAcquire(&restart->mutex);
+	restart->failure_kind = kind;
 	restart->failure_position = position;
 	strlcpy(restart->failure, text, PGR_FAILURE_SIZE);
 	SpinLockRelease(&restart->mutex);
@@ -158,26 +158,14 @@ pgr_restart_failure_get(char *text, size_t size)
 	return position;
 }
 
-static int64
-doubled_pause_ms(int failures)
-{
-	int64 pause = FIRST_PAUSE_MS;
-
-	for (int i = 0; i < failures && pause < PGR_FAILURE_PAUSE_MAX_MS; i++)
-		pause *= 2;
-	return Min(pause, PGR_FAILURE_PAUSE_MAX_MS);
-}
-
 /* After a promotion that failed the pause goes on doubling, because each attempt uses up a timeline. */
 int64
 pgr_restart_pause_ms(int failures)
 {
-	char failure[PGR_FAILURE_SIZE];
+	bool was_promotion = pgr_restart->failure_kind == PGR_FAILURE_PROMOTION;
 
-	(void) pgr_restart_failure_get(failure, sizeof(failure));
-	if (strncmp(failure, pgr_promotion_failed, strlen(pgr_promotion_failed)) == 0)
-		return doubled_pause_ms(failures);
-	return Min(doubled_pause_ms(failures), START_PAUSE_MAX_MS);
+	return pgr_clock_backoff(Max(failures, 0), FIRST_PAUSE_MS,
+							 was_promotion ? PGR_FAILURE_PAUSE_MAX_MS : START_PAUSE_MAX_MS);
 }
 
 void
@@ -187,9 +175,9 @@ pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed)
 	XLogRecPtr position = pgr_restart_failure_get(text, sizeof(text));
 	int64 ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
 
-	if (text[0] == '\0' || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
+	if (pgr_restart->failure_kind == PGR_FAILURE_NONE || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
 		return;
 	if (!recovering || replayed > position ||
 		(ready != 0 && pgr_now_ms() - ready >= pgr_restart_pause_ms(pgr_failed_starts)))
-		pgr_restart_failure_set(InvalidXLogRecPtr, "");
+		pgr_restart_failure_set(PGR_FAILURE_NONE, InvalidXLogRecPtr, "");
 }
