@@ -29,6 +29,7 @@
 #include "restart/trial.h"
 #include "settings/settings.h"
 #include "start_children.h"
+#include "start_data.h"
 #include "state/node_table.h"
 #include "state/own_directory.h"
 #include "state/restored.h"
@@ -179,27 +180,6 @@ assert_standby(void)
 		ereport(LOG, (errmsg("pg_replica completed %d WAL segments from those of older timelines", completed)));
 }
 
-/*
- * Such a server has written on a timeline of the cluster.  Nothing in its WAL tells that from what a former primary or
- * a standby has, so the cluster would rewind it, or let it follow with other data (P7, P8).
- */
-static void
-refuse_data_written_alone(void)
-{
-	uint8 identity[PGR_IDENTITY_MAX];
-
-	if (pgr_standby_signal_was_evaded() &&
-		(pgr_identity_read(identity, sizeof(identity)) > 0 || pgr_file_exists(psprintf("%s/instance", pgr_state_dir))))
-		ereport(
-			FATAL,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this server has run as a primary without pg_replica, and may have writes that its cluster lacks"),
-			 errdetail("It was started without file \"%s\". Its data was not changed now.", STANDBY_SIGNAL_FILE),
-			 errhint("To look at the data or to keep it, start the server without pg_replica again. To discard it, "
-					 "put the data directory aside, run initdb, copy the *.conf files of the old data directory to "
-					 "the new one, and start the server; it is cloned.")));
-}
-
 /* Damaged data, or a full disk, costs the node its server, not its vote. */
 static void
 pause_after_failures(void)
@@ -240,7 +220,7 @@ pgr_before_start_run(void)
 	/* Process 1 has inherited what the former server left behind, and Postgres would take its end for a crash. */
 	while (getpid() == 1 && waitpid(-1, NULL, WNOHANG) > 0)
 		continue;
-	pgr_restored_prepare();
+	(void) pgr_start_data_settle(by_operator);
 	if (pgr_config.original != NULL)
 	{
 		assert_standby();
@@ -273,8 +253,6 @@ pgr_before_start_run(void)
 		pgr_restored_forget();
 		do_work(&job);
 	}
-	if (!pgr_own_directory_recognize() && by_operator)
-		refuse_data_written_alone();
 	if (by_operator)
 		pgr_own_directory_next_generation();
 	pgr_own_directory_note(false);

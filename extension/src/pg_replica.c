@@ -41,13 +41,13 @@
 #include "shared_settings/own_files.h"
 #include "shared_settings/shared_settings.h"
 #include "sql/statement_hints.h"
+#include "start_data.h"
 #include "state/facts.h"
 #include "state/findings.h"
 #include "state/former_limits.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
-#include "state/restored.h"
 #include "state/wake.h"
 #include "wal/standby_signal.h"
 #include "wal/timeline_history.h"
@@ -137,7 +137,7 @@ _PG_init(void)
 		return;
 
 	pgr_trial_begin();
-	pgr_restored_look(pgr_file_exists(BACKUP_LABEL_FILE) && !pgr_label_is_accepted(BACKUP_LABEL_FILE));
+	pgr_start_data_look();
 	pgr_configuration_load();
 	if (!pgr_config.configured)
 		return;

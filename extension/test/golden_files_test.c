@@ -105,6 +105,17 @@ put_golden(const char *path)
 	free(written);
 }
 
+static PgrDataVerdict
+judged(void)
+{
+	PgrDataFacts facts = {0};
+
+	(void) pgr_own_directory_gather(&facts);
+	/* The job file is that of another test. */
+	facts.has_job = facts.noted_path_in_use = false;
+	return pgr_data_verdict(&facts);
+}
+
 static void
 test_data_directory(void)
 {
@@ -116,9 +127,9 @@ test_data_directory(void)
 	put_golden("state/data_directory");
 	CHECK(read_note(&note) && strcmp(note.node, "n1") == 0 && strcmp(note.path, DataDir) == 0);
 	CHECK(note.port == PostPortNumber && note.inode == INODE);
-	CHECK(pgr_own_directory_recognize());
+	CHECK(judged().is_as_stopped);
 	played_control.crc++;
-	CHECK(!pgr_own_directory_recognize() && !pgr_own_directory_is_copy());
+	CHECK(!judged().is_as_stopped && judged().kind == PGR_DATA_OWN);
 }
 
 static void
@@ -258,9 +269,9 @@ test_generation(void)
 	pgr_own_directory_note(true);
 	put_golden("pg_replica.generation");
 	put_golden("state/data_directory");
-	CHECK(read_generation() == 12 && pgr_own_directory_recognize());
+	CHECK(read_generation() == 12 && judged().is_as_stopped);
 	write_generation(11);
-	CHECK(!pgr_own_directory_recognize() && pgr_own_directory_is_copy());
+	CHECK(!judged().is_as_stopped && judged().kind == PGR_DATA_COPY && judged().loses_identity);
 }
 
 static void

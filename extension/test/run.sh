@@ -47,8 +47,10 @@ build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/
 "$work/golden_test" "$work" "$PWD/goldens"
 build golden_files_test golden_files_test.c ../src/state/{state_directory,identity,consent,node_table,machine_crash}.c \
     ../src/rejoin/{job_file,backup_label}.c ../src/wal/{timeline_history,standby_signal}.c ../src/settings/nodes.c \
-    ../src/base/{files,text,shared_text}.c ../src/peers/socket.c ../src/state/former_limits.c
+    ../src/base/{files,text,shared_text}.c ../src/peers/socket.c ../src/state/{former_limits,data_verdict}.c
 "$work/golden_files_test" "$work" "$PWD/goldens"
+build data_verdict_test data_verdict_test.c ../src/state/data_verdict.c
+"$work/data_verdict_test"
 build failure_test failure_test.c ../src/restart/state.c
 "$work/failure_test"
 build sync_test sync_test.c ../src/node/sync_setting.c ../src/base/text.c

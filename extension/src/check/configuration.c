@@ -24,7 +24,6 @@
 #include "http/http.h"
 #include "node/sync_setting.h"
 #include "peers/auth.h"
-#include "state/own_directory.h"
 
 static struct
 {
@@ -367,7 +366,6 @@ pgr_configuration_load(void)
 
 	/* before pgr_settings_force() takes them away */
 	note_overridden();
-	pgr_config.original = pgr_own_directory_of_original();
 	problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
 	n = examine(&pgr_config, problems, PGR_MAX_PROBLEMS);
 	pgr_config.valid = n == 0 || !problems[0].fatal;

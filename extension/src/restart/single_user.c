@@ -52,7 +52,8 @@ pgr_single_user_begin(void)
 {
 	if (pgr_node_name[0] == '\0' || !pgr_file_exists(PGR_IDENTITY_FILE))
 		return;
-	pgr_minimal_level_disown();
+	if (pgr_minimal_level_is_set() && pgr_identity_names_a_node())
+		pgr_identity_mark_reset();
 	disown_standby();
 	/* pg_rewind refuses for good data that has once run without these. */
 	SetConfigOption("wal_log_hints", "on", PGC_POSTMASTER, PGC_S_OVERRIDE);

@@ -145,10 +145,35 @@ pgr_identity_is_of_rebuilt_standby(void)
 	return begins_with(REBUILT_STANDBY);
 }
 
+PgrIdentityState
+pgr_identity_state(void)
+{
+	uint8 content[PGR_IDENTITY_MAX];
+
+	if (pgr_identity_read_unbound(content, sizeof(content)) > 0)
+		return pgr_identity_is_foreign() ? PGR_IDENTITY_OTHER_DIRECTORY : PGR_IDENTITY_FITS;
+	if (pgr_identity_names_a_node())
+		return PGR_IDENTITY_OTHER_NODE;
+	if (pgr_identity_is_of_rebuilt_standby())
+		return PGR_IDENTITY_STANDBY_COPY;
+	return pgr_file_exists(PGR_IDENTITY_FILE) ? PGR_IDENTITY_COPY : PGR_IDENTITY_NONE;
+}
+
 bool
 pgr_identity_mark_copy(bool is_rebuilt_standby)
 {
 	return pgr_file_write(PGR_IDENTITY_FILE, REBUILT_STANDBY, is_rebuilt_standby ? strlen(REBUILT_STANDBY) : 0);
+}
+
+/* pg_resetwal skips to a new segment, so the data would seem to be ahead of the nodes that have all commits. */
+void
+pgr_identity_mark_reset(void)
+{
+	if (!pgr_identity_mark_copy(false))
+		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
+	ereport(WARNING, (errmsg("pg_replica treats this data as a copy, because pg_resetwal was run on it"),
+					  errhint("pg_replica.reinit() replaces it by a clone. If no node has better data, call "
+							  "pg_replica.adopt() here.")));
 }
 
 bool

@@ -13,6 +13,18 @@
 #define PGR_IDENTITY_FILE "pg_replica.identity"
 #define PGR_IDENTITY_MAX 1024 /* bytes of content */
 
+typedef enum PgrIdentityState
+{
+	PGR_IDENTITY_NONE,
+	PGR_IDENTITY_FITS,
+	PGR_IDENTITY_OTHER_DIRECTORY,
+	PGR_IDENTITY_OTHER_NODE, /* or damaged */
+	PGR_IDENTITY_COPY,		 /* these two are the marks of pgr_identity_mark_copy() */
+	PGR_IDENTITY_STANDBY_COPY
+} PgrIdentityState;
+
+extern PgrIdentityState pgr_identity_state(void);
+
 /*
  * Content of the identity file, 0 bytes if it is absent, damaged, or bound to
  * another node or directory.
@@ -35,6 +47,9 @@ extern bool pgr_identity_write(const uint8 *content, size_t length, char *error,
 extern bool pgr_identity_mark_copy(bool is_rebuilt_standby);
 extern bool pgr_identity_names_a_node(void);
 extern bool pgr_identity_is_of_rebuilt_standby(void);
+
+/* The same after pg_resetwal.  Call it before anything raises wal_level in pg_control, the only sign of that. */
+extern void pgr_identity_mark_reset(void);
 
 /* From now on this directory has no identity; durable when it returns true. */
 extern bool pgr_identity_remove(void);

@@ -114,31 +114,6 @@ is_this_directory(const char *path)
 		   here.st_ino == there.st_ino;
 }
 
-/* A directory that is started on the node's port while the node is stopped is meant to take its place. */
-const char *
-pgr_own_directory_of_original(void)
-{
-	static Note note;
-
-	if (!(pgr_file_exists(PGR_IDENTITY_FILE) || pgr_config.restored) || !read_note(&note) ||
-		is_this_directory(note.path))
-		return NULL;
-	/* A rewind or clone puts PG_VERSION aside for a while. */
-	if (!pgr_file_exists(pgr_sprintf("%s/PG_VERSION", note.path)) &&
-		!pgr_file_exists(pgr_sprintf("%s/" PGR_STORE_WORK, pgr_state_dir)))
-		return NULL;
-	return note.port != PostPortNumber || pgr_file_exists(pgr_sprintf("%s/postmaster.pid", note.path)) ? note.path
-																									   : NULL;
-}
-
-const char *
-pgr_own_directory_node(void)
-{
-	static Note note;
-
-	return read_note(&note) && is_this_directory(note.path) ? note.node : NULL;
-}
-
 bool
 pgr_own_directory_is_copy(void)
 {
@@ -147,45 +122,37 @@ pgr_own_directory_is_copy(void)
 	return pgr_identity_is_foreign() && read_note(&note) && note.identity != 0;
 }
 
-/* Data without a generation and with another identity may be a clone that an older release has made since the note. */
+/* A directory that is started on the node's port while the node is stopped is meant to take its place. */
 static bool
-is_earlier_generation(const Note *present, const Note *note)
+is_in_use(const Note *note, bool has_job)
 {
-	bool is_comparable = present->generation > 0 || (present->generation == 0 && present->identity == note->identity);
-
-	return is_comparable && strcmp(present->node, note->node) == 0 && present->system == note->system &&
-		   present->generation < note->generation;
+	/* A rewind or clone puts PG_VERSION aside for a while. */
+	return (has_job || pgr_file_exists(pgr_sprintf("%s/PG_VERSION", note->path))) &&
+		   (note->port != PostPortNumber || pgr_file_exists(pgr_sprintf("%s/postmaster.pid", note->path)));
 }
 
-bool
-pgr_own_directory_recognize(void)
+PgrNotedPlace
+pgr_own_directory_gather(PgrDataFacts *facts)
 {
+	static Note note;
 	Note present = describe_present(true);
-	Note note;
-	uint8 identity[PGR_IDENTITY_MAX];
-	char error[512];
-	bool is_known = read_note(&note) && note.identity != 0 && note.identity == present.identity;
-	bool is_earlier = is_earlier_generation(&present, &note);
-	bool is_unchanged;
+	bool found = read_note(&note);
+	/* Data without a generation and with another identity may be a clone that an older release has made since the note.
+	 */
+	bool is_comparable = found && strcmp(present.node, note.node) == 0 && present.system == note.system &&
+						 (present.generation > 0 || (present.generation == 0 && present.identity == note.identity));
 
-	is_unchanged =
-		is_known && !is_earlier && strcmp(note.stop, NOT_STOPPED) != 0 && strcmp(note.stop, present.stop) == 0;
-	if (is_unchanged && !has_identity())
-	{
-		if (!pgr_identity_write(identity, pgr_identity_read_unbound(identity, sizeof(identity)), error, sizeof(error)))
-			ereport(FATAL, (errmsg("pg_replica cannot go on with data that was moved: %s", error)));
-		ereport(LOG, (errmsg("pg_replica goes on with this node's data, which was moved after a clean stop")));
-	}
-	/* The identity file still fits in a copy that was put back, and in the directory that the data was moved from. */
-	if ((is_earlier || (note.inode != present.inode && is_known && !is_unchanged)) && has_identity() &&
-		!pgr_identity_mark_copy(false))
-		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
-	if (!pgr_config.restored && !pgr_identity_is_of_rebuilt_standby() && pgr_own_directory_is_copy())
-		ereport(LOG, (errmsg("pg_replica found a copy of this node's data, which may be older than the node's own"),
-					  errdetail("It was not copied after the node's last clean stop, so it is left as it is."),
-					  errhint("pg_replica.reinit() replaces it by a clone. If all nodes have such data, call "
-							  "pg_replica.adopt() where it is newest.")));
-	return is_unchanged;
+	facts->identity = pgr_identity_state();
+	facts->was_member = pgr_file_exists(pgr_sprintf("%s/instance", pgr_state_dir));
+	facts->has_job = pgr_file_exists(pgr_sprintf("%s/" PGR_STORE_WORK, pgr_state_dir));
+	facts->same_path = found && is_this_directory(note.path);
+	facts->noted_path_in_use = found && !facts->same_path && is_in_use(&note, facts->has_job);
+	facts->same_identity = found && note.identity != 0 && note.identity == present.identity;
+	facts->same_inode = found && note.inode == present.inode;
+	facts->same_stop = found && strcmp(note.stop, NOT_STOPPED) != 0 && strcmp(note.stop, present.stop) == 0;
+	facts->earlier_generation = is_comparable && present.generation < note.generation;
+	facts->present_generation = is_comparable && !facts->earlier_generation;
+	return (PgrNotedPlace){note.node, note.path};
 }
 
 static void

@@ -19,19 +19,12 @@
 #include "settings/auto_conf.h"
 #include "settings/settings.h"
 #include "state/identity.h"
-#include "state/own_directory.h"
 #include "state/restored.h"
 #include "state/state_directory.h"
 #include "wal/timeline_history.h"
 
 /* Empty, or the timeline to which the data is being promoted. */
 #define RESTORED_FILE "pg_replica.restored"
-#define NODE_NAME "pg_replica.node_name"
-
-static bool is_first_start = false;
-static bool is_new_backup = false;
-static bool is_rebuilt_standby = false;
-static bool is_renamed = false;
 
 /* After a crash in the promotion, the history of the new timeline says where the recovery ends. */
 static bool
@@ -55,41 +48,19 @@ is_set(const char *setting)
 	return GetConfigOption(setting, false, false)[0] != '\0';
 }
 
-/*
- * A copy has the settings and the identity of the node on which it was taken.  If the data is no copy, or the operator
- * has set another name, it is the state directory that is in the wrong place.
- */
-static bool
-has_copied_name(bool has_foreign_label)
-{
-	uint8 identity[PGR_IDENTITY_MAX];
-
-	return pgr_identity_read_unbound(identity, sizeof(identity)) > 0 &&
-		   (has_foreign_label || pgr_identity_is_foreign());
-}
-
 void
-pgr_restored_look(bool has_foreign_label)
+pgr_restored_gather(PgrDataFacts *facts)
 {
-	const char *node = NULL;
-
-	is_first_start = has_foreign_label && pgr_file_may_exist(RECOVERY_SIGNAL_FILE) && is_set("restore_command");
-	pgr_config.restored = is_first_start || goes_on();
-	/* A rewind or clone removes the identity before it brings a label, and accepts the label before it writes one. */
-	is_new_backup = has_foreign_label && pgr_identity_names_a_node();
+	facts->asks_for_recovery = pgr_file_may_exist(RECOVERY_SIGNAL_FILE) && is_set("restore_command");
+	facts->recovery_goes_on = goes_on();
 	/* PostgreSQL alone would not leave such a backup as it is either. */
-	is_rebuilt_standby = pgr_file_exists(STANDBY_SIGNAL_FILE) && recoveryTarget == RECOVERY_TARGET_UNSET &&
-						 (is_set("primary_conninfo") || is_set("restore_command"));
-	if (pgr_config.restored || has_copied_name(has_foreign_label))
-		node = pgr_own_directory_node();
-	is_renamed = node != NULL && strcmp(node, pgr_node_name) != 0;
-	if (is_renamed)
-		SetConfigOption(NODE_NAME, node, PGC_POSTMASTER, PGC_S_FILE);
+	facts->is_set_up_as_standby = pgr_file_exists(STANDBY_SIGNAL_FILE) && recoveryTarget == RECOVERY_TARGET_UNSET &&
+								  (is_set("primary_conninfo") || is_set("restore_command"));
 }
 
 /* An unfinished rewind or clone was ordered for the data that the backup has replaced, and would destroy the backup. */
-static void
-drop_job(void)
+void
+pgr_restored_drop_job(void)
 {
 	char *path = psprintf("%s/" PGR_STORE_WORK, pgr_state_dir);
 
@@ -98,20 +69,8 @@ drop_job(void)
 }
 
 void
-pgr_restored_prepare(void)
+pgr_restored_prepare(bool is_first_start)
 {
-	if (is_renamed)
-		pgr_auto_conf_write(pgr_auto_conf_read(), &(PgrNewSetting){NODE_NAME, pgr_node_name}, 1);
-	if (is_new_backup && pgr_own_directory_node() != NULL)
-		drop_job();
-	if (!pgr_config.restored)
-	{
-		/* The identity still fits if the backup was taken on this node, and is restored into the same directory. */
-		if (is_new_backup && !pgr_identity_mark_copy(is_rebuilt_standby))
-			ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
-		pgr_restored_forget();
-		return;
-	}
 	if (is_first_start &&
 		!(pgr_identity_remove() && pgr_file_write(RESTORED_FILE, "", 0) && unlink(RECOVERY_SIGNAL_FILE) == 0))
 		ereport(FATAL, (errcode_for_file_access(), errmsg("pg_replica could not mark the data as restored: %m")));

@@ -7,11 +7,15 @@
 
 #include "access/xlogdefs.h"
 
-/* Sets pgr_config.restored, and gives a copy the name of the node in whose place it is.  Writes nothing. */
-extern void pgr_restored_look(bool has_foreign_label);
+#include "state/data_verdict.h"
 
-/* Before a start: marks a backup as such for later starts, or forgets a restore that has ended. */
-extern void pgr_restored_prepare(void);
+/* Fills in what the signal files and the recovery settings ask for.  Writes nothing. */
+extern void pgr_restored_gather(PgrDataFacts *facts);
+
+extern void pgr_restored_drop_job(void);
+
+/* Before each start of a backup that recovers from the archive.  The first one marks it for those that follow. */
+extern void pgr_restored_prepare(bool is_first_start);
 
 /* Before the promotion to this timeline.  Durable when it returns true. */
 extern bool pgr_restored_note_promotion(TimeLineID timeline);

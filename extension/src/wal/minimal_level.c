@@ -20,7 +20,6 @@
 
 #include "base/control_file.h"
 #include "base/files.h"
-#include "state/identity.h"
 #include "wal/minimal_level.h"
 
 /*
@@ -38,20 +37,12 @@ ends_with_a_shutdown(const ControlFileData *control)
 	return at_a_shutdown && (control->state == DB_SHUTDOWNED || was_refused);
 }
 
-/* pg_resetwal skips to a new segment, so the data would seem to be ahead of the nodes that have all commits. */
-void
-pgr_minimal_level_disown(void)
+bool
+pgr_minimal_level_is_set(void)
 {
 	ControlFileData control;
 
-	if (!pgr_control_read(XLOG_CONTROL_FILE, &control) || control.wal_level != WAL_LEVEL_MINIMAL ||
-		!pgr_identity_names_a_node())
-		return;
-	if (!pgr_identity_mark_copy(false))
-		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PGR_IDENTITY_FILE)));
-	ereport(WARNING, (errmsg("pg_replica treats this data as a copy, because pg_resetwal was run on it"),
-					  errhint("pg_replica.reinit() replaces it by a clone. If no node has better data, call "
-							  "pg_replica.adopt() here.")));
+	return pgr_control_read(XLOG_CONTROL_FILE, &control) && control.wal_level == WAL_LEVEL_MINIMAL;
 }
 
 bool
@@ -72,7 +63,6 @@ pgr_minimal_level_leave(void)
 						 pgr_file_exists(STANDBY_SIGNAL_FILE)
 							 ? ", after removing the file \"standby.signal\" from the data directory"
 							 : "")));
-	pgr_minimal_level_disown();
 	control.wal_level = WAL_LEVEL_REPLICA;
 	update_controlfile(DataDir, &control, true);
 	ereport(LOG, (errmsg("pg_replica raised the level of the WAL in pg_control from minimal to replica"),

@@ -13,8 +13,7 @@
  */
 extern bool pgr_minimal_level_leave(void);
 
-/* Marks a node's data as a copy if its WAL was reset.  Call it before anything raises the level, the only sign of that.
- */
-extern void pgr_minimal_level_disown(void);
+/* Whether pg_control has that level. */
+extern bool pgr_minimal_level_is_set(void);
 
 #endif /* PGR_MINIMAL_LEVEL_H */
