@@ -197,10 +197,11 @@ pause_after_failures(void)
 	pgr_children_vote(pgr_now_ms() + pause_ms, NULL);
 }
 
+/* An operator's start that fails counts as a stop. */
 static void
 note_stop(int code, Datum argument)
 {
-	if (pg_atomic_read_u32(&pgr_restart->operator_stop) == 0)
+	if (pg_atomic_read_u32(&pgr_restart->operator_stop) == 0 && pg_atomic_read_u32(&pgr_restart->began) != 0)
 		return;
 	pgr_own_directory_next_generation();
 	pgr_own_directory_note(true);
@@ -213,6 +214,7 @@ pgr_before_start_run(void)
 	bool found = false;
 	char problem[512];
 	bool by_operator = getenv(PGR_LOCK_VARIABLE) == NULL;
+	bool is_as_stopped;
 
 	pgr_restart_before_exec = await_startable;
 	pgr_shared_remember();
@@ -220,7 +222,7 @@ pgr_before_start_run(void)
 	/* Process 1 has inherited what the former server left behind, and Postgres would take its end for a crash. */
 	while (getpid() == 1 && waitpid(-1, NULL, WNOHANG) > 0)
 		continue;
-	(void) pgr_start_data_settle(by_operator);
+	is_as_stopped = pgr_start_data_settle(by_operator);
 	if (pgr_config.original != NULL)
 	{
 		assert_standby();
@@ -255,7 +257,8 @@ pgr_before_start_run(void)
 	}
 	if (by_operator)
 		pgr_own_directory_next_generation();
-	pgr_own_directory_note(false);
+	/* The note of a clean stop holds until the node votes, because this start may fail before that. */
+	pgr_own_directory_note(is_as_stopped);
 	on_proc_exit(note_stop, 0);
 	/* Postgres has read its arguments and pg_control already, so a change of either needs a new start. */
 	if (pgr_promotion_end_forget() || pgr_former_release_arguments)

@@ -96,9 +96,11 @@ pgr_start_data_settle(bool by_operator)
 		pgr_restored_prepare(verdict.kind == PGR_DATA_NEW_RESTORE);
 	else
 		pgr_restored_forget();
-	if (verdict.kind == PGR_DATA_COPY && !verdict.recovers && !verdict.is_beside_node && pgr_own_directory_is_copy())
+	if ((verdict.kind == PGR_DATA_COPY || (verdict.kind == PGR_DATA_STANDBY_COPY && !facts.has_foreign_label)) &&
+		!verdict.recovers && !verdict.is_beside_node && pgr_own_directory_is_copy())
 		ereport(LOG, (errmsg("pg_replica found a copy of this node's data, which may be older than the node's own"),
-					  errdetail("It was not copied after the node's last clean stop, so it is left as it is."),
+					  errdetail("It was not copied after the node's last clean stop, so it is left as it is%s.",
+								verdict.kind == PGR_DATA_COPY ? "" : " unless a primary has all its WAL"),
 					  errhint("pg_replica.reinit() replaces it by a clone. If all nodes have such data, call "
 							  "pg_replica.adopt() where it is newest.")));
 	return verdict.is_as_stopped;

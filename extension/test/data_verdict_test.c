@@ -37,7 +37,7 @@ static const struct
 	{"full disk, where no stop could be noted", {IN_PLACE, NEWEST}, {PGR_DATA_OWN}},
 	{"update from a release that kept no note", {PGR_IDENTITY_FITS, .was_member = true}, {PGR_DATA_OWN}},
 	{"move", {ON_NEW_DISK, STOPPED}, {PGR_DATA_MOVED, RENAMED, .is_as_stopped = true}},
-	{"move after a crash, or from a full disk", {ON_NEW_DISK, NEWEST}, {PGR_DATA_COPY, RENAMED}},
+	{"move after a crash, or from a full disk", {ON_NEW_DISK, NEWEST}, {PGR_DATA_STANDBY_COPY, MARKED, RENAMED}},
 	{"move in a clone", {ON_NEW_DISK, NEWEST, .has_job = true}, {PGR_DATA_NOBODYS, RENAMED}},
 	{"start of what a move left behind", {PGR_IDENTITY_FITS, NEWEST, .same_identity = true}, {PGR_DATA_COPY, MARKED}},
 	{"older snapshot, put back", {IN_PLACE, OLDER}, {PGR_DATA_COPY, MARKED}},

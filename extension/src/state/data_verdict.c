@@ -53,6 +53,9 @@ pgr_data_verdict(const PgrDataFacts *facts)
 		return as(verdict, PGR_DATA_COPY, true);
 	if (fits)
 		return as(verdict, PGR_DATA_OWN, false);
+	/* It was moved without a note of a clean stop, as after a crash.  No newer data is known, but there may be some. */
+	if (is_elsewhere && facts->same_identity && facts->present_generation)
+		return as(verdict, PGR_DATA_STANDBY_COPY, true);
 	if (facts->identity == PGR_IDENTITY_STANDBY_COPY)
 		return as(verdict, PGR_DATA_STANDBY_COPY, false);
 	return as(verdict, facts->identity == PGR_IDENTITY_NONE ? PGR_DATA_NOBODYS : PGR_DATA_COPY, false);

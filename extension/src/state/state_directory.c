@@ -147,13 +147,13 @@ pgr_state_directory_lock(char *problem, size_t size)
  * if somebody else takes that piece first, there is another one.
  */
 static bool
-gave_up_room(void)
+gave_up_room(const char *name)
 {
 	struct stat status;
 	int fd PGR_CLOSES = -1;
 
-	/* Only the process that votes may take this room. */
-	if (lock_fd < 0 || (failure != ENOSPC && failure != EDQUOT))
+	/* Only the process that votes may take this room, and the note that lets the data move to a larger disk. */
+	if ((lock_fd < 0 && strcmp(name, PGR_STORE_DATA_DIRECTORY) != 0) || (failure != ENOSPC && failure != EDQUOT))
 		return false;
 	fd = openat(directory_fd, PGR_STORE_ROOM, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
 	/* With its last piece the file itself goes, since the disk may lack inodes. */
@@ -191,7 +191,7 @@ pgr_state_directory_replace(const char *name, const void *content, int32 length,
 		failure = 0;
 		if (replace_file(name, content, length, problem, size))
 			return true;
-	} while (gave_up_room());
+	} while (gave_up_room(name));
 	return false;
 }
 
@@ -240,7 +240,7 @@ pgr_state_directory_append(const char *name, int64 offset, const void *content, 
 		failure = 0;
 		if (append_to_file(name, offset, content, length, problem, size))
 			return true;
-	} while (gave_up_room());
+	} while (gave_up_room(name));
 	return false;
 }
 

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P1;
 import static pgreplica.clustertests.support.Guarantee.P3;
@@ -21,6 +22,7 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.support.SmallDisk;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -46,10 +48,7 @@ class CopiesTest {
             cluster.others(primary).forEach(Node::stop);
             primary.stop();
             var marks = cluster.nodes().stream().map(Node::logMark).toList();
-            for (var node : cluster.nodes()) {
-                Files.move(node.files().data(), leftBehind(node));
-                asServer("cp", "-r", leftBehind(node).toString(), node.files().data().toString());
-            }
+            for (var node : cluster.nodes()) move(node);
             cluster.startAll();
             primary = cluster.awaitWhole().awaitPrimary();
             primary.sql("app", "insert into kept values (2)");
@@ -68,6 +67,72 @@ class CopiesTest {
             assertThat(Checks.logOfRenewal(cluster, primary, standby)).contains(CLONES);
             assertThat(standby.sql("app", "select sum(i) from kept").single()).isEqualTo("3");
         }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aStopIsNotedOnAFullDisk() throws IOException {
+        assumeTrue(Account.isRoot(), "mounting needs root");
+        try (var cluster = Cluster.of(1).create(); var disk = SmallDisk.underState(cluster.nodes().getFirst(), 8)) {
+            cluster.startAll();
+            var node = cluster.awaitPrimary();
+            disk.fill();
+            node.stop();
+            move(node);
+            disk.free();
+            node.start();
+            cluster.awaitPrimary();
+            assertThat(node.log()).contains("moved after a clean stop");
+        }
+    }
+
+    /** A former primary votes before its start fails, and a standby does not. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void dataCanBeMovedAfterAStartThatFailed() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            for (var node : List.of(cluster.others(primary).getFirst(), primary)) {
+                node.stop();
+                assertThat(Exec.attempt(node.command("postgres", "-D", node.files().data().toString(),
+                        "--config_file=" + node.files().config(), "--hba_file=" + leftBehind(node))).output())
+                        .contains("FATAL:  could not load");
+                move(node);
+                node.start().awaitAccepting(Cluster.WHOLE_LIMIT);
+                assertThat(node.log()).contains("moved after a clean stop");
+                cluster.awaitWhole();
+            }
+        }
+    }
+
+    @Test
+    @Guards({P3, P8, P11})
+    @Tag("turn")
+    void dataThatWasMovedAfterACrashStreamsOnlyIfThePrimaryHasAllItsWal() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(former).getFirst();
+            former.sql("app", "create table kept as select 1 as i");
+            standby.kill();
+            move(standby);
+            long mark = standby.logMark();
+            standby.start().awaitStreaming(Cluster.PRIMARY_LIMIT);
+            assertThat(standby.logSince(mark)).contains("the data here is kept").doesNotContain(CLONES);
+
+            cluster.awaitWhole();
+            Checks.commitUnreplicated(former, 3);
+            former.kill();
+            cluster.awaitPrimaryOtherThan(former).sql("app", "insert into kept values (2)");
+            move(former);
+            assertLeftAsItIs(cluster, former.start().awaitAccepting(Cluster.WHOLE_LIMIT));
+        }
+    }
+
+    private static void move(Node node) throws IOException {
+        Files.move(node.files().data(), leftBehind(node));
+        asServer("cp", "-r", leftBehind(node).toString(), node.files().data().toString());
     }
 
     @Test
