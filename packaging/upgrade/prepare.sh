@@ -175,6 +175,16 @@ rewrite_paths() {
         -e "/^\\s*(cluster_name|external_pid_file)\\b/s,\\b$OLD([/-]),$NEW\\1," {} +
 }
 
+# Prints a statement that does the same to the values of set(), which the nodes would write into the files again.
+rewrite_shared_paths() {
+    [ "$PLATFORM" = container ] || paste -sd' ' <<SQL
+update pg_user_mapping set umoptions[1] = regexp_replace(replace(regexp_replace(umoptions[1],
+    '$OLD_CONFIG(?![[:alnum:]._-])', '$NEW_CONFIG', 'g'), '$OLD_FILES/', '$NEW_FILES/'),
+    '(?<="name": "cluster_name", "node": "[^"]*", "value": "[^"]*)[[:<:]]$OLD(?=[/-])', '$NEW', 'g')
+where umuser = 0 and umserver = (select oid from pg_foreign_server where srvname = 'pg_replica_settings')
+SQL
+}
+
 copy_configuration() {
     sed -E '/^(synchronous_standby_names|pg_replica\.(sync_generation|state_dir|nodes)|primary_conninfo) /d' \
         "$OLD_DATA/postgresql.auto.conf" >"$NEW_DATA/postgresql.auto.conf"
@@ -210,19 +220,24 @@ start_scratch() {
 }
 
 # Makes the whole schema in the new version. That finds an extension or a locale that this host lacks, and a view that
-# the new version cannot make, which pg_upgrade --check does not notice.
+# the new version cannot make, which pg_upgrade --check does not notice. As in pg_upgrade, each extension keeps its
+# version and its objects.
 rehearse() {
-    local status=0
+    local status=0 available missing
     "$NEW_BIN/initdb" --no-sync --auth=trust -U "$PGUSER" "$(segment_size)" -D scratch >/dev/null
     put_mark "$WORK/scratch"
     cp "$NEW_DATA/postgresql.auto.conf" scratch
     # The node's pg_hba.conf has to load, but may ask for a password that this server does not have.
     start_scratch "-c hba_file='$("$NEW_BIN/postgres" -D "$NEW_CONFIG" -C hba_file)'"
     "$NEW_BIN/pg_ctl" -s -D scratch -m fast stop
-    start_scratch "-c hba_file='$WORK/scratch/pg_hba.conf'"
-    "$NEW_BIN/pg_dumpall" -w --schema-only --no-tablespaces --no-role-passwords 2>schema.log |
-        grep -avxF "$(ask "select format('CREATE ROLE %I;', current_user)")" 2>/dev/null |
-        sed '/^CREATE UNLOGGED TABLE /w emptied' 2>/dev/null | sql -h "$WORK" >/dev/null 2>>schema.log || status=$?
+    start_scratch "-b -c hba_file='$WORK/scratch/pg_hba.conf' -c allow_system_table_mods=on \
+        -c max_logical_replication_workers=0 -c max_slot_wal_keep_size=-1"
+    available=$(sql -h "$WORK" -c 'select name from pg_available_extensions')
+    # A database that was once named postgres or template1 has an OID that is in use here.
+    "$NEW_BIN/pg_dumpall" -w --binary-upgrade --schema-only --no-tablespaces --no-role-passwords 2>schema.log |
+        sed -e '/^CREATE UNLOGGED TABLE /w emptied' -e '/^CREATE DATABASE /s/ OID = [0-9]* / /' \
+            -e '/^SELECT pg_catalog.binary_upgrade_create_empty_extension(/w extensions' 2>/dev/null |
+        sql -h "$WORK" >/dev/null 2>>schema.log || status=$?
     "$NEW_BIN/pg_ctl" -s -D scratch -m immediate stop
     remove "$WORK/scratch"
     # Minor releases have added this option to each new column, in all major versions at the same time.
@@ -230,6 +245,8 @@ rehearse() {
         refuse "the minor release of PostgreSQL $NEW is older than that of $OLD, and does not know its column option" \
             "pg_attver. Install the latest minor release of $NEW"
     [ "$status" = 0 ] || refuse "the schema cannot be made in PostgreSQL $NEW: $(grep -ai -m 1 -A 2 error schema.log)"
+    missing=$(cut -d"'" -f2 extensions | sort -u | grep -vxF "$available" | paste -sd' ') || true
+    [ -z "$missing" ] || refuse "these extensions are not installed for PostgreSQL $NEW: $missing"
     [ ! -s emptied ] || say "unlogged tables will be empty: $(cut -d' ' -f4- emptied | sed 's/ ($//' | paste -sd' ')"
 }
 

@@ -55,8 +55,9 @@ continue_timelines() {
     seq "$last" | sed "s,\$,\t$checkpoint\tbefore the upgrade from PostgreSQL $OLD," \
         >"$NEW_DATA/pg_wal/$timeline.history"
     # pg_resetwal has put wal_level = minimal into pg_control, with which no standby starts.
-    "$NEW_BIN/postgres" --single -D "$NEW_CONFIG" -c archive_mode=off -c "wal_level=$WAL_LEVEL" postgres \
-        </dev/null &>single.log || refuse "PostgreSQL $NEW does not start: $(cat single.log)"
+    "$NEW_BIN/postgres" --single -D "$NEW_CONFIG" -c archive_mode=off -c "wal_level=$WAL_LEVEL" \
+        -c search_path=pg_catalog -c default_transaction_read_only=off -c exit_on_error=on postgres \
+        <<<"$(rewrite_shared_paths)" &>single.log || refuse "PostgreSQL $NEW does not start: $(cat single.log)"
 }
 
 upgrade() {
