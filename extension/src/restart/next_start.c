@@ -9,6 +9,7 @@
 #include "postgres.h"
 #include "base/compat.h"
 
+#include "postmaster/interrupt.h"
 #include "replication/slot.h"
 #include "storage/lwlock.h"
 #include "utils/guc.h"
@@ -180,6 +181,13 @@ find_obstacle(PgrNextStart *next)
 {
 	bool starts = pgr_config.valid && pgr_trial_run(next->obstacle, sizeof(next->obstacle));
 
+	/* At a stop the postmaster signals this process group, which ends the trial.  The last verdict stands. */
+	if (ShutdownRequestPending)
+	{
+		*next = found;
+		due_ms = 0;
+		return;
+	}
 	if (starts)
 	{
 		check_needs(next->obstacle, sizeof(next->obstacle));

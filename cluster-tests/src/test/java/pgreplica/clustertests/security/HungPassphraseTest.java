@@ -134,6 +134,21 @@ public class HungPassphraseTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aTrialThatAStopEndsIsNoObstacle() throws IOException {
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            var begun = node.files().data().resolve("trial_has_begun");
+            // Only the trial, which follows the reload, waits.
+            Files.writeString(usePassphrase(node), "mkdir " + begun + " && " + HANG + "; echo phrase");
+            Await.condition("the trial runs", Cluster.WHOLE_LIMIT, () -> Files.exists(begun), node::describe);
+            node.stop();
+            assertThat(node.log()).doesNotContain("would not come back");
+        }
+    }
+
     private static void leaveASettingWaiting(Node node) {
         node.sql("alter system set max_files_per_process = 999");
         node.sql("select pg_reload_conf()");
