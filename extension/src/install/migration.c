@@ -113,6 +113,21 @@ refuse_standby_names(const char *why)
 				   "set it again after the restart."));
 }
 
+/* A server archives its last WAL segment when it stops, and a new server's has the name of the cluster's first one. */
+static void
+warn_of_own_archiving(void)
+{
+	const char *name = configured("archive_library") != NULL ? "archive_library" : "archive_command";
+
+	if (XLogArchivingActive() && !RecoveryInProgress() && configured(name) != NULL)
+		ereport(WARNING,
+				(errmsg("this server archives its own WAL, under file names that the cluster uses too"),
+				 errdetail("In a shared archive, such a file replaces the cluster's or stops its archiving."),
+				 errhint("Before the restart, set %s = '' in %s, reload, and remove what this server has archived. "
+						 "Restore the setting when this node streams.",
+						 name, source_of(name))));
+}
+
 void
 pgr_migration_prepare(PgrInstallation *it, bool founds)
 {
@@ -130,6 +145,8 @@ pgr_migration_prepare(PgrInstallation *it, bool founds)
 		REFUSE(errmsg("this standby is delayed, and a node replays all WAL at once"),
 			   errhint("Keep it outside the cluster, or remove recovery_min_apply_delay from %s and reload.",
 					   pgr_setting_source("recovery_min_apply_delay")));
+	if (!founds)
+		warn_of_own_archiving();
 	if (founds && names != NULL)
 	{
 		it->sync.mode = "quorum";

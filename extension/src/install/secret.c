@@ -92,6 +92,10 @@ pgr_secret_given(const char *text)
 	length = strlen(secret);
 	while (length > 0 && (secret[length - 1] == '\n' || secret[length - 1] == '\r'))
 		secret[--length] = '\0';
+	/* A text in UTF-16 has its first zero byte right after the byte order mark. */
+	if (length < PGR_SECRET_MIN && (strncmp(secret, "\xFF\xFE", 2) == 0 || strncmp(secret, "\xFE\xFF", 2) == 0))
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("the secret file is in UTF-16"),
+						errhint("Save it as UTF-8 without a byte order mark.")));
 	if (length < PGR_SECRET_MIN || length > PGR_SECRET_MAX)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),

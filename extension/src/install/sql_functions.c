@@ -116,19 +116,32 @@ recognize_user(PgrInstallation *it)
 		it->user = OTHER_USER;
 }
 
-/* The role may connect, and gets the privileges that the manual of pg_rewind asks for. */
 static char *
 role_sql(const PgrInstallation *it)
+{
+	return psprintf("CREATE ROLE %s LOGIN REPLICATION PASSWORD %s;", quote_identifier(it->user),
+					quote_literal_cstr(pg_be_scram_build_secret(it->password)));
+}
+
+/* The role may connect, and gets the privileges that the manual of pg_rewind asks for. */
+static char *
+grants_sql(const PgrInstallation *it)
 {
 	const char *user = quote_identifier(it->user);
 	bool is_open = pgr_session_value("SELECT 1 WHERE has_database_privilege('public', $1, 'CONNECT')", PGR_DATABASE);
 
-	return psprintf("CREATE ROLE %s LOGIN REPLICATION PASSWORD %s;\n    "
-					"GRANT EXECUTE ON FUNCTION pg_catalog.pg_ls_dir(text, boolean, boolean),"
+	return psprintf("GRANT EXECUTE ON FUNCTION pg_catalog.pg_ls_dir(text, boolean, boolean),"
 					" pg_catalog.pg_stat_file(text, boolean), pg_catalog.pg_read_binary_file(text),"
 					" pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean) TO %s;%s",
-					user, quote_literal_cstr(pg_be_scram_build_secret(it->password)), user,
-					is_open ? "" : psprintf("\n    GRANT CONNECT ON DATABASE " PGR_DATABASE " TO %s;", user));
+					user, is_open ? "" : psprintf("\n    GRANT CONNECT ON DATABASE " PGR_DATABASE " TO %s;", user));
+}
+
+/* Audit logs hide the password in CREATE ROLE, but show the whole text of which a GRANT is a part. */
+static void
+create_role(const PgrInstallation *it)
+{
+	execute(role_sql(it));
+	execute(grants_sql(it));
 }
 
 /* ---- answers ------------------------------------------------------------ */
@@ -250,9 +263,10 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	if (role_now(it->user, it->password) == ROLE_MISSING)
 	{
 		if (write)
-			execute(role_sql(it));
+			create_role(it);
 		else
-			appendStringInfo(&by_hand, "\nIn the database \"" PGR_DATABASE "\":\n\n    %s\n", role_sql(it));
+			appendStringInfo(&by_hand, "\nIn the database \"" PGR_DATABASE "\":\n\n    %s\n    %s\n", role_sql(it),
+							 grants_sql(it));
 	}
 	if (!write)
 		pgr_install_describe(it, &by_hand);

@@ -1,11 +1,14 @@
 package pgreplica.clustertests.install;
 
+import static java.nio.charset.StandardCharsets.UTF_16;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.install.JoinTest.install;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 
+import java.io.IOException;
+import java.nio.file.Files;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -20,6 +23,8 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.PlainReplication;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /** What found() and join() carry over, refuse and name on servers that already replicate. */
 @Tag("cluster")
@@ -157,6 +162,54 @@ class MigrationChecksTest {
             assertThat(install(primary, found(cluster))).contains(waitsFor + " in " + primary.files().config());
             reload(primary, Map.of(waitsFor, "pg_replica_n1, pg_replica_n2"));
             assertThat(install(primary, found(cluster))).doesNotContain(waitsFor);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aNewServerIsToldToKeepItsOwnWalOutOfTheArchive() throws IOException, SqlFailure {
+        try (var cluster = JoinTest.ordinaryServers(2)) {
+            var founder = cluster.node("n1");
+            var joiner = cluster.node("n2");
+            var archived = joiner.files().home().resolve("archived");
+            var archiving = Map.of("archive_mode", "on", "archive_command", "cp %p " + archived);
+            configure(joiner, archiving);
+            cluster.nodes().forEach(node -> node.start().awaitAccepting(Cluster.WHOLE_LIMIT));
+            var join = "select pg_replica." + JoinTest.joinIn(install(founder, found(cluster))) + ")";
+            joiner.sql("create extension pg_replica");
+            try (var session = Session.open(joiner.superuser("postgres"), Cluster.WHOLE_LIMIT)) {
+                session.query(join, Cluster.WHOLE_LIMIT);
+                reload(joiner, Map.of("archive_mode", "on", "archive_command", ""));
+                Files.deleteIfExists(archived);
+                session.query(join, Cluster.WHOLE_LIMIT);
+                assertThat(session.notices()).filteredOn(it -> it.contains("archives its own WAL")).hasSize(1);
+            }
+            cluster.nodes().reversed().forEach(Node::restart);
+            JoinTest.awaitStates(cluster, "n1 streaming, n2 streaming");
+            reload(joiner, archiving);
+            assertThat(joiner.sql("select value from pg_replica.check() where setting = 'unarchived WAL'").single())
+                    .isEqualTo("none");
+            assertThat(archived).doesNotExist();
+        }
+    }
+
+    /** The trigger logs the statement behind each GRANT, as pgaudit does. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void anAuditOfGrantsSeesNoPasswordAndASecretInUtf16IsNamed() throws IOException {
+        try (var cluster = JoinTest.ordinaryServers(2)) {
+            var node = cluster.node("n1").start().awaitAccepting(Cluster.WHOLE_LIMIT);
+            var file = Files.writeString(node.files().home().resolve("saved"), "a secret from another editor", UTF_16);
+            var join = "join('" + JoinTest.listOf(cluster.nodes()) + "', secret_file => '" + file + "')";
+            assertThatThrownBy(() -> install(node, join)).hasMessageContaining("is in UTF-16");
+
+            node.sql("create function audit() returns event_trigger language plpgsql as $$ begin raise log ''; end $$;"
+                    + " create event trigger audit on ddl_command_end execute function audit()");
+            cluster.node("n2").start().awaitAccepting(Cluster.WHOLE_LIMIT);
+            install(node, found(cluster));
+            assertThat(node.log()).contains("GRANT EXECUTE").doesNotContain("SCRAM-SHA-256$");
         }
     }
 
