@@ -144,7 +144,16 @@ class DifferentialTest {
     private static void noteRefusals(Side side, Node primary) throws IOException, SqlFailure {
         try (var session = Side.session(primary)) {
             side.note("pg_promote()", Side.outcome(session, "select pg_promote()"));
+            var passwords = Files.readString(primary.files().passfile());
+            Files.writeString(primary.files().passfile(), "*:*:*:replicator:pg_replica-" + "0".repeat(64));
+            side.note("ALTER ROLE with a derived password",
+                    Side.outcome(session, "begin; alter role replicator password 'new'; rollback"));
+            Files.writeString(primary.files().passfile(), passwords);
             side.setEverywhere("lock_timeout", "1h");
+            var autoConf = primary.files().data().resolve("postgresql.auto.conf");
+            var settings = Files.readString(autoConf);
+            side.note("ALTER SYSTEM RESET ALL", Side.outcome(session, "alter system reset all"));
+            Files.writeString(autoConf, settings);
             side.note("ALTER SYSTEM of a shared setting", Side.outcome(session, "alter system reset lock_timeout"));
             side.note("pg_read_all_data reads pg_user_mapping", Side.outcome(session,
                     "do $$ begin set local role pg_read_all_data; perform umoptions from pg_user_mapping; end $$"));
