@@ -6,6 +6,7 @@
  * its own.
  */
 #include "postgres.h"
+#include "base/compat.h"
 
 #include "libpq/libpq.h"
 #include "postmaster/postmaster.h"
