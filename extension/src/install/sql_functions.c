@@ -21,6 +21,7 @@
 #include "pgtime.h"
 #include "utils/builtins.h"
 
+#include "base/call_log.h"
 #include "base/own_session.h"
 #include "check/subjects.h"
 #include "install/installation.h"
@@ -70,6 +71,8 @@ check_caller(const char *function, bool write)
 	if (write && IsTransactionBlock())
 		ereport(ERROR, (errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
 						errmsg("%s() cannot run inside a transaction block", function)));
+	if (write)
+		pgr_call_log(function, "");
 }
 
 /* ---- the user with whom standbys connect -------------------------------- */

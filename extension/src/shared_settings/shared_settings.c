@@ -32,6 +32,7 @@
 #include "utils/resowner.h"
 #include "utils/timestamp.h"
 
+#include "base/call_log.h"
 #include "base/own_session.h"
 #include "base/refuse.h"
 #include "base/text.h"
@@ -432,6 +433,9 @@ pgr_sql_apply_setting(PG_FUNCTION_ARGS)
 		REFUSE(errmsg("settings are shared in the database \"" PGR_DATABASE "\" of a node"));
 	if (oid_from("SELECT to_regclass('pg_replica.settings')::oid") != oid_from(TRUSTED_TABLE))
 		REFUSE(errmsg("pg_replica.settings was not made by set(), or its owner is not a superuser"));
+	/* set() calls this once on the primary without a node, and then for each node.  The value may be a secret. */
+	if (node[0] == '\0' && name[0] != '\0' && !RecoveryInProgress())
+		pgr_call_log("set", name);
 	SPI_connect();
 	if (is_here)
 		apply_here(name, answer);

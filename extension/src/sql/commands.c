@@ -17,6 +17,7 @@
 #include "utils/builtins.h"
 #include "utils/snapmgr.h"
 
+#include "base/call_log.h"
 #include "check/logical_slots.h"
 #include "check/subjects.h"
 #include "fence/fence.h"
@@ -98,7 +99,7 @@ request_within(FunctionCallInfo fcinfo, int timeout_ms, const char *verb, int n_
 }
 
 static Datum
-request(FunctionCallInfo fcinfo, const char *verb, int n_arguments, const char **arguments)
+request_unlogged(FunctionCallInfo fcinfo, const char *verb, int n_arguments, const char **arguments)
 {
 	bool hands_over =
 		strcmp(verb, "failover") == 0 || strcmp(verb, "switchover") == 0 || strcmp(verb, "follow_cluster") == 0;
@@ -106,6 +107,19 @@ request(FunctionCallInfo fcinfo, const char *verb, int n_arguments, const char *
 	return request_within(fcinfo,
 						  PGR_REQUEST_WITHIN_MS + (hands_over ? PGR_MILLIS_PREPARATION : 0) + pgr_handover_patience,
 						  verb, n_arguments, arguments);
+}
+
+/* A request that changes the cluster.  The arguments are names of nodes and fixed words. */
+static Datum
+request(FunctionCallInfo fcinfo, const char *verb, int n_arguments, const char **arguments)
+{
+	StringInfoData words;
+
+	initStringInfo(&words);
+	for (int i = 0; i < n_arguments; i++)
+		appendStringInfo(&words, "%s%s", i == 0 ? "" : ", ", arguments[i]);
+	pgr_call_log(verb, words.data);
+	return request_unlogged(fcinfo, verb, n_arguments, arguments);
 }
 
 /* The node of host "PG-2" is called pg_2. */
@@ -163,7 +177,8 @@ pgr_sql_follow_cluster(PG_FUNCTION_ARGS)
 		options[n++] = "allow_loss";
 	if (!pgr_user_tables_exist())
 		options[n++] = "no_tables";
-	return request(fcinfo, "follow_cluster", n, options);
+	pgr_call_log("follow_cluster", is_true(fcinfo, 0) ? "allow_loss" : "");
+	return request_unlogged(fcinfo, "follow_cluster", n, options);
 }
 
 Datum
@@ -174,7 +189,8 @@ pgr_sql_discard_and_follow(PG_FUNCTION_ARGS)
 	if (!pg_is_ascii(option) || strlen(option) >= PGR_ARGUMENTS_SIZE)
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 						errmsg("this is no cluster_id as pg_replica.status() shows it")));
-	return request(fcinfo, "follow_cluster", 1, &option);
+	pgr_call_log("discard_and_follow", "");
+	return request_unlogged(fcinfo, "follow_cluster", 1, &option);
 }
 
 Datum
@@ -190,7 +206,7 @@ pgr_sql_switchover(PG_FUNCTION_ARGS)
 	bool dry_run = PG_NARGS() > 2 && is_true(fcinfo, 2); /* 1.0.0 has two arguments */
 
 	if (dry_run)
-		return pgr_logical_slots_append(request(fcinfo, "can_take_over", 1, arguments));
+		return pgr_logical_slots_append(request_unlogged(fcinfo, "can_take_over", 1, arguments));
 	return request(fcinfo, "switchover", is_true(fcinfo, 1) ? 2 : 1, arguments);
 }
 
@@ -204,6 +220,8 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 	PgrLowering lowering;
 	bool lowers = pgr_lowering_is_wanted(&lowering);
 
+	if (!is_true(fcinfo, 0))
+		pgr_call_log("restart", is_true(fcinfo, 1) ? "all" : "");
 	if (lowers && is_true(fcinfo, 0))
 		return pgr_logical_slots_append(CStringGetTextDatum(
 			psprintf("all nodes restart, the primary last, to lower %s; whether they would start is tested then",
@@ -267,7 +285,9 @@ pgr_sql_add_node(PG_FUNCTION_ARGS)
 Datum
 pgr_sql_force_new_cluster(PG_FUNCTION_ARGS)
 {
-	return request(fcinfo, "force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"carry_out"});
+	if (is_true(fcinfo, 0))
+		pgr_call_log("force_new_cluster", "");
+	return request_unlogged(fcinfo, "force_new_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"carry_out"});
 }
 
 Datum
@@ -281,5 +301,7 @@ pgr_sql_adopt(PG_FUNCTION_ARGS)
 						errmsg("this is no consent as pg_replica.adopt() shows it")));
 	options[0] = psprintf("archived=%u", pgr_archived_timelines_fetch());
 	options[1] = psprintf("consent=%s", consent);
-	return request(fcinfo, "adopt", PG_ARGISNULL(0) ? 1 : 2, options);
+	if (!PG_ARGISNULL(0))
+		pgr_call_log("adopt", "");
+	return request_unlogged(fcinfo, "adopt", PG_ARGISNULL(0) ? 1 : 2, options);
 }

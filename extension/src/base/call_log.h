@@ -1,0 +1,11 @@
+/*
+ * base/call_log.h
+ *		The server log names who has called a function that changes the cluster.
+ */
+#ifndef PGR_CALL_LOG_H
+#define PGR_CALL_LOG_H
+
+/* In the caller's session, before the call acts.  "arguments" must hold no secret. */
+extern void pgr_call_log(const char *function, const char *arguments);
+
+#endif /* PGR_CALL_LOG_H */
