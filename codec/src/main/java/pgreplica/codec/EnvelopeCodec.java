@@ -3,11 +3,13 @@ package pgreplica.codec;
 import java.util.List;
 import pgreplica.base.InvariantViolation;
 import pgreplica.base.Timeline;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.Departure;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
@@ -155,6 +157,12 @@ public final class EnvelopeCodec {
         if (out.speaks(Format.SECOND)) Words.writeTimeline(out, status.followed());
         if (out.speaks(Format.SECOND)) out.u32(status.failoverSlots());
         if (out.speaks(Format.SECOND)) out.str(status.zone());
+        if (out.speaks(Format.THIRD)) writeDeparture(out, status.departure());
+    }
+
+    static void writeDeparture(ByteWriter out, Departure departure) {
+        Words.writeTimeline(out, departure.timeline());
+        out.str(departure.cause().toString());
     }
 
     private static NodeStatus readStatus(ByteReader in) {
@@ -163,7 +171,9 @@ public final class EnvelopeCodec {
                 in.bool(), in.bool(), Words.readTimeline(in), in.i64(), in.optional(Words::readTerm),
                 in.optional(InstanceCodec::readReport), in.u32(), HostEventCodec.readCollation(in), in.str(), in.str(),
                 stateOf(in.str()), in.str(), in.has(Format.SECOND) ? Words.readTimeline(in) : Timeline.NONE,
-                in.has(Format.SECOND) ? in.number() : 0, in.has(Format.SECOND) ? in.str() : "");
+                in.has(Format.SECOND) ? in.number() : 0, in.has(Format.SECOND) ? in.str() : "",
+                in.has(Format.THIRD) ? new Departure(Words.readTimeline(in), ChangeCause.named(in.str()))
+                        : Departure.NONE);
     }
 
     private static State stateOf(String word) {

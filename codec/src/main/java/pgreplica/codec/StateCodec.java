@@ -262,6 +262,9 @@ final class StateCodec {
         out.i64(reported.publishAtMillis());
         out.optional(reported.settled(), StateCodec::writeSettled);
         out.i64(reported.degradedSinceMillis());
+        EnvelopeCodec.writeDeparture(out, reported.departure());
+        out.i64(reported.departedAtMillis());
+        out.i64(reported.readersUntilMillis());
     }
 
     private static void writeMoving(ByteWriter out, Reported.Moving moving) {

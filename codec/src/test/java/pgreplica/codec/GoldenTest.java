@@ -80,7 +80,7 @@ class GoldenTest {
         assertThat(golden.written()).isEqualTo(golden.kept("1.4.0"));
     }
 
-    @ParameterizedTest(allowZeroInvocations = true)
+    @ParameterizedTest
     @FieldSource("OF_1_5_0")
     void format3IsReadAndWrittenUnchanged(Golden golden) throws IOException {
         assertThat(golden.decoded(golden.kept("1.5.0"))).isEqualTo(golden.meaning());
@@ -97,6 +97,8 @@ class GoldenTest {
     void aNodeOfAnOlderReleaseGetsAStatusWithoutTheNewField() throws IOException {
         var older = OF_1_0_0.stream().filter(one -> one.name().equals("message-status")).findFirst().orElseThrow();
         assertThat(EnvelopeCodec.encode(Goldens130.status(), Format.of("1.2.0"))).isEqualTo(older.kept("1.0.0"));
+        assertThat(EnvelopeCodec.encode(Goldens100.envelope(Goldens150.status()), Format.of("1.4.0")))
+                .isEqualTo(older.kept("1.3.0"));
     }
 
     /** An older release then names the format that it cannot read, and takes the file for no damaged one. */

@@ -2,6 +2,8 @@ package pgreplica.codec;
 
 import java.util.List;
 import pgreplica.base.Term;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 
@@ -10,7 +12,13 @@ final class Goldens150 {
     private Goldens150() {}
 
     static List<Golden> all() {
-        return List.of(message("loss-accepted", new PeerMessage.LossAccepted(new Term(7))));
+        return List.of(message("loss-accepted", new PeerMessage.LossAccepted(new Term(7))),
+                message("status", status()));
+    }
+
+    static PeerMessage status() {
+        var departure = new PeerMessage.Departure(new Timeline(3), ChangeCause.SWITCHOVER);
+        return new PeerMessage.Status(Goldens100.status(new Timeline(3), departure));
     }
 
     static Golden message(String name, PeerMessage message) {

@@ -14,6 +14,7 @@ import pgreplica.base.NodeId;
 public record Rule(int id, Predicate<View> when, Decision decision, String condition, String why,
         Function<View, String> detail) {
     /** The numbers of the rules that other classes refer to. */
+    public static final int NO_STANDBYS = 28;
     public static final int PROMOTION_RUNS = 60;
     public static final int PRIMARY_RECOVERS = 80;
     public static final int REPORTS_MISSING = 90;
@@ -48,7 +49,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "the primary here is not healthy, a standby is",
                     "clients cannot connect or commit here, and could do both on a standby",
                     v -> v.ailment().orElse("") + "; " + text(v.heir()) + " takes over"),
-            new Rule(28, v -> !v.paused() && v.relief().isPresent(), Decision.HAND_OVER_TO_RELIEF,
+            new Rule(NO_STANDBYS, v -> !v.paused() && v.relief().isPresent(), Decision.HAND_OVER_TO_RELIEF,
                     "commits cannot wait for enough standbys here",
                     "standbys cannot stream from here, or this server does not apply synchronous_standby_names",
                     v -> text(v.relief())),
@@ -134,6 +135,14 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
     public String text(View view) {
         String moment = detail.apply(view);
         return moment.isEmpty() ? why : why + " (" + moment + ")";
+    }
+
+    /** Whether a healthy failover passes through this rule, so that it is not logged by default. */
+    public boolean isRoutine() {
+        return switch (id) {
+            case 10, 25, 30, PROMOTION_RUNS, 70, 100, 110, 140 -> true;
+            default -> false;
+        };
     }
 
     /** The rule that decides; the last one always matches. */

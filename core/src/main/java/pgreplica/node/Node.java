@@ -30,6 +30,7 @@ import pgreplica.node.message.Event;
 import pgreplica.node.message.Settings;
 import pgreplica.node.message.StoredFiles;
 import pgreplica.node.report.Gossip;
+import pgreplica.node.report.PrimaryChanges;
 import pgreplica.node.report.Publisher;
 import pgreplica.node.server.FormerPrimary;
 import pgreplica.node.server.LastCommit;
@@ -153,6 +154,7 @@ public final class Node {
         SlowDisk.storeIfDue(turn);
         Consensus.compact(turn);
         OwnServer.warnOfCollation(turn);
+        PrimaryChanges.note(turn);
         Gossip.broadcastStatus(turn);
         LastCommit.broadcast(turn);
         Publisher.publish(turn);

@@ -100,7 +100,8 @@ class NewsTest {
                 timeline,
                 flushed, flushed, said.endProven(), said.streaming(), said.checkpointOnTimeline(), said.following(),
                 said.incarnation(), said.sealedTerm(), said.report(), said.priority(), said.collation(), said.version(),
-                said.address(), said.state(), said.reason(), said.followed(), said.failoverSlots(), "");
+                said.address(), said.state(), said.reason(), said.followed(), said.failoverSlots(), "",
+                said.departure());
         return known.heard(known.voter().orElseThrow(), known.clusterId(), status, cluster.now).reached();
     }
 }

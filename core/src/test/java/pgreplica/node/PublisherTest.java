@@ -150,8 +150,8 @@ class PublisherTest {
                 .tables();
         var history = tables.getFirst().rows();
         assertThat(history).hasSize(200);
-        assertThat(history.getFirst().getLast()).isEqualTo("...");
-        assertThat(history.getLast().getLast()).isEqualTo(why);
+        assertThat(history.getFirst().get(5)).isEqualTo("...");
+        assertThat(history.getLast().get(5)).isEqualTo(why);
         int bytes = tables.stream().flatMap(table -> table.rows().stream())
                 .mapToInt(row -> 4 + 4 * row.size() + String.join("", row).length()).sum();
         assertThat(bytes).as("of 128 kB, with room for longer names and for check()").isLessThan(100_000);

@@ -33,7 +33,7 @@ class HungPromotionTest {
                     .equals("200"),
                     cluster::describe);
             primary.kill();
-            stuck.awaitLog("rule 60:", mark, Cluster.PRIMARY_LIMIT);
+            stuck.awaitLog(stuck + " is appointed primary", mark, Cluster.PRIMARY_LIMIT);
             // After thirty election timeouts, counted anew if there is an election meanwhile.
             Await.condition(other + " takes over", Cluster.WHOLE_LIMIT, other::isWritable, cluster::describe);
             stuck.awaitStreaming(Cluster.WHOLE_LIMIT);

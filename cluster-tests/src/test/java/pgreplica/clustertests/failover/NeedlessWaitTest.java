@@ -215,7 +215,8 @@ class NeedlessWaitTest {
                 primary.kill();
 
                 Await.condition("a standby is appointed", Duration.ofMinutes(1),
-                        () -> standbys.stream().anyMatch(node -> node.logSince(marks.get(node)).contains("rule 60")),
+                        () -> standbys.stream().anyMatch(
+                                node -> node.logSince(marks.get(node)).contains(node + " is appointed primary")),
                         standbys.getFirst()::log);
             } finally {
                 standbys.forEach(Node::kill);

@@ -204,7 +204,8 @@ class TimelineTest {
             survivors.forEach(node -> marks.put(node.name(), node.logMark()));
             founder.kill();
             var first = Await.value("a survivor promotes itself", Cluster.PRIMARY_LIMIT, () -> survivors.stream()
-                    .filter(node -> node.logSince(marks.get(node.name())).contains("rule 60:")).findFirst(),
+                    .filter(node -> node.logSince(marks.get(node.name())).contains(node + " is appointed primary"))
+                    .findFirst(),
                     cluster::describe);
             cluster.isolateCompletely(first);
             var files = Checks.dataFileIdentity(first);

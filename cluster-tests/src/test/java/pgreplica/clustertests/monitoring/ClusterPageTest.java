@@ -73,6 +73,7 @@ class ClusterPageTest {
                 var next = cluster.awaitPrimaryOtherThan(former);
                 awaitText(browser, "#headline", next + " is the primary");
                 awaitText(browser, "#history li:first-child", next.name());
+                awaitText(browser, "#history li:first-child", "(switchover)");
                 awaitText(browser, "#members", former + "\tstreaming");
                 assertThat(browser.run("return window.loadedOnce")).isEqualTo(true);
                 assertThat(browser.run("return document.documentElement.scrollWidth")).isEqualTo(360L);
@@ -84,6 +85,10 @@ class ClusterPageTest {
                 assertThat((String) browser.run(OF_A_SECOND_SITE))
                         .startsWith("This cluster follows another one: n1, n2 and n3 stream from it.");
                 awaitText(browser, "#headline", next + " is the primary");
+
+                former.stop();
+                awaitText(browser, "#headline", next + " is the primary, but one more failure leaves no majority");
+                former.start();
 
                 listen(node, "");
                 awaitText(browser, "#headline", node + " does not answer");

@@ -31,7 +31,7 @@ public final class OwnStatus {
                 observed.checkpointOnTimeline(), turn.gate.following(), turn.instance.identity().incarnation(),
                 sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
                 address(turn), state(turn), Secrets.removedFrom(reason(turn, false)), turn.server.followed(),
-                turn.server.failoverSlots(), turn.server.zone());
+                turn.server.failoverSlots(), turn.server.zone(), turn.reported.departure());
     }
 
     static String address(Turn turn) {

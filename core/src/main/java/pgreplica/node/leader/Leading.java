@@ -21,6 +21,7 @@ import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
+import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.WalComparison;
@@ -113,7 +114,8 @@ public final class Leading {
         // While the same rule goes on deciding, only what it waits for may change.
         if (!another && rule.decision() == Decision.SERVE) return;
         turn.leadership = turn.leadership.withRule(rule.id(), rule.text(view));
-        if (another) turn.log("rule " + rule.id() + ": " + turn.leadership.ruleText());
+        var level = rule.isRoutine() ? Action.Level.DEBUG : Action.Level.LOG;
+        if (another) turn.log(level, "rule " + rule.id() + ": " + turn.leadership.ruleText());
     }
 
     private static void carryOut(Turn turn, Rule rule, LeaderView view) {
@@ -199,6 +201,7 @@ public final class Leading {
                 : turn.peer(before.get().node()).status().flatMap(status -> status.report())
                         .map(report -> report.voidReason()).orElse("");
         return "replaces " + before.get().node() + (said.isEmpty() ? "" : " (" + said + ")")
+                + Predecessor.whyItLeft(turn).clause()
                 + ", WAL ends here at " + OwnData.end(turn) + ", " + loss(turn, view)
                 + (difference.isEmpty() ? "" : "; " + difference + ": REINDEX the indexes on text");
     }
@@ -211,6 +214,8 @@ public final class Leading {
             return view.lossBytes() == 0 ? "no data loss" : "no data loss: " + wal + " were not acknowledged";
         if (!view.isLossKnown())
             return "the data loss is not known: " + primary + " was not heard since this node started";
+        if (view.lossBytes() == 0 && !Predecessor.hasToldItsEnd(turn))
+            return "the data loss is not known: " + primary + " may have had later commits";
         return view.lossBytes() == 0 ? "no data loss detected" : "data loss: at least " + wal;
     }
 

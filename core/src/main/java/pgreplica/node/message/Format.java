@@ -10,7 +10,7 @@ public final class Format {
      * slots, its zone and restored data; the method of a clone.
      */
     public static final int SECOND = 2;
-    /** Release 1.5.0. */
+    /** Release 1.5.0: in a status why the primary has left. */
     public static final int THIRD = 3;
     public static final int NEWEST = THIRD;
 

@@ -8,6 +8,7 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
@@ -112,7 +113,20 @@ public sealed interface PeerMessage {
             boolean checkpointOnTimeline, Timeline following, long incarnation,
             Optional<Term> sealedTerm, Optional<WalReport> report,
             int priority, Collation collation, String version, String address, State state, String reason,
-            Timeline followed, int failoverSlots, String zone) {}
+            Timeline followed, int failoverSlots, String zone, Departure departure) {}
+
+    /**
+     * Why the primary of a timeline has left, as far as a node knows. While it serves the cause is {@code SILENT_HOST},
+     * which stands if nothing more is heard of it. Format 3.
+     */
+    record Departure(Timeline timeline, ChangeCause cause) {
+        public static final Departure NONE = new Departure(Timeline.NONE, ChangeCause.UNKNOWN);
+
+        /** Whether more than silence is known of that timeline's primary. */
+        public boolean explains(Timeline wanted) {
+            return timeline.equals(wanted) && cause != ChangeCause.SILENT_HOST;
+        }
+    }
 
     /** A node's state, as {@code status()} and {@code members()} show it. */
     enum State {

@@ -8,6 +8,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Appointment;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.failover.Rule;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
@@ -222,9 +223,10 @@ public final class Publisher {
             excess -= appointment.why().length() - why.length();
             rows.add(List.of(Long.toString(appointment.atMillis()), appointment.term().toString(),
                     appointment.node().name(), number(appointment.timeline()),
-                    appointment.fork().map(Publisher::lsn).orElse(""), why));
+                    appointment.fork().map(Publisher::lsn).orElse(""), why,
+                    ChangeCause.of(appointment).map(ChangeCause::toString).orElse("")));
         }
-        return new Action.Table("history", List.of("at", "term", "node", "timeline", "fork_lsn", "reason"),
+        return new Action.Table("history", List.of("at", "term", "node", "timeline", "fork_lsn", "reason", "cause"),
                 List.copyOf(rows));
     }
 

@@ -6,6 +6,7 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
@@ -20,6 +21,7 @@ import pgreplica.node.state.Turn;
  * @param risk    what that failure would cause; empty if the cluster would go on, or has no primary now
  * @param missing the voters that are unreachable, or do not stream
  */
+@OnlyReads
 record Redundancy(String risk, List<NodeId> missing) {
     /** A switchover or the restart of a standby is over sooner, and is no problem for {@code check()}. */
     private static final long PROBLEM_AFTER_MILLIS = 10_000;

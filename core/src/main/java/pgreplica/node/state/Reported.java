@@ -3,6 +3,7 @@ package pgreplica.node.state;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Timeline;
+import pgreplica.node.message.PeerMessage.Departure;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 
 /**
@@ -11,10 +12,14 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
  * @param status              without the parts whose change may wait
  * @param publishAtMillis     when the moving tables are published at the latest
  * @param degradedSinceMillis since when missing nodes have left the cluster without redundancy; 0: they have not
+ * @param departedAtMillis    when another node was last known to take writes; 0: not known
+ * @param readersUntilMillis  the deadline of the last {@code KeepReaders}
  */
 public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optional<Moving> moving, long publishAtMillis,
-        Optional<Settled> settled, long degradedSinceMillis) {
-    public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty(), 0);
+        Optional<Settled> settled, long degradedSinceMillis, Departure departure, long departedAtMillis,
+        long readersUntilMillis) {
+    public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty(), 0,
+            Departure.NONE, 0, 0);
 
     /** The facts whose change is published at once in {@code status()} and {@code members()}. */
     public record Moving(Optional<NodeStatus> status, boolean leads, boolean knowsLeader, String primary,
@@ -25,18 +30,32 @@ public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optiona
             List<List<String>> checks) {}
 
     public Reported withStatus(Optional<NodeStatus> sent, long atMillis) {
-        return new Reported(sent, atMillis, moving, publishAtMillis, settled, degradedSinceMillis);
+        return new Reported(sent, atMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
+                departedAtMillis, readersUntilMillis);
     }
 
     public Reported withMoving(Optional<Moving> published, long nextAtMillis) {
-        return new Reported(status, statusAtMillis, published, nextAtMillis, settled, degradedSinceMillis);
+        return new Reported(status, statusAtMillis, published, nextAtMillis, settled, degradedSinceMillis, departure,
+                departedAtMillis, readersUntilMillis);
     }
 
     public Reported withSettled(Optional<Settled> published) {
-        return new Reported(status, statusAtMillis, moving, publishAtMillis, published, degradedSinceMillis);
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, published, degradedSinceMillis, departure,
+                departedAtMillis, readersUntilMillis);
+    }
+
+    public Reported withDeparture(Departure known, long atMillis) {
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, known,
+                atMillis, readersUntilMillis);
+    }
+
+    public Reported withReadersUntil(long millis) {
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
+                departedAtMillis, millis);
     }
 
     public Reported withDegradedSince(long millis) {
-        return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, millis);
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, millis, departure,
+                departedAtMillis, readersUntilMillis);
     }
 }

@@ -118,11 +118,11 @@ public final class HandoverBench {
         var closed = lastLogged(former, "writes are refused here");
         var shutdown = lastLogged(former, "shutting Postgres down")
                 .flatMap(_ -> lastLogged(former, "received fast shutdown request"));
-        var elected = lastLogged(next, "rule 10:");
+        var elected = lastLogged(next, " is appointed primary");
         var opened = lastLogged(next, "writes are accepted here");
         var checkpoint = lastLogged(former, "checkpoint starting: shutdown");
         between(closed, opened, "pause: from the closed fence to the open one", note);
-        between(closed, elected, "part 1: until the successor is elected", note);
+        between(closed, elected, "part 1: until the successor is appointed", note);
         between(closed, shutdown, "part 1a: until the shutdown begins", note);
         if (shutdown.isPresent()) {
             var written = lastLogged(former, "checkpoint complete");
@@ -132,7 +132,7 @@ public final class HandoverBench {
             between(closed, written.flatMap(end -> opened.map(at -> at.minus(Duration.between(shutdown.get(), end)))),
                     "pause without PostgreSQL's shutdown (1b, 1c)", note);
         }
-        between(elected, opened, "part 2: appointment and promotion", note);
+        between(elected, opened, "part 2: promotion", note);
     }
 
     private static Optional<LocalDateTime> lastLogged(String log, String words) {

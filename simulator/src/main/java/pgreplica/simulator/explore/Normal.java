@@ -23,6 +23,7 @@ import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
 import pgreplica.node.message.Envelope;
+import pgreplica.node.message.PeerMessage.Departure;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.message.Settings;
@@ -79,6 +80,8 @@ final class Normal {
             Map.entry("Instructed.atMillis", new Rule.Fixed(-TIMEOUT / 2)),
             Map.entry("Reported.publishAtMillis", new Rule.Fixed(TIMEOUT)),
             Map.entry("Reported.degradedSinceMillis", new Rule.Zero()),
+            Map.entry("Reported.departedAtMillis", new Rule.Zero()),
+            Map.entry("Reported.readersUntilMillis", new Rule.Zero()),
             Map.entry("KeptSlots.atMillis", new Rule.Fixed(0)),
             Map.entry("Told.floorAtMillis", new Rule.Fixed(0)),
             Map.entry("NodeState.looksOftenUntilMillis", new Rule.Zero()),
@@ -234,6 +237,7 @@ final class Normal {
             case "Promises.byNode" -> (value, elapsed) -> running((SortedMap<?, ?>) shape.of(value, elapsed));
             case "Leadership.ruleText", "Appoint.why", "Appointment.why", "NodeStatus.reason" -> (_, _) -> "";
             case "Reported.status", "Reported.moving", "Reported.settled" -> (_, _) -> Optional.empty();
+            case "Reported.departure", "NodeStatus.departure" -> (_, _) -> Departure.NONE;
             case "KeptSlots.phase" -> (_, _) -> Observation.Phase.DOWN;
             case "KeptSlots.names" -> (_, _) -> List.of();
             case "NodeStatus.state" -> (_, _) -> State.UNKNOWN;

@@ -1,0 +1,83 @@
+package pgreplica.clustertests.monitoring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P12;
+
+import java.time.Duration;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.wire.Session;
+
+/** Afterwards history() and the server log tell why the primary has changed, and who has called what. */
+@Tag("cluster")
+@Tag("turn")
+@Timeout(300)
+class IncidentTest {
+    private static final Duration LIMIT = Duration.ofSeconds(60);
+    private static final String NO_LOSS = "no data loss detected";
+    private static final String LOSS = "(the data loss is not known|data loss: at least).*";
+
+    @Test
+    @Guards(P11)
+    void eachChangeOfThePrimaryHasItsCause() {
+        try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "2s").start()) {
+            change(cluster, node -> node.sql("select pg_replica.failover()"), "switchover", NO_LOSS);
+            change(cluster, node -> node.sql("postgres", "select pg_replica.restart(false, true)", LIMIT), "restart",
+                    NO_LOSS);
+            change(cluster, Node::stop, "stop", NO_LOSS).start();
+            change(cluster, Node::kill, "crash", LOSS).start();
+            change(cluster, Node::freeze, "silent host", LOSS).thaw();
+        }
+    }
+
+    /** Returns the former primary. */
+    private static Node change(Cluster cluster, Consumer<Node> event, String cause, String loss) {
+        var former = cluster.awaitWhole().awaitPrimary();
+        event.accept(former);
+        var next = cluster.awaitPrimaryOtherThan(former);
+        assertThat(next.sql("select cause from pg_replica.history() order by timeline desc limit 1").single())
+                .isEqualTo(cause);
+        var summary = ".*" + next + " is the new primary, after about \\d+ ms without one: replaces " + former
+                + ".*, cause: " + cause + ", WAL ends here at \\S+, " + loss;
+        Await.condition("one line tells it all", LIMIT,
+                () -> next.log().lines().filter(line -> line.matches(summary)).count() == 1, next::log);
+        assertThat(next.log()).doesNotContainPattern("] rule (10|25|30|60|140):");
+        return former;
+    }
+
+    @Test
+    @Guards({P11, P12})
+    void callsAreLoggedWithRoleAndAddressAndWithoutSecrets() throws Exception {
+        try (var cluster = Cluster.of(1).start()) {
+            cluster.prepareLedger();
+            var node = cluster.awaitPrimary();
+            node.sql("app", "create extension if not exists pg_replica; create role operator role app;"
+                    + " grant execute on all functions in schema pg_replica to operator");
+            long mark = node.logMark();
+            try (var session = Session.open(node.application(), LIMIT)) {
+                session.query("select pg_replica.pause() -- hush", LIMIT);
+                session.query("select pg_replica.switchover('n1', dry_run => true), pg_replica.restart(true)", LIMIT);
+                session.query("set role operator; select pg_replica.switchover('n1', true)", LIMIT);
+            }
+            node.sql("call pg_replica.set('application_name', 'hush')");
+            assertThat(node.logSince(mark).lines().filter(line -> line.contains("hush")))
+                    .allMatch(line -> line.contains("parameter \"application_name\" changed"));
+            assertThatThrownBy(() -> node.sql("select pg_replica.join('', 'hush')")).isNotNull();
+            assertThat(node.logSince(mark).lines().filter(line -> line.contains(") called by "))
+                    .map(line -> line.replaceFirst(".*pg_replica: ", ""))).containsExactly(
+                            "pause() called by role \"app\" from 127.0.0.1",
+                            "switchover(n1, allow_loss) called by role \"operator\" (logged in as \"app\")"
+                                    + " from 127.0.0.1",
+                            "set(application_name) called by role \"postgres\" from [local]",
+                            "join() called by role \"postgres\" from [local]");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+package pgreplica.cluster;
+
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * Why a primary was appointed: the column {@code cause} of {@code history()}. No decision depends on it.
+ *
+ * <p>It is stored as a clause of the appointment's reason. Appointments stay in the Raft log for good, so a field of a
+ * new format would keep every node from going back to an older release.
+ */
+public enum ChangeCause {
+    FOUNDING("founding"), PROMOTE_CLUSTER("promote_cluster"), SWITCHOVER("switchover"), STOP("stop"),
+    RESTART("restart"), CRASH("crash"), SILENT_HOST("silent host"), ILL_HEALTH("ill health"), UNKNOWN("unknown");
+
+    private static final List<ChangeCause> ALL = List.of(FOUNDING, PROMOTE_CLUSTER, SWITCHOVER, STOP, RESTART, CRASH,
+            SILENT_HOST, ILL_HEALTH, UNKNOWN);
+
+    private final String words;
+
+    ChangeCause(String words) {
+        this.words = words;
+    }
+
+    /** A later release may have more causes. */
+    public static ChangeCause named(String words) {
+        for (var cause : ALL) {
+            if (cause.words.equals(words)) return cause;
+        }
+        return UNKNOWN;
+    }
+
+    /** Empty for a failover that a release before 1.5.0 has recorded. */
+    public static Optional<ChangeCause> of(Appointment appointment) {
+        String why = appointment.why();
+        if (why.equals("founding primary")) return Optional.of(FOUNDING);
+        if (why.startsWith("an operator called promote_cluster()")) return Optional.of(PROMOTE_CLUSTER);
+        String label = ", cause: ";
+        int at = why.indexOf(label);
+        int end = why.indexOf(',', at + 1);
+        return at < 0 || end < 0 ? Optional.empty() : Optional.of(named(why.substring(at + label.length(), end)));
+    }
+
+    /** The clause for an appointment's reason. A comma must follow it. */
+    public String clause() {
+        return ", cause: " + words;
+    }
+
+    @Override
+    public String toString() {
+        return words;
+    }
+}
