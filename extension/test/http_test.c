@@ -101,6 +101,17 @@ test_who_is_not(void)
 	facts.streaming = false;
 	CHECK(get(&facts, "/replica") == 503 && get(&facts, "/readiness") == 503 && get(&facts, "/health") == 200);
 
+	facts.keeps_readers = true;
+	CHECK(get(&facts, "/replica") == 200 && get(&facts, "/read-only") == 200 && get(&facts, "/readiness") == 503);
+	CHECK(get(&facts, "/replica?lag=2MB") == 200 && get(&facts, "/replica?lag=1MB") == 503);
+	facts.synchronous = false;
+	CHECK(get(&facts, "/sync") == 503 && get(&facts, "/async") == 503);
+
+	facts = standby;
+	facts.excluded = true;
+	CHECK(get(&facts, "/replica") == 503 && says("load_balance") && get(&facts, "/read-only") == 503);
+	CHECK(get(&facts, "/sync") == 503 && get(&facts, "/readiness") == 200 && get(&facts, "/health") == 200);
+
 	facts = standby;
 	facts.reads_allowed = false;
 	CHECK(get(&facts, "/replica") == 503 && says("nobody may read") && get(&facts, "/readiness") == 200);

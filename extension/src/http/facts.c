@@ -99,7 +99,11 @@ look_at_standby(PgrHttpFacts *facts)
 	facts->flushed_lsn = Max(facts->replayed_lsn, GetWalRcvFlushRecPtr(NULL, NULL));
 	facts->streaming = pgr_gate_is_streaming();
 	facts->synchronous = facts->streaming && pgr_gate_upstream(&upstream) && is_synchronous(upstream.application_name);
+	facts->keeps_readers = pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_worker->readers_until_ms);
+	facts->excluded = !pgr_load_balance;
 	end = end_of_primary(facts->streaming);
+	if (XLogRecPtrIsInvalid(end) && facts->keeps_readers)
+		end = Max(facts->flushed_lsn, pg_atomic_read_u64(&pgr_worker->readers_lsn));
 	facts->lag_bytes = XLogRecPtrIsInvalid(end)	   ? -1
 					   : end > facts->replayed_lsn ? (int64) (end - facts->replayed_lsn)
 												   : 0;

@@ -24,7 +24,7 @@
 
 #define PRIMARY (RUNS | IS_PRIMARY | PRIMARY_COMMITS)
 #define READY (RUNS | PRIMARY_COMMITS | STANDBY_STREAMS)
-#define READABLE (READY | STANDBY_READS)
+#define READABLE (RUNS | PRIMARY_COMMITS | STANDBY_READS)
 #define REPLICA (READABLE | IS_STANDBY)
 
 static const struct
@@ -66,6 +66,7 @@ static const char *
 first_unmet(int demands, const PgrHttpFacts *facts)
 {
 	bool standby = facts->recovering;
+	int needs_stream = STANDBY_STREAMS | STANDBY_SYNC | STANDBY_ASYNC | (facts->keeps_readers ? 0 : STANDBY_READS);
 	const struct
 	{
 		int demand;
@@ -76,7 +77,9 @@ first_unmet(int demands, const PgrHttpFacts *facts)
 		{IS_PRIMARY, standby, "this server is a standby, or still starting"},
 		{IS_STANDBY, !standby, "this server is no standby"},
 		{PRIMARY_COMMITS, !standby && !facts->fence_open, facts->fence_reason},
-		{STANDBY_STREAMS, standby && !facts->streaming, "this standby receives nothing from a primary"},
+		/* packaging/kubernetes/label looks for the name of this setting. */
+		{STANDBY_READS, standby && facts->excluded, "pg_replica.load_balance is off"},
+		{needs_stream, standby && !facts->streaming, "this standby receives nothing from a primary"},
 		{TAKES_SESSIONS | (standby ? STANDBY_READS : 0), !facts->takes_sessions, "the server takes no new sessions"},
 		{STANDBY_READS, standby && !facts->reads_allowed,
 		 "the cluster has not confirmed yet what this standby holds, so nobody may read it"},

@@ -24,7 +24,7 @@
 	"SELECT 'yes' WHERE $1 ~ '^(port|listen_addresses|cluster_name|data_directory|unix_socket_.*"             \
 	"|(config|hba|ident|external_pid)_file|synchronous_standby_names|primary_.*|recovery_target.*"            \
 	"|pg_replica[.](node_name|nodes|port|listen_addresses|state_dir|.*file|replication_user|conninfo_options" \
-	"|witness|priority|zone|sync_generation|share_settings))$'"
+	"|witness|priority|zone|load_balance|sync_generation|share_settings))$'"
 
 /* $1 is "name=value", as initdb or join() has written it. */
 #define NOBODY_CHOSE                                                                                         \

@@ -410,6 +410,10 @@ run(PgrLoop *loop, const PgrAction *action)
 			pgr_published_write(&pgr_published[action->Publish.page - 1], action->Publish.tables,
 								action->Publish.length);
 			break;
+		case PGR_ACTION_KeepReaders:
+			pg_atomic_write_u64(&pgr_worker->readers_lsn, (uint64) action->KeepReaders.end);
+			pg_atomic_write_u64(&pgr_worker->readers_until_ms, (uint64) action->KeepReaders.until_ms);
+			break;
 		case PGR_ACTION_PrimaryIsAt:
 			pg_atomic_write_u64(&pgr_worker->primary_lsn, (uint64) action->PrimaryIsAt.position);
 			break;

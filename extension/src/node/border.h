@@ -445,7 +445,8 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(33, ShutDown, STR(receiver))                                                              \
 	ACTION(34, HurryReplay, I64(until_ms))                                                           \
 	ACTION(35, PrimaryIsAt, I64(position))                                                           \
-	ACTION(38, Remember, U32(followed) U32(timeline) I64(commits_end))
+	ACTION(38, Remember, U32(followed) U32(timeline) I64(commits_end))                               \
+	ACTION(50, KeepReaders, I64(until_ms) I64(end))
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

@@ -68,6 +68,7 @@ char *pgr_health_check_command = "";
 int pgr_health_check_grace = 10000;
 int pgr_handover_patience = 1000;
 bool pgr_announce_handover = false;
+bool pgr_load_balance = true;
 char *pgr_role_change_command = "";
 char *pgr_other_cluster = "";
 char *pgr_clone_command = "";
@@ -144,6 +145,7 @@ static const struct Flag
 	{"pg_replica.witness", &pgr_witness, false, PGC_POSTMASTER, "This node votes, holds no data and is never primary."},
 	{"pg_replica.allow_weaker_commit", &pgr_allow_weaker_commit, false, PGC_SUSET,
 	 "Allows a session to wait for less than pg_replica.sync_mode demands, by its synchronous_commit."},
+	{"pg_replica.load_balance", &pgr_load_balance, true, PGC_SIGHUP, "Health checks offer this standby to readers."},
 	{"pg_replica.announce_handover", &pgr_announce_handover, false, PGC_SIGHUP,
 	 "Tells pg_replica.role_change_command of a switchover before writes pause."},
 	{"pg_replica.allow_collation_mismatch", &pgr_allow_collation_mismatch, false, PGC_SIGHUP,

@@ -80,6 +80,7 @@ extern char *pgr_health_check_command; /* empty: none */
 extern int pgr_health_check_grace;
 extern int pgr_handover_patience;
 extern bool pgr_announce_handover;
+extern bool pgr_load_balance;
 extern char *pgr_role_change_command; /* empty: none */
 extern char *pgr_other_cluster;		  /* empty: none */
 extern char *pgr_clone_command;		  /* empty: none */

@@ -157,6 +157,11 @@ public final class HostActionCodec {
                 Words.writeTimeline(out, timeline);
                 Words.writeLsn(out, commitsEnd);
             }
+            case Action.KeepReaders(var untilMillis, var end) -> {
+                out.u8(50);
+                out.i64(untilMillis);
+                Words.writeLsn(out, end);
+            }
             case Action.PrimaryIsAt(var position) -> {
                 out.u8(35);
                 Words.writeLsn(out, position);
@@ -298,6 +303,7 @@ public final class HostActionCodec {
             case 34 -> new Action.HurryReplay(in.i64());
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
+            case 50 -> new Action.KeepReaders(in.i64(), Words.readLsn(in));
             default -> throw new Malformed("unknown action " + tag);
         };
     }

@@ -71,7 +71,8 @@ final class Attention {
             boolean daily = action instanceof Action.Send || action instanceof Action.SetLease
                     || action instanceof Action.Publish || action instanceof Action.EnsureSlots
                     || action instanceof Action.NoteFloor || action instanceof Action.CopySlots
-                    || action instanceof Action.PrimaryIsAt || action instanceof Action.Remember;
+                    || action instanceof Action.PrimaryIsAt || action instanceof Action.Remember
+                    || action instanceof Action.KeepReaders;
             if (!daily) return false;
         }
         return true;

@@ -32,6 +32,7 @@ import pgreplica.node.message.StoredFiles;
 import pgreplica.node.report.Gossip;
 import pgreplica.node.report.PrimaryChanges;
 import pgreplica.node.report.Publisher;
+import pgreplica.node.report.Readers;
 import pgreplica.node.server.FormerPrimary;
 import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
@@ -155,6 +156,7 @@ public final class Node {
         Consensus.compact(turn);
         OwnServer.warnOfCollation(turn);
         PrimaryChanges.note(turn);
+        Readers.keep(turn);
         Gossip.broadcastStatus(turn);
         LastCommit.broadcast(turn);
         Publisher.publish(turn);

@@ -24,6 +24,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.function.BooleanSupplier;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
@@ -37,6 +38,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Recipe;
 import pgreplica.clustertests.support.SentStatement;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -107,6 +109,70 @@ class HttpTest {
         startWhileThePortIsTaken(former);
         Await.condition(former + " answers again", LIMIT, () -> status(former, "/replica") == 200, cluster::describe);
         assertThat(cluster.nodes().stream().filter(node -> status(node, "/primary") == 200)).containsExactly(promoted);
+    }
+
+    @Test
+    @Tag("long")
+    @Guards(P11)
+    void readersStayThroughAFailoverAndWithoutAPrimary() throws IOException {
+        var former = cluster.awaitPrimary();
+        var reader = cluster.others(former).getFirst();
+        var next = cluster.others(former).getLast();
+        reader.sql("alter system set pg_replica.priority = 0");
+        reader.sql("select pg_reload_conf()");
+        expect(reader, 200, "/replica");
+        former.kill();
+        expectReadersUntil(reader, () -> status(next, "/primary") == 200 && status(reader, "/readiness") == 200);
+        former.start();
+        cluster.awaitWhole();
+
+        next.sql("select pg_replica.pause()");
+        next.stop();
+        expectReadersUntil(reader, () -> reader.sql("select max(last_heard_ms) > 8000 from pg_replica.members()")
+                .single().equals("t"));
+        assertThat(status(reader, "/readiness")).isEqualTo(503);
+        assertThat(isReadyAsAPod(reader)).isTrue();
+        former.kill();
+        expect(reader, 503, "/replica", "/read-only");
+        assertThat(isReadyAsAPod(reader)).isFalse();
+
+        former.start();
+        next.start();
+        cluster.awaitWhole().awaitPrimary().sql("select pg_replica.resume()");
+        reader.sql("alter system reset pg_replica.priority");
+        reader.sql("select pg_reload_conf()");
+    }
+
+    private void expectReadersUntil(Node reader, BooleanSupplier end) {
+        var answers = new HashSet<Integer>();
+        Await.condition("the outage is over, or has lasted", LIMIT, () -> {
+            for (var path : List.of("/replica", "/read-only", "/replica?lag=64MB")) answers.add(status(reader, path));
+            return end.getAsBoolean();
+        }, cluster::describe);
+        assertThat(answers).containsExactly(200);
+    }
+
+    /** Runs the readiness probe of the chart against this node's port. */
+    private boolean isReadyAsAPod(Node node) throws IOException {
+        var probe = Files.readString(Path.of("../packaging/kubernetes/ready"));
+        return Exec.attempt(List.of("bash", "-c", probe.replace("/8008", "/" + port(node)))).ok();
+    }
+
+    @Test
+    @Tag("turn")
+    @Guards(P11)
+    void aSettingTakesAStandbyOutOfTheReadPools() throws IOException {
+        var primary = cluster.awaitPrimary();
+        var standby = cluster.others(primary).getFirst();
+        var calls = Recipe.blocksIn("monitoring.md", "Take a standby out of the read pool");
+        expect(standby, 200, "/replica");
+        primary.sql(calls.getFirst().getFirst().replace("db2", standby.name()));
+        expect(standby, 503, "/replica", "/read-only", "/sync");
+        expect(standby, 200, "/readiness", "/health");
+        expect(cluster.others(primary).getLast(), 200, "/replica");
+        assertThat(isReadyAsAPod(standby)).isTrue();
+        primary.sql(calls.getLast().getFirst().replace("db2", standby.name()));
+        expect(standby, 200, "/replica", "/read-only");
     }
 
     /**

@@ -116,6 +116,9 @@ public sealed interface Action {
     /** Where the primary's WAL ended when this node last heard of it; {@link Lsn#ZERO} without a primary. */
     record PrimaryIsAt(Lsn position) implements ForUsers {}
 
+    /** Until then the standby stays in the read pools without a stream, and its lag counts from {@code end}. */
+    record KeepReaders(long untilMillis, Lsn end) implements ForUsers {}
+
     /** Kept in memory through a crash of the server, and given back as {@link Event.Recalled}. */
     record Remember(Timeline followed, Timeline timeline, Lsn commitsEnd) implements Plain {}
 
