@@ -174,9 +174,9 @@ is_as_it_should_be(const char *after)
 		if (strcmp(owned[i], "node.conf") != 0 && strcmp(owned[i], "access.conf") != 0)
 			HAS(owned[i], "own");
 	for (size_t i = 0; i < lengthof(replaced); i++)
-		HAS(replaced[i], "new");
+		HAS(replaced[i], strcmp(replaced[i], "elsewhere/1") == 0 ? "old" : "new");
 	HAS("access.conf", access_rules());
-	HAS("disk/1", "new");
+	HAS("disk/1", "old");
 	HAS("new\nname", "new");
 	HAS("backup.sh", "only here");
 	HAS("orioledb_data/gone", "nothing");
