@@ -119,10 +119,17 @@ start_after_work(void)
 static void
 do_work(const PgrJob *job)
 {
-	ereport(LOG, (errmsg("pg_replica %s this node from node \"%s\" before the server starts",
-						 job->work == PGR_WORK_REWIND ? "rewinds" : "clones",
-						 job->standby[0] != '\0' ? job->standby : job->source),
-				  job->why[0] != '\0' ? errdetail("%s", job->why) : 0));
+	if (job->method == PGR_METHOD_ARCHIVE_FIRST && job->step == PGR_STEP_ORDERED &&
+		pgr_config.restore_command[0] != '\0')
+		ereport(LOG,
+				(errmsg("pg_replica fetches missing WAL from the archive before the server starts; only if that fails, "
+						"it takes a new copy of the data"),
+				 job->why[0] != '\0' ? errdetail("%s", job->why) : 0));
+	else
+		ereport(LOG, (errmsg("pg_replica %s this node from node \"%s\" before the server starts",
+							 job->work == PGR_WORK_REWIND ? "rewinds" : "clones",
+							 job->standby[0] != '\0' ? job->standby : job->source),
+					  job->why[0] != '\0' ? errdetail("%s", job->why) : 0));
 	pg_atomic_write_u32(&pgr_work->work, job->work);
 	pgr_order_note_pending(job->work);
 	pgr_children_work();

@@ -83,7 +83,7 @@ class BackupToolsTest {
             mark = cloned.logMark();
             cloned.start().awaitStreaming(Cluster.WHOLE_LIMIT);
             assertThat(cloned.logSince(mark)).contains("keeps its data and is not cloned")
-                    .doesNotContain("takes the copy from");
+                    .doesNotContain("takes the copy from", "clones this node");
             writer.awaitRows(20).stop();
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);

@@ -63,6 +63,7 @@ class BigDatabaseTest {
             node.start().awaitLog("keeps its data and is not cloned", mark, Cluster.WHOLE_LIMIT);
             Checks.allNodesIdentical(cluster.awaitWhole());
             assertThat(Checks.dataFileIdentity(node)).as("not cloned").isEqualTo(files);
+            assertThat(node.logSince(mark)).contains("fetches missing WAL").doesNotContain("clones this node");
 
             node.stop();
             damage(archive.resolve(loseWal(next)));
