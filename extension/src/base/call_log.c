@@ -6,6 +6,8 @@
  */
 #include "postgres.h"
 
+#include "base/compat.h"
+
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 
