@@ -13,6 +13,7 @@
 
 #include "base/compat.h"
 
+#include "access/xlog.h"
 #include "libpq/auth.h"
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
@@ -65,10 +66,10 @@ is_admitted(const char *name)
 		pg_atomic_read_u32(&pgr_fence->admitted_version) != version)
 		return false; /* it is tried again in a moment */
 
-	/* On a standby, which gives copies, that name is the only one. */
-	if (strcmp(name, CLONE_NAME) == 0)
+	/* A standby admits only what is listed: clones, or a leader that fetches WAL. */
+	if (strcmp(name, CLONE_NAME) == 0 && !RecoveryInProgress())
 		return n > 0;
-	if (strcmp(name, REWIND_NAME) == 0)
+	if (strcmp(name, REWIND_NAME) == 0 && !RecoveryInProgress())
 		return n > 0 && strcmp(admitted[0], CLONE_NAME) != 0;
 	for (uint32 i = 0; i < Min(n, PGR_MAX_ADMITTED); i++)
 		if (strcmp(admitted[i], name) == 0)

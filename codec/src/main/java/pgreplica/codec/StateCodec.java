@@ -195,6 +195,9 @@ final class StateCodec {
         out.bool(leadership.recordingFork());
         out.bool(leadership.lossAllowed());
         out.bool(leadership.lossAccepted());
+        out.i64(leadership.fetch().flushed().value());
+        out.i64(leadership.fetch().replayed().value());
+        out.i64(leadership.fetch().movedMillis());
     }
 
     private static void writeVacancy(ByteWriter out, Vacancy vacancy) {

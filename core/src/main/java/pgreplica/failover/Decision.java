@@ -18,6 +18,8 @@ public enum Decision {
     HAND_OVER_TO_RETURNED,
     /** This node cannot be primary: let the best one that can lead. */
     HAND_OVER_TO_SUCCESSOR,
+    /** Stream from a standby that is ahead and must not be promoted. */
+    FETCH_WAL,
     /** Reserve a timeline for this node, then promote it. */
     APPOINT
 }

@@ -84,11 +84,21 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "the last primary is waited for; pg_replica.resume() lets another node take over",
                     Rule::atStake),
             new Rule(85, v -> v.reportsMissing() > 0 && v.successor().isPresent()
-                    && (v.ahead() || v.selfObstacle().isPresent()), Decision.HAND_OVER_TO_SUCCESSOR,
+                    && (v.ahead() || v.selfObstacle().isPresent() || isFetchedByBetter(v)),
+                    Decision.HAND_OVER_TO_SUCCESSOR,
                     "a member of the sync set is ahead of this node",
                     "that member may hold acknowledged commits that this node lacks, so it takes over even if this "
                             + "node was told to",
                     v -> text(v.successor())),
+            new Rule(87, v -> v.walSource().isPresent() && v.better().isEmpty(), Decision.FETCH_WAL,
+                    "a standby that must not be promoted is ahead of this node",
+                    "a standby that must not be promoted has more WAL, which this node fetches first",
+                    v -> text(v.walSource())),
+            new Rule(88, v -> v.barredAhead().isPresent() && lacksWal(v), Decision.WAIT,
+                    "the WAL of a standby that must not be promoted is needed, and cannot be fetched",
+                    "a standby that must not be promoted has WAL that is needed, and cannot be fetched",
+                    v -> v.barredAhead().orElse("") + "; to lose none of it, fix the connection to that node, or its "
+                            + "takeover_obstacle in members(), such as priority 0" + v.heldBack()),
             new Rule(REPORTS_MISSING, v -> v.reportsMissing() > 0, Decision.WAIT,
                     "too few members of the sync set have reported",
                     "a commit that was acknowledged may be only on a node that has not reported",
@@ -123,6 +133,11 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                             + "failover(allow_loss => true) accepts the data loss",
                     v -> v.lossBytes() == 0 ? "not known: it was not heard of since this node started"
                             : v.lossBytes() + " bytes"),
+            new Rule(135, v -> v.missingStandbys().isPresent(), Decision.WAIT,
+                    "too few data nodes answer to confirm a commit",
+                    "a new primary could not commit, so this node stays a standby",
+                    v -> "start " + v.missingStandbys().orElse("")
+                            + ", or set pg_replica.sync_mode = quorum_available here and reload"),
             new Rule(140, v -> true, Decision.APPOINT,
                     "this node is the best one",
                     "there is no primary, and no reachable node holds more WAL than this one"));
@@ -151,6 +166,15 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
             if (rule.when().test(view)) return rule;
         }
         return ALL.getLast();
+    }
+
+    private static boolean isFetchedByBetter(View view) {
+        return view.walSource().isPresent() && view.better().isPresent();
+    }
+
+    /** Whether one of the rules would decide that offer to accept a loss. */
+    private static boolean lacksWal(View view) {
+        return view.reportsMissing() > 0 || (hasCandidate(view) ? !view.lossAllowed() : view.oldData().isPresent());
     }
 
     private static boolean hasCandidate(View view) {

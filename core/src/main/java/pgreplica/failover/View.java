@@ -69,6 +69,12 @@ public interface View {
     /** How many more valid reports of sync set members that hold no more WAL than this node are needed. */
     int reportsMissing();
 
+    /** A standby that must not be promoted, from which this node can get WAL that no candidate has. */
+    Optional<NodeId> walSource();
+
+    /** Names a standby that must not be promoted and has WAL that no candidate has, unless its loss is allowed. */
+    Optional<String> barredAhead();
+
     /** Names the nodes that are not promoted because their data is known to be old; empty if there is none. */
     Optional<String> oldData();
 
@@ -86,6 +92,9 @@ public interface View {
 
     /** Whether a node that may be primary has reported more WAL than this one holds. */
     boolean ahead();
+
+    /** Names the data nodes that are away, if a primary here could not commit without them. */
+    Optional<String> missingStandbys();
 
     /** Names the nodes that have good data but are not promoted because of their collations, and the remedy. */
     String heldBack();

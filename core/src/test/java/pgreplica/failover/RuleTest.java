@@ -44,6 +44,9 @@ class RuleTest {
         boolean lossAllowed = true;
         Optional<String> oldData = Optional.empty();
         Optional<NodeId> awaitedPrimary = Optional.empty();
+        Optional<NodeId> walSource = Optional.empty();
+        Optional<String> barredAhead = Optional.empty();
+        Optional<String> missingStandbys = Optional.empty();
 
         int decidingRule() {
             return Rule.decide(
@@ -52,7 +55,8 @@ class RuleTest {
                             ailment, heir, outdatedPrimaryHere,
                             promoting, promotionOverdue, awaitedReports, recoveringPrimary, paused, standsIn,
                             returned, reportsMissing, selfObstacle, better,
-                            successor, ahead, "", 0, lossAllowed, oldData, awaitedPrimary))
+                            successor, ahead, "", 0, lossAllowed, oldData, awaitedPrimary, walSource, barredAhead,
+                            missingStandbys))
                     .id();
         }
     }
@@ -65,7 +69,8 @@ class RuleTest {
             boolean standsIn, Optional<NodeId> returned, int reportsMissing,
             Optional<String> selfObstacle, Optional<NodeId> better, Optional<NodeId> successor,
             boolean ahead, String heldBack, long lossBytes, boolean lossAllowed, Optional<String> oldData,
-            Optional<NodeId> awaitedPrimary) implements View {}
+            Optional<NodeId> awaitedPrimary, Optional<NodeId> walSource, Optional<String> barredAhead,
+            Optional<String> missingStandbys) implements View {}
 
     /** An operator searches the manual for the words that the leader has logged. */
     @Test
@@ -142,7 +147,7 @@ class RuleTest {
 
     private static List<Given> situations() {
         var all = new java.util.ArrayList<Given>();
-        for (int i = 0; i < 25; i++) all.add(new Given());
+        for (int i = 0; i < 28; i++) all.add(new Given());
         all.get(23).oldData = Optional.of("n2 has less");
         all.get(23).selfObstacle = Optional.of("it lacks WAL");
         all.get(24).awaitedPrimary = Optional.of(OTHER);
@@ -177,6 +182,10 @@ class RuleTest {
         all.get(20).followsAnotherCluster = true;
         all.get(21).stillReceiving = Optional.of(OTHER);
         all.get(22).replacedBy = Optional.of("the other cluster has taken over");
+        all.get(25).walSource = Optional.of(OTHER);
+        all.get(26).barredAhead = Optional.of("n2");
+        all.get(26).reportsMissing = 1;
+        all.get(27).missingStandbys = Optional.of("n2");
         return all;
     }
 }

@@ -63,8 +63,10 @@ class CollationTest {
         cluster.member("n1").end = new Lsn(0x2100000);
         cluster.run(50);
         cluster.kill("n1");
+        cluster.member("n2").stalled = false;
         cluster.run(4000);
         assertThat(cluster.open()).as(() -> told(cluster)).contains(N2);
+        assertThat(cluster.member("n2").fork).isEqualTo(new Lsn(0x2100000));
     }
 
     @Test
@@ -114,7 +116,8 @@ class CollationTest {
     }
 
     /**
-     * An acknowledged commit may be only on the node with other collations: none is promoted, and the remedy is told.
+     * An acknowledged commit may be only on the node with other collations. If it cannot be fetched, none is promoted,
+     * and the remedy is told.
      */
     @Test
     void aCommitThatOnlyItHasIsNotGivenUp() {
@@ -128,10 +131,11 @@ class CollationTest {
         cluster.kill("n1");
         cluster.run(6000);
         assertThat(cluster.open()).as(() -> told(cluster)).isEmpty();
-        assertThat(told(cluster)).contains("rule 90").contains("; n3: collation mismatch: it sorts text by libc 2.41")
+        assertThat(told(cluster)).contains("rule 88").contains("; n3: collation mismatch: it sorts text by libc 2.41")
                 .contains("pg_replica.allow_collation_mismatch = on there");
-        cluster.member("n2").stalled = false;
         allow(cluster, "n3");
+        cluster.run(1000);
+        cluster.member("n2").stalled = false;
         cluster.run(4000);
         assertThat(cluster.open()).as(() -> told(cluster)).contains(N3);
     }

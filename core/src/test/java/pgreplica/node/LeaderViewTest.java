@@ -94,6 +94,7 @@ class LeaderViewTest {
     void priorityZeroIsNeverPrimaryWhateverItHas() {
         configure("n3", 0, -1);
         leaveBehind("n2");
+        cluster.member("n2").stalled = false;
         assertThat(primaryWithoutN1()).isEqualTo("n2");
         assertThat(cluster.log).as("it is not even asked to lead")
                 .noneMatch(line -> line.contains("handing leadership to n3"));

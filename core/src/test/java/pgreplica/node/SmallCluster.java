@@ -251,7 +251,9 @@ final class SmallCluster {
     private void stream(Member member) {
         if (member.upstream.isEmpty() || member.stalled) return;
         var source = source(member.upstream.get());
-        if (!source.up || source.phase != Phase.PRIMARY) return;
+        boolean cascades = source.phase == Phase.STANDBY && source.state != null
+                && source.state.instructed().admitted().contains(member.streamsAs);
+        if (!source.up || source.phase != Phase.PRIMARY && !cascades) return;
         member.timeline = source.timeline;
         member.parent = source.parent;
         member.fork = source.fork;

@@ -153,7 +153,7 @@ final class Postgres {
     }
 
     boolean admitsAnybody() {
-        return !admitted.isEmpty();
+        return phase == Phase.PRIMARY ? !admitted.isEmpty() : admitted.contains("pg_replica_clone");
     }
 
     boolean admits(String applicationName) {

@@ -259,7 +259,7 @@ class QuorumMembersTest {
     }
 
     /**
-     * Two nodes with data and a witness: the survivor with the data is elected, and serves when it has a standby again.
+     * Two nodes with data and a witness: the survivor answers reads, and commits go on when the other one is back.
      */
     @Test
     @Guards({P3, P11})
@@ -279,12 +279,15 @@ class QuorumMembersTest {
             assertThat(witness.status().isStreamingStandby()).isFalse();
             var writer = cluster.startWriter().awaitRows(100);
             primary.kill();
-            standby.awaitRole(NodeStatus.Role.FENCED, Quorums.LIMIT);
-            assertThat(writer.acknowledgedButMissingFrom(standby)).isEmpty();
+            standby.awaitLog("rule 135", 0, Quorums.LIMIT);
+            Await.condition("the standby shows all commits", Quorums.LIMIT,
+                    () -> writer.acknowledgedButMissingFrom(standby).isEmpty(), standby::describe);
+            standby.sql("app", "set session authorization app; select count(*) from ledger");
             primary.start();
-            assertThat(cluster.awaitPrimary().name()).isEqualTo(standby.name());
+            var next = cluster.awaitPrimary();
             writer.awaitRows(20).stop();
-            assertThat(writer.acknowledgedButMissingFrom(standby)).isEmpty();
+            assertThat(writer.acknowledgedButMissingFrom(next)).isEmpty();
+            assertThat(primary.log()).doesNotContain("rewinding");
         }
     }
 

@@ -21,7 +21,7 @@ public final class CopySource {
     /** Whether the standby here may give copies: as long as it streams, all its data is the cluster's. */
     public static boolean isHere(Turn turn) {
         return turn.observed.isStandby() && turn.observed.streaming() && turn.gate.following().isAfter(Timeline.NONE)
-                && OwnData.condition(turn) == DataCondition.OURS;
+                && OwnData.condition(turn) == DataCondition.OURS && !turn.leadership.hasBegunFetch();
     }
 
     /** The standby to copy from: the one with the lowest priority. Empty if only the primary can give a copy. */

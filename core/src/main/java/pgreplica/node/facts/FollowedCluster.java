@@ -111,7 +111,8 @@ public final class FollowedCluster {
     /** A node that still receives WAL from the other cluster after promote_cluster(): its report can change. */
     public static Optional<NodeId> receiver(Turn turn) {
         if (turn.cluster.following() != Following.ENDS) return Optional.empty();
-        if (!turn.gate.isSealedIn(turn.term()) || turn.gate.upstream().isPresent()) return Optional.of(turn.self());
+        boolean receivesHere = turn.gate.upstream().equals(Optional.of(PRIMARY));
+        if (!turn.gate.isSealedIn(turn.term()) || receivesHere) return Optional.of(turn.self());
         for (var voter : turn.raft.configuration().voters()) {
             var peer = turn.peer(voter.node());
             boolean reports = !voter.node().equals(turn.self()) && peer.isFresh(turn.now, turn.settings.livelyMillis())

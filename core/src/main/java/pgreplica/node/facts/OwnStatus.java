@@ -107,9 +107,9 @@ public final class OwnStatus {
         if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
         if (FollowedCluster.isFollowed(turn) && !turn.settings.witness())
             return FollowedCluster.obstacle(turn).orElse("");
-        // A witness that leads says why nobody is primary.
+        // A leader says why nobody is primary.
         boolean waitsForPrimary = turn.raft.isLeader() && !FollowedCluster.isFollowed(turn);
-        if (turn.observed.streaming() || turn.settings.witness() && turn.isMember() && !waitsForPrimary) return "";
+        if ((turn.observed.streaming() || turn.settings.witness() && turn.isMember()) && !waitsForPrimary) return "";
         if (Membership.isBlank(turn)) {
             String left = leftBehind(turn);
             return left.isEmpty() ? "this node belongs to no cluster yet" : left;

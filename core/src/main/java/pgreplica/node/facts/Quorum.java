@@ -126,7 +126,7 @@ public final class Quorum {
      * member that has it (B7). A node that lost its Raft state is listed but no voter until it is admitted anew. It
      * counts all the same, so that commits become no less safe meanwhile (A11).
      */
-    private static int wanted(Turn turn) {
+    public static int wanted(Turn turn) {
         return wanted(turn, turn.cluster.removed());
     }
 

@@ -3,6 +3,7 @@ package pgreplica.node.handover;
 import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.message.Action;
@@ -69,6 +70,7 @@ public final class Stop {
         if (turn.handover().isPresent())
             return Switchover.cannotTakeOver(turn, turn.handover().get().target());
         if (begun) return Optional.of("it was given up");
+        if (NextQuorum.needsThisNode(turn)) return Optional.of("no other node could commit without this one");
         return SwitchoverTarget.best(turn).isPresent() ? Optional.empty() : Optional.of("no standby can take over");
     }
 

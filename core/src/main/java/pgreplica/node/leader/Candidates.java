@@ -36,13 +36,14 @@ final class Candidates {
         if (!report.isValid() || Reports.isOutside(turn, node, report)) return false;
         if (turn.vacancy.tried().contains(node)) return false;
         if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
-        if (Collations.isHeldBack(turn, node) || isTooOld(turn, report)) return false;
+        if (Collations.isHeldBack(turn, node) || isTooOld(turn, node, report)) return false;
         var status = turn.peer(node).status();
         return status.isEmpty() || status.get().priority() > 0;
     }
 
-    private static boolean isTooOld(Turn turn, WalReport report) {
-        return OldData.isOld(turn, report) && !OldData.isJudgedBySuccessor(turn);
+    private static boolean isTooOld(Turn turn, NodeId node, WalReport report) {
+        return OldData.isOld(turn, report) && !OldData.isJudgedBySuccessor(turn)
+                && OldData.isOld(turn, WalSource.afterFetch(turn, node, report));
     }
 
     /** The node that would lead if this one did not, even if it has less WAL. */

@@ -15,6 +15,7 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
@@ -22,10 +23,12 @@ import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
+import pgreplica.node.facts.Texts;
 import pgreplica.node.facts.UnhealthyPrimary;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Peer;
+import pgreplica.node.state.PendingOperation;
 import pgreplica.node.state.Turn;
 
 /** Answers the failover policy's questions, each only when it is asked. */
@@ -221,6 +224,25 @@ public final class LeaderView implements View {
         return nodes;
     }
 
+    /** With synchronous standbys and enough reports, further WAL was not acknowledged, and is not worth a wait. */
+    @Override
+    public Optional<NodeId> walSource() {
+        var own = OwnData.report(turn);
+        var source = WalSource.find(turn).filter(found -> found.canServe(turn, turn.self(), own));
+        if (source.isEmpty() || !turn.operation.equals(PendingOperation.NONE)) return Optional.empty();
+        if (turn.cluster.sync().waits() && reportsMissing() == 0 && !OldData.isOld(turn, own)) return Optional.empty();
+        var its = source.get().report();
+        var fetched = new WalReport(own.voidReason(), own.incarnation(), its.timeline(), its.end(), true, false);
+        return Candidates.selfObstacle(turn, fetched).isEmpty() ? source.map(WalSource::node) : Optional.empty();
+    }
+
+    @Override
+    public Optional<String> barredAhead() {
+        if (turn.leadership.lossAllowed()) return Optional.empty();
+        String failure = turn.server.streamFailure();
+        return WalSource.find(turn).map(source -> source.node() + (failure.isEmpty() ? "" : "; " + failure));
+    }
+
     @Override
     public Optional<String> oldData() {
         return turn.cluster.required().isEmpty() ? Optional.empty() : OldData.words(turn);
@@ -259,6 +281,14 @@ public final class LeaderView implements View {
         return false;
     }
 
+    /** A primary that has handed over is back as a standby in a moment. */
+    @Override
+    public Optional<String> missingStandbys() {
+        var missing = NextQuorum.missing(turn);
+        return missing.isEmpty() || turn.leadership.lossAccepted() ? Optional.empty()
+                : Optional.of(Texts.list(missing));
+    }
+
     @Override
     public String heldBack() {
         return Collations.heldBack(turn);
@@ -270,7 +300,8 @@ public final class LeaderView implements View {
         var primary = Primary.last(turn);
         if (primary.isEmpty()) return 0;
         var other = selfObstacle().isEmpty() ? better() : successor();
-        var report = other.isPresent() ? Reports.of(turn).get(other.get()) : OwnData.report(turn);
+        var report = other.isPresent() ? WalSource.afterFetch(turn, other.get(), Reports.of(turn).get(other.get()))
+                : OwnData.report(turn);
         var end = other.isPresent() || selfObstacle().isEmpty() ? report.end() : OldData.mostWal(turn);
         return end.equals(Lsn.ZERO) ? 0 : Math.max(0, knownEndOf(primary.get()).bytesAfter(end));
     }

@@ -43,6 +43,7 @@ public final class Leading {
         if (leads == (turn.leadership.sinceMillis() == 0)) {
             turn.leadership = turn.leadership.leading(leads ? turn.now : 0, turn.leadership.toldToLead());
         }
+        WalFetch.advance(turn);
         if (!leads) {
             Standbys.dismiss(turn);
             return Optional.empty();
@@ -136,6 +137,7 @@ public final class Leading {
             case HAND_OVER_TO_BETTER -> handOver(turn, view.better().get());
             case HAND_OVER_TO_RETURNED -> handOver(turn, view.returned().get());
             case HAND_OVER_TO_SUCCESSOR -> handOver(turn, view.successor().get());
+            case FETCH_WAL -> WalFetch.begin(turn, WalSource.find(turn).get());
             case APPOINT -> appoint(turn, view);
         }
     }
@@ -168,7 +170,7 @@ public final class Leading {
     }
 
     private static void appoint(Turn turn, LeaderView view) {
-        if (turn.leadership.appointing()) return;
+        if (turn.leadership.appointing() || !WalFetch.end(turn)) return;
         // The timeline this node stands on may never have been recorded; its history must be known before a new one
         // grows out of it.
         var standing = turn.cluster.appointmentOf(turn.observed.timeline());

@@ -60,9 +60,9 @@ public final class Standbys {
         tell(turn, directives);
     }
 
-    /** Admits no standbys, only the connections of clones if this node may give copies. */
+    /** Admits no standbys, only clones if this node may give copies, or a leader that fetches WAL. */
     static void dismiss(Turn turn) {
-        admit(turn, CopySource.isHere(turn) ? List.of(CopySource.CONNECTION) : List.of());
+        admit(turn, CopySource.isHere(turn) ? List.of(CopySource.CONNECTION) : WalFetch.admitted(turn));
     }
 
     /** Nobody may rewind from a fresh primary before its checkpoint: pg_rewind would see the old timeline. */

@@ -340,6 +340,17 @@ public final class OwnServer {
 
         openGate(turn, upstream, timeline, ancestry);
         turn.log("following " + upstream + " on timeline " + timeline);
+        stream(turn, upstream, timeline);
+    }
+
+    /** This does not count as having followed the primary of that timeline (B22). */
+    public static void streamFromStandby(Turn turn, NodeId standby, Timeline timeline, Ancestry ancestry) {
+        turn.remember(turn.instance.explaining(ancestry.timelines()));
+        OwnWal.openTo(turn, standby, timeline);
+        stream(turn, standby, timeline);
+    }
+
+    private static void stream(Turn turn, NodeId upstream, Timeline timeline) {
         turn.act(new Action.Follow(upstream, timeline, turn.term(),
                 Names.replication(turn.self(), turn.instance.identity().incarnation(), timeline),
                 Names.slot(turn.self())));

@@ -58,8 +58,9 @@ public final class SyncSetting {
      * read from it when the cluster has confirmed what it holds (A2b, B19).
      */
     public static void allowReads(Turn turn) {
+        boolean follows = turn.gate.following().isAfter(Timeline.NONE) && !turn.leadership.hasBegunFetch();
         boolean known = turn.observed.isPrimary() ? turn.syncAsked.reads() || Primary.takesWritesHere(turn)
-                : turn.observed.isStandby() && (turn.syncAsked.reads() || turn.gate.following().isAfter(Timeline.NONE));
+                : turn.observed.isStandby() && (turn.syncAsked.reads() || follows);
         boolean leaving = turn.operation.isPromotion() || turn.operation.restarting();
         boolean allowed = turn.settings.sync().mode() == SyncWish.Mode.OFF || known && !leaving;
         if (turn.syncAsked.reads() == allowed) return;

@@ -1,5 +1,6 @@
 package pgreplica.node.state;
 
+import pgreplica.base.Lsn;
 import pgreplica.base.Term;
 
 /**
@@ -14,38 +15,52 @@ import pgreplica.base.Term;
  * @param lossAccepted    a running primary or an operator has accepted what a handover to this node loses
  */
 public record Leadership(Term term, long sinceMillis, boolean toldToLead, int rule, String ruleText, boolean appointing,
-        boolean recordingFork, boolean lossAllowed, long appointedMillis, boolean lossAccepted) {
+        boolean recordingFork, boolean lossAllowed, long appointedMillis, boolean lossAccepted, Fetch fetch) {
+    /** How far this node has come in fetching WAL from a standby, and when it last got on. */
+    public record Fetch(Lsn flushed, Lsn replayed, long movedMillis) {
+        public static final Fetch NONE = new Fetch(Lsn.ZERO, Lsn.ZERO, 0);
+    }
+
     public static Leadership of(Term term, boolean toldToLead) {
-        return new Leadership(term, 0, toldToLead, 0, "", false, false, false, 0, false);
+        return new Leadership(term, 0, toldToLead, 0, "", false, false, false, 0, false, Fetch.NONE);
     }
 
     public Leadership leading(long since, boolean told) {
         return new Leadership(term, since, told, rule, ruleText, appointing, recordingFork, lossAllowed,
-                appointedMillis, lossAccepted);
+                appointedMillis, lossAccepted, fetch);
     }
 
     public Leadership withRule(int id, String text) {
         return new Leadership(term, sinceMillis, toldToLead, id, text, appointing, recordingFork, lossAllowed,
-                appointedMillis, lossAccepted);
+                appointedMillis, lossAccepted, fetch);
     }
 
     public Leadership proposing(boolean appointment, boolean fork) {
         return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointment, fork, lossAllowed,
-                appointedMillis, lossAccepted);
+                appointedMillis, lossAccepted, fetch);
     }
 
     public Leadership appointedAt(long now) {
         return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, true, false, lossAllowed, now,
-                lossAccepted);
+                lossAccepted, fetch);
     }
 
     public Leadership allowing(boolean loss) {
         return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, loss,
-                appointedMillis, lossAccepted);
+                appointedMillis, lossAccepted, fetch);
     }
 
     public Leadership accepting(boolean loss) {
         return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, lossAllowed,
-                appointedMillis, loss);
+                appointedMillis, loss, fetch);
+    }
+
+    public Leadership with(Fetch progress) {
+        return new Leadership(term, sinceMillis, toldToLead, rule, ruleText, appointing, recordingFork, lossAllowed,
+                appointedMillis, lossAccepted, progress);
+    }
+
+    public boolean hasBegunFetch() {
+        return fetch.movedMillis() != 0;
     }
 }

@@ -1,0 +1,68 @@
+package pgreplica.clustertests.failover;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.clustertests.support.Guarantee.P4;
+
+import java.util.Map;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+
+/** The primary fails while only n3, which has priority 0, has its last commits. */
+@Tag("cluster")
+@Tag("turn")
+@Timeout(200)
+class PriorityZeroTest {
+    @Test
+    @Guards({P3, P11})
+    void theOtherStandbyFetchesTheCommits() {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = prepare(cluster);
+            Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
+            cluster.node("n2").kill();
+            failOverAfterCommits(cluster, primary, cluster.node("n2"));
+        }
+    }
+
+    @Test
+    @Guards({P4, P11})
+    void aFormerPrimaryFetchesTheTimelineThatItHasMissed() {
+        try (var cluster = Cluster.of(3).set("pg_replica.max_failover_lag", "1MB").start()) {
+            var former = prepare(cluster);
+            former.stop();
+            failOverAfterCommits(cluster, cluster.awaitPrimaryOtherThan(former), former);
+        }
+    }
+
+    private static Node prepare(Cluster cluster) {
+        cluster.awaitWhole().prepareLedger();
+        var barred = cluster.node("n3");
+        barred.reconfigure(Map.of("pg_replica.priority", "0"));
+        barred.restart();
+        return cluster.awaitWhole().awaitPrimary();
+    }
+
+    private static void failOverAfterCommits(Cluster cluster, Node primary, Node stopped) {
+        var barred = cluster.node("n3");
+        primary.sql("create table orders as select generate_series(1, 50000)");
+        Checks.awaitReceived(barred, primary);
+        primary.kill();
+        stopped.start();
+
+        assertThat(cluster.awaitPrimaryOtherThan(primary)).isEqualTo(stopped);
+        assertThat(stopped.sql("select count(*) from orders").single()).isEqualTo("50000");
+        primary.start();
+        cluster.awaitWhole();
+        assertThat(barred.log()).doesNotContain("promoted to timeline", "rewinding");
+        Checks.allNodesIdentical(cluster);
+    }
+}

@@ -1,0 +1,75 @@
+package pgreplica.node.leader;
+
+import java.util.ArrayList;
+import java.util.Optional;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
+import pgreplica.cluster.Ancestry;
+import pgreplica.cluster.Appointment;
+import pgreplica.cluster.Following;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.instance.WalReport;
+import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OldData;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Reports;
+import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.state.Turn;
+
+/** A standby that must not be promoted, and has more WAL than all nodes that may be. {@link WalFetch} gets that WAL. */
+@OnlyReads
+record WalSource(NodeId node, WalReport report) {
+    /** The one with the most WAL, which may be this node. */
+    static Optional<WalSource> find(Turn turn) {
+        if (turn.cluster.following() == Following.YES) return Optional.empty();
+        var reports = Reports.of(turn);
+        reports.put(turn.self(), OwnData.report(turn));
+        var candidates = new ArrayList<WalReport>();
+        Optional<WalSource> best = Optional.empty();
+        for (var node : reports.keySet()) {
+            var report = reports.get(node);
+            if (!report.isValid() || !Membership.answers(turn, node)) continue;
+            if (isBarredStandby(turn, node)) {
+                if (best.isEmpty() || report.compareProgress(best.get().report) > 0)
+                    best = Optional.of(new WalSource(node, report));
+            } else if (!Reports.isOutside(turn, node, report)) {
+                candidates.add(report);
+            }
+        }
+        if (best.isEmpty() || candidates.isEmpty() || OldData.isOld(turn, best.get().report)) return Optional.empty();
+        for (var report : candidates) {
+            if (report.compareProgress(best.get().report) >= 0) return Optional.empty();
+        }
+        return best;
+    }
+
+    /** A server that is being promoted is left out: it could begin a new timeline at any moment. */
+    static boolean isBarredStandby(Turn turn, NodeId node) {
+        var status = OwnStatus.of(turn, node);
+        return status.phase() == Phase.STANDBY && status.state() != State.PROMOTING
+                && (status.priority() == 0 || Collations.obstacle(turn, status.collation()).isPresent());
+    }
+
+    /** The WAL that a candidate can be expected to have when it is promoted. */
+    static WalReport afterFetch(Turn turn, NodeId candidate, WalReport its) {
+        return find(turn).filter(source -> source.canServe(turn, candidate, its)).map(WalSource::report).orElse(its);
+    }
+
+    /** Whether the candidate's WAL is a prefix of the WAL here (A1), and no fetch has stalled in this term. */
+    boolean canServe(Turn turn, NodeId candidate, WalReport its) {
+        if (turn.peer(node).runsBefore("1.5.0") || turn.peer(candidate).runsBefore("1.5.0")) return false;
+        boolean stalled = turn.leadership.hasBegunFetch()
+                && turn.now - turn.leadership.fetch().movedMillis() > turn.settings.syncPatienceMillis();
+        return !stalled && ancestry(turn).relationOf(its.timeline(), its.end()) == Ancestry.Relation.PREFIX;
+    }
+
+    Ancestry ancestry(Turn turn) {
+        var begun = turn.cluster.appointmentOf(report.timeline()).filter(its -> its.fork().isPresent());
+        return Ancestry.of(turn.cluster, report.timeline(), begun.map(Appointment::parent).orElse(Timeline.NONE),
+                begun.flatMap(Appointment::fork).orElse(Lsn.ZERO));
+    }
+}
