@@ -12,9 +12,11 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 
 /** The rows of {@code check()} that the core knows: setting, value, ok, problem, fix. The host adds the others. */
@@ -76,9 +78,26 @@ public final class Checks {
             if (zone.getValue().size() > 1 && 2 * zone.getValue().size() >= voters.size())
                 problem = nodes + " are in one zone: if it fails, the other nodes have no quorum";
         }
+        for (var nodes : zones.values()) {
+            if (!problem.isEmpty() || !holdsUpCommits(turn, nodes)) continue;
+            return Optional.of(row("pg_replica.zone", value.toString(),
+                    Texts.list(nodes) + " are in one zone: if it fails, too few standbys are left to confirm a commit",
+                    "Move a data node to another zone, or set pg_replica.sync_mode to quorum_available. To accept the "
+                            + "risk, reset pg_replica.zone."));
+        }
         return zones.isEmpty() ? Optional.empty()
                 : Optional.of(row("pg_replica.zone", value.toString(), problem, problem.isEmpty() ? ""
                         : "Move a node to another zone. To accept the risk, reset the setting."));
+    }
+
+    /** A single data node that commits cannot do without is no matter of zones. */
+    private static boolean holdsUpCommits(Turn turn, List<NodeId> zone) {
+        if (turn.settings.witness() || turn.settings.sync().mode() != SyncWish.Mode.QUORUM) return false;
+        var left = new ArrayList<>(Membership.standbys(turn));
+        left.add(turn.self());
+        int all = left.size();
+        left.removeAll(zone);
+        return all - left.size() > 1 && left.size() <= Quorum.wanted(turn);
     }
 
     private static List<String> failoverSlots(Turn turn) {
