@@ -13,6 +13,7 @@
 #include "check/differences.h"
 #include "check/subjects.h"
 #include "peers/check_connections.h"
+#include "settings/settings.h"
 #include "state/facts.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
@@ -75,7 +76,7 @@ pgr_report_connections(PgrReport *to)
 		char *facts = NULL;
 
 		if (node >= 0 && node == pgr_config.self)
-			facts = pgr_facts_here();
+			facts = pgr_witness ? NULL : pgr_facts_here();
 		/* Only a server that runs has something to say, and nobody follows a witness. */
 		else if (node >= 0 && (strcmp(state, "primary") == 0 || strcmp(state, "fenced primary") == 0 ||
 							   strcmp(state, "streaming") == 0))

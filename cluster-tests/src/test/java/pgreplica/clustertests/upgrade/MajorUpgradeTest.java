@@ -72,6 +72,52 @@ class MajorUpgradeTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aWitnessHasTheExtensionAfterTheUpgrade() throws IOException {
+        try (var cluster = Cluster.of(3).create()) {
+            var standby = cluster.node("n2");
+            var witness = cluster.node("n3");
+            witness.reconfigure(Map.of("pg_replica.witness", "on"));
+            cluster.startAll();
+            cluster.prepareLedger();
+            var primary = cluster.awaitPrimary();
+            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            var writer = cluster.startWriter().awaitRows(100).stop();
+            List.of(standby, witness, primary).forEach(Node::stop);
+
+            var old = primary.files().home().resolve("old");
+            Files.move(primary.files().data(), old);
+            cluster.nodes().forEach(Node::wipeData);
+            upgrade(cluster, primary, old);
+            var create = Recipe.blocksIn("upgrades.md", "Major upgrades by hand").get(1).getFirst()
+                    .replace("/new/bin/postgres", witness.program("postgres"))
+                    .replace("/new/data", witness.files().data().toString());
+            var asServer = Account.forServers().command(Habits.in(witness.files().home(), List.of("sh", "-c", create)));
+            Exec.run(cluster.blueprint().install().inItsSystem(asServer), Map.of(), "");
+            cluster.nodes().forEach(Node::wipeState);
+            witness.reconfigure(Map.of("pg_replica.witness", "on"));
+            cluster.startAll();
+
+            assertThat(cluster.awaitPrimary()).isEqualTo(primary);
+            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            // The witness takes no shared setting, which is no difference between the nodes.
+            primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum_available')");
+            var problems = "select setting || ': ' || problem from pg_replica.check() where not ok";
+            Await.condition("the witness compares the data nodes", Cluster.PRIMARY_LIMIT,
+                    () -> witness.sql("select value from pg_replica.check()").column(0)
+                            .contains("none; compared: n1, n2"),
+                    witness::describe);
+            for (var node : cluster.nodes()) {
+                Await.condition("check() is clean on " + node, Cluster.PRIMARY_LIMIT,
+                        () -> node.sql(problems).values().isEmpty(), () -> node.sql(problems).column(0).toString());
+            }
+            primary.kill();
+            assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimaryOtherThan(primary))).isEmpty();
+        }
+    }
+
     /** An archive_command that, as usual, replaces no file. */
     private static String intoArchive(String name) {
         return "test ! -e ../../" + name + "/%f && cp %p ../../" + name + "/%f";
