@@ -14,6 +14,7 @@ import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 
 /** Afterwards history() and the server log tell why the primary has changed, and who has called what. */
@@ -35,6 +36,22 @@ class IncidentTest {
             change(cluster, Node::stop, "stop", NO_LOSS).start();
             change(cluster, Node::kill, "crash", LOSS).start();
             change(cluster, Node::freeze, "silent host", LOSS).thaw();
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void aPrimaryThatComesBackTellsARestartFromACrash() {
+        try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "2s").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("select pg_replica.pause()");
+            primary.restart();
+            cluster.awaitWhole();
+            long mark = primary.logMark();
+            ProcessTable.signal("KILL", primary.processesTitled("checkpointer"));
+            primary.awaitLog("is the new primary", mark, LIMIT);
+            assertThat(cluster.awaitPrimary().sql("select cause from pg_replica.history()").column(0))
+                    .containsExactly("founding", "stop", "crash");
         }
     }
 
