@@ -104,6 +104,13 @@ extern void pgr_reception_begin(const PgrInstallation *it, bool founds);
 /* Has found() or join() been called on this server since it started? */
 extern bool pgr_reception_is_open(void);
 
+/* install/role.c: these two change "user" if a role of that name has another password; for found() and for join(). */
+extern void pgr_install_choose_user(PgrInstallation *it, bool asked_for);
+extern void pgr_install_recognize_user(PgrInstallation *it);
+
+/* Creates the role if it is missing, or describes that for the operator. */
+extern void pgr_install_role(const PgrInstallation *it, bool write, StringInfo by_hand);
+
 /* A new secret, which says of which server it is. */
 extern char *pgr_secret_new(void);
 

@@ -13,10 +13,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "commands/dbcommands.h"
-#include "executor/spi.h"
 #include "fmgr.h"
-#include "libpq/crypt.h"
-#include "libpq/scram.h"
 #include "miscadmin.h"
 #include "pgtime.h"
 #include "utils/builtins.h"
@@ -35,9 +32,6 @@
 PG_FUNCTION_INFO_V1(pgr_sql_found);
 PG_FUNCTION_INFO_V1(pgr_sql_join);
 
-/* If somebody else uses the usual one. */
-#define OTHER_USER "node_replicator"
-
 static char *
 text_argument(FunctionCallInfo fcinfo, int argument)
 {
@@ -48,15 +42,6 @@ static bool
 flag_argument(FunctionCallInfo fcinfo, int argument)
 {
 	return !PG_ARGISNULL(argument) && PG_GETARG_BOOL(argument);
-}
-
-static void
-execute(const char *sql)
-{
-	SPI_connect();
-	if (SPI_execute(sql, false, 0) < 0)
-		elog(ERROR, "could not execute: %s", sql);
-	SPI_finish();
 }
 
 static void
@@ -73,78 +58,6 @@ check_caller(const char *function, bool write)
 						errmsg("%s() cannot run inside a transaction block", function)));
 	if (write)
 		pgr_call_log(function, "");
-}
-
-/* ---- the user with whom standbys connect -------------------------------- */
-
-typedef enum Role
-{
-	ROLE_MISSING,
-	ROLE_READY,
-	ROLE_OF_OTHERS /* it has another password */
-} Role;
-
-static Role
-role_now(const char *user, const char *password)
-{
-	const char *detail = NULL;
-	char *stored = pgr_session_value("SELECT coalesce(rolpassword, '') FROM pg_authid WHERE rolname = $1", user);
-
-	if (stored == NULL)
-		return ROLE_MISSING;
-	return stored[0] != '\0' && plain_crypt_verify(user, stored, password, &detail) == STATUS_OK ? ROLE_READY
-																								 : ROLE_OF_OTHERS;
-}
-
-/* The standbys of today may log in with a role of the usual name, and must go on. */
-static void
-choose_user(PgrInstallation *it, bool asked_for)
-{
-	if (role_now(it->user, it->password) != ROLE_OF_OTHERS || !it->passfile_is_ours)
-		return;
-	if (asked_for || strcmp(it->user, OTHER_USER) == 0)
-		ereport(ERROR, (errcode(ERRCODE_DUPLICATE_OBJECT),
-						errmsg("role \"%s\" exists already, with another password", it->user),
-						errhint("Let this function make a role of its own: replication_user => '...'.")));
-	it->user = OTHER_USER;
-	choose_user(it, false);
-}
-
-/* A standby has the role that found() has made, and knows it by its password. */
-static void
-recognize_user(PgrInstallation *it)
-{
-	if (RecoveryInProgress() && role_now(it->user, it->password) == ROLE_OF_OTHERS &&
-		role_now(OTHER_USER, it->password) == ROLE_READY)
-		it->user = OTHER_USER;
-}
-
-static char *
-role_sql(const PgrInstallation *it)
-{
-	return psprintf("CREATE ROLE %s LOGIN REPLICATION PASSWORD %s;", quote_identifier(it->user),
-					quote_literal_cstr(pg_be_scram_build_secret(it->password)));
-}
-
-/* The role may connect, and gets the privileges that the manual of pg_rewind asks for. */
-static char *
-grants_sql(const PgrInstallation *it)
-{
-	const char *user = quote_identifier(it->user);
-	bool is_open = pgr_session_value("SELECT 1 WHERE has_database_privilege('public', $1, 'CONNECT')", PGR_DATABASE);
-
-	return psprintf("GRANT EXECUTE ON FUNCTION pg_catalog.pg_ls_dir(text, boolean, boolean),"
-					" pg_catalog.pg_stat_file(text, boolean), pg_catalog.pg_read_binary_file(text),"
-					" pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean) TO %s;%s",
-					user, is_open ? "" : psprintf("\n    GRANT CONNECT ON DATABASE " PGR_DATABASE " TO %s;", user));
-}
-
-/* Audit logs hide the password in CREATE ROLE, but show the whole text of which a GRANT is a part. */
-static void
-create_role(const PgrInstallation *it)
-{
-	execute(role_sql(it));
-	execute(grants_sql(it));
 }
 
 /* ---- answers ------------------------------------------------------------ */
@@ -242,7 +155,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	else if (pgr_worker == NULL)
 		it->secret = pgr_secret_given(it->secret); /* as join() does */
 	pgr_secret_password(it->secret, it->password);
-	choose_user(it, !PG_ARGISNULL(3));
+	pgr_install_choose_user(it, !PG_ARGISNULL(3));
 	pgr_install_compare(it);
 	if (pgr_worker == NULL)
 	{
@@ -263,14 +176,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 						   "answered with there."));
 		pgr_check_warn_of_unlogged_tables();
 	}
-	if (role_now(it->user, it->password) == ROLE_MISSING)
-	{
-		if (write)
-			create_role(it);
-		else
-			appendStringInfo(&by_hand, "\nIn the database \"" PGR_DATABASE "\":\n\n    %s\n    %s\n", role_sql(it),
-							 grants_sql(it));
-	}
+	pgr_install_role(it, write, &by_hand);
 	if (!write)
 		pgr_install_describe(it, &by_hand);
 	else if (pgr_worker == NULL)
@@ -464,7 +370,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 	it->secret = secret_argument(fcinfo, it, text_argument(fcinfo, 6));
 	pgr_secret_password(it->secret, it->password);
 	if (pgr_worker == NULL && PG_ARGISNULL(5) && it->passfile_is_ours)
-		recognize_user(it);
+		pgr_install_recognize_user(it);
 	it->witness = it->witness || flag_argument(fcinfo, 8);
 	pgr_install_compare(it);
 	if (pgr_worker != NULL)
