@@ -8,22 +8,33 @@
 
 #include "base/compat.h"
 
-#include "libpq/libpq-be.h"
+#include "common/ip.h"
 #include "miscadmin.h"
+#include "utils/backend_status.h"
 
 #include "base/call_log.h"
+
+static const char *
+name_of(Oid role)
+{
+	const char *name = GetUserNameFromId(role, true);
+
+	return name != NULL ? name : "(dropped)";
+}
 
 void
 pgr_call_log(const char *function, const char *arguments)
 {
-	/* Not the owner of a SECURITY DEFINER function that the role has called. */
-	const char *name = GetUserNameFromId(GetOuterUserId(), true);
-	const char *role = name != NULL ? name : "(dropped)";
-	const char *login = MyProcPort != NULL ? MyProcPort->user_name : role;
+	Oid role = GetOuterUserId(); /* not the owner of a SECURITY DEFINER function that it has called */
+	Oid login = GetAuthenticatedUserId();
+	const SockAddr *client = &MyBEEntry->st_clientaddr; /* the header of MyProcPort needs those of Kerberos */
+	char address[NI_MAXHOST] = "a background process";
 
+	if (client->salen > 0)
+		(void) pg_getnameinfo_all(&client->addr, client->salen, address, sizeof(address), NULL, 0, NI_NUMERICHOST);
 	/* PostgreSQL would add the statement and its context, which can hold a secret. */
-	ereport(LOG_SERVER_ONLY, (errmsg("pg_replica: %s(%s) called by role \"%s\"%s from %s", function, arguments, role,
-									 strcmp(role, login) == 0 ? "" : psprintf(" (logged in as \"%s\")", login),
-									 MyProcPort != NULL ? MyProcPort->remote_host : "a background process"),
-							  errhidestmt(true), errhidecontext(true)));
+	ereport(LOG_SERVER_ONLY,
+			(errmsg("pg_replica: %s(%s) called by role \"%s\"%s from %s", function, arguments, name_of(role),
+					role == login ? "" : psprintf(" (logged in as \"%s\")", name_of(login)), address),
+			 errhidestmt(true), errhidecontext(true)));
 }
