@@ -169,7 +169,7 @@ class ManualTest {
      */
     private static List<String> quotesIn(String page) {
         var quotes = new ArrayList<String>();
-        for (var row : page.split("\n## ", 2)[0].lines().filter(line -> line.startsWith("| ")).toList()) {
+        for (var row : page.split("\n### ", 2)[0].lines().filter(line -> line.startsWith("| ")).toList()) {
             var cells = row.split(" \\| ");
             if (cells[1].contains("PostgreSQL")) continue;
             quotes.addAll(quotedParts(cells[0]));

@@ -204,8 +204,8 @@ class InstallTest extends OnMachines {
     private void anApplicationConnects() throws IOException {
         var section = Recipe.blocksIn("../README.md", "Install");
         var db1 = machines.getFirst();
-        assertThat(asPostgres(db1, section.get(4).getFirst())).containsPattern("db1 +\\| primary")
-                .containsPattern("db2 +\\| streaming").containsPattern("db3 +\\| streaming");
+        assertThat(asPostgres(db1, section.get(4).getFirst())).containsPattern("db1 +\\| primary +\\| primary")
+                .containsPattern("db2 +\\| standby +\\| streaming").containsPattern("db3 +\\| standby +\\| streaming");
         asPostgres(db1, section.get(5).getFirst());
         var application = section.get(7).getFirst();
         assertThat(machines.getLast().attempt("postgres", "/", application + " 2>&1").output())

@@ -5,7 +5,6 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 
 import java.io.IOException;
-import java.nio.file.Files;
 import java.util.List;
 import java.util.regex.Pattern;
 
@@ -16,6 +15,7 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
 import pgreplica.clustertests.support.OnMachines;
+import pgreplica.clustertests.support.PrintedOutput;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 
@@ -38,10 +38,9 @@ class TutorialTest extends OnMachines {
         assertThat(install).hasSize(2).startsWith("./dev deb");
         machine.run("root", "/shared", "ln -s . build");
         installPackage(machine, install.getLast());
-        var outputs = printedOutputs();
 
-        createCluster(outputs.get(0));
-        asPostgres(machine, step("3. Turn on synchronous replication").getFirst());
+        createCluster();
+        assertOutput("3. Turn on synchronous replication");
         var application = step("4. Start an application");
         asPostgres(machine, application.get(0));
         var pid = asPostgres(machine, "cat >/tmp/application <<'END'\n" + application.get(1)
@@ -51,12 +50,12 @@ class TutorialTest extends OnMachines {
         var crash = step("5. Crash the primary");
         asPostgres(machine, crash.get(0));
         awaitOrderOn("544[23]");
-        awaitAnswer(crash.get(1), "(?s).*\\| n1 .*\\| n[23] .*");
+        awaitOutput("5. Crash the primary");
 
         var back = step("6. Bring the old primary back");
         asPostgres(machine, back.get(0));
-        awaitAnswer(back.get(1), Pattern.quote(outputs.get(1)));
-        asPostgres(machine, step("7. Do a switchover").getFirst());
+        awaitOutput("6. Bring the old primary back");
+        assertOutput("7. Do a switchover");
         awaitOrderOn("5441");
 
         asPostgres(machine, "kill -TERM -" + pid);
@@ -68,7 +67,7 @@ class TutorialTest extends OnMachines {
         assertThat(asPostgres(machine, "psql -XAtc 'show shared_preload_libraries'")).as("the other server").isEmpty();
     }
 
-    private void createCluster(String members) throws IOException {
+    private void createCluster() throws IOException {
         var blocks = step("2. Create the cluster");
         assertThat(blocks).hasSize(5);
         asPostgres(machine, blocks.get(0));
@@ -78,7 +77,7 @@ class TutorialTest extends OnMachines {
         var variable = blocks.get(1).lines().filter(line -> line.startsWith("nodes=")).findFirst().orElseThrow();
         asPostgres(machine, variable + "\n" + blocks.get(2).replace("SECRET", secret));
         asPostgres(machine, blocks.get(3));
-        awaitAnswer(blocks.get(4), Pattern.quote(members));
+        awaitOutput("2. Create the cluster");
     }
 
     /** Each block of the step as a script that ends at its first failure. */
@@ -87,14 +86,19 @@ class TutorialTest extends OnMachines {
                 .map(lines -> "set -e\n" + String.join("\n", lines).replace(" 15 ", " " + version + " ")).toList();
     }
 
-    private List<String> printedOutputs() throws IOException {
-        return Pattern.compile("(?s)```text\n(.*?)\n```").matcher(Files.readString(root.resolve("docs").resolve(PAGE)))
-                .results().map(block -> block.group(1)).toList();
+    /** Runs the step's last command once. */
+    private void assertOutput(String heading) throws IOException {
+        var printed = PrintedOutput.in(PAGE, Pattern.quote(heading)).getFirst();
+        assertThat(asPostgres(machine, step(heading).getLast())).matches(printed::matches, printed.text());
     }
 
-    private void awaitAnswer(String command, String pattern) {
-        Await.condition(command + " says " + pattern, LIMIT,
-                () -> machine.attempt("postgres", "/", command).output().strip().matches(pattern), this::logs);
+    /** Repeats the step's last command until it gives the printed output. */
+    private void awaitOutput(String heading) throws IOException {
+        var printed = PrintedOutput.in(PAGE, Pattern.quote(heading)).getFirst();
+        var command = step(heading).getLast();
+        Await.condition(command + " says\n" + printed.text(), LIMIT,
+                () -> printed.matches(machine.attempt("postgres", "/", command).output()),
+                () -> machine.attempt("postgres", "/", command).output() + logs());
     }
 
     private void awaitOrderOn(String port) {

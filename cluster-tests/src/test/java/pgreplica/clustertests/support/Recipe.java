@@ -9,6 +9,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -34,14 +36,24 @@ public record Recipe(List<Step> steps) {
      */
     public static List<List<String>> blocksIn(String page, String heading) throws IOException {
         var blocks = new ArrayList<List<String>>();
-        var text = Files.readString(Path.of(System.getProperty("user.dir")).resolveSibling("docs").resolve(page));
-        var section = text.split("\n## " + heading + "\n\n", 2)[1].split("\n## ", 2)[0];
-        for (var block : section.split("\n\n")) {
+        for (var block : section(page, heading).split("\n\n")) {
             var lines = block.lines().toList();
             if (!lines.stream().allMatch(line -> line.startsWith("    "))) continue;
             blocks.add(block.replaceAll("\\\\\n *", "").lines().map(String::strip).toList());
         }
         return blocks;
+    }
+
+    public static String page(String name) throws IOException {
+        return Files.readString(Path.of(System.getProperty("user.dir")).resolveSibling("docs").resolve(name));
+    }
+
+    /** The text of a section with its subsections, or of a subsection. The heading is a regular expression. */
+    public static String section(String page, String heading) throws IOException {
+        var text = page(page);
+        var start = Pattern.compile("\n(###?) " + heading + "\n\n").matcher(text);
+        assertThat(start.find()).as("%s has the heading %s", page, heading).isTrue();
+        return text.substring(start.end()).split("\n(##|" + start.group(1) + ") ", 2)[0];
     }
 
     /** Gives fresh data to a stopped server, as operations.md says. */
@@ -89,6 +101,11 @@ public record Recipe(List<Step> steps) {
                         node::describe);
             }
         }
+    }
+
+    /** Runs each step once, and returns all that they print. */
+    public String outputOn(Cluster cluster, Node node) {
+        return steps.stream().map(step -> run(cluster, node, step.command()).output()).collect(Collectors.joining());
     }
 
     private static Exec.Result run(Cluster cluster, Node node, String command) {
