@@ -159,7 +159,7 @@ class InstallTest extends OnMachines {
     private void mistakesOfWhoeverFounds(Machine machine, String found) {
         asPostgres(machine, "psql -c 'CREATE EXTENSION pg_replica'");
         var before = filesOf(machine);
-        refuses(machine, found.replace("db3", "db5"), "could not look up the host name \"db5\"");
+        refuses(machine, found.replace("db3", "db6"), "could not look up the host name \"db6\"");
         refuses(machine, found.replace("db1, db2, db3", "db2, db3"),
                 "this server is not in the list: its host name is \"db1\"");
         refuses(machine, found.replace("db3", "db2"), "two nodes have the same name");
