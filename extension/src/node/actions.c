@@ -21,6 +21,7 @@
 #include "node/worker.h"
 #include "peers/connections.h"
 #include "peers/other_cluster.h"
+#include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "receiver/recovery_target.h"
 #include "receiver/replay.h"
@@ -314,6 +315,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_EnsureSlots:
 			pgr_assistant_slots(action->EnsureSlots.slots, action->EnsureSlots.count, action->EnsureSlots.majority);
+			break;
+		case PGR_ACTION_AllowDecoding:
+			pgr_failover_slots_allow(action->AllowDecoding.end);
 			break;
 		case PGR_ACTION_CopySlots:
 			pgr_assistant_copy_slots(action->CopySlots.slots, action->CopySlots.count);

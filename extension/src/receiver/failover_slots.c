@@ -36,6 +36,7 @@
 #include "receiver/gate.h"
 #include "settings/settings.h"
 #include "state/node_table.h"
+#include "state/shared_memory.h"
 
 bool
 pgr_is_failover_slot(const ReplicationSlot *slot)
@@ -67,9 +68,19 @@ pgr_failover_slots_count(void)
 #define TURN_MS 50
 #define TURN_UNUSED_MS 250
 
+/* In shared memory, which is cleared before a primary can become a standby. */
+static pg_atomic_uint64 *required_wal = NULL;
+
+void
+pgr_failover_slots_allow(XLogRecPtr end)
+{
+	pg_atomic_write_u64(required_wal, end);
+}
+
 void
 pgr_failover_slots_init(void)
 {
+	required_wal = pgr_shared_part(sizeof(*required_wal));
 	if (pgr_settings_allow_failover_slots())
 		pgr_process_register_worker("pg_replica failover slots", "pgr_failover_slots_main", 1);
 }
@@ -156,7 +167,9 @@ static long
 advance(void)
 {
 	XLogRecPtr confirmed = confirmed_by_majority();
+	XLogRecPtr required = pg_atomic_read_u64(required_wal);
 
+	confirmed = Max(confirmed, required);
 	if (confirmed > MyReplicationSlot->data.restart_lsn)
 	{
 		SpinLockAcquire(&MyReplicationSlot->mutex);
@@ -344,6 +357,11 @@ pgr_slotsync_connected(void)
 }
 
 #else
+
+void
+pgr_failover_slots_allow(XLogRecPtr end)
+{
+}
 
 void
 pgr_failover_slots_init(void)

@@ -15,6 +15,9 @@ extern bool pgr_is_failover_slot(const ReplicationSlot *slot);
 
 /* In _PG_init: registers the worker where they are possible. */
 extern void pgr_failover_slots_init(void);
+
+/* For the node worker of a primary: no node that lacks the WAL up to "end" is promoted. */
+extern void pgr_failover_slots_allow(XLogRecPtr end);
 extern PGDLLEXPORT void pgr_failover_slots_main(Datum argument);
 
 /* The failover slots of this server that are persistent and valid.  Does not wait for a lock. */

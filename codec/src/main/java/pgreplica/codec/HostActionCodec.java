@@ -77,6 +77,10 @@ public final class HostActionCodec {
                 out.list(slots, HostActionCodec::writeSlot);
                 out.u32(majority);
             }
+            case Action.AllowDecoding(var end) -> {
+                out.u8(41);
+                Words.writeLsn(out, end);
+            }
             case Action.Publish(var page, var tables) -> {
                 out.u8(12);
                 out.u8(page == Action.Page.MOVING ? 1 : 2);
@@ -276,6 +280,7 @@ public final class HostActionCodec {
                     InstanceCodec.identityOf(in.bytes()), in.str(), CloneMethod.of(in.u8()));
             case 10 -> new Action.Checkpoint();
             case 11 -> new Action.EnsureSlots(in.list(MOST_SLOTS, HostActionCodec::readSlot), in.u32());
+            case 41 -> new Action.AllowDecoding(Words.readLsn(in));
             case 12 -> new Action.Publish(pageOf(in.u8()), in.list(MOST_CELLS, HostActionCodec::readTable));
             case 13 -> new Action.Reply(in.i64(), in.bool(), in.str());
             case 14 -> new Action.Log(levelOf(in.u8()), in.str());

@@ -97,6 +97,33 @@ class FailoverSlotsTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void withAWitnessAReaderGoesOnAfterAFailover() {
+        try (var cluster = publisher("quorum_available").create()) {
+            cluster.node("n3").reconfigure(Map.of("pg_replica.witness", "on"));
+            cluster.startAll();
+            cluster.prepareLedger();
+            var first = cluster.awaitPrimary();
+            var second = cluster.node("n2").awaitStreaming(Cluster.WHOLE_LIMIT);
+            first.sql(DATABASE,
+                    "select pg_create_logical_replication_slot('" + SLOT + "', 'test_decoding', failover => true)");
+            Await.condition("the slot is copied", Quorums.LIMIT, () -> {
+                first.sql("select pg_log_standby_snapshot()");
+                read(first, SLOT);
+                return !second.sql("select from pg_replication_slots where synced and not temporary").values()
+                        .isEmpty();
+            }, second::describe);
+            first.kill();
+            cluster.awaitPrimaryOtherThan(first);
+            for (int id = 1; id <= 3; id++) {
+                insert(second, id);
+                assertThat(read(second, SLOT)).isEqualTo("1");
+            }
+        }
+    }
+
     /** As in an update of the packages of one server after the other, while the slot's reader is stopped. */
     @Test
     @Guards(P11)

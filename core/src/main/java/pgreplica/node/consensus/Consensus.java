@@ -6,9 +6,11 @@ import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
+import pgreplica.cluster.RequiredWal;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
@@ -159,10 +161,22 @@ public final class Consensus {
         feed(turn, new Input.GrantReady(turn.term(), Optional.of(OwnData.report(turn))));
     }
 
+    /** For failover slots the position is renewed every second, which is not worth a line in the server log. */
+    private static void walIsRequired(Turn turn, RequiredWal wal, Optional<RequiredWal> before) {
+        boolean hasSlots = turn.server.failoverSlots() > 0;
+        if (hasSlots && Primary.servesHere(turn) && wal.timeline().equals(turn.observed.timeline()))
+            turn.act(new Action.AllowDecoding(wal.end()));
+        boolean renewed = before.filter(it -> it.timeline().equals(wal.timeline()) && it.stopped() == wal.stopped())
+                .isPresent();
+        if (renewed && (hasSlots || turn.settings.witness())) return;
+        turn.log("no node is promoted that lacks WAL up to " + wal.end() + " on timeline " + wal.timeline());
+    }
+
     private static void apply(Turn turn, Entry entry) {
         turn.applied = entry.position();
         if (!(entry.payload() instanceof Payload.Application(var command))) return;
         if (!(command instanceof ClusterCommand decision)) return;
+        var before = turn.cluster.required();
         turn.cluster = turn.cluster.apply(entry.position(), decision);
         // A node that starts applies old entries again; they were logged when they were new.
         if (!entry.position().term().equals(turn.term())) return;
@@ -179,10 +193,10 @@ public final class Consensus {
             case ClusterCommand.SetPaused(var paused) -> turn.log("automatic failover is " + (paused
                     ? "paused: nobody takes over from the primary by itself"
                     : "on"));
-            case ClusterCommand.RequireWal(var required) -> turn.log(required
-                    .map(wal -> "no node is promoted that lacks WAL up to " + wal.end() + " on timeline "
-                            + wal.timeline())
-                    .orElse("no position in the WAL is required for a promotion any more"));
+            case ClusterCommand.RequireWal(var required) -> {
+                if (required.isPresent()) walIsRequired(turn, required.get(), before);
+                else turn.log("no position in the WAL is required for a promotion any more");
+            }
             case ClusterCommand.FollowAnother _ -> turn.log("the cluster follows another one from now on");
             case ClusterCommand.StandAlone _ ->
                 turn.log("the cluster follows no other one any more: the best node becomes primary");

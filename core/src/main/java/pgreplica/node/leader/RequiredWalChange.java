@@ -76,8 +76,10 @@ public final class RequiredWalChange {
     /** What the primary and all standbys that stream have; empty if the log excludes the other standbys already. */
     private static Optional<RequiredWal> forAbsentStandbys(Turn turn) {
         var timeline = turn.observed.timeline();
-        var end = OldData.ownCommits(turn).end();
         var standbys = standbys(turn);
+        boolean forDecoding = isDueForDecoding(turn, standbys);
+        // A logical WAL sender waits until all flushed WAL may be handed out, not only the commits.
+        var end = forDecoding ? turn.observed.flushed() : OldData.ownCommits(turn).end();
         for (var standby : standbys) {
             if (isAbsent(turn, standby)) continue;
             // What a standby has flushed may end within a record, and so beyond what it would report.
@@ -90,12 +92,29 @@ public final class RequiredWalChange {
                 && turn.cluster.required().filter(RequiredWal::stopped).isPresent();
         var next = new RequiredWal(turn.self(), timeline, end, strict);
         var proposed = turn.knowsWhatWasDecided() ? turn.cluster : Consensus.everythingKnown(turn);
+        if (forDecoding && proposed.required()
+                .filter(noted -> noted.timeline().equals(timeline) && !next.end().isAfter(noted.end())).isEmpty())
+            return Optional.of(next);
         for (var standby : standbys) {
             boolean excluded = proposed.required().filter(noted -> excludes(turn, noted, standby, next)).isPresent();
             if (isAbsent(turn, standby) && lacksCommits(turn, standby) && !hasReached(standby, next) && !excluded)
                 return Optional.of(next);
         }
         return Optional.empty();
+    }
+
+    /**
+     * Readers of failover slots get the WAL that a majority of the voters has, and the required WAL. With a witness the
+     * nodes that have data can be too few, so the entry is renewed regularly, unless a slow disk would risk the lease.
+     */
+    private static boolean isDueForDecoding(Turn turn, List<Peer> standbys) {
+        if (turn.server.failoverSlots() == 0 || turn.slots.atMillis() != turn.now || turn.server.writes().isSlow())
+            return false;
+        int copies = 1;
+        for (var standby : standbys) {
+            if (!isAbsent(turn, standby)) copies++;
+        }
+        return copies <= standbys.size() && 2 * copies <= turn.raft.configuration().voters().size();
     }
 
     /**

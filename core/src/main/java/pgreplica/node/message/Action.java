@@ -101,6 +101,9 @@ public sealed interface Action {
      */
     record EnsureSlots(List<Slot> slots, int majority) implements Plain {}
 
+    /** No node with less of this primary's WAL is promoted, so logical decoding may hand it out without a majority. */
+    record AllowDecoding(Lsn end) implements ForUsers {}
+
     /**
      * The physical slots on the primary that do not belong to nodes. A standby keeps a copy of each and drops its other
      * copies; it leaves alone the slots that somebody else made there.

@@ -21,7 +21,10 @@ public final class SlotsOfNodes {
         boolean hasData = turn.isMember() && (turn.observed.isPrimary() || turn.observed.isStandby())
                 && turn.instance.explained().contains(turn.observed.timeline());
         if (!hasData || turn.operation.restarting()) return;
-        long interval = turn.settings.electionTimeoutMillis() * 10L;
+        // RequiredWalChange lets logical decoding go on at this pace.
+        boolean decodes = turn.observed.isPrimary() && turn.server.failoverSlots() > 0
+                && turn.cluster.required().isPresent();
+        long interval = turn.settings.electionTimeoutMillis() * (decodes ? 1L : 10L);
         boolean due = turn.now - turn.slots.atMillis() >= interval;
         if (!due && !turn.factsChanged()) return;
         var slots = new ArrayList<Slot>();
