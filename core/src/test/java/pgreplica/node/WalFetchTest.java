@@ -93,6 +93,26 @@ class WalFetchTest {
         takesOverWithAllCommits("n1");
     }
 
+    /** Until replay has crossed the fork, a server shows the old timeline with a position of the new one. */
+    @Test
+    void aFetchGoesOnWhileReplayIsBeforeTheFork() {
+        start(3, Mode.OFF, "n2");
+        cluster.kill("n1");
+        primaryAfter(4000, "n2");
+        losePrimary(500);
+        Elections.letWin(cluster, "n3");
+        var fetching = cluster.member("n1");
+        fetching.stalled = true;
+        cluster.start("n1");
+        primaryAfter(2000, "none");
+        fetching.endProven = false;
+        fetching.halfRecordBytes = 500;
+        primaryAfter(2000, "none");
+        fetching.endProven = true;
+        fetching.stalled = false;
+        takesOverWithAllCommits("n1");
+    }
+
     @Test
     void aNodeThatWentPastTheForkFetchesNothing() {
         start(3, Mode.QUORUM, "n2");

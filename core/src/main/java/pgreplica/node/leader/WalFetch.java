@@ -19,9 +19,10 @@ final class WalFetch {
 
     static void begin(Turn turn, WalSource source) {
         if (!turn.gate.isSealedIn(turn.term()) || turn.gate.upstream().isPresent()) return;
+        noteProgress(turn);
+        if (!source.continues(turn, OwnData.report(turn))) return;
         var timeline = source.report().timeline();
         turn.log("fetching WAL up to " + source.report().end() + " on timeline " + timeline + " from " + source.node());
-        noteProgress(turn);
         OwnServer.streamFromStandby(turn, source.node(), timeline, source.ancestry(turn));
     }
 
@@ -29,7 +30,9 @@ final class WalFetch {
     static void advance(Turn turn) {
         if (!turn.leadership.hasBegunFetch() || turn.gate.upstream().isEmpty()) return;
         noteProgress(turn);
-        boolean needed = turn.raft.isLeader() && WalSource.find(turn).map(WalSource::node).equals(turn.gate.upstream());
+        boolean needed = turn.raft.isLeader() && WalSource.find(turn)
+                .filter(source -> turn.gate.isOpenTo(source.node(), source.report().timeline(), turn.term()))
+                .isPresent();
         if (!needed) OwnWal.seal(turn);
     }
 

@@ -59,12 +59,20 @@ record WalSource(NodeId node, WalReport report) {
         return find(turn).filter(source -> source.canServe(turn, candidate, its)).map(WalSource::report).orElse(its);
     }
 
-    /** Whether the candidate's WAL is a prefix of the WAL here (A1), and no fetch has stalled in this term. */
+    /**
+     * Whether the candidate's WAL may be a prefix of the WAL here, and no fetch has stalled in this term. Bytes past a
+     * fork that are not replayed yet can be half a record, or belong to the next timeline (B17).
+     */
     boolean canServe(Turn turn, NodeId candidate, WalReport its) {
         if (turn.peer(node).runsBefore("1.5.0") || turn.peer(candidate).runsBefore("1.5.0")) return false;
         boolean stalled = turn.leadership.hasBegunFetch()
                 && turn.now - turn.leadership.fetch().movedMillis() > turn.settings.syncPatienceMillis();
-        return !stalled && ancestry(turn).relationOf(its.timeline(), its.end()) == Ancestry.Relation.PREFIX;
+        return !stalled && (continues(turn, its) || !its.endProven());
+    }
+
+    /** Whether that WAL is known to be a prefix of the WAL here (A1). */
+    boolean continues(Turn turn, WalReport its) {
+        return ancestry(turn).relationOf(its.timeline(), its.end()) == Ancestry.Relation.PREFIX;
     }
 
     Ancestry ancestry(Turn turn) {
