@@ -123,6 +123,7 @@ follow(PgrLoop *loop, const PgrFollowAction *action)
 	strlcpy(upstream.slot, action->slot, sizeof(upstream.slot));
 	strlcpy(upstream.application_name, action->application_name, sizeof(upstream.application_name));
 	pgr_promotion_withdraw();
+	pg_atomic_write_u32(&pgr_restart->takes_over, 0);
 	pgr_other_follow(pgr_is_other_cluster(action->upstream));
 	pgr_gate_open(&upstream);
 }
@@ -221,6 +222,8 @@ set_lease(PgrLoop *loop, const PgrSetLeaseAction *action)
 	pgr_fence_set_lease(action->deadline_ms, action->term, action->why, action->quorum);
 	pgr_loop_heartbeat(pgr_now_ms()); /* the watchdog's limit follows the lease */
 	loop->quorum = action->quorum;
+	if (action->deadline_ms > 0)
+		pg_atomic_write_u32(&pgr_restart->takes_over, 0);
 	if (open != (action->deadline_ms > 0))
 		pgr_assistant_wake();
 	if (another_rule || (open && action->deadline_ms <= 0))
@@ -236,6 +239,13 @@ promote(PgrLoop *loop, const PgrPromoteAction *action)
 	bool ordered;
 	bool anew = false;
 
+	/* The postmaster sets operator_stop and then reads takes_over, so one of both sees the other. */
+	(void) pg_atomic_exchange_u32(&pgr_restart->takes_over, 1);
+	if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
+	{
+		answer(loop, PGR_TASK_PROMOTE, false, "the server is shutting down");
+		return;
+	}
 	pgr_other_follow(false);
 	pgr_recovery_allow_timeline(action->timeline);
 	pg_atomic_write_u32(&pgr_worker->storing, 1);

@@ -493,6 +493,9 @@ pgr_observe(PgrObservation *out)
 		strlcat(out->failure, "; the disk of pg_wal is nearly full, so no more WAL is received", sizeof(out->failure));
 	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && !pgr_wal_room_for_promotion())
 		strlcpy(out->failure, "the disk of pg_wal has no room for a promotion", sizeof(out->failure));
+	if (out->phase == PGR_POSTGRES_STANDBY && pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGTERM)
+		strlcpy(out->failure, "it is in a smart shutdown: it waits for its sessions to end, and refuses new ones",
+				sizeof(out->failure));
 	if (out->failure[0] == '\0')
 		pgr_finding_get(PGR_FINDING_SESSIONS, out->failure, sizeof(out->failure));
 	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && pgr_sync_mode != PGR_SYNC_OFF)

@@ -107,11 +107,21 @@ on_operator_stop(int signal_number, siginfo_t *info, void *context)
 	if (getpid() == postmaster_pid)
 	{
 		stop_sender = info->si_pid;
-		if (holds_back(signal_number))
-			return;
 		if (signal_number == SIGTERM)
 			(void) pg_atomic_compare_exchange_u32(&pgr_restart->operator_stop, &none, SIGTERM);
-		else
+
+		/*
+		 * If a promotion ends during a smart shutdown, the postmaster waits for children that it never tells to
+		 * leave, and ignores a fast shutdown.  So this one is fast from the beginning.
+		 */
+		if (signal_number == SIGTERM && pg_atomic_read_u32(&pgr_restart->takes_over) != 0)
+		{
+			signal_number = SIGINT;
+			old = &old_int;
+		}
+		if (holds_back(signal_number))
+			return;
+		if (signal_number != SIGTERM)
 		{
 			pg_atomic_write_u32(&pgr_restart->operator_stop, signal_number);
 			pg_atomic_write_u32(&pgr_restart->stop_waits, 0);

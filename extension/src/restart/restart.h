@@ -44,6 +44,7 @@ typedef struct PgrRestartShared
 	pg_atomic_uint32 accepted;		/* the postmaster has begun to shut down for it */
 	pg_atomic_uint32 operator_stop; /* the signal with which somebody else stops the server */
 	pg_atomic_uint32 stop_waits;	/* such a signal, while it is held back for a handover */
+	pg_atomic_uint32 takes_over;	/* from the request for a promotion until the server takes writes, or follows */
 	pg_atomic_uint32 stop_goes_on;	/* no stop is held back any more */
 	pg_atomic_uint64 primary_ms;	/* when the voting loop last turned on this primary; 0: this is no primary */
 	pg_atomic_uint32 last_voter;	/* the process that finishes a handover during the shutdown (node/shutdown.c) */
