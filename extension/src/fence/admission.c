@@ -17,6 +17,7 @@
 #include "libpq/auth.h"
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
+#include "replication/walsender_private.h"
 
 #include "base/shared_text.h"
 #include "fence/fence.h"
@@ -26,6 +27,8 @@
 
 #define REWIND_NAME "pg_replica_rewind"
 #define CLONE_NAME "pg_replica_clone"
+#define END_SENDER_SIGNALS 50
+#define END_SENDER_EVERY_MS 10
 
 static ClientAuthentication_hook_type previous_authentication = NULL;
 
@@ -163,6 +166,26 @@ admit_to_reserved_session(void)
 	PgrReserveNoSessions();
 }
 
+/*
+ * A node has one WAL receiver.  After a loss of its power or network, the sender of its former connection would hold
+ * its slot until wal_sender_timeout.  A sender that cannot write its last message ends only at a further signal.
+ */
+static void
+end_former_senders(const char *name)
+{
+	for (int i = 0; i < max_wal_senders; i++)
+	{
+		volatile WalSnd *sender = &WalSndCtl->walsnds[i];
+		pid_t pid = sender->pid;
+		const PgrSyncReader *reader = pid == 0 ? NULL : pgr_sync_reader_of(pid);
+
+		if (reader == NULL || strcmp(reader->name, name) != 0)
+			continue;
+		for (int n = 0; n < END_SENDER_SIGNALS && sender->pid == pid && kill(pid, SIGTERM) == 0; n++)
+			pg_usleep(END_SENDER_EVERY_MS * 1000L);
+	}
+}
+
 static void
 authentication(Port *port, int status)
 {
@@ -200,6 +223,8 @@ authentication(Port *port, int status)
 	/* Ours asks for tablespaces, so that a clone can join the quorum that reads wait for. */
 	if (am_db_walsender && !ours && !pgr_reads_are_allowed())
 		refuse_subscriber(name);
+	if (physical && nodes_role && is_of_a_receiver(name))
+		end_former_senders(name);
 	if (am_walsender)
 		pgr_sync_enter(name);
 	else

@@ -180,6 +180,7 @@ leave_place(int code, Datum argument)
 	PgrSyncReader *reader = mine;
 
 	mine = NULL;
+	reader->name[0] = '\0';
 	pg_atomic_write_u64(&reader->stamp, 0);
 	pg_write_barrier();
 	pg_atomic_write_u32(&reader->pid, 0);

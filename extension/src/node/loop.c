@@ -159,6 +159,8 @@ tell_network(PgrLoop *loop)
 	{
 		if (!pgr_connections_next(&event))
 			return false;
+		if (event.kind != PGR_NET_MESSAGE)
+			pgr_gate_note_contact(event.name, event.kind == PGR_NET_CONNECTED);
 		switch (event.kind)
 		{
 			case PGR_NET_CONNECTED:

@@ -18,6 +18,9 @@
 #include "state/findings.h"
 #include "state/shared_memory.h"
 
+/* After a shorter loss of the connection, TCP repeats soon enough. */
+#define LONG_BREAK_MS 1000
+
 PgrGateShared *pgr_gate = NULL;
 
 void
@@ -111,6 +114,29 @@ pgr_gate_open(const PgrUpstream *upstream)
 	pg_atomic_fetch_add_u64(&gate->epoch, 1);
 	if (!pgr_is_before_start && WalRcv != NULL)
 		WalRcvForceReply();
+}
+
+/*
+ * After a network outage the WAL connection may be silent for as long again, because TCP doubles its pauses.  So the
+ * WAL receiver connects anew when the upstream can be reached again.
+ */
+void
+pgr_gate_note_contact(const char *node, bool connected)
+{
+	static uint64 lost_in = 0; /* the gate's epoch */
+	static int64 lost_ms;
+	uint64 epoch = pg_atomic_read_u64(&pgr_gate->epoch);
+
+	if (!pgr_gate_epoch_is_open(epoch) || strcmp(node, pgr_gate->upstream.node) != 0)
+		return;
+	if (lost_in != epoch)
+		lost_ms = pgr_now_ms();
+	lost_in = connected ? 0 : epoch;
+	if (!connected || pgr_now_ms() - lost_ms < LONG_BREAK_MS)
+		return;
+	pg_atomic_write_u32(&pgr_gate->attempts, 0);
+	pg_atomic_fetch_add_u64(&pgr_gate->epoch, 2); /* closed and opened */
+	end_old_connection();
 }
 
 bool

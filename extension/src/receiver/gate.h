@@ -90,6 +90,9 @@ extern bool pgr_gate_is_drained(void);
  */
 extern void pgr_gate_open(const PgrUpstream *upstream);
 
+/* The node worker has lost its own connection to a node, or has made one. */
+extern void pgr_gate_note_contact(const char *node, bool connected);
+
 extern bool pgr_gate_is_open(void);
 
 /* The connection that the gate is open for is established and streaming. */
