@@ -47,6 +47,7 @@ report_connection(PgrReport *to, const char *name, int node)
 	{
 		(void) pgr_query_ask(&query, HOW_ENCRYPTED, take_encryption, encryption);
 		(void) pgr_query_ask(&query, FACTS, take_facts, &facts);
+		pgr_report_certificates(to, name, &query);
 		pgr_query_close(&query);
 		pgr_check_try_replication(&query, node);
 	}

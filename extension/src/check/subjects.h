@@ -6,6 +6,7 @@
 #define PGR_SUBJECTS_H
 
 #include "check/check_report.h"
+#include "peers/query.h"
 
 /* check/check_load.c: what the server's data and its clients ask of the cluster. */
 extern void pgr_report_load(PgrReport *to);
@@ -24,5 +25,8 @@ extern void pgr_report_held_rows(PgrReport *to);
 
 /* Somebody is about to restart the server: what that costs, if there are such tables in any database. */
 extern void pgr_check_warn_of_unlogged_tables(void);
+
+/* check/certificates.c: those of an open connection to a node, if they expire soon. */
+extern void pgr_report_certificates(PgrReport *to, const char *node, const PgrQuery *query);
 
 #endif /* PGR_SUBJECTS_H */

@@ -5,6 +5,8 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
@@ -69,6 +71,44 @@ class ConnectionCheckTest {
             assertThat(fixes).containsExactly("ALTER ROLE replicator LOGIN REPLICATION;",
                     "GRANT SELECT ON pg_tablespace TO replicator;");
         });
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void certificatesAreNamedBeforeTheyExpire() {
+        try (var cluster = Cluster.of(2).create()) {
+            var file = cluster.blueprint().home() + "/nodes.pem";
+            certify(file, 1, 3);
+            var settings = Map.of("ssl", "on", "ssl_cert_file", file, "ssl_key_file", file,
+                    "pg_replica.conninfo_options",
+                    "sslmode=verify-ca sslrootcert=" + file + " sslcert=" + file + " sslkey=" + file);
+            cluster.nodes().forEach(node -> node.reconfigure(settings));
+            cluster.startAll();
+            cluster.awaitWhole().prepareLedger();
+            var primary = cluster.awaitPrimary();
+            var named = "select setting from pg_replica.check() where not ok and setting ~ 'certificate'";
+            assertThat(connection(primary, cluster.node("n2"))).startsWith("TLS");
+            assertThat(primary.sql(named).column(0)).as("short-lived ones").isEmpty();
+
+            certify(file, 88, 90);
+            cluster.nodes().forEach(node -> node.signalPostmaster("HUP"));
+            Await.condition("both are named", Cluster.PRIMARY_LIMIT,
+                    () -> primary.sql(named).column(0)
+                            .equals(List.of("certificate of n2", "client certificate for n2")),
+                    cluster::describe);
+        }
+    }
+
+    /** Writes a key and its certificate. Older versions of "openssl req" cannot begin one in the past. */
+    private static void certify(String file, int ageDays, int lifeDays) {
+        var store = file + "." + ageDays;
+        Exec.run(List.of(System.getProperty("java.home") + "/bin/keytool", "-genkeypair", "-keyalg", "EC", "-dname",
+                "CN=nodes", "-startdate", "-" + ageDays + "d", "-validity", String.valueOf(lifeDays), "-keystore",
+                store,
+                "-storepass", "unused"));
+        Exec.run(List.of("openssl", "pkcs12", "-in", store, "-passin", "pass:unused", "-nodes", "-out", file));
+        Account.forServers().own(Path.of(file));
     }
 
     /** An operator gives pg_receivewal the slot of a node. */

@@ -1,0 +1,54 @@
+/*
+ * check/certificates.c
+ *		Certificates of the nodes that expire soon.  Open streams outlast that, so it would show at the next failover.
+ */
+#include "postgres.h"
+
+#include "check/subjects.h"
+
+#ifdef USE_OPENSSL
+#include <dlfcn.h>
+#include <openssl/ssl.h>
+
+#include "datatype/timestamp.h"
+
+#define NOTICE_S (7 * SECS_PER_DAY)
+
+/* NULL stands for now. */
+static int64
+seconds_between(const ASN1_TIME *from, const ASN1_TIME *to)
+{
+	int days, seconds;
+
+	return ASN1_TIME_diff(&days, &seconds, from, to) ? (int64) days * SECS_PER_DAY + seconds : PG_INT64_MAX;
+}
+
+/* A short-lived certificate is renewed by a program, which is late only in the last tenth of its life. */
+static void
+report_expiry(PgrReport *to, const char *what, const X509 *certificate)
+{
+	int64 left = seconds_between(NULL, X509_get0_notAfter(certificate));
+	int64 life = seconds_between(X509_get0_notBefore(certificate), X509_get0_notAfter(certificate));
+
+	if (left < Min(NOTICE_S, life / 10))
+		pgr_check_report(to, what, psprintf("%d hours left", (int) (left / SECS_PER_HOUR)), false,
+						 "it expires soon: after that, this node cannot connect to that one",
+						 "Renew the certificate, and reload the server that has it.");
+}
+#endif
+
+void
+pgr_report_certificates(PgrReport *to, const char *node, const PgrQuery *query)
+{
+#ifdef USE_OPENSSL
+	SSL *(*ssl_of)(void *connection, const char *library) = dlsym(RTLD_DEFAULT, "PQsslStruct");
+	SSL *ssl = ssl_of != NULL ? ssl_of(query->connection, "OpenSSL") : NULL;
+
+	if (ssl == NULL)
+		return;
+	if (SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE && SSL_get_peer_cert_chain(ssl) != NULL)
+		report_expiry(to, psprintf("certificate of %s", node), sk_X509_value(SSL_get_peer_cert_chain(ssl), 0));
+	if (SSL_get_certificate(ssl) != NULL)
+		report_expiry(to, psprintf("client certificate for %s", node), SSL_get_certificate(ssl));
+#endif
+}
