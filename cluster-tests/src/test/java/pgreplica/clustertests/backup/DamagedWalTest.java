@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P3;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -74,6 +75,26 @@ class DamagedWalTest {
             var offer = node.sql("select pg_replica.adopt()").single();
             node.sql(offer.substring(offer.lastIndexOf("SELECT")));
             cluster.awaitPrimary().sql("insert into repaired default values");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void reinitReplacesTheOnlyStandbyAfterItsWalFilesWereDeleted() {
+        try (var cluster = Quorums.of(2).start()) {
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            standby.stop();
+            Exec.run(List.of("find", standby.files().data() + "/pg_wal", "-name", "?".repeat(24), "-delete"));
+            standby.start();
+            var starts = "select string_agg(state, ' ' order by state) from pg_replica.members()";
+            Await.condition("it is seen to start", Cluster.PRIMARY_LIMIT,
+                    () -> primary.sql(starts).single().endsWith("primary starting")
+                            && primary.sql("select leader is not null from pg_replica.status()").single().equals("t"),
+                    cluster::describe);
+            Checks.logOfRenewal(cluster, primary, standby);
+            cluster.awaitPrimary().sql("create table committed ()");
         }
     }
 

@@ -4,11 +4,15 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.node.facts.Copies;
+import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.Request;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Peer;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Waiting;
 
@@ -51,6 +55,16 @@ public final class Reinit {
                 && incarnation(status.get()) != request.incarnation();
     }
 
+    /**
+     * A standby whose WAL files were deleted waits for its checkpoint record for ever. Older releases do not obey then.
+     */
+    private static boolean isStuckInItsStart(Peer peer) {
+        var status = peer.status().get();
+        return status.data() == DataCondition.UNKNOWN && status.phase() == Phase.STARTING && status.incarnation() != 0
+                && status.report().filter(report -> report.incarnation() == status.incarnation()).isPresent()
+                && peer.format() >= Format.THIRD;
+    }
+
     private static Optional<String> obstacle(Turn turn, NodeId node, boolean inPlace) {
         if (turn.settings.listedNode(node).isEmpty()) return Optional.of("it is not in pg_replica.nodes");
         if (!Primary.servesHere(turn))
@@ -61,7 +75,13 @@ public final class Reinit {
         if (inPlace && peer.format() < Format.SECOND) return Optional.of("its release cannot clone in place");
         var status = peer.status().get();
         if (status.data() == DataCondition.RESTORED) return Optional.empty();
-        if (status.data() != DataCondition.OURS) return Optional.of("it is " + status.state());
+        if (status.data() != DataCondition.OURS && !isStuckInItsStart(peer))
+            return Optional.of("it is " + status.state());
+        // Commits lose nothing by a standby whose WAL is unusable, and quorum_available does without its only one.
+        boolean useless = !status.streaming() && status.report().filter(report -> !report.isValid()).isPresent();
+        boolean spare = useless || turn.settings.sync().mode() == SyncWish.Mode.QUORUM_AVAILABLE
+                && Membership.standbys(turn).size() == 1 && Membership.isMajorityWithout(turn, node);
+        if (spare && !inPlace) return Optional.empty();
         // Data that is removed at once takes along the commits that slower standbys have yet to receive.
         long lag = Math.max(0, turn.observed.flushed().bytesAfter(status.flushed()));
         if (!Copies.commitsGoOnWithout(turn, node, inPlace ? lag + turn.settings.nearBytes() : Long.MAX_VALUE))

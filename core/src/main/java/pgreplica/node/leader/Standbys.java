@@ -84,7 +84,7 @@ public final class Standbys {
         boolean sameSystem = status.systemIdentifier() == turn.observed.systemIdentifier();
         if (sameSystem && wasNeverOurs(status)) return judgeUsed(turn, peer.voter().get().node(), status, ancestry);
         return switch (status.data()) {
-            case UNKNOWN, WORKING, WITNESS, REMOVED -> new Directive.Hold("");
+            case WORKING, WITNESS, REMOVED -> new Directive.Hold("");
             case UNCLAIMED, STRANGER -> new Directive.Hold((sameSystem
                     ? "it holds data of another cluster with the same system identifier"
                     : "it holds data of system identifier " + status.systemIdentifier() + ", this cluster's is "
@@ -95,11 +95,12 @@ public final class Standbys {
                     : judgeFresh(turn, peer.voter().get().node(), status, ancestry);
             case UNEXPLAINED -> new Directive.Clone(turn.self(), timeline, ancestry,
                     "its data is not known to be on the cluster's history");
-            case OURS, RESTORED -> {
+            case OURS, RESTORED, UNKNOWN -> {
                 var asked = Reinit.askedFor(turn, peer.voter().get().node(), status);
                 if (asked.isPresent())
                     yield new Directive.Clone(turn.self(), timeline, ancestry, "an operator wants a new copy",
                             asked.get());
+                if (status.data() == DataCondition.UNKNOWN) yield new Directive.Hold("");
                 yield status.data() == DataCondition.RESTORED ? judgeCopy(turn, peer, status, ancestry)
                         : judgePosition(turn, peer, status, ancestry);
             }

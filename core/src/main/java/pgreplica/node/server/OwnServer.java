@@ -299,7 +299,11 @@ public final class OwnServer {
             case Directive.Clone(var source, var timeline, var ancestry, var why, var method) -> {
                 boolean allowed = switch (OwnData.condition(turn)) {
                     case OURS, PRISTINE, UNEXPLAINED, RESTORED -> true;
-                    case STRANGER, UNCLAIMED, UNKNOWN, WORKING, WITNESS, REMOVED -> false;
+                    // Its WAL cannot be read yet, or is gone, but the identity file says whose data it is.
+                    case UNKNOWN ->
+                        turn.observed.phase() == Phase.STARTING && turn.observed.identity().incarnation() != 0
+                                && turn.observed.identity().equals(turn.instance.identity());
+                    case STRANGER, UNCLAIMED, WORKING, WITNESS, REMOVED -> false;
                 };
                 if (!allowed) return;
                 // A backup tool restores a standby without any WAL, so the server cannot begin its recovery.
