@@ -216,6 +216,11 @@ final class StateCodec {
         out.bool(syncing.reached());
         out.i64(syncing.starvedSinceMillis());
         out.i64(syncing.reliefSinceMillis());
+        out.map(syncing.lags(), Words::writeNode, (to, lag) -> {
+            to.i64(lag.sinceMillis());
+            Words.writeLsn(to, lag.mark());
+            to.i64(lag.markedMillis());
+        });
     }
 
     private static void writeWatch(ByteWriter out, Watch server) {

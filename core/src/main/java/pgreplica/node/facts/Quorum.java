@@ -97,7 +97,7 @@ public final class Quorum {
             ready.add(own);
             return Optional.of(new SyncSet(ready, Math.min(wanted, ready.size() - 1)));
         }
-        int answering = answering(turn, sync);
+        int answering = keepingUp(turn, sync);
         boolean shrink = available && isStarvedFor(turn, turn.settings.syncPatienceMillis());
         if (sync.standbys() > wanted || shrink) return Optional.of(lowered(sync, own));
         // A member whose data is gone is dropped only while enough of the others answer.
@@ -160,7 +160,7 @@ public final class Quorum {
             var flushed = confirmed(turn, member);
             boolean close = answers(turn, member)
                     && turn.observed.flushed().bytesAfter(flushed) <= turn.settings.nearBytes();
-            if (close) ready.add(member);
+            if (close && !catchesUp(turn, node)) ready.add(member);
         }
         return ready;
     }
@@ -176,6 +176,28 @@ public final class Quorum {
         var peer = turn.peer(member.node());
         return peer.isFresh(turn.now, turn.settings.syncPatienceMillis())
                 && peer.status().map(NodeStatus::incarnation).orElse(0L) != member.incarnation();
+    }
+
+    /**
+     * Whether a member is away, and commits wait for one that still catches up. While all members answer, their lag
+     * comes from the load, and waiting for them is what keeps it small.
+     */
+    public static boolean awaitsCatchUp(Turn turn, SyncSet sync) {
+        return keepingUp(turn, sync) < sync.standbys() && answering(turn, sync) < sync.members().size() - 1;
+    }
+
+    private static int keepingUp(Turn turn, SyncSet sync) {
+        int count = 0;
+        for (var member : sync.members()) {
+            if (answers(turn, member) && !catchesUp(turn, member.node())) count++;
+        }
+        return count;
+    }
+
+    /** With {@code quorum_available}: whether a commit may wait longer for this standby than for one that is gone. */
+    private static boolean catchesUp(Turn turn, NodeId node) {
+        var lag = turn.syncing.lags().get(node);
+        return lag != null && turn.now - lag.sinceMillis() > turn.settings.syncPatienceMillis();
     }
 
     /** How many members of {@code sync} go on confirming. */

@@ -3,15 +3,21 @@ package pgreplica.node.leader;
 import static pgreplica.base.Invariant.check;
 
 import java.util.Optional;
+import java.util.TreeMap;
+import pgreplica.base.FrozenMap;
 import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.SyncSet;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Lease;
 import pgreplica.node.consensus.OwnWal;
+import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.server.SyncSetting;
+import pgreplica.node.state.Syncing.Lag;
 import pgreplica.node.state.Turn;
 
 /**
@@ -24,6 +30,7 @@ public final class SyncSetChange {
     public static void reconcile(Turn turn) {
         if (turn.settings.beforeStart() || !turn.isMember()) return;
         if (Primary.servesHere(turn)) {
+            if (turn.observedAnew()) noteLags(turn);
             noteStarved(turn);
             // Raft drops a proposal during a handover.
             if (turn.raft.mayPropose()) change(turn);
@@ -58,8 +65,26 @@ public final class SyncSetChange {
         boolean starved = Quorum.answering(turn, sync) < sync.standbys();
         boolean deaf = sync.waits() && !Quorum.isReady(turn);
         boolean relief = (starved || deaf) && Candidates.bestOther(turn).isPresent();
-        turn.syncing = syncing.withStarvedSince(since(turn, starved, syncing.starvedSinceMillis()),
+        turn.syncing = syncing.withStarvedSince(
+                since(turn, starved || Quorum.awaitsCatchUp(turn, sync), syncing.starvedSinceMillis()),
                 since(turn, relief, syncing.reliefSinceMillis()));
+    }
+
+    private static void noteLags(Turn turn) {
+        if (turn.settings.sync().mode() != SyncWish.Mode.QUORUM_AVAILABLE) {
+            if (!turn.syncing.lags().isEmpty()) turn.syncing = turn.syncing.withLags(FrozenMap.empty());
+            return;
+        }
+        var lags = new TreeMap<NodeId, Lag>();
+        var end = turn.observed.flushed();
+        for (var node : Membership.standbys(turn)) {
+            var confirmed = turn.peer(node).status()
+                    .map(said -> Quorum.confirmed(turn, new SyncSet.Member(node, said.incarnation()))).orElse(Lsn.ZERO);
+            if (!end.isAfter(confirmed)) continue;
+            var lag = turn.syncing.lags().getOrDefault(node, new Lag(turn.now, end, turn.now));
+            lags.put(node, lag.mark().isAfter(confirmed) ? lag : new Lag(lag.markedMillis(), end, turn.now));
+        }
+        turn.syncing = turn.syncing.withLags(FrozenMap.of(lags));
     }
 
     private static long since(Turn turn, boolean now, long beforeMillis) {

@@ -240,6 +240,7 @@ final class Normal {
             case "Reported.status", "Reported.moving", "Reported.settled" -> (_, _) -> Optional.empty();
             case "Reported.departure", "NodeStatus.departure" -> (_, _) -> Departure.NONE;
             case "KeptSlots.phase" -> (_, _) -> Observation.Phase.DOWN;
+            case "Syncing.lags" -> (_, _) -> FrozenMap.empty();
             case "KeptSlots.names" -> (_, _) -> List.of();
             case "NodeStatus.state" -> (_, _) -> State.UNKNOWN;
             case "WalReport.voidReason" -> (value, _) -> value.equals("") ? "" : "void";
