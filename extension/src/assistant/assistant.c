@@ -47,7 +47,7 @@
 #define CHECKPOINT_AGAIN_MS 60000
 #define CHECKPOINT_TURN_MS 20
 
-static PgrChild chores[] = {{pgr_resolver_loop}, {pgr_probe_loop}, {pgr_other_loop}};
+static PgrChild chores[] = {{pgr_resolver_loop}, {pgr_probe_loop}, {pgr_other_loop}, {pgr_login_trial_run}};
 
 /* In the new child, where MyProcPid still names the assistant: drops everything of Postgres but our own mapping. */
 static void
@@ -72,6 +72,8 @@ tend_chores(void)
 
 		(void) pgr_process_has_ended(chore, NULL);
 		if (chore->run == pgr_other_loop && pgr_other_cluster[0] == '\0')
+			continue;
+		if (chore->run == pgr_login_trial_run && !pgr_login_trial_is_due(chore))
 			continue;
 		if (pgr_process_fork_again(chore))
 			run_chore(chore);

@@ -95,6 +95,8 @@ typedef struct PgrAssistantShared
 	slock_t mutex; /* protects what follows */
 	PgrTaskCell checkpoint;
 	PgrTaskCell slots;
+	PgrTaskCell login;
+	char login_node[PGR_NAME_SIZE];
 	PgrTaskCell sync; /* the assistant alone raises "asked", when it reports a failure */
 	uint32 n_wishes;
 	PgrSlotWish wishes[PGR_SLOT_WISHES];
@@ -158,6 +160,7 @@ extern PGDLLEXPORT void pgr_assistant_main(Datum argument);
 
 /* For the node worker; none of these waits. */
 extern void pgr_assistant_checkpoint(void);
+extern void pgr_assistant_try_login(const char *node);
 extern void pgr_assistant_flush(void); /* all WAL that is written by now */
 extern void pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majority);
 extern void pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n);
@@ -277,6 +280,11 @@ extern void pgr_sessions_probe(void);					  /* assistant/session_probe.c: tells 
  * it may be cloned for hours.  In a child that ends when the server starts.
  */
 extern void pgr_role_tell_before_start(void);
+
+/* assistant/login_trial.c: whether the child has to be forked, and what it does. */
+struct PgrChild;
+extern bool pgr_login_trial_is_due(struct PgrChild *child);
+extern void pgr_login_trial_run(void) pg_attribute_noreturn();
 
 /* For the node worker: a handover need not be announced, or the command that announces it has ended. */
 extern bool pgr_role_lets_drain(void);

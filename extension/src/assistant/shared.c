@@ -44,6 +44,16 @@ pgr_assistant_checkpoint(void)
 }
 
 void
+pgr_assistant_try_login(const char *node)
+{
+	SpinLockAcquire(&pgr_assistant->mutex);
+	strlcpy(pgr_assistant->login_node, node, sizeof(pgr_assistant->login_node));
+	pgr_assistant->login.asked++;
+	SpinLockRelease(&pgr_assistant->mutex);
+	pgr_assistant_wake();
+}
+
+void
 pgr_assistant_flush(void)
 {
 	pg_atomic_write_u32(&pgr_assistant->flush_asked, 1);
@@ -120,6 +130,9 @@ pgr_assistant_result(PgrTaskResult *out)
 	SpinLockAcquire(&pgr_assistant->mutex);
 	found = collect(&pgr_assistant->checkpoint, PGR_TASK_CHECKPOINT, out) ||
 			collect(&pgr_assistant->slots, PGR_TASK_SLOTS, out) || collect(&pgr_assistant->sync, PGR_TASK_SYNC, out);
+	/* The answer to an earlier request may be about another node. */
+	if (!found && pgr_assistant->login.answered == pgr_assistant->login.asked)
+		found = collect(&pgr_assistant->login, PGR_TASK_LOGIN, out);
 	SpinLockRelease(&pgr_assistant->mutex);
 	return found;
 }

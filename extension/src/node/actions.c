@@ -354,6 +354,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			pgr_drain_set(action->HoldWrites.until_ms);
 			pgr_assistant_wake();
 			break;
+		case PGR_ACTION_TryLogin:
+			pgr_assistant_try_login(action->TryLogin.node);
+			break;
 		case PGR_ACTION_HurryReplay:
 			pgr_replay_hurry(action->HurryReplay.until_ms);
 			break;

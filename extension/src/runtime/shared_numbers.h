@@ -102,7 +102,8 @@ typedef enum PgrTask
 	PGR_TASK_RESTART = 4,
 	PGR_TASK_IDENTITY = 5,
 	PGR_TASK_SYNC = 6,
-	PGR_TASK_SHUTDOWN = 7
+	PGR_TASK_SHUTDOWN = 7,
+	PGR_TASK_LOGIN = 8
 } PgrTask;
 
 typedef enum PgrWork

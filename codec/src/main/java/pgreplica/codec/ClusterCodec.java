@@ -105,7 +105,7 @@ final class ClusterCodec {
         if (state.required().isPresent()) writeRequired(out, state.required().get());
     }
 
-    private static void writeRequired(ByteWriter out, RequiredWal required) {
+    static void writeRequired(ByteWriter out, RequiredWal required) {
         out.needs(Format.SECOND);
         Words.writeNode(out, required.primary());
         Words.writeTimeline(out, required.timeline());

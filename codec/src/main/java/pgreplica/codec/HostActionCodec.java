@@ -151,6 +151,10 @@ public final class HostActionCodec {
                 out.u8(31);
                 out.i64(untilMillis);
             }
+            case Action.TryLogin(var node) -> {
+                out.u8(45);
+                Words.writeNode(out, node);
+            }
             case Action.HurryReplay(var untilMillis) -> {
                 out.u8(34);
                 out.i64(untilMillis);
@@ -305,6 +309,7 @@ public final class HostActionCodec {
             case 31 -> new Action.HoldWrites(in.i64());
             case 32 -> new Action.GoOnStopping();
             case 33 -> new Action.ShutDown(in.str());
+            case 45 -> new Action.TryLogin(Words.readNode(in));
             case 34 -> new Action.HurryReplay(in.i64());
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));

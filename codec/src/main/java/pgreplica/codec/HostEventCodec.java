@@ -181,6 +181,7 @@ public final class HostEventCodec {
             case Task.IDENTITY -> Event.Task.IDENTITY;
             case Task.SYNC -> Event.Task.SYNC;
             case Task.SHUTDOWN -> Event.Task.SHUTDOWN;
+            case Task.LOGIN -> Event.Task.LOGIN;
             default -> throw new Malformed("unknown task " + number);
         };
     }
@@ -194,6 +195,7 @@ public final class HostEventCodec {
             case IDENTITY -> Task.IDENTITY;
             case SYNC -> Task.SYNC;
             case SHUTDOWN -> Task.SHUTDOWN;
+            case LOGIN -> Task.LOGIN;
         };
     }
 

@@ -10,6 +10,7 @@ import pgreplica.node.state.Leaving;
 import pgreplica.node.state.NodeState;
 import pgreplica.node.state.Peer;
 import pgreplica.node.state.PendingOperation;
+import pgreplica.node.state.Prepared;
 import pgreplica.node.state.Reported;
 import pgreplica.node.state.Restarts;
 import pgreplica.node.state.SyncUse;
@@ -56,6 +57,7 @@ final class StateCodec {
         out.i64(state.other().levelAtMillis());
         writeLeaving(out, state.leaving());
         out.u32(state.patienceMillis());
+        writePrepared(out, state.prepared());
         out.i64(state.overload().untilMillis());
         out.bool(state.overload().elsewhere());
         out.i64(state.overload().hereAtMillis());
@@ -88,10 +90,23 @@ final class StateCodec {
         if (handover.step() instanceof Leaving.Checkpointing(var askedAt, var formerTook)) {
             out.i64(askedAt);
             out.i64(formerTook);
+        } else if (handover.step() instanceof Leaving.AwaitingReplay(var leastBytes)) {
+            out.i64(leastBytes);
         } else if (handover.step() instanceof Leaving.Sending(_, var written, var confirmed)) {
             Words.writeLsn(out, written);
             Words.writeLsn(out, confirmed);
         }
+    }
+
+    private static void writePrepared(ByteWriter out, Prepared prepared) {
+        out.optional(prepared.login(), (to, login) -> {
+            Words.writeNode(to, login.node());
+            to.i64(login.askedMillis());
+            to.bool(login.runs());
+            to.optional(login.failure(), ByteWriter::str);
+        });
+        out.bool(prepared.noted());
+        out.optional(prepared.replaced(), ClusterCodec::writeRequired);
     }
 
     private static void writeHealth(ByteWriter out, NodeState.Health health) {

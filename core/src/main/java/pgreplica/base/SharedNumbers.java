@@ -65,6 +65,7 @@ public final class SharedNumbers {
         int IDENTITY = 5;
         int SYNC = 6;
         int SHUTDOWN = 7;
+        int LOGIN = 8;
     }
 
     /** The values of {@code pg_replica.sync_mode}. */

@@ -12,6 +12,7 @@ import pgreplica.node.consensus.Requests;
 import pgreplica.node.consensus.SlowDisk;
 import pgreplica.node.handover.Drain;
 import pgreplica.node.handover.HealthCheck;
+import pgreplica.node.handover.LoginTrial;
 import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.Shutdown;
@@ -96,6 +97,7 @@ public final class Node {
             case Event.TaskDone(var task, var ok, var detail) -> {
                 if (task == Event.Task.CHECKPOINT) Preparation.checkpointed(turn);
                 if (task == Event.Task.SHUTDOWN) Shutdown.waitNoLonger(turn);
+                if (task == Event.Task.LOGIN) LoginTrial.answered(turn, ok, detail);
                 OwnServer.taskDone(turn, task, ok, detail);
                 if (!ok && task == Event.Task.CHECKPOINT) Standbys.checkpointFailed(turn);
             }

@@ -9,7 +9,9 @@ import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
+import pgreplica.node.handover.LoginTrial;
 import pgreplica.node.handover.OtherSite;
+import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Reinit;
@@ -66,6 +68,7 @@ final class OperatorCommands {
         Switchover.advance(turn);
         if (!any) return;
         settle(turn);
+        Preparation.prolongRequests(turn);
         expire(turn);
     }
 
@@ -161,8 +164,9 @@ final class OperatorCommands {
             // A failover that allows a loss only wants a primary, so it is answered even if another node leads by now.
             boolean answers = request.asked() instanceof Request.PromoteCluster || request.granted()
                     || turn.raft.isLeader() || request.asked() instanceof Request.Failover && request.lossAllowed();
-            if (answers && request.refusal().isEmpty())
-                outcome(turn, request).ifPresent(outcome -> Requests.answer(turn, key, true, outcome));
+            if (!answers || request.refusal().isPresent()) continue;
+            if (request.asked() instanceof Request.CanTakeOver && !LoginTrial.passes(turn, key)) continue;
+            outcome(turn, request).ifPresent(outcome -> Requests.answer(turn, key, true, outcome));
         }
     }
 

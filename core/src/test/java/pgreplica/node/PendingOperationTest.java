@@ -200,7 +200,8 @@ class PendingOperationTest {
                 Event.Task.SLOTS, "replication slots could not be brought into order",
                 Event.Task.IDENTITY, "the data directory's identity could not be written",
                 Event.Task.SYNC, "synchronous_standby_names could not be set",
-                Event.Task.SHUTDOWN, "the shutdown checkpoint did not reach the next primary"));
+                Event.Task.SHUTDOWN, "the shutdown checkpoint did not reach the next primary",
+                Event.Task.LOGIN, "the trial login for a switchover failed"));
         for (var task : Event.Task.values()) {
             cluster.give("n2", new Event.TaskDone(task, true, ""));
             assertThat(cluster.log).as("nothing failed").isEmpty();

@@ -55,6 +55,7 @@ import pgreplica.raft.SnapshotImage;
  */
 final class SmallCluster {
     private static final Event CHECKPOINTED = new Event.TaskDone(Event.Task.CHECKPOINT, true, "");
+    private static final Event LOGGED_IN = new Event.TaskDone(Event.Task.LOGIN, true, "");
 
     final Map<NodeId, Member> members = new LinkedHashMap<>();
     final List<String> log = new ArrayList<>();
@@ -108,6 +109,7 @@ final class SmallCluster {
         /** Where the WAL begins that it still has. */
         Lsn oldest = Lsn.ZERO;
         boolean gateSticks;
+        boolean refusesLogins;
         /** How long it takes to stop receiving WAL before a vote. */
         long sealMillis;
         final Map<Long, Event> dueAt = new LinkedHashMap<>();
@@ -324,7 +326,8 @@ final class SmallCluster {
     void give(String name, Event event) {
         var member = member(name);
         take(new NodeId(name), member, Node.step(member.state, now, event));
-        // A checkpoint takes no time here.
+        // A login and a checkpoint take no time here.
+        if (member.inbox.remove(LOGGED_IN)) give(name, LOGGED_IN);
         if (member.inbox.remove(CHECKPOINTED)) give(name, CHECKPOINTED);
     }
 
@@ -400,6 +403,9 @@ final class SmallCluster {
                 member.unflushedBytes = 0;
             }
             case Action.Checkpoint() -> member.inbox.add(CHECKPOINTED);
+            case Action.TryLogin(var node) -> member.inbox.add(
+                    members.get(node).refusesLogins ? new Event.TaskDone(Event.Task.LOGIN, false, "refuses")
+                            : LOGGED_IN);
             case Action.ShutDown _ -> member.inbox.add(new Event.TaskDone(Event.Task.SHUTDOWN, true, ""));
             case Action.Restart restart -> restart(member, restart);
             case Action.WriteIdentity(var identity) -> member.identity = identity;

@@ -476,6 +476,7 @@ final class Host {
             case Action.ReadFiles() -> postgres.sync.readers.hangUp();
             case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
             case Action.HoldWrites hold -> planned.hold(hold);
+            case Action.TryLogin _ -> postgres.tryLogin();
             case Action.HurryReplay _ -> load.hurryReplay();
             case Action.GoOnStopping() -> planned.goOnStopping();
             case Action.ShutDown(var receiver) -> planned.shutDown(receiver);

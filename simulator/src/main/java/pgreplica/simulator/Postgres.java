@@ -386,6 +386,10 @@ final class Postgres {
         observer.lookForAwaited();
     }
 
+    void tryLogin() {
+        later(10, () -> host.give(new Event.TaskDone(Task.LOGIN, true, "")));
+    }
+
     void checkpoint() {
         // The first one after a promotion has the most to write.
         boolean brief = data.checkpointBranch == data.wal.branch().id() && dice.chance(0.8);

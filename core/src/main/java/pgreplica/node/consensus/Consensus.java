@@ -164,7 +164,9 @@ public final class Consensus {
     /** For failover slots the position is renewed every second, which is not worth a line in the server log. */
     private static void walIsRequired(Turn turn, RequiredWal wal, Optional<RequiredWal> before) {
         boolean hasSlots = turn.server.failoverSlots() > 0;
-        if (hasSlots && Primary.servesHere(turn) && wal.timeline().equals(turn.observed.timeline()))
+        // The position of a handover is taken back if that is given up.
+        boolean stays = !turn.prepared.noted() || turn.leaving.isToldToStop();
+        if (hasSlots && stays && Primary.servesHere(turn) && wal.timeline().equals(turn.observed.timeline()))
             turn.act(new Action.AllowDecoding(wal.end()));
         boolean renewed = before.filter(it -> it.timeline().equals(wal.timeline()) && it.stopped() == wal.stopped())
                 .isPresent();

@@ -13,6 +13,7 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.message.Settings;
 import pgreplica.node.state.Leaving.Staying;
+import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
 
 /** This node's status, as other nodes and operators see it. */
@@ -65,6 +66,8 @@ public final class OwnStatus {
         String reason = ownReason(turn, forPeople);
         String awaited = awaitedByShutdown(turn);
         if (!awaited.isEmpty()) return (reason.isEmpty() ? "" : reason + "; ") + "the shutdown waits for " + awaited;
+        if (reason.isEmpty() && turn.leaving.stage() == Stage.AWAITING_REPLAY)
+            return "a switchover waits for a standby";
         String command = awaitedCommand(turn);
         if (!command.isEmpty()) return (reason.isEmpty() ? "" : reason + "; ") + command;
         return reason.isEmpty() ? Collations.obstacle(turn).map(why -> "it is not promoted: " + why).orElse("")

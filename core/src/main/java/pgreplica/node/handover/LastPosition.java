@@ -37,8 +37,15 @@ final class LastPosition {
         var timeline = turn.observed.timeline();
         boolean noted = turn.cluster.required()
                 .filter(wal -> wal.stopped() && wal.timeline().equals(timeline) && !end.isAfter(wal.end())).isPresent();
+        if (!noted) turn.prepared = turn.prepared.notedOver(Consensus.everythingKnown(turn).required());
         if (!noted) RequiredWalChange.require(turn, new RequiredWal(turn.self(), timeline, end, true));
         return !noted;
+    }
+
+    /** After a handover was given up, its entry would keep standbys that merely lag from replacing a failed primary. */
+    static void takeBack(Turn turn) {
+        if (!turn.prepared.noted() || turn.handover().isPresent() || !Primary.takesWritesHere(turn)) return;
+        if (RequiredWalChange.restore(turn, turn.prepared.replaced())) turn.prepared = turn.prepared.takenBack();
     }
 
     /**

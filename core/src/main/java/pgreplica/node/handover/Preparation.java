@@ -5,8 +5,12 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
+import pgreplica.node.leader.RequiredWalChange;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
@@ -35,6 +39,7 @@ public final class Preparation {
             advance(turn);
             return;
         }
+        if (cause != Cause.OTHER_SITE) LoginTrial.begin(turn, target);
         turn.act(new Action.Checkpoint());
         LastPosition.noteSoFar(turn);
         for (var node : awaited(turn, target)) askToCatchUp(turn, node);
@@ -55,7 +60,7 @@ public final class Preparation {
         if (!(turn.leaving instanceof HandingOver handover && handover.step() instanceof Checkpointing last)) return;
         long took = turn.now - last.askedAtMillis();
         boolean again = took > SHORT_CHECKPOINT_MILLIS && took + Division.quotient(took, 2) < last.formerTookMillis();
-        Leaving.Step next = again ? new Checkpointing(turn.now, took) : new AwaitingReplay();
+        Leaving.Step next = again ? new Checkpointing(turn.now, took) : new AwaitingReplay(Long.MAX_VALUE);
         Stages.enter(turn, handover.at(next, handover.sinceMillis()));
         if (again) turn.act(new Action.Checkpoint());
     }
@@ -67,14 +72,57 @@ public final class Preparation {
             if (turn.peer(node).heardAtMillis() == turn.now) askToCatchUp(turn, node);
         }
         boolean checkpoints = handover.stage() == Stage.CHECKPOINTING;
-        if ((checkpoints || !awaited.isEmpty()) && !ails(turn)) {
+        if (!awaited.isEmpty() && canWait(turn) && (!checkpoints || Stages.isOverdue(turn, handover))) {
+            awaitReplay(turn, handover, awaited);
+            return;
+        }
+        boolean logsIn = LoginTrial.runs(turn) && !RequiredWalChange.isLossAccepted(turn);
+        if ((checkpoints || logsIn || !awaited.isEmpty()) && !ails(turn)) {
             if (!Stages.isOverdue(turn, handover)) return;
-            turn.log((checkpoints ? "the checkpoint here" : "replay on " + Texts.list(awaited))
+            turn.log((checkpoints ? "the checkpoint here"
+                    : logsIn ? "the trial login" : "replay on " + Texts.list(awaited))
                     + " takes long; the switchover goes on, and writes may pause for longer than usual");
         }
         if (!ails(turn)) LastPosition.noteSoFar(turn);
         boolean unhealthy = ails(turn) && !Stages.goesToOtherSite(turn);
         Drain.begin(turn, unhealthy ? handover.with(Cause.ILL_HEALTH, handover.otherwise()) : handover);
+    }
+
+    /**
+     * Whether the primary may as well stay: it is healthy, is not being stopped, and nobody insists on the handover.
+     */
+    private static boolean canWait(Turn turn) {
+        return !ails(turn) && !turn.leaving.stopWaits() && !RequiredWalChange.isLossAccepted(turn);
+    }
+
+    /** Clients write for as long as the lag shrinks. If it does not, they are spared the pause. */
+    private static void awaitReplay(Turn turn, HandingOver handover, List<NodeId> awaited) {
+        long bytes = 0;
+        for (var node : awaited) {
+            var status = turn.peer(node).status().get();
+            bytes += status.flushed().bytesAfter(status.replayed());
+        }
+        if (!(handover.step() instanceof AwaitingReplay(var least)) || bytes < least) {
+            Stages.getOn(turn, handover, new AwaitingReplay(bytes));
+        } else if (Stages.isOverdue(turn, handover)) {
+            Switchover.stay(turn, "replay on " + Texts.list(awaited) + " lags by " + (bytes >> 20)
+                    + " MB and does not catch up", " when members() shows less in replay_lag_bytes");
+        }
+    }
+
+    /**
+     * A request does not expire while its handover waits for replay. A node that has passed it on knows that only from
+     * the statuses: the primary takes writes and yet gives a reason, and a standby replays late.
+     */
+    public static void prolongRequests(Turn turn) {
+        if (Primary.takingWrites(turn).filter(node -> !OwnStatus.of(turn, node).reason().isEmpty()).isEmpty()) return;
+        boolean late = SwitchoverTarget.replaysLate(turn, OwnStatus.status(turn));
+        for (var node : turn.peers.keySet()) late |= streams(turn, node) && replaysLate(turn, node);
+        for (var key : turn.requests.keySet()) {
+            var request = turn.requests.get(key);
+            if (late && request.handsOver() && request.refusal().isEmpty())
+                Requests.keep(turn, key, request.renewed(turn.now));
+        }
     }
 
     /** A server that ails may never end a checkpoint. It hands over without one, and ends afterwards. */
@@ -97,7 +145,7 @@ public final class Preparation {
         }
         if (missing <= 0) late.clear();
         if (Stages.goesToOtherSite(turn)) return List.of();
-        if (streams(turn, target) && replaysLate(turn, target)) late.add(target);
+        if ((canWait(turn) || streams(turn, target)) && replaysLate(turn, target)) late.add(target);
         return late;
     }
 
@@ -107,6 +155,6 @@ public final class Preparation {
     }
 
     private static boolean replaysLate(Turn turn, NodeId node) {
-        return SwitchoverTarget.replaysLate(turn, turn.peer(node).status().get());
+        return turn.peer(node).status().filter(status -> SwitchoverTarget.replaysLate(turn, status)).isPresent();
     }
 }

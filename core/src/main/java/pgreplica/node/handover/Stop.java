@@ -83,7 +83,7 @@ public final class Stop {
     }
 
     /** Whether leadership is on its way to the target, or has left this node. */
-    private static boolean isOutOfHand(Turn turn) {
+    static boolean isOutOfHand(Turn turn) {
         return !turn.raft.isLeader() || turn.raft.released() || turn.raft.handover().isPresent()
                 || turn.leaving.stage().shutsDown();
     }

@@ -15,6 +15,7 @@ import pgreplica.node.facts.Names;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.leader.Leading;
+import pgreplica.node.leader.RequiredWalChange;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Request;
 import pgreplica.node.state.Leaving.Cause;
@@ -33,6 +34,8 @@ public final class Switchover {
 
     public static void advance(Turn turn) {
         giveUpReports(turn);
+        LastPosition.takeBack(turn);
+        dropUnfitTarget(turn);
         Preparation.advance(turn);
         Drain.endIfDue(turn);
         leave(turn);
@@ -87,6 +90,38 @@ public final class Switchover {
 
     static Optional<String> cannotTakeOver(Turn turn, NodeId target) {
         return SwitchoverTarget.obstacle(turn, target).map(why -> target + " cannot take over: " + why);
+    }
+
+    /**
+     * A target may refuse the trial login, or be told to stop, after it was chosen. Unless the operator has named it,
+     * the next best is tried. A primary that is being stopped cannot stay, so it keeps the last one.
+     */
+    private static void dropUnfitTarget(Turn turn) {
+        if (!(turn.leaving instanceof HandingOver handover) || Stop.isOutOfHand(turn)) return;
+        if (handover.cause() == Cause.ILL_HEALTH || handover.cause() == Cause.OTHER_SITE) return;
+        var target = handover.target();
+        boolean prepares = handover.stage().prepares();
+        // Targets that were tried would be forgotten during a slow login, and be chosen again.
+        if (prepares) Leading.noteTried(turn, target);
+        boolean barred = turn.peer(target).status().filter(status -> status.priority() == 0).isPresent();
+        var obstacle = barred ? cannotTakeOver(turn, target)
+                : LoginTrial.obstacle(turn, target).filter(_ -> !RequiredWalChange.isLossAccepted(turn));
+        if (obstacle.isEmpty()) return;
+        var next = SwitchoverTarget.best(turn);
+        if (prepares && next.isPresent() && !isNamed(turn, target)) {
+            turn.log(obstacle.get() + "; handing over to " + next.get());
+            Stages.enter(turn, handover.to(next.get(), handover.stopWaits() ? handover.sinceMillis() : turn.now));
+            LoginTrial.begin(turn, next.get());
+        } else if (!handover.stopWaits()) {
+            stay(turn, obstacle.get(), " when that is fixed");
+        }
+    }
+
+    private static boolean isNamed(Turn turn, NodeId target) {
+        for (var request : turn.requests.values()) {
+            if (request.handsOver() && request.target().equals(Optional.of(target))) return true;
+        }
+        return false;
     }
 
     /** A former primary restarts, with its files as they are. That is no reason to keep one that does not work. */

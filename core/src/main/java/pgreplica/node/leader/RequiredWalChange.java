@@ -39,7 +39,7 @@ public final class RequiredWalChange {
         // WAL senders hang with the disk here, which is not the fault of the standbys.
         boolean blames = watches && !turn.server.writes().diskWaits()
                 && uncommitted(turn).size() < SlowDisk.MOST_ENTRIES;
-        var next = blames ? forAbsentStandbys(turn) : Optional.<RequiredWal>empty();
+        var next = blames ? forAbsentStandbys(turn, proposed(turn)) : Optional.<RequiredWal>empty();
         if (next.isPresent()) require(turn, next.get());
         else if (turn.knowsWhatWasDecided() && isVoid(turn))
             Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.empty()));
@@ -73,8 +73,22 @@ public final class RequiredWalChange {
         }
     }
 
+    /** Puts an earlier entry back, or the one that absent standbys need by now. False if it has to wait. */
+    public static boolean restore(Turn turn, Optional<RequiredWal> earlier) {
+        if (!mayPropose(turn) || !canRequire(turn)) return false;
+        if (proposed(turn).isEmpty()) return true;
+        boolean excused = turn.cluster.sync().waits() || turn.server.writes().diskWaits();
+        var next = forAbsentStandbys(turn, earlier).filter(_ -> !excused).or(() -> earlier);
+        Consensus.propose(turn, new ClusterCommand.RequireWal(next));
+        return true;
+    }
+
+    private static Optional<RequiredWal> proposed(Turn turn) {
+        return (turn.knowsWhatWasDecided() ? turn.cluster : Consensus.everythingKnown(turn)).required();
+    }
+
     /** What the primary and all standbys that stream have; empty if the log excludes the other standbys already. */
-    private static Optional<RequiredWal> forAbsentStandbys(Turn turn) {
+    private static Optional<RequiredWal> forAbsentStandbys(Turn turn, Optional<RequiredWal> required) {
         var timeline = turn.observed.timeline();
         var standbys = standbys(turn);
         boolean forDecoding = isDueForDecoding(turn, standbys);
@@ -89,14 +103,13 @@ public final class RequiredWalChange {
         }
         // max_failover_lag must not come to allow the loss of what a stop has noted.
         boolean strict = turn.settings.maxFailoverLagBytes() >= 0
-                && turn.cluster.required().filter(RequiredWal::stopped).isPresent();
+                && required.filter(RequiredWal::stopped).isPresent();
         var next = new RequiredWal(turn.self(), timeline, end, strict);
-        var proposed = turn.knowsWhatWasDecided() ? turn.cluster : Consensus.everythingKnown(turn);
-        if (forDecoding && proposed.required()
+        if (forDecoding && required
                 .filter(noted -> noted.timeline().equals(timeline) && !next.end().isAfter(noted.end())).isEmpty())
             return Optional.of(next);
         for (var standby : standbys) {
-            boolean excluded = proposed.required().filter(noted -> excludes(turn, noted, standby, next)).isPresent();
+            boolean excluded = required.filter(noted -> excludes(turn, noted, standby, next)).isPresent();
             if (isAbsent(turn, standby) && lacksCommits(turn, standby) && !hasReached(standby, next) && !excluded)
                 return Optional.of(next);
         }

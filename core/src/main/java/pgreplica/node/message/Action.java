@@ -169,6 +169,9 @@ public sealed interface Action {
     /** Until then replay waits for no query: those that conflict with it are canceled. */
     record HurryReplay(long untilMillis) implements Plain {}
 
+    /** Log in to the node's Postgres for replication, and leave. Answered by {@link Event.Task#LOGIN}. */
+    record TryLogin(NodeId node) implements Plain {}
+
     /** The postmaster carries out the operator's stop that it has held back. */
     record GoOnStopping() implements Plain {}
 

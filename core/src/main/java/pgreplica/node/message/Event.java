@@ -188,7 +188,7 @@ public sealed interface Event {
         DENIED
     }
 
-    enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC, SHUTDOWN }
+    enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC, SHUTDOWN, LOGIN }
 
     /** The kind of a job: a change of the data directory that needs Postgres down. */
     enum Work { NONE, REWIND, CLONE }

@@ -42,6 +42,10 @@ public sealed interface Leaving {
             return new HandingOver(cause, target, term, next, since, otherwise);
         }
 
+        public HandingOver to(NodeId another, long since) {
+            return new HandingOver(cause, another, term, step, since, otherwise);
+        }
+
         public HandingOver with(Cause why, WithoutHandover remains) {
             return new HandingOver(why, target, term, step, sinceMillis, remains);
         }
@@ -53,7 +57,8 @@ public sealed interface Leaving {
     /** @param formerTookMillis how long the checkpoint before this one took */
     record Checkpointing(long askedAtMillis, long formerTookMillis) implements Step {}
 
-    record AwaitingReplay() implements Step {}
+    /** @param leastBytes the smallest replay lag so far */
+    record AwaitingReplay(long leastBytes) implements Step {}
 
     record Draining(long holdsUntilMillis) implements Step {}
 

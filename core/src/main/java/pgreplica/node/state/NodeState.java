@@ -26,7 +26,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         InstanceRecord instance, Observation observed, PendingOperation operation, Watch server, SyncUse sync,
         SyncAsked syncAsked, KeptSlots slots, SortedMap<Long, WalQuestion> questions,
         Leadership leadership, Vacancy vacancy, Syncing syncing, Instructed instructed, Other other,
-        Leaving leaving, int patienceMillis, Health health, Restarts restarts, Reported reported,
+        Leaving leaving, int patienceMillis, Prepared prepared, Health health, Restarts restarts, Reported reported,
         long looksOftenUntilMillis,
         Overload overload) {
 
@@ -37,7 +37,8 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
                 Gate.CLOSED, Fence.CLOSED, FrozenMap.empty(), 1, instance, Observation.NOTHING, PendingOperation.NONE,
                 Watch.NONE, SyncUse.NONE, SyncAsked.NONE, KeptSlots.NONE, FrozenMap.empty(),
                 Leadership.of(Term.ZERO, false), Vacancy.of(-1), Syncing.NONE, Instructed.NONE, Other.UNKNOWN,
-                new Leaving.Staying(), 0, Health.UNKNOWN, Restarts.NONE, Reported.NONE, 0, Overload.NONE);
+                new Leaving.Staying(), 0, Prepared.NONE, Health.UNKNOWN, Restarts.NONE, Reported.NONE, 0,
+                Overload.NONE);
     }
 
     /**

@@ -72,6 +72,7 @@ public final class Turn {
     public @Owner("handover") Leaving leaving;
     /** {@code pg_replica.handover_patience}; 0 until the host has told it. */
     public @Owner("handover") int patienceMillis;
+    public @Owner("handover") Prepared prepared;
     public @Owner("handover") Health health;
     public @Owner("handover") Restarts restarts;
 
@@ -109,6 +110,7 @@ public final class Turn {
         other = before.other();
         leaving = before.leaving();
         patienceMillis = before.patienceMillis();
+        prepared = before.prepared();
         health = before.health();
         restarts = before.restarts();
         reported = before.reported();
@@ -119,7 +121,7 @@ public final class Turn {
         return new NodeStep(
                 new NodeState(settings, random, raft, cluster, applied, peers, gate, fence, requests, nextRequestId,
                         instance, observed, operation, server, sync, syncAsked, slots, questions, leadership, vacancy,
-                        syncing, instructed, other, leaving, patienceMillis, health, restarts, reported,
+                        syncing, instructed, other, leaving, patienceMillis, prepared, health, restarts, reported,
                         looksOftenUntilMillis, overload),
                 List.copyOf(actions));
     }

@@ -21,6 +21,10 @@ public record Waiting(long id, Optional<NodeId> origin, Request asked, boolean g
         return new Waiting(id, origin, asked, granted, incarnation, why, sinceMillis);
     }
 
+    public Waiting renewed(long nowMillis) {
+        return new Waiting(id, origin, asked, granted, incarnation, refusal, nowMillis);
+    }
+
     public Waiting replacing(long former) {
         return new Waiting(id, origin, asked, granted, former, Optional.empty(), sinceMillis);
     }

@@ -95,6 +95,7 @@ final class Normal {
             Map.entry("PendingOperation.ledMillis", new Rule.Zero()),
             Map.entry("Leadership.appointedMillis", new Rule.Zero()),
             Map.entry("Fetch.movedMillis", new Rule.Fixed(0)),
+            Map.entry("Login.askedMillis", new Rule.Fixed(0)),
             Map.entry("Waiting.sinceMillis", new Rule.Fixed(0)),
             Map.entry("Appointment.atMillis", new Rule.Fixed(0)),
             Map.entry("Appoint.atMillis", new Rule.Fixed(0)),

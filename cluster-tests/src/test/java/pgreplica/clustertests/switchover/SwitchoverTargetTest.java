@@ -1,0 +1,86 @@
+package pgreplica.clustertests.switchover;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static pgreplica.clustertests.support.Guarantee.P11;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.util.List;
+import java.util.Map;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+
+/** The primary goes on rather than hand over to a standby that could not serve. */
+@Tag("cluster")
+@Timeout(180)
+class SwitchoverTargetTest {
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void oneThatRefusesTheNodesIsNotChosen() throws IOException {
+        try (var cluster = Quorums.of(3).set("pg_replica.allow_other_replication", "off").start()) {
+            var primary = cluster.awaitPrimary();
+            var closed = cluster.others(primary).getFirst();
+            Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
+            closed.reconfigure(Map.of("pg_replica.priority", "200"));
+            Files.writeString(closed.files().hba(), "local all all trust\n");
+            closed.signalPostmaster("HUP");
+            awaitShown(primary, closed, "priority = 200 and can_take_over");
+            for (var asked : List.of(primary, closed)) {
+                for (boolean dry : List.of(true, false)) {
+                    assertThatThrownBy(
+                            () -> asked.sql("select pg_replica.switchover('" + closed + "', dry_run => " + dry + ")"))
+                            .hasMessageContainingAll("could not follow it", "pg_hba.conf");
+                }
+            }
+            primary.stop();
+            var next = cluster.awaitPrimary();
+            assertThat(next).isNotEqualTo(closed);
+            next.sql("create table committed ()");
+
+            closed.reconfigure(Map.of());
+            closed.signalPostmaster("HUP");
+            primary.start();
+            cluster.awaitWhole();
+            Checks.switchOver(next, closed);
+            assertThat(cluster.awaitPrimaryOtherThan(next)).isEqualTo(closed);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void writesGoOnWhileItsReplayLags() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var late = cluster.others(primary).getFirst();
+            late.freezeTitled("startup");
+            primary.sql("select pg_logical_emit_message(true, '', repeat('x', 20000000))");
+            awaitShown(primary, late, "replay_lag_bytes > 20000000");
+            long mark = primary.logMark();
+            assertThatThrownBy(
+                    () -> primary.sql("postgres", "select pg_replica.switchover('" + late + "')", Quorums.LIMIT))
+                    .hasMessageContainingAll("does not catch up", "the primary goes on");
+            assertThat(primary.logSince(mark)).doesNotContain("the primary is handing over");
+
+            late.thaw();
+            Checks.switchOver(primary, late);
+            assertThat(cluster.awaitPrimaryOtherThan(primary)).isEqualTo(late);
+        }
+    }
+
+    private static void awaitShown(Node primary, Node node, String condition) {
+        var query = "select " + condition + " from pg_replica.members() where node = '" + node + "'";
+        Await.condition(query, Cluster.PRIMARY_LIMIT, () -> "t".equals(primary.sql(query).single()), node::describe);
+    }
+}
