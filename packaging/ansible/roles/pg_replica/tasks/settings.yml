@@ -33,6 +33,15 @@
       no_log: true
       when: not ansible_check_mode
 
+    - name: Warn of changes that lack their full effect
+      vars:
+        __pg_replica_warnings: >-
+          {{ __pg_replica_set.results | default([]) | map(attribute='query_result', default=[]) | flatten
+             | selectattr('warning', 'defined') | map(attribute='warning') | list }}
+      ansible.builtin.debug:
+        msg: "{{ __pg_replica_warnings }}"
+      when: __pg_replica_warnings | length > 0
+
     - name: Stop if a setting was refused
       vars:
         __pg_replica_refusals: "{{ __pg_replica_set.results | default([]) | selectattr('msg', 'defined') | list }}"

@@ -33,7 +33,6 @@ class AnsibleTest extends OnMachines {
     private static final String PAGE = "ansible.md";
     private static final String PRIVATE = "not-for-the-output";
     private static final int HOST_FAILED = 2;
-    private static final int HOST_UNREACHABLE = 4;
 
     private final Path shared = home.resolve("shared");
     private Machine control;
@@ -74,7 +73,7 @@ class AnsibleTest extends OnMachines {
         aFourthHostRestartsNoOther();
         aPackageAndASettingCostOneSwitchover();
         anotherRunChangesNothing();
-        aRefusedSettingIsNamed();
+        changesWithoutEffectAreNamed();
 
         awaitMoreWrites();
         var acknowledged = acknowledged();
@@ -116,7 +115,7 @@ class AnsibleTest extends OnMachines {
         sql(db1, "create table precious as select 1");
         assertThat(fails(playbook + " --limit db1,db2,db3")).contains("without --limit");
         asRoot(machines.get(3), "systemctl stop ssh");
-        assertThat(play(playbook, HOST_UNREACHABLE)).doesNotContain("Call found()");
+        assertThat(fails(playbook)).contains("unreachable=1").doesNotContain("Call found()");
         asRoot(machines.get(3), "systemctl start ssh");
         addSetting("max_connections: 50");
         succeeds(playbook);
@@ -197,11 +196,15 @@ class AnsibleTest extends OnMachines {
         assertThat(startTimes()).isEqualTo(before);
     }
 
-    private void aRefusedSettingIsNamed() throws IOException {
+    private void changesWithoutEffectAreNamed() throws IOException {
         var before = startTimes();
         edit("max_wal_senders: 12", "max_wal_senders: 13");
         addSetting("archive_comand: upload --key '" + PRIVATE + "'");
-        assertThat(fails(playbook)).containsPattern("archive_comand: .*unrecognized configuration parameter");
+        var rule = filledIn("host app app 10.0.0.0/24 scram-sha-256");
+        append(control, "pg_hba.conf", List.of(rule));
+        edit(rule, "host app app all scram-sha-256");
+        assertThat(fails(playbook)).containsPattern("archive_comand: .*unrecognized configuration parameter")
+                .contains("pg_hba.conf: db3: needs attention: a rule that is no longer shared still applies");
         assertThat(startTimes()).isEqualTo(before);
     }
 
