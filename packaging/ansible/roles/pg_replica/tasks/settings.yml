@@ -27,7 +27,8 @@
       community.postgresql.postgresql_query:
         query: "{{ item.statements }}"
         autocommit: true
-      loop: "{{ __pg_replica_changes.query_result | default([]) }}"
+      # Without rows, newer releases of the module return {}.
+      loop: "{{ __pg_replica_changes.query_result | default([], true) }}"
       register: __pg_replica_set
       failed_when: false
       no_log: true
