@@ -430,6 +430,8 @@ cluster_tests() {
     # Only MigrationTest needs the other failover managers.
     [ "$excluded$groups" != none ] || [[ ${properties[*]} == *-Dtest=* && ${properties[*]} != *Migration* ]] ||
         fetch_managers || true
+    [ "$excluded$groups" != none ] || [[ ${properties[*]} == *-Dtest=* && ${properties[*]} != *Ansible* ]] ||
+        fetch_for_ansible_hosts || say "NOT TESTED: the Ansible role, whose packages cannot be fetched here"
     if [ "$version" = 17 ] && [ -z "$groups" ] && ! (tools/servers "$SERVERS" 17-libc); then
         say "NOT TESTED: servers with two versions of libc, of which the other cannot be fetched here"
     fi

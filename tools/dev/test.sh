@@ -73,7 +73,7 @@ stages_of_test_more() {
     search="--short --deviations 1 --walks 50 --seed $seed"
     of_turn=("verify 30000 $seed" "sanitized 15000 $seed" "fuzz 2" "explore split-brain $search" containers
         "explore durability $search")
-    beside alerts chart workflows first-command stages rebuild "arm64 --syntax" "lint c shell" wire
+    beside alerts chart workflows ansible-lint first-command stages rebuild "arm64 --syntax" "lint c shell" wire
     stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
