@@ -4,7 +4,6 @@ import java.util.ArrayList;
 import java.util.List;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.state.Stage;
 
 /**
  * Checks the answers to operators: each request is answered once, in time, and what the answer says is so (P11, P4,
@@ -14,6 +13,9 @@ final class Answers {
     /** After eight election timeouts the node itself gives up; it looks at least twice in one. */
     private static final long LATEST_MILLIS = 9000;
 
+    private static final long PREPARATION_MILLIS = 15_000;
+    private static final long RESTARTS_MILLIS = 700_000;
+    private static final List<String> HANDOVERS = List.of("failover", "switchover", "follow_cluster", "restart");
     private static final String HANDED = "leadership is handed to ";
 
     private record Question(Host host, int life, long id) {}
@@ -21,10 +23,12 @@ final class Answers {
     /** The milliseconds for which the node could have answered since it was asked. */
     private static final class Waiting {
         private final Question question;
+        private final String verb;
         private final boolean lossAllowed;
         private long millis;
 
-        Waiting(Question question, boolean lossAllowed) {
+        Waiting(Question question, String verb, boolean lossAllowed) {
+            this.verb = verb;
             this.question = question;
             this.lossAllowed = lossAllowed;
         }
@@ -35,12 +39,18 @@ final class Answers {
     /** The text of the last answer. */
     String last = "";
 
-    void asked(Host host, long id, boolean lossAllowed, boolean handsOver) {
+    void asked(Host host, long id, String verb, List<String> arguments) {
+        host.world.history.asked(verb, arguments);
+        boolean lossAllowed = arguments.contains("allow_loss");
         if (lossAllowed) lossAllowedMillis = host.world.nowMillis;
-        var one = new Waiting(new Question(host, host.life, id), lossAllowed);
+        var one = new Waiting(new Question(host, host.life, id), verb, lossAllowed);
         // The time for an answer begins after the preparation.
-        if (handsOver) one.millis = -Stage.CHECKPOINTING.limit.millis();
+        if (HANDOVERS.contains(verb)) one.millis = verb.equals("restart") ? -RESTARTS_MILLIS : -PREPARATION_MILLIS;
         waiting.add(one);
+    }
+
+    boolean awaitsHandover() {
+        return !waiting.isEmpty() && waiting.stream().anyMatch(one -> HANDOVERS.contains(one.verb));
     }
 
     void answered(Host host, long id, boolean ok, String text) {
@@ -50,6 +60,7 @@ final class Answers {
                         "P11: " + host.id + " answers request " + id + ", which nobody waits for: " + text));
         waiting.remove(answered);
         last = text;
+        if (ok && answered.verb.equals("resume")) host.world.history.resumed();
         // Passed on by another node the answer may come late, when this one is primary again.
         boolean handsOver = host.state().map(state -> state.raft().handover().isPresent()).orElse(false);
         boolean handedOver = ok && handsOver && text.startsWith(HANDED);
@@ -63,8 +74,7 @@ final class Answers {
         }
         boolean promoted = ok && text.startsWith("node " + host.id + " is primary");
         // The core learns of an operator's stop only at its next look at the server.
-        boolean unseen = host.postgres.phase() == Phase.STOPPING
-                && host.state().filter(state -> state.observed().isPrimary()).isPresent();
+        boolean unseen = host.postgres.phase() == Phase.STOPPING && host.postgres.observer.lastSawPrimary();
         if (promoted && !host.postgres.isPrimary() && !unseen) {
             throw new Promises.Broken("B7: " + host.id + " says \"" + text + "\" and is no primary");
         }

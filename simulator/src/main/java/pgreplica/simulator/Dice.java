@@ -1,5 +1,6 @@
 package pgreplica.simulator;
 
+import java.util.List;
 import java.util.SplittableRandom;
 
 /**
@@ -29,5 +30,9 @@ final class Dice {
 
     long any() {
         return random.nextLong();
+    }
+
+    <T> T oneOf(List<T> choices) {
+        return choices.get(below(choices.size()));
     }
 }

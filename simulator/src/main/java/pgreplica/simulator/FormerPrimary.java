@@ -13,6 +13,7 @@ final class FormerPrimary {
     private final Host host;
     private final Dice dice;
     private boolean waits;
+    private boolean answered;
     private boolean cannotCut;
 
     FormerPrimary(Postgres postgres, Host host) {
@@ -32,13 +33,15 @@ final class FormerPrimary {
 
     void waitToStart(Runnable replay) {
         waits = true;
+        answered = false;
         host.startProcess(true);
         postgres.look();
         ask(replay, host.world.nowMillis, postgres.startNumber());
     }
 
     private void ask(Runnable replay, long since, int start) {
-        if (!waits) {
+        if (answered) {
+            waits = false;
             host.endProcess();
             replay.run();
             return;
@@ -58,8 +61,9 @@ final class FormerPrimary {
             host.world.say(host, "CUTS its WAL at " + answer.fork());
             postgres.wal().cutAt(fork);
         }
-        waits = false;
+        answered = true;
         if (!rewinds) return;
+        waits = false;
         var ordered = new Action.Restart(true, answer.work(), answer.source(), "", answer.identity(), answer.why());
         postgres.startWith(ordered, dice.between(1, 20));
     }

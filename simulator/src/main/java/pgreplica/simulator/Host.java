@@ -16,6 +16,7 @@ import pgreplica.node.message.Collation;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.Settings;
 import pgreplica.node.message.Settings.ListedNode;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.NodeState;
 import pgreplica.raft.RaftState;
 
@@ -42,6 +43,7 @@ final class Host {
     final Disk disk;
     final Storage storage;
     final PlannedWork planned;
+    final HostHistory history;
     final Load load = new Load(this);
     final DriftingClock clock;
     private final ArrayDeque<HostEvent> backlog = new ArrayDeque<>();
@@ -74,7 +76,10 @@ final class Host {
     /** The host accepts connections of nodes that it does not list. */
     private boolean welcomesOthers;
     int priority = 100;
-    private int knownPriority = 100;
+    int knownPriority = 100;
+    /** Those of this host's own configuration, if they are not the world's, and those that its worker has read. */
+    Optional<Limits> ownLimits = Optional.empty();
+    Limits limits = Limits.SHIPPED;
     int electionTimeoutMillis = 1000;
     int knownTimeoutMillis = 1000;
     /** When the host last read the operators' settings. */
@@ -109,6 +114,7 @@ final class Host {
         clock = new DriftingClock(world, dice.between(-4000, 4000));
         disk = new Disk(world.seed, id.name());
         storage = new Storage(this);
+        history = new HostHistory(this);
         postgres = new Postgres(this);
         planned = new PlannedWork(this);
     }
@@ -139,6 +145,7 @@ final class Host {
         if (!powered) return;
         world.say(this, "LOSES POWER");
         powered = false;
+        history.disturbed();
         frozen = false;
         failures = 0;
         endProcess();
@@ -193,6 +200,7 @@ final class Host {
 
     /** Reads the settings as a server does that starts. */
     void readSettings() {
+        if (!read.equals(listed)) world.history.reconfigure(0);
         read = listed;
         known = Stream.concat(listed.stream(), learned.stream().filter(node -> !listed.contains(node))).toList();
         knownPriority = priority;
@@ -244,6 +252,7 @@ final class Host {
     /** The Raft state is gone: the node comes back as another voter (A11). */
     void loseStateDirectory() {
         disk.clear();
+        history.rebuilt = true;
         learned = List.of();
     }
 
@@ -258,9 +267,11 @@ final class Host {
             return;
         }
         session = Optional.of(new Session());
+        limits = ownLimits.orElse(new Limits(5000, world.maxFailoverLagBytes, world.lastPrimaryWaitMillis));
+        var sync = witness && ownLimits.isPresent() ? SyncWish.OFF : world.sync;
         // Wall clocks may show anything: they are for people's eyes only.
-        var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, 5000, world.maxFailoverLagBytes,
-                world.lastPrimaryWaitMillis, world.sync, witness, "15.1",
+        var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, limits.graceMillis(),
+                limits.lagBytes(), limits.waitMillis(), sync, witness, "15.1",
                 collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
         postgres.observer.recall();
@@ -289,8 +300,7 @@ final class Host {
     /** An operator calls a function of the extension. */
     void ask(long request, String verb, List<String> arguments) {
         if (!isRunning()) return;
-        boolean handsOver = verb.equals("failover") || verb.equals("switchover") || verb.equals("follow_cluster");
-        world.answers.asked(this, request, arguments.contains("allow_loss"), handsOver);
+        world.answers.asked(this, request, verb, arguments);
         give(new Event.Requested(request, RequestCodec.of(verb, arguments)));
     }
 
@@ -476,7 +486,7 @@ final class Host {
             case Action.ReadFiles() -> postgres.sync.readers.hangUp();
             case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
             case Action.HoldWrites hold -> planned.hold(hold);
-            case Action.TryLogin _ -> postgres.tryLogin();
+            case Action.TryLogin login -> planned.tryLogin(world.host(login.node()));
             case Action.HurryReplay _ -> load.hurryReplay();
             case Action.GoOnStopping() -> planned.goOnStopping();
             case Action.ShutDown(var receiver) -> planned.shutDown(receiver);

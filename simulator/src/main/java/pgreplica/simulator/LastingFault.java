@@ -53,7 +53,7 @@ final class LastingFault {
 
     private void awaitAnother(List<Host> others) {
         // Nodes that remember a stall of an earlier fault bear the primary's silence first.
-        long limit = WRITABLE_WITHIN_MILLIS + world.rememberedSilenceMillis();
+        long limit = WRITABLE_WITHIN_MILLIS + world.history.silenceBorneMillis();
         long end = world.nowMillis + limit;
         while (primary().isEmpty()) {
             if (world.nowMillis >= end) {

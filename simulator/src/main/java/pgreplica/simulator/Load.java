@@ -12,6 +12,12 @@ final class Load {
     boolean keepsSessionsOut;
     /** No client commits. */
     boolean isIdle;
+    /** The server log takes no messages. */
+    boolean blocksLog;
+    /** Other nodes cannot log in here. */
+    boolean refusesLogins;
+    /** How much longer than usual the server needs to recover at its start. */
+    long recoveryMillis;
 
     Load(Host host) {
         this.host = host;
@@ -20,7 +26,15 @@ final class Load {
     /** The whole server gets no CPU for so long. Its host tells that before anything else. */
     void starve(int millis) {
         host.freeze(millis);
-        if (host.postgres.isPrimary()) host.give(new Event.Overloaded(millis));
+        if (!host.postgres.isPrimary()) return;
+        host.world.history.stalls(host, millis);
+        host.give(new Event.Overloaded(millis));
+    }
+
+    void writeInBulk() {
+        host.world.say(host, "WRITES 100 MB");
+        host.postgres.flushBuffers();
+        for (int i = 0; i < 100; i++) host.postgres.wal().write(1 << 20);
     }
 
     /** Replay on this standby waits for a query that has no end. */

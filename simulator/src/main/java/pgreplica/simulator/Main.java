@@ -9,6 +9,6 @@ import pgreplica.simulator.explore.ExploreCommand;
         subcommands = {SimCommand.class, ScenarioCommand.class, ExploreCommand.class})
 public final class Main {
     public static void main(String[] arguments) {
-        System.exit(new CommandLine(new Main()).execute(arguments));
+        System.exit(new CommandLine(new Main()).setCaseInsensitiveEnumValuesAllowed(true).execute(arguments));
     }
 }

@@ -30,6 +30,8 @@ final class Network {
     private final int[][] lifeOfDialler;
     private final long[][] unreachableSince;
     private final boolean[][] held;
+    private final long[][] blockedMillis;
+    private final long[][] dataCutMillis;
     private final List<Late> late = new ArrayList<>();
     double loss;
     boolean slow;
@@ -47,6 +49,8 @@ final class Network {
         lifeOfDialler = new int[size][size];
         unreachableSince = new long[size][size];
         held = new boolean[size][size];
+        blockedMillis = new long[size][size];
+        dataCutMillis = new long[size][size];
     }
 
     void start() {
@@ -87,6 +91,38 @@ final class Network {
     boolean isWhole(Host a, Host b) {
         return connected[a.index][b.index] && connected[b.index][a.index]
                 && !cut[a.index][b.index] && !cut[b.index][a.index];
+    }
+
+    boolean isUnreliable() {
+        return loss > 0 || slow;
+    }
+
+    /** Whether every message between the two would arrive in time. */
+    boolean passes(Host a, Host b) {
+        int i = a.index;
+        int j = b.index;
+        return !isUnreliable() && !cut[i][j] && !cut[j][i] && !held[i][j] && !held[j][i];
+    }
+
+    boolean hasPassed(Host a, Host b, long forMillis) {
+        return passes(a, b) && !world.isRecent(blockedMillis[a.index][b.index], forMillis);
+    }
+
+    boolean couldStream(Host a, Host b, long forMillis) {
+        return dataFlows(a, b) && !world.isRecent(dataCutMillis[a.index][b.index], forMillis);
+    }
+
+    /** Whether these hosts all reach each other, and no other running host is half connected with them. */
+    boolean isClosedGroup(List<Host> group) {
+        for (var host : group) {
+            for (var other : world.hosts) {
+                if (other == host) continue;
+                boolean apart = !other.history.answers()
+                        || cut[host.index][other.index] && cut[other.index][host.index];
+                if (group.contains(other) ? !passes(host, other) : !apart) return false;
+            }
+        }
+        return true;
     }
 
     void heal() {
@@ -132,6 +168,8 @@ final class Network {
         for (var host : world.hosts) {
             for (var other : world.hosts) {
                 if (host == other) continue;
+                if (dataCut[host.index][other.index]) dataCutMillis[host.index][other.index] = world.nowMillis;
+                if (!passes(host, other)) blockedMillis[host.index][other.index] = world.nowMillis;
                 if (connected[host.index][other.index]) lookForLoss(host, other);
                 else connect(host, other);
             }

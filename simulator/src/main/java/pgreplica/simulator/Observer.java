@@ -1,5 +1,6 @@
 package pgreplica.simulator;
 
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 import pgreplica.base.Lsn;
@@ -7,6 +8,7 @@ import pgreplica.instance.Observation;
 import pgreplica.instance.SyncReading;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
+import pgreplica.node.message.ServerStart;
 
 /** Tells a node's core what has changed in its server, a few milliseconds late. */
 final class Observer {
@@ -20,6 +22,7 @@ final class Observer {
     private SyncReading lastRead = SyncReading.NONE;
     private int lastReadIn;
     private boolean due;
+    private boolean sawPrimary;
     private long commitsToldMillis;
     /** The end of the frequent looks that the core asked for, by true time. */
     long oftenUntilMillis;
@@ -75,6 +78,7 @@ final class Observer {
         var seen = server.get();
         if (read.isEmpty() && seen.equals(lastSeen)) return;
         lastSeen = seen;
+        sawPrimary = seen.isPrimary();
         lastRead = read.orElse(lastRead);
         host.give(new Event.Observed(seen, read));
     }
@@ -94,9 +98,15 @@ final class Observer {
 
     /** A new process of the core has started. */
     void recall() {
+        var start = new ServerStart(host.history.startedMillis + 1, List.of(), "");
+        if (host.world.tellsStarts) host.give(new Event.ServerWaits(start, false));
         if (!host.world.tellsWrites) return;
         lastWrites = Event.WritesSeen.NONE;
         memory.ifPresent(kept -> host.give(new Event.Recalled(kept.followed(), kept.timeline(), kept.commitsEnd())));
+    }
+
+    boolean lastSawPrimary() {
+        return sawPrimary;
     }
 
     /** A client has committed. */
@@ -111,6 +121,7 @@ final class Observer {
     /** The present observation, for an event that carries one. */
     Observation seenNow() {
         lastSeen = server.get();
+        sawPrimary = lastSeen.isPrimary();
         return lastSeen;
     }
 }

@@ -18,7 +18,7 @@ final class Overload {
         this.dice = dice;
         timeoutMillis = world.hosts.getFirst().knownTimeoutMillis;
         // The stalls here earn a patience of 12 timeouts. One of an earlier fault may have earned more.
-        noticedWithinMillis = Math.max(12L * timeoutMillis, world.rememberedSilenceMillis()) + 8L * timeoutMillis;
+        noticedWithinMillis = Math.max(12L * timeoutMillis, world.history.silenceBorneMillis()) + 8L * timeoutMillis;
     }
 
     void follow() {

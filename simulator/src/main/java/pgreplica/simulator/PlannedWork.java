@@ -25,7 +25,7 @@ final class PlannedWork {
         dice = new Dice(host.world.seed, "planned work of " + host.id);
     }
 
-    private boolean stopWaits() {
+    boolean stopWaits() {
         return stoppedStart == host.postgres.startNumber();
     }
 
@@ -39,6 +39,7 @@ final class PlannedWork {
         if (!host.postgres.isOpen() || stopWaits() || host.frozen) return;
         host.world.say(host, "IS TOLD TO STOP");
         stoppedStart = host.postgres.startNumber();
+        host.world.history.handoverMillis = host.world.nowMillis;
         watchWorker();
         tell();
     }
@@ -57,6 +58,7 @@ final class PlannedWork {
     /** Some checkpoints take longer than the core waits (node/shutdown.c). */
     void shutDown(String receiver) {
         shutStart = host.postgres.startNumber();
+        host.world.history.stopsInOrder(host);
         host.postgres.later(dice.between(10, dice.chance(0.9) ? 200 : 5000), () -> {
             host.postgres.writeShutdownCheckpoint();
             awaitReceiver(receiver);
@@ -76,7 +78,9 @@ final class PlannedWork {
     }
 
     void goOnStopping() {
-        if (stopWaits()) host.postgres.restartByOperator();
+        if (!stopWaits()) return;
+        if (host.postgres.isPrimary()) host.world.history.stopsInOrder(host);
+        host.postgres.restartByOperator();
     }
 
     /** Some transactions outlast the patience. */
@@ -88,5 +92,10 @@ final class PlannedWork {
             if (holds == mine && host.life == sameLife)
                 host.give(new Event.HandoverSeen(patienceMillis, true, stopWaits()));
         });
+    }
+
+    void tryLogin(Host target) {
+        boolean ok = !target.load.refusesLogins;
+        host.postgres.later(10, () -> host.give(new Event.TaskDone(Event.Task.LOGIN, ok, ok ? "" : "login failed")));
     }
 }

@@ -81,10 +81,12 @@ final class Postgres {
     /** An operator removes the file that says which cluster the data belongs to. */
     void loseIdentity() {
         data.identity = DataIdentity.NONE;
+        world.history.reconfigure(0);
     }
 
     void loseData() {
         world.say(host, "DATA DIRECTORY LOST, initdb again");
+        world.history.reconfigure(0);
         data = DataDirectory.fresh(world, dice);
     }
 
@@ -102,6 +104,11 @@ final class Postgres {
 
     boolean isPrimary() {
         return phase == Phase.PRIMARY;
+    }
+
+    /** The server has started and has read its own WAL to the end. */
+    boolean isUp() {
+        return phase == Phase.PRIMARY || phase == Phase.STANDBY && !replaying;
     }
 
     boolean isStreaming() {
@@ -164,7 +171,8 @@ final class Postgres {
 
     void start() {
         observer.memory = Optional.empty();
-        start(0);
+        host.history.starts();
+        start(host.load.recoveryMillis);
     }
 
     /**
@@ -247,6 +255,7 @@ final class Postgres {
     void killPostmaster() {
         if (phase == Phase.DOWN || !host.powered) return;
         world.say(host, "POSTMASTER KILLED");
+        host.history.disturbed();
         if (phase == Phase.PRIMARY) orphansUntil = Math.max(orphansUntil, leaseUntil);
         stop();
         later(dice.between(200, 5000), this::start);
@@ -263,6 +272,7 @@ final class Postgres {
     void crash(long away) {
         if (phase != Phase.PRIMARY && phase != Phase.STANDBY || host.frozen) return;
         world.say(host, "BACKEND CRASHES");
+        host.history.crashed();
         if (phase == Phase.PRIMARY) {
             endIn(Phase.CRASH_RECOVERY);
             observer.lookNow();
@@ -275,6 +285,7 @@ final class Postgres {
     void killWorker() {
         if (phase == Phase.DOWN || !host.isRunning()) return;
         world.say(host, "WORKER DIES");
+        host.history.disturbed();
         host.endProcess();
         if (host.planned.shutsDown()) host.planned.endShutdown();
         else later(dice.between(5, 300), () -> host.startProcess(false));
@@ -290,10 +301,12 @@ final class Postgres {
         world.say(host, "IS RESTARTED by an operator");
         restartedByOperatorMillis = world.nowMillis;
         restart(Action.Restart.of(false, "an operator restarts it"));
+        host.history.disturbed();
     }
 
     void restart(Action.Restart ordered) {
         if (phase == Phase.DOWN) return;
+        host.history.restarts();
         if (ordered.work() != Work.NONE) data.unfinishedWork = Optional.of(ordered);
         int mine = ++start;
         promotion.forget();
@@ -340,6 +353,7 @@ final class Postgres {
         receiver.close();
         int sameLife = host.life;
         boolean stuck = !beforeStart && dice.chance(0.005);
+        if (stuck) host.history.disturbed();
         world.in(stuck ? 100 : dice.between(0, 3), () -> tellSealed(term, !stuck, sameLife));
     }
 
@@ -359,6 +373,7 @@ final class Postgres {
     }
 
     void promote(int timeline) {
+        world.failovers.promotes(host, timeline);
         if (phase != Phase.STANDBY || promotion.isUnderWay() || dice.chance(0.02)) {
             done(dice.between(1, 50), Task.PROMOTE, false);
             return;
@@ -384,10 +399,6 @@ final class Postgres {
         data.inProduction = true;
         phase = Phase.PRIMARY;
         observer.lookForAwaited();
-    }
-
-    void tryLogin() {
-        later(10, () -> host.give(new Event.TaskDone(Task.LOGIN, true, "")));
     }
 
     void checkpoint() {
@@ -478,6 +489,10 @@ final class Postgres {
         look();
     }
 
+    void flushBuffers() {
+        buffers.flush(data.wal);
+    }
+
     void flushWal() {
         later(buffers.flushMillis(), () -> {
             if (phase != Phase.PRIMARY || host.storage.isPaused()) return;
@@ -495,8 +510,8 @@ final class Postgres {
 
     private Observation observe() {
         // Some of the simulated clients always commit without a quorum.
-        var flags = new Flags(false, minimumRecoveryPending, false, data.unfinishedWork.isPresent(), diskFails(),
-                host.load.keepsSessionsOut, false, false, data.restored);
+        var flags = new Flags(false, minimumRecoveryPending, host.storage.fsyncOff, data.unfinishedWork.isPresent(),
+                diskFails(), host.load.keepsSessionsOut, host.load.blocksLog, false, data.restored);
         if (phase == Phase.DOWN) {
             return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO,
                     false, false, "",

@@ -6,7 +6,6 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import pgreplica.base.LogPosition;
-import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.VoterId;
@@ -69,7 +68,6 @@ final class Promises {
     long promotions;
     long acknowledgements;
     long durable;
-    long lost;
 
     Promises(World world) {
         this.world = world;
@@ -224,6 +222,7 @@ final class Promises {
         world.downtime.acknowledged(host, branch, lsn);
         var commit = new Commit(branch, lsn);
         acknowledged.add(commit);
+        world.history.commits.add(new History.Commit(host, branch, lsn, world.nowMillis));
         if (durable) this.durable++;
         // While a quorum is being introduced its standbys are waited for, and nobody was promised anything yet (A8).
         (durable && host.waitsByLog ? promised : unpromised).add(commit);
@@ -234,10 +233,14 @@ final class Promises {
     void acknowledgedUnflushed(Host host, Wal.Branch branch, long lsn) {
         acknowledged(host, branch, lsn, false);
         unpromised.removeLast();
+        if (world.history.standbysNeeded > 0) world.history.commits.removeLast();
     }
 
     /** P3: a primary that serves has every commit that a quorum confirmed. */
     void opens(Host host) {
+        oneOpenFence();
+        world.failovers.opens(host);
+        world.history.opens(host);
         sortedBy = host.collation;
         if (lossAllowed) promised.removeIf(commit -> !host.postgres.wal().contains(commit.branch(), commit.lsn()));
         lossAllowed = false;
@@ -312,10 +315,7 @@ final class Promises {
         }
     }
 
-    /**
-     * P13: and it is healthy. P4: when a leader appoints itself, no report that it holds reaches further; of nodes that
-     * were handed leadership in vain it need not think any more, nor of a primary that gave its own away (B8).
-     */
+    /** P13, P15: a leader that appoints itself is healthy, and sorts text as the last primary did. */
     private void appoints(Host host, NodeState state) {
         var entries = state.raft().log().entries();
         var last = entries.isEmpty() ? null : entries.getLast();
@@ -330,27 +330,6 @@ final class Promises {
             throw new Broken("P15: " + host.id + " with " + host.collation + " appoints itself, the last primary had "
                     + sortedBy);
         }
-        for (var peer : state.peers().entrySet()) {
-            var report = peer.getValue().status().flatMap(status -> status.sealedTerm().equals(
-                    Optional.of(state.raft().term())) ? status.report() : Optional.empty());
-            var voter = peer.getValue().voter();
-            boolean counts = report.isPresent() && report.get().isValid() && peer.getValue().connected()
-                    && state.raft().configuration().voters().contains(voter.get())
-                    && (state.cluster().sync().members().isEmpty()
-                            || state.cluster().sync().has(peer.getKey(), report.get().incarnation()))
-                    && !state.vacancy().tried().contains(peer.getKey())
-                    && mayOpen(peer.getValue().status().get().collation())
-                    && peer.getValue().status().get().priority() > 0
-                    && !(state.leadership().toldToLead() && report.get().primary());
-            var wal = host.postgres.wal();
-            boolean better = counts && (report.get().timeline().number() > wal.timeline()
-                    || report.get().timeline().number() == wal.timeline()
-                            && report.get().end().isAfter(new Lsn(wal.completeEnd())));
-            if (better) {
-                throw new Broken("P4: " + host.id + " with " + wal + " appoints itself although " + peer.getKey()
-                        + " reported " + report.get());
-            }
-        }
     }
 
     /** P5. */
@@ -364,10 +343,6 @@ final class Promises {
         var before = timelines.putIfAbsent(branch.timeline(), host.id);
         if (before != null) {
             throw new Broken("P5: timeline " + branch.timeline() + " was given to " + before + " and to " + host.id);
-        }
-        lost = 0;
-        for (var commit : acknowledged) {
-            if (!host.postgres.wal().contains(commit.branch(), commit.lsn())) lost++;
         }
     }
 
@@ -408,16 +383,12 @@ final class Promises {
 
     void logged(Host host, String text) {
         logLines++;
-        if (text.contains("an operator allows that acknowledged commits are lost")) {
-            lossAllowed = true;
-            lossAllowedMillis = world.nowMillis;
-        }
-        if (text.contains("follow_cluster() on request")) {
-            lossAllowed = true;
-            lossAllowedMillis = world.nowMillis;
-        }
-        if (text.contains(" goes on alone, ")) {
-            foundedAnew();
+        boolean alone = text.contains(" goes on alone, ");
+        if (alone) foundedAnew();
+        // The log only says when an operator's request has taken effect. Without a request it excuses nothing.
+        boolean givesUp = alone || text.contains("an operator allows that acknowledged commits are lost")
+                || text.contains("follow_cluster() on request");
+        if (givesUp && world.history.stillCounts(world.history.lossAllowedMillis)) {
             lossAllowed = true;
             lossAllowedMillis = world.nowMillis;
         }

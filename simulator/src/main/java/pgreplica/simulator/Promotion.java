@@ -21,6 +21,9 @@ final class Promotion {
     private int failures;
 
     private boolean underWay;
+    private long movedMillis;
+    private long replayMillis;
+    private boolean replayMoves;
 
     Promotion(Postgres postgres, Host host) {
         this.postgres = postgres;
@@ -37,6 +40,28 @@ final class Promotion {
     /** Why the last one failed, in Postgres's words; empty if it did not, or that counts no more. */
     String failure() {
         return failure;
+    }
+
+    /** Whether promotions fail here, or this one has made no progress for nearly 30 election timeouts. */
+    boolean isFaulty() {
+        // After a network outage it gets a moment to finish.
+        return fail || !failure.isEmpty() || underWay && !world.isRecent(movedMillis, 29L * host.knownTimeoutMillis)
+                && !world.isRecent(host.history.cutOffMillis, 3L * host.knownTimeoutMillis);
+    }
+
+    /** From now on a promotion takes so much longer. If replay {@code moves} meanwhile, the node can see progress. */
+    void replayFirst(long millis, boolean moves) {
+        world.say(host, "NEEDS " + millis + " ms more for a promotion" + (moves ? ", to replay" : ""));
+        replayMillis = millis;
+        replayMoves = moves;
+        postgres.replayStopsAt = moves ? postgres.wal().completeEnd() : Long.MAX_VALUE;
+    }
+
+    private void replay() {
+        if (!underWay || postgres.replayStopsAt >= postgres.wal().completeEnd()) return;
+        postgres.replayStopsAt++;
+        movedMillis = world.nowMillis;
+        postgres.later(1000, this::replay);
     }
 
     /** From now on a promotion that begins does not end. */
@@ -81,8 +106,10 @@ final class Promotion {
 
     void begin(long usualMillis, int start, Runnable writeRecord, Runnable open) {
         underWay = true;
+        movedMillis = world.nowMillis;
+        if (replayMoves) replay();
         long millis = dice.chance(world.slowPromotions) ? dice.between(200, SLOW_MILLIS) : usualMillis;
-        postgres.after(slow ? SLOW_MILLIS : millis, start, () -> {
+        postgres.after(slow ? SLOW_MILLIS : millis + replayMillis, start, () -> {
             if (hang) return;
             underWay = false;
             if (fail) {

@@ -4,7 +4,7 @@ import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.LongFunction;
+import java.util.function.BiFunction;
 
 /**
  * An endless stream of border events as hosts give them to one core: all events of the nodes of simulated clusters, one
@@ -12,8 +12,9 @@ import java.util.function.LongFunction;
  */
 public final class RecordedEvents implements Iterator<byte[]> {
     private final int times;
-    private final LongFunction<Run> clusters;
+    private final BiFunction<Story.Kind, Long, Story> clusters;
     private long seed;
+    private Story.Kind kind = Story.Kind.STORM;
     private Iterator<byte[]> current = List.<byte[]>of().iterator();
     private String broken = "";
 
@@ -27,10 +28,10 @@ public final class RecordedEvents implements Iterator<byte[]> {
      *              another heap but the same states
      */
     public RecordedEvents(long seed, int times) {
-        this(seed, times, which -> new Run(which, false, line -> {}));
+        this(seed, times, Story.Kind::of);
     }
 
-    RecordedEvents(long seed, int times, LongFunction<Run> clusters) {
+    RecordedEvents(long seed, int times, BiFunction<Story.Kind, Long, Story> clusters) {
         this.seed = seed;
         this.times = times;
         this.clusters = clusters;
@@ -44,7 +45,9 @@ public final class RecordedEvents implements Iterator<byte[]> {
     @Override
     public byte[] next() {
         while (!current.hasNext()) {
-            var recorded = recorded(seed++);
+            var recorded = recorded();
+            if (kind == Story.Kind.SITE) seed++;
+            kind = kind == Story.Kind.SITE ? Story.Kind.STORM : Story.Kind.SITE;
             var repeated = new ArrayList<byte[]>(recorded.size() * times);
             for (int i = 0; i < times; i++) repeated.addAll(recorded);
             current = repeated.iterator();
@@ -57,8 +60,8 @@ public final class RecordedEvents implements Iterator<byte[]> {
         return broken;
     }
 
-    private List<byte[]> recorded(long seed) {
-        var run = clusters.apply(seed);
+    private List<byte[]> recorded() {
+        var run = clusters.apply(kind, seed);
         var perNode = new ArrayList<List<byte[]>>();
         for (int i = 0; i < run.world().hosts.size(); i++) perNode.add(new ArrayList<>());
         run.world().recorder = Optional.of((node, event) -> perNode.get(node).add(event));
@@ -66,7 +69,7 @@ public final class RecordedEvents implements Iterator<byte[]> {
             run.go();
         } catch (Promises.Broken promise) {
             // The events that led to a broken promise are as good a stream as any other.
-            if (broken.isEmpty()) broken = "replay with: ./dev sim " + seed + "\n  " + promise.getMessage();
+            if (broken.isEmpty()) broken = "replay with: " + kind.command(seed) + "\n  " + promise.getMessage();
         }
         var all = new ArrayList<byte[]>();
         for (var events : perNode) all.addAll(events);

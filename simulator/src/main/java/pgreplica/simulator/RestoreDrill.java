@@ -40,6 +40,7 @@ final class RestoreDrill {
         restored.losePower();
         world.say(restored, "IS RESTORED to " + backup.wal);
         restored.postgres.data().restoreFrom(backup);
+        world.history.reconfigure(0);
         restored.boot();
         world.runUntil(world.nowMillis + 10_000);
         if (!restored.postgres.data().restored) throw new Promises.Broken("P8: restored data was replaced");

@@ -7,7 +7,7 @@ import java.util.function.Supplier;
 import pgreplica.node.message.SyncWish;
 
 /** One seed from the founding of a cluster through its troubles to its recovery. */
-final class Run {
+final class Run implements Story {
     private static final long FOUNDING_MILLIS = 60_000;
     /**
      * The time that P11 allows after the last fault: clones that fail and are tried again are the longest part of it.
@@ -65,7 +65,8 @@ final class Run {
         };
     }
 
-    World world() {
+    @Override
+    public World world() {
         return world;
     }
 
@@ -81,8 +82,8 @@ final class Run {
         }
     }
 
-    /** @throws Promises.Broken when a promise does not hold */
-    void go() {
+    @Override
+    public void go() {
         if (dice.chance(0.5)) {
             var owner = world.hosts.get(dice.below(world.hosts.size()));
             if (!owner.witness && owner.present) holdUserData(owner);

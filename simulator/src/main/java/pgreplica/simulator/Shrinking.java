@@ -19,8 +19,9 @@ final class Shrinking {
     }
 
     /** The faults of a seed that are needed; {@code broken} is what it breaks with all of them. */
-    static Set<Integer> ofSeed(long seed, Set<Integer> happened, Promises.Broken broken) {
-        return of(happened, only -> brokenBy(seed, only).map(Shrinking::promise).equals(Optional.of(promise(broken))));
+    static Set<Integer> ofSeed(Story.Kind kind, long seed, Set<Integer> happened, Promises.Broken broken) {
+        return of(happened,
+                only -> brokenBy(kind, seed, only).map(Shrinking::promise).equals(Optional.of(promise(broken))));
     }
 
     /** Greedily, in pieces of half of what is left, then of a quarter, down to single ones. */
@@ -51,9 +52,9 @@ final class Shrinking {
         return left;
     }
 
-    private static Optional<Promises.Broken> brokenBy(long seed, Set<Integer> only) {
+    private static Optional<Promises.Broken> brokenBy(Story.Kind kind, long seed, Set<Integer> only) {
         try {
-            new Run(seed, Optional.of(only), false, line -> {}).go();
+            kind.of(seed, Optional.of(only), false, line -> {}).go();
             return Optional.empty();
         } catch (Promises.Broken broken) {
             return Optional.of(broken);

@@ -2,6 +2,7 @@ package pgreplica.simulator;
 
 import java.lang.management.ManagementFactory;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
@@ -30,16 +31,21 @@ final class SimCommand implements Callable<Integer> {
     @Option(names = "--only", split = ",", description = "of the seed that is replayed, only these faults")
     private Set<Integer> only;
 
+    @Option(names = "--kind", split = ",", defaultValue = "storm,site",
+            description = "which clusters of each seed (default: ${DEFAULT-VALUE})")
+    private List<Story.Kind> kinds;
+
     @Option(names = "--keep-going", description = "go on after a failure")
     private boolean keepGoing;
 
     @Override
     public Integer call() {
-        return seed != null ? replay() : many();
+        if (seed == null) return many();
+        return kinds.stream().allMatch(kind -> replay(kind) == 0) ? 0 : 1;
     }
 
-    private int replay() {
-        var run = new Run(seed, Optional.ofNullable(only), true, System.out::println);
+    private int replay(Story.Kind kind) {
+        var run = kind.of(seed, Optional.ofNullable(only), true, System.out::println);
         try {
             run.go();
             System.out.println("seed " + seed + ": no promise broken");
@@ -51,11 +57,11 @@ final class SimCommand implements Callable<Integer> {
         }
     }
 
-    private static void fail(long seed, Run run, Promises.Broken broken) {
-        System.out.println("FAILED seed=" + seed + " replay with: ./dev sim " + seed + "\n  "
+    private static void fail(Story.Kind kind, long seed, Story run, Promises.Broken broken) {
+        System.out.println("FAILED seed=" + seed + " replay with: " + kind.command(seed) + "\n  "
                 + broken.getMessage() + (broken.getCause() == null ? "" : ": " + broken.getCause()));
-        var needed = Shrinking.ofSeed(seed, run.world().faults, broken);
-        System.out.println("  of its " + run.world().faults.size() + " faults these are enough: ./dev sim " + seed
+        var needed = Shrinking.ofSeed(kind, seed, run.world().faults, broken);
+        System.out.println("  of its " + run.world().faults.size() + " faults these are enough: " + kind.command(seed)
                 + (needed.isEmpty() ? " --only 0"
                         : " --only "
                                 + needed.stream().map(String::valueOf).collect(Collectors.joining(","))));
@@ -81,10 +87,11 @@ final class SimCommand implements Callable<Integer> {
         private long promotions;
         private long durable;
         private long soundFailovers;
+        private final TreeMap<String, Long> excused = new TreeMap<>();
         private final TreeMap<Integer, Long> downtime = new TreeMap<>();
 
         void add(World world, long cpuNanos) {
-            seeds++;
+            world.history.excused.forEach((excuse, times) -> excused.merge(excuse.words(), times, Long::sum));
             events += world.events;
             promotions += world.promises.promotions;
             durable += world.promises.durable;
@@ -108,7 +115,7 @@ final class SimCommand implements Callable<Integer> {
             downtime.forEach((id, millis) -> text.append(String.format("%9.1f s  %s%n", millis / 1000.0,
                     Rule.ALL.stream().filter(rule -> rule.id() == id).findFirst()
                             .map(rule -> "rule " + id + ": " + rule.condition()).orElse("no leader"))));
-            return text + "Failovers of a primary without a fault: " + soundFailovers;
+            return text + "Failovers of a primary without a fault: " + soundFailovers + "\nExcuses: " + excused;
         }
 
         String speed() {
@@ -128,16 +135,19 @@ final class SimCommand implements Callable<Integer> {
         var totals = new Totals();
         long toldAtNanos = System.nanoTime();
         for (long current = from; current < from + seeds; current++) {
-            var run = new Run(current, false, line -> {});
-            long cpuBefore = thread.getCurrentThreadCpuTime();
-            try {
-                run.go();
-            } catch (Promises.Broken broken) {
-                totals.failed++;
-                fail(current, run, broken);
-                if (!keepGoing) return 1;
+            totals.seeds++;
+            for (var kind : kinds) {
+                var run = kind.of(current);
+                long cpuBefore = thread.getCurrentThreadCpuTime();
+                try {
+                    run.go();
+                } catch (Promises.Broken broken) {
+                    totals.failed++;
+                    fail(kind, current, run, broken);
+                    if (!keepGoing) return 1;
+                }
+                totals.add(run.world(), thread.getCurrentThreadCpuTime() - cpuBefore);
             }
-            totals.add(run.world(), thread.getCurrentThreadCpuTime() - cpuBefore);
             if (System.nanoTime() - toldAtNanos > PROGRESS_NANOS) {
                 System.err.println(totals.counts());
                 toldAtNanos = System.nanoTime();

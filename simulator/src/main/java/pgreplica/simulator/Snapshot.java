@@ -11,6 +11,7 @@ final class Snapshot {
         var data = host.postgres.data().copy();
         return () -> {
             host.world.say(host, "IS SET BACK to " + data.wal);
+            host.world.history.reconfigure(0);
             state.run();
             host.postgres.data().setTo(data);
         };

@@ -15,6 +15,8 @@ final class Stalls {
     private final Host primary;
     private final List<Host> others;
     private final long replacedWithinMillis;
+    /** Clients had to wait for the disks of other nodes. */
+    boolean fenced;
 
     Stalls(World world, Dice dice, Host primary) {
         this.world = world;
@@ -22,7 +24,7 @@ final class Stalls {
         this.primary = primary;
         others = world.hosts.stream().filter(host -> host != primary).toList();
         // Nodes that remember a stall of an earlier fault bear a silence for longer, and then need their election.
-        replacedWithinMillis = Math.max(REPLACED_WITHIN_MILLIS, world.rememberedSilenceMillis() + 6000);
+        replacedWithinMillis = Math.max(REPLACED_WITHIN_MILLIS, world.history.silenceBorneMillis() + 6000);
     }
 
     void strike(int kind) {
@@ -90,21 +92,29 @@ final class Stalls {
         primary.boot();
     }
 
+    /**
+     * With an even number of nodes, no entry is committed without a follower that the lease needs. Clients may wait
+     * while its write overlaps with that of another follower.
+     */
     private void expectWrites(String trouble) {
-        long end = world.nowMillis + LASTS_MILLIS;
-        expect(!within(LASTS_MILLIS, () -> !primary.postgres.isOpen()), "is fenced while other disks " + trouble);
-        world.runUntil(end);
+        long writeMillis = world.present() % 2 == 0 ? others.getFirst().storage.latencyMillis : 0;
+        for (long end = world.nowMillis + LASTS_MILLIS; world.nowMillis < end; pass(100)) {
+            if (primary.postgres.isOpen()) continue;
+            expect(world.isRecent(world.history.servedMillis, writeMillis)
+                    && world.isRecent(primary.history.cutOffMillis, 200),
+                    "is fenced while other disks " + trouble);
+            fenced = true;
+            world.history.note(Excuse.SLOW_DISKS);
+        }
     }
 
     private void expectSuccessor(String although) {
         expect(within(replacedWithinMillis, this::isReplaced), "is not replaced although " + although);
     }
 
-    /** The appointment counts, because a simulated promotion fails now and then. */
+    /** The order to promote counts, because a simulated promotion fails now and then. */
     private boolean isReplaced() {
-        return others.stream().anyMatch(host -> host.state().filter(state -> state.raft().isLeader())
-                .flatMap(state -> state.cluster().latest()).filter(last -> last.node().equals(host.id)).isPresent()
-                && host.state().orElseThrow().raft().committedOwnTerm());
+        return world.failovers.lastPromoted() != primary;
     }
 
     private void expect(boolean holds, String otherwise) {

@@ -3,6 +3,7 @@ package pgreplica.simulator;
 /** Pauses of one host's storage, and what the trial writes of assistant/disk_probe.c find. */
 final class Storage {
     private static final long TRIAL_EVERY_MILLIS = 1500;
+    private static final long QUICK_MILLIS = 40;
     private static final long SLOW_MILLIS = 333;
     private static final long HANGS_AFTER_MILLIS = 5000;
 
@@ -13,6 +14,7 @@ final class Storage {
     private boolean withState;
     /** What each write to the state directory takes. */
     long latencyMillis;
+    boolean fsyncOff;
 
     Storage(Host host) {
         this.host = host;
@@ -41,6 +43,15 @@ final class Storage {
     int slowWriteMillis() {
         long millis = Math.max(latencyMillis, host.disk.slowestMillis);
         return millis < SLOW_MILLIS ? 0 : (int) millis;
+    }
+
+    /** Whether writes to the state directory fail, pause, or take a time that nobody can foresee. */
+    boolean isErratic() {
+        return isPaused() || host.disk.full || host.disk.failing > 0 || host.disk.slowestMillis > QUICK_MILLIS;
+    }
+
+    boolean isTroubled() {
+        return isErratic() || latencyMillis > 0;
     }
 
     boolean hangs() {

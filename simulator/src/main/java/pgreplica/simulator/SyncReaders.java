@@ -5,7 +5,6 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
-import java.util.regex.Pattern;
 import pgreplica.instance.Observation.Receiver;
 import pgreplica.instance.SyncReading;
 import pgreplica.instance.SyncReading.Sender;
@@ -17,11 +16,8 @@ import pgreplica.instance.SyncReading.Sender;
 final class SyncReaders {
     /** The setting as the file has it, or as a process has read it. */
     private record Content(long generation, String text) {
-        private static final Pattern ANY = Pattern.compile("ANY (\\d+) \\((.*)\\)");
-
         int standbys() {
-            var parts = ANY.matcher(text);
-            return parts.matches() ? Integer.parseInt(parts.group(1)) : 0;
+            return text.startsWith("ANY ") ? Integer.parseInt(text, 4, text.indexOf(" ("), 10) : 0;
         }
 
         boolean names(String standby) {
@@ -88,6 +84,13 @@ final class SyncReaders {
         commitsWait = !file.text().isEmpty();
         senders.clear();
         begun = Optional.empty();
+    }
+
+    /** Whether the setting lets commits wait for so many of so many standbys. */
+    boolean waitFor(int needed, int standbys) {
+        if (needed == 0) return !commitsWait && !postgres.sync.isDemanded();
+        return commitsWait && postgres.sync.isDemanded() && file.standbys() == needed
+                && file.text().split(",").length == standbys && senders.stream().allMatch(sender -> sender.counts);
     }
 
     boolean letCommitsWait() {

@@ -133,6 +133,10 @@ final class Wal {
         return new WalFinding.Refused("has other WAL there");
     }
 
+    boolean hasTimeline(int timeline) {
+        return pieces.stream().anyMatch(piece -> piece.branch().timeline() == timeline);
+    }
+
     boolean contains(Branch branch, long lsn) {
         for (var piece : pieces) {
             if (piece.branch().id() == branch.id()) return piece.end() >= lsn;

@@ -7,6 +7,9 @@ import pgreplica.node.message.Action;
 
 /** The WAL receiver of one host's server, and the gate in it. */
 final class WalReceiver {
+    /** A third of what clients write. */
+    private static final long THROTTLED_BYTES_PER_TICK = 350;
+
     private final Postgres postgres;
     private final Host host;
     private final World world;
@@ -17,6 +20,7 @@ final class WalReceiver {
     private boolean streaming;
     /** The connection is there and brings nothing: its process is frozen, or the network lost it without a word. */
     private boolean stalled;
+    private boolean throttled;
     private int upstreamStart;
     /** The WAL as it will be when the present write has ended, and the Follow under which that write began. */
     private Optional<Wal> writing = Optional.empty();
@@ -76,6 +80,23 @@ final class WalReceiver {
         stalled = now;
     }
 
+    void throttle(boolean now) {
+        if (throttled != now) world.say(host, now ? "RECEIVES slowly" : "RECEIVES at full speed");
+        throttled = now;
+    }
+
+    boolean isStalled() {
+        return stalled;
+    }
+
+    boolean isHindered() {
+        return stalled || throttled;
+    }
+
+    boolean isWriting() {
+        return writing.isPresent();
+    }
+
     void stream() {
         boolean was = streaming;
         streaming = gate.isPresent() && receive(gate.get());
@@ -112,6 +133,7 @@ final class WalReceiver {
         upstreamStart = upstream.postgres.startNumber();
         world.promises.streams(host, upstream.id, upstream.postgres.wal());
         long missing = upstream.postgres.wal().end() - postgres.wal().end();
+        if (throttled) missing = Math.min(missing, THROTTLED_BYTES_PER_TICK);
         postgres.wal().receive(upstream.postgres.wal(),
                 dice.chance(0.3) ? dice.between(0, Math.max(1, missing)) : Math.max(1, missing));
         return true;

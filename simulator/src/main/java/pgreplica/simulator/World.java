@@ -8,6 +8,7 @@ import java.util.Optional;
 import java.util.PriorityQueue;
 import java.util.SortedSet;
 import java.util.TreeSet;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import pgreplica.base.NodeId;
 import pgreplica.node.message.Settings.ListedNode;
@@ -35,6 +36,9 @@ final class World {
     final Promises promises;
     final Answers answers = new Answers();
     final Downtime downtime = new Downtime(this);
+    final History history = new History(this);
+    final FailoverCheck failovers = new FailoverCheck(this);
+    final WritesCheck writes = new WritesCheck(this);
     final Consumer<String> trace;
     final boolean traces;
     private final PriorityQueue<Due> due = new PriorityQueue<>();
@@ -62,6 +66,8 @@ final class World {
     boolean hostsRest;
     /** Hosts send the events WritesSeen and Recalled, as real ones do. Written conversations do without them. */
     boolean tellsWrites;
+    /** Hosts send the event ServerWaits, which {@code restart()} needs. */
+    boolean tellsStarts;
     /** In so many of each six seconds a primary's host tells its core that clients commit, which shortens the lease. */
     long busySeconds;
     /** An operator who has added a node may restart the other servers until then. */
@@ -70,12 +76,6 @@ final class World {
     long events;
     Optional<Recorder> recorder = Optional.empty();
     Optional<OtherSite> other = Optional.empty();
-
-    /** The longest silence of a primary that a node bears, because it remembers a stall; zero if none does. */
-    long rememberedSilenceMillis() {
-        return hosts.stream().flatMap(host -> host.state().stream())
-                .mapToLong(state -> state.overload().silenceMillis()).max().orElse(0);
-    }
 
     /** Told every event that any core is given. */
     interface Recorder {
@@ -115,7 +115,11 @@ final class World {
     }
 
     int present() {
-        return (int) hosts.stream().filter(host -> host.present).count();
+        int present = 0;
+        for (var host : hosts) {
+            if (host.present) present++;
+        }
+        return present;
     }
 
     /** Data flows and hosts look at their servers from now on. */
@@ -145,6 +149,7 @@ final class World {
         promises.oneOpenFence();
         answers.pass(TICK_MILLIS);
         downtime.pass(TICK_MILLIS);
+        history.pass(TICK_MILLIS);
         in(TICK_MILLIS, this::tick);
     }
 
@@ -152,6 +157,7 @@ final class World {
         for (var host : hosts) {
             if (!host.frozen) host.postgres.observer.lookNow();
         }
+        writes.look();
         in(LOOK_MILLIS, this::look);
     }
 
@@ -162,6 +168,17 @@ final class World {
     void runUntil(long millis) {
         while (!due.isEmpty() && due.peek().atMillis() <= millis) next();
         nowMillis = millis;
+    }
+
+    /** Runs until the condition holds, or for so long. Says whether it holds. */
+    boolean runUntil(long mostMillis, BooleanSupplier condition) {
+        long end = nowMillis + mostMillis;
+        while (nowMillis < end && !condition.getAsBoolean()) runUntil(nowMillis + TICK_MILLIS);
+        return condition.getAsBoolean();
+    }
+
+    boolean isRecent(long atMillis, long withinMillis) {
+        return nowMillis - atMillis < withinMillis;
     }
 
     private void next() {

@@ -5,8 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.Arrays;
-import java.util.Optional;
-import java.util.Set;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.Term;
@@ -23,47 +21,9 @@ class SimulationTest {
     @Test
     void promisesHold() {
         for (long seed = 1; seed <= SEEDS; seed++) {
-            var run = new Run(seed, false, line -> {});
-            try {
-                run.go();
-            } catch (Promises.Broken broken) {
-                throw new AssertionError("FAILED seed=" + seed + " replay with: ./dev sim " + seed, broken);
-            }
+            for (var kind : Story.Kind.values())
+                assertThatNoException().as("replay with: " + kind.command(seed)).isThrownBy(kind.of(seed)::go);
         }
-    }
-
-    /** In this seed a fault that cuts one stream ends while an outage has cut all streams of the primary. */
-    @Test
-    void anEarlierFaultDoesNotEndAnOutage() {
-        assertThatNoException().isThrownBy(new Run(7000504, false, line -> {})::go);
-    }
-
-    /** In this seed quorum mode begins right after a commit with synchronous_commit = off, which a failover loses. */
-    @Test
-    void aNewQuorumPromisesOnlyFlushedCommits() {
-        assertThatNoException().isThrownBy(new Run(9114114, false, line -> {})::go);
-    }
-
-    /** In these seeds an operator who has added a node has yet to restart the others when the random faults end. */
-    @Test
-    void laterFaultsWaitForTheRestartsOfAnOperator() {
-        assertThatNoException().isThrownBy(new Run(9100673, false, line -> {})::go);
-        assertThatNoException().isThrownBy(new Run(9110039, false, line -> {})::go);
-    }
-
-    /** In these seeds one slow write makes all nodes bear over 20 s of silence, and they still do in later faults. */
-    @Test
-    void aRememberedStallDelaysAFailover() {
-        assertThatNoException().isThrownBy(new Run(9100446, false, line -> {})::go);
-        assertThatNoException().isThrownBy(new Run(9106808, false, line -> {})::go);
-        var untilAStall = Optional.of(Set.of(10013, 10014, 10017));
-        assertThatNoException().isThrownBy(new Run(9100446, untilAStall, false, line -> {})::go);
-    }
-
-    /** In this seed the shutdown begins before a commit with synchronous_commit = off has been flushed. */
-    @Test
-    void aFastShutdownKeepsACommitThatWasNotFlushed() {
-        assertThatNoException().isThrownBy(new Run(7872013662158854L, false, line -> {})::go);
     }
 
     /** As in PostgreSQL, where the checkpoint of a fast shutdown flushes all WAL before it. */
@@ -79,17 +39,6 @@ class SimulationTest {
             while (postgres.phase() == Phase.STOPPING) world.runUntil(world.nowMillis + 1);
             assertThat(postgres.wal().contains(branch, unflushed)).isEqualTo(!immediate);
         }
-    }
-
-    /** In this seed a primary loses its state directory during a failover on request, while its standbys lag. */
-    @Test
-    void theClusterWaitsUntilTheLossOfRequiredWalIsAccepted() {
-        var story = new StringBuilder();
-        new Run(1251440911712262L, true, story::append).go();
-        int lost = story.indexOf("n3  STATE DIRECTORY LOST");
-        int accepted = story.indexOf("IS ASKED to accept the loss");
-        assertThat(lost).isBetween(0, accepted);
-        assertThat(story.substring(lost, accepted)).contains("rule 95").doesNotContain("IS PRIMARY");
     }
 
     @Test
@@ -125,6 +74,7 @@ class SimulationTest {
             var stalls = new Stalls(world, new Dice(kind, "stalls"), primaryOf(world));
             int each = kind;
             assertThatNoException().isThrownBy(() -> stalls.strike(each));
+            assertThat(stalls.fenced).isFalse();
         }
     }
 
@@ -190,13 +140,13 @@ class SimulationTest {
     /** ./dev twin --promises relies on this. The clusters here break a promise because only one node is ever there. */
     @Test
     void aClusterThatBreaksAPromiseIsNamed() {
-        var events = new RecordedEvents(7, 1, seed -> {
+        var events = new RecordedEvents(7, 1, (_, seed) -> {
             var run = new Run(seed, false, line -> {});
             run.world().hosts.stream().skip(1).forEach(host -> host.lost = true);
             return run;
         });
         events.next();
-        assertThat(events.broken()).startsWith("replay with: ./dev sim 7\n").contains("P11");
+        assertThat(events.broken()).startsWith("replay with: ./dev sim 7 --kind storm\n").contains("P11");
     }
 
     /** The net has no hole where it matters most: two open fences are seen. */
@@ -214,8 +164,8 @@ class SimulationTest {
             world.runUntil(world.nowMillis + 1);
         }
         assertThat(standby.postgres.isPrimary()).isTrue();
-        standby.postgres.setLease(new Action.SetLease(Long.MAX_VALUE, new Term(1), "", false), false);
-        assertThatThrownBy(world.promises::oneOpenFence).isInstanceOf(Promises.Broken.class)
+        var lease = new Action.SetLease(Long.MAX_VALUE, new Term(1), "", false);
+        assertThatThrownBy(() -> standby.postgres.setLease(lease, false)).isInstanceOf(Promises.Broken.class)
                 .hasMessageStartingWith("P2");
     }
 

@@ -1,0 +1,85 @@
+package pgreplica.simulator;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.TreeSet;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Negative controls of the checks: a promotion by hand, or a setting that the nodes were not told, must be seen. */
+class ExcuseTest {
+    @Test
+    void theManualHasTheSameList() throws IOException {
+        var rows = Files.readAllLines(Path.of("..", "docs", "durability.md")).stream()
+                .dropWhile(line -> !line.startsWith("| exception |")).skip(2).takeWhile(line -> line.startsWith("| "))
+                .map(line -> line.substring(2, line.indexOf(" |")));
+        assertThat(rows).containsExactlyElementsOf(Stream.of(Excuse.values()).map(Excuse::words).toList());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"History", "HostHistory", "FailoverCheck", "WritesCheck", "Site", "Incident", "Stalls"})
+    void readsNoStateOfANode(String name) throws IOException {
+        assertThat(Files.readString(Path.of("src/main/java/pgreplica/simulator", name + ".java")))
+                .doesNotContain(".state()", "NodeState", "waitsByLog", "everyHostVotes");
+    }
+
+    @Test
+    void aCommitThatASoundNodeHoldsMustNotBeLost() {
+        assertThatThrownBy(() -> promoteTheStandbyThatLags(false)).hasMessageContaining("is sound and holds some");
+        assertThatNoException().isThrownBy(() -> promoteTheStandbyThatLags(true));
+    }
+
+    private static void promoteTheStandbyThatLags(boolean otherIsDown) {
+        var it = new Played();
+        var lagging = it.standbys.getFirst();
+        lagging.postgres.receiver.stall(true);
+        it.pass(1000);
+        it.primary.losePower();
+        if (otherIsDown) it.standbys.getLast().losePower();
+        it.world.failovers.promotes(lagging, 99);
+        var wal = lagging.postgres.wal();
+        wal.fork(new Wal.Branch(it.world.nextBranch(), 99, wal.timeline(), wal.completeEnd(), new TreeSet<>()));
+        it.world.failovers.opens(lagging);
+    }
+
+    @Test
+    void aLossBeyondTheLimitIsSeen() {
+        var it = new Played();
+        it.world.hosts.forEach(host -> host.limits = new Limits(5000, 1024, 0));
+        it.cutStreamsFor(3500);
+        it.primary.losePower();
+        assertThatThrownBy(() -> it.pass(15_000)).hasMessageContaining("max_failover_lag is 1024");
+    }
+
+    @Test
+    void aPriorityThatIsPassedOverIsSeen() {
+        var it = new Played(3, world -> world.hosts.getLast().priority = 50);
+        it.world.hosts.getLast().knownPriority = 200;
+        it.primary.load.isIdle = true;
+        it.pass(500);
+        it.world.runUntil(1000, () -> it.standbys.stream()
+                .allMatch(host -> host.postgres.wal().end() == it.primary.postgres.wal().end()));
+        it.primary.losePower();
+        assertThatThrownBy(() -> it.pass(15_000)).hasMessageContaining("n3 has as much WAL and the higher priority");
+    }
+
+    @Test
+    void aWaitNeedsAnExcuse() {
+        var it = new Played();
+        it.primary.ask(1, "pause", List.of());
+        it.pass(500);
+        it.primary.losePower();
+        it.pass(30_000);
+        assertThat(it.world.writes.excuse()).contains(Excuse.OPERATOR_REQUEST);
+        it.world.history.paused = false;
+        assertThatThrownBy(() -> it.pass(21_000)).hasMessageContaining("nothing excuses it");
+    }
+}
