@@ -1,6 +1,8 @@
+import { setTimeout } from 'node:timers/promises';
 import pg from 'pg';
 
 const READ_ONLY = '25006';
+const WATCH_MILLIS = 2000;
 const ignore = () => {};
 
 /**
@@ -50,7 +52,7 @@ async function probe(server, password) {
         await client.connect();
         const { rows } = await client.query('SHOW in_hot_standby');
         if (rows[0].in_hot_standby !== 'off') throw new Error('it is read-only');
-        return { host: client.host, port: client.port };
+        return { server, address: { host: client.host, port: client.port } };
     } catch (cause) {
         throw new Error(`${client.host}:${client.port}: ${cause}`, { cause });
     } finally {
@@ -74,6 +76,34 @@ function findPrimary(all, password) {
     );
 }
 
+/**
+ * Whether another server takes writes, and this one does not. Both are asked, because a list may name a server twice.
+ * @param {pg.ClientConfig} server
+ * @param {pg.ClientConfig[]} all
+ * @param {pg.ClientConfig['password']} password
+ */
+async function isReplaced(server, all, password) {
+    const others = all.filter((other) => other !== server);
+    if (!(await findPrimary(others, password).catch(ignore))) return false;
+    return !(await probe(server, password).catch(ignore));
+}
+
+/**
+ * Closes the connections to a server that was replaced while a statement waits for it. Node.js cannot set a TCP timeout,
+ * so the statement would wait a quarter of an hour for a lost host. Ends with the last connection.
+ * @param {Set<pg.Client>} clients The open connections to one server.
+ * @param {() => Promise<boolean>} wasReplaced
+ */
+async function watch(clients, wasReplaced) {
+    const statements = () => [...clients].map((client) => Reflect.get(client, '_activeQuery')).filter(Boolean);
+    while (clients.size > 0) {
+        const before = new Set(statements());
+        await setTimeout(WATCH_MILLIS, null, { ref: false });
+        if (!statements().some((statement) => before.has(statement)) || !(await wasReplaced())) continue;
+        for (const client of clients) client.connection.stream.destroy(new Error('another server is the primary now'));
+    }
+}
+
 /** A pg.Pool whose new connections go to the server that takes writes. */
 export class Pool extends pg.Pool {
     /** @param {pg.PoolConfig} config */
@@ -81,6 +111,19 @@ export class Pool extends pg.Pool {
         const all = servers(config);
         /** @type {ReturnType<typeof findPrimary> | undefined} Connections that are made together share one search. */
         let search;
+        /** @type {Map<pg.ClientConfig, Set<pg.Client>>} The open connections to each server that has any. */
+        const open = new Map();
+
+        /** @type {(client: pg.Client, server: pg.ClientConfig) => void} */
+        const track = (client, server) => {
+            const clients = (open.get(server) ?? new Set()).add(client);
+            if (!open.has(server)) watch(clients, () => isReplaced(server, all, this.options.password));
+            open.set(server, clients);
+            client.once('end', () => {
+                clients.delete(client);
+                if (clients.size === 0) open.delete(server);
+            });
+        };
 
         class Client extends pg.Client {
             /** @type {pg.ClientConfig['password']} */
@@ -98,9 +141,10 @@ export class Pool extends pg.Pool {
             /** @type {(callback?: (error: any, client?: any) => void) => any} */
             connect(callback) {
                 search ??= findPrimary(all, this.#password).finally(() => (search = undefined));
-                const connected = search.then((primary) => {
-                    Object.assign(this, primary);
-                    Object.assign(Object(this).connectionParameters, primary);
+                const connected = search.then(({ server, address }) => {
+                    Object.assign(this, address);
+                    Object.assign(Object(this).connectionParameters, address);
+                    track(this, server);
                     return super.connect();
                 });
                 return callback ? connected.then(() => callback(null, this), callback) : connected;

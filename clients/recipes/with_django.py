@@ -1,4 +1,4 @@
-# Writes rows until it is ended, each in a request of its own, and goes on after each error. DriversTest runs this.
+# Writes rows until it is ended, each in a request of its own, and goes on after each error. PrintedClients runs this.
 import os
 import time
 

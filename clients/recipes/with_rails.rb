@@ -1,8 +1,8 @@
-# Writes rows until it is ended, and goes on after each error. DriversTest runs this.
+# Writes rows until it is ended, and goes on after each error. PrintedClients runs this.
 require "active_record"
 require "yaml"
 
-# The password is in PGPASSWORD. DriversTest puts its own servers in place of these hosts and ports.
+# The password is in PGPASSWORD. PrintedClients puts its own servers in place of these hosts and ports.
 ActiveRecord::Base.establish_connection(YAML.safe_load(<<~YAML)["production"])
   production:
     adapter: postgresql
@@ -12,6 +12,9 @@ ActiveRecord::Base.establish_connection(YAML.safe_load(<<~YAML)["production"])
     port: "5432,5432,5432"
     target_session_attrs: read-write
     connect_timeout: 2
+    tcp_user_timeout: 6000
+    keepalives_idle: 2
+    keepalives_interval: 1
 YAML
 
 class Followed < ActiveRecord::Base

@@ -12,7 +12,7 @@ fetch_node_package() {
 }
 
 clients() {
-    local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=()
+    local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=("-Dpgreplica.rounds=${ROUNDS:-1}")
     mkdir -p "$work"
     need_pgbouncer
     command -v haproxy >/dev/null || install_packages haproxy
@@ -29,7 +29,7 @@ clients() {
             go build -o "$work/with_pgx" clients/recipes/with_pgx.go
         properties+=("-Dpgreplica.drivers=$drivers" "-Dpgreplica.pgx=$work/with_pgx")
     else
-        say "NOT TESTED: SQLAlchemy, Django, Rails, pgx and the recovery times, whose drivers cannot be fetched here"
+        say "NOT TESTED: the recipes and their recovery times, because the drivers cannot be fetched here"
     fi
     say "NOT TESTED: Npgsql, which neither Debian nor conda-forge has"
     cluster_tests -Dtest=DriversTest,ClientRecipesTest "${properties[@]}"

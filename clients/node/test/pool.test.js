@@ -119,6 +119,10 @@ for (const [statement, error, kept] of failures) {
     });
 }
 
+test('lets a long statement finish, also if the list names its server twice', async (t) => {
+    await poolOf(t, [...hosts, ...hosts]).query('SELECT pg_sleep(6)');
+});
+
 test('refuses a string that it cannot follow', () => {
     for (const connectionString of [undefined, 'host=db1', 'postgresql://db1,db2/app?target_session_attrs=standby']) {
         assert.throws(() => new Pool({ connectionString }), TypeError);

@@ -1,4 +1,4 @@
-// The pool and what builds on it write rows until they are ended, and go on after each error. DriversTest runs this.
+// The pool and what builds on it write rows until they are ended, and go on after each error. PrintedClients runs this.
 // With names as arguments, only these writers run.
 import { setTimeout } from 'node:timers/promises';
 import { PrismaPg } from '@prisma/adapter-pg';
@@ -12,7 +12,7 @@ const url = process.env.CLUSTER_URL;
 
 /** Each writer has a pool of its own, so that none of them cleans up for another. */
 function newPool() {
-    const pool = new Pool({ connectionString: url, query_timeout: 3000 });
+    const pool = new Pool({ connectionString: url });
     return pool;
 }
 

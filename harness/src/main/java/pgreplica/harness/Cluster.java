@@ -258,7 +258,8 @@ public final class Cluster implements AutoCloseable {
         var hosts = nodes.stream().map(node -> node.spec().host() + ":" + node.spec().port())
                 .collect(Collectors.joining(","));
         return "postgresql://" + Blueprint.APPLICATION + ":" + blueprint.passwords().application() + "@" + hosts + "/"
-                + Blueprint.APPLICATION + "?target_session_attrs=read-write&connect_timeout=2";
+                + Blueprint.APPLICATION + "?target_session_attrs=read-write&connect_timeout=2"
+                + "&tcp_user_timeout=6000&keepalives_idle=2&keepalives_interval=1";
     }
 
     // ---- for people

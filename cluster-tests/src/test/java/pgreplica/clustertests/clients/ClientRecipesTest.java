@@ -4,17 +4,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 
-import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Supplier;
 
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -25,76 +25,124 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.wire.Session;
 
 /**
- * The recipes of docs/clients.md commit again within the times of its table. Each fault hits the first server of their
- * lists, so a new connection has to get past it. ./dev clients runs this, and prints the times that it measures.
+ * The recipes of docs/clients.md commit again in time. Each fault hits the first server of their lists, so a new
+ * connection has to get past it. ./dev clients runs this, and prints the medians for the page's table.
  */
 @Tag("cluster")
 @Tag("long")
 @Timeout(PrintedClients.SECONDS)
 class ClientRecipesTest {
     private static final Duration LIMIT = Duration.ofSeconds(90);
-    private static final String NO_LIMIT = "no limit";
+    private static final Duration LONG_STATEMENT = Duration.ofMinutes(2);
+    private static final int ROUNDS = Integer.getInteger("pgreplica.rounds", 1);
+    private static final List<String> FAULTS = List.of("switchover", "crash", "network partition", "freeze",
+            "host gone");
+    private static final String TIGHT_LIBPQ = "libpq with tcp_user_timeout=500";
+    private static final String TIGHT_JDBC = "JDBC with socketTimeout=3";
+    /** These rely on TCP timeouts, and the kernel of a frozen primary still answers. */
+    private static final Set<String> WAIT_FOR_THE_THAW = Set.of("libpq", TIGHT_LIBPQ, "sqlalchemy", "django", "rails",
+            "pdo", "pgx", "PgBouncer without errors");
+    /** An insert notes its time, and then waits while anybody holds the advisory lock. */
     private static final String TABLES = """
+            create extension pg_replica;
             set role app;
             create table orders (client text, id serial, at timestamptz default clock_timestamp(),
-                server inet default inet_server_addr());
+                server inet default inet_server_addr(), waited text default pg_advisory_xact_lock_shared(1)::text);
             create view followed as table orders""";
+
+    @BeforeAll
+    static void needsRootAndTheDrivers() {
+        assumeTrue(Account.isRoot(), "network namespaces need root");
+        assumeTrue(PrintedClients.areInstalled(), "./dev clients runs this test");
+    }
+
+    private static Cluster startCluster() {
+        return Cluster.of(3).namespaces().set("pg_replica.http_listen", "*:8008").set("max_connections", "200").start();
+    }
 
     @Test
     @Guards(P11)
     void eachRecipeCommitsAgainInTime() throws Exception {
-        assumeTrue(Account.isRoot(), "network namespaces need root");
-        assumeTrue(PrintedClients.areInstalled(), "./dev clients runs this test");
-        var promised = table();
-        var faults = promised.remove("client");
-        try (var cluster = Cluster.of(3).namespaces().set("pg_replica.http_listen", "*:8008").start();
-                var clients = new PrintedClients(cluster)) {
-            var first = cluster.nodes().getFirst();
+        try (var cluster = startCluster(); var clients = new PrintedClients(cluster)) {
             cluster.awaitWhole().awaitPrimary().sql("app", TABLES);
             var names = clients.start();
-            assertThat(promised).containsKeys(names.toArray(String[]::new));
-            var measured = new TreeMap<String, String>();
+            var medians = new TreeMap<String, String>();
             var late = new ArrayList<String>();
-            for (int column = 0; column < faults.size(); column++) {
-                var limits = new TreeMap<String, Double>();
+            for (var fault : FAULTS) {
+                var rounds = new ArrayList<Map<String, Double>>();
+                for (int round = 0; round < ROUNDS; round++) rounds.add(measure(fault, cluster, clients, names));
                 for (var name : names) {
-                    var cell = promised.get(name).get(column);
-                    if (!cell.equals(NO_LIMIT)) limits.put(name, Double.valueOf(cell.replace(" s", "")));
-                }
-                var primary = cluster.awaitWhole().awaitPrimary();
-                if (!primary.equals(first)) Checks.switchOver(primary, first);
-                cluster.awaitWhole();
-                awaitCommits(first, Instant.now(), names, clients::logs);
-                clients.awaitFullPools();
-
-                var fault = faults.get(column);
-                var begun = cause(fault, cluster, first);
-                var seconds = awaitCommits(successor(cluster, first), begun, limits.keySet(), clients::logs);
-                mend(fault, cluster, first);
-                for (var name : names) {
-                    var time = limits.containsKey(name) ? "%.1f s".formatted(seconds.get(name)) : NO_LIMIT;
-                    measured.merge(name, " " + time + " |", String::concat);
-                    if (limits.containsKey(name) && seconds.get(name) > limits.get(name))
-                        late.add(name + " after " + fault + ": " + time);
+                    var cell = "waits";
+                    if (recovers(name, fault)) {
+                        var times = rounds.stream().map(round -> round.get(name)).sorted().toList();
+                        cell = "%.1f".formatted((times.get((ROUNDS - 1) / 2) + times.get(ROUNDS / 2)) / 2);
+                        if (times.getLast() > limit(name, fault)) late.add(name + " after " + fault + ": " + times);
+                    }
+                    medians.merge(name, " " + cell + " |", String::concat);
                 }
             }
-            System.out.println("| client | " + String.join(" | ", faults) + " |");
-            for (var name : names) System.out.println("| " + name + " |" + measured.get(name));
+            System.out.println("Seconds until the next commit, medians of " + ROUNDS + ":");
+            System.out.println("| client | " + String.join(" | ", FAULTS) + " |");
+            for (var name : names) System.out.println("| " + name + " |" + medians.get(name));
             assertThat(late).isEmpty();
         }
     }
 
-    /** The rows of the page's table of times by their first cell, without links. */
-    private static Map<String, List<String>> table() throws IOException {
-        var rows = new LinkedHashMap<String, List<String>>();
-        for (var line : PrintedClients.section("Recovery times").lines().toList()) {
-            if (!line.startsWith("| ")) continue;
-            var cells = List.of(line.replaceAll("\\[(.*?)]\\(.*?\\)", "$1").substring(2).split(" \\| ?"));
-            rows.put(cells.getFirst(), cells.subList(1, cells.size()));
+    @Test
+    @Guards(P11)
+    void onlySocketTimeoutEndsAStatementOfTwoMinutes() throws Exception {
+        try (var cluster = startCluster(); var clients = new PrintedClients(cluster)) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("app", TABLES);
+            var names = clients.start();
+            awaitCommits(primary, Instant.now(), names, clients::logs);
+            String meanwhile;
+            try (var holder = Session.open(primary.superuser("app"), LIMIT)) {
+                holder.query("select pg_advisory_lock(1)", LIMIT);
+                var waiting = "select count(*) > " + names.size() + " from pg_locks where not granted";
+                Await.condition("all wait, and one has tried again", LIMIT,
+                        () -> primary.sql(waiting).single().equals("t"), clients::logs);
+                meanwhile = holder.query("select tstzrange(now(), clock_timestamp()) from pg_sleep("
+                        + LONG_STATEMENT.toSeconds() + ")", LONG_STATEMENT.plus(LIMIT)).single();
+            }
+            awaitCommits(primary, Instant.now(), names, clients::logs);
+            assertThat(
+                    primary.sql("app", "select distinct client from orders where at <@ tstzrange '" + meanwhile + "'")
+                            .column(0))
+                    .as(() -> "those that began again\n" + clients.logs()).containsExactly(TIGHT_JDBC);
         }
-        return rows;
+    }
+
+    private static boolean recovers(String client, String fault) {
+        return !(fault.equals("freeze") && WAIT_FOR_THE_THAW.contains(client));
+    }
+
+    /** In seconds, for every round. */
+    private static int limit(String client, String fault) {
+        if (fault.equals("freeze")) return client.equals(TIGHT_JDBC) ? 15 : 8;
+        if (!fault.equals("host gone") || client.equals(TIGHT_LIBPQ)) return 3;
+        return WAIT_FOR_THE_THAW.contains(client) ? 10 : 8;
+    }
+
+    private static Map<String, Double> measure(String fault, Cluster cluster, PrintedClients clients,
+            List<String> names) {
+        var first = cluster.nodes().getFirst();
+        var primary = cluster.awaitWhole().awaitPrimary();
+        if (!primary.equals(first)) Checks.switchOver(primary, first);
+        cluster.awaitWhole();
+        awaitCommits(first, Instant.now(), names, clients::logs);
+        clients.awaitFullPools();
+
+        var begun = cause(fault, cluster, first);
+        var successor = successor(cluster, first);
+        var seconds = awaitCommits(successor, begun, names.stream().filter(name -> recovers(name, fault)).toList(),
+                clients::logs);
+        mend(fault, cluster, first);
+        awaitCommits(successor, begun, names, clients::logs);
+        return seconds;
     }
 
     /** Returns the moment at which the fault began; the harness needs some time to get there. */
@@ -106,7 +154,7 @@ class ClientRecipesTest {
             case "network partition" -> nanos = cluster.isolate(primary);
             case "freeze" -> nanos = primary.freeze();
             case "host gone" -> nanos = cluster.isolateCompletely(primary);
-            default -> throw new AssertionError("the page has an unknown fault: " + fault);
+            default -> throw new AssertionError("unknown fault: " + fault);
         }
         return Instant.now().minusNanos(System.nanoTime() - nanos);
     }
@@ -132,7 +180,7 @@ class ClientRecipesTest {
                 .formatted(since) + "and server = '" + node.spec().host() + "' group by 1";
         Await.condition("all clients commit on " + node, LIMIT, () -> {
             for (var row : node.sql("app", firsts).values())
-                seconds.put(PrintedClients.nameOf(row.getFirst()), Double.valueOf(row.getLast()));
+                seconds.put(row.getFirst(), Double.valueOf(row.getLast()));
             return seconds.keySet().containsAll(names);
         }, () -> "only " + seconds + "\n" + logs.get());
         return seconds;

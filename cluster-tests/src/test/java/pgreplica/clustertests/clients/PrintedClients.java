@@ -21,6 +21,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.NodeSpec;
 import pgreplica.harness.Pool;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
@@ -31,9 +32,9 @@ import pgreplica.harness.run.Ports;
  * name into the table "orders" every 50 ms.
  */
 public final class PrintedClients implements AutoCloseable {
-    public static final int SECONDS = 600;
+    public static final int SECONDS = 1800;
     private static final String NODE = System.getProperty("pgreplica.node");
-    private static final String NODE_POOL = "Node.js pool";
+    private static final Path RECIPES = Path.of(System.getProperty("user.dir")).resolveSibling("clients/recipes");
     private static final String TRANSACTION_POOL = "PgBouncer without errors";
     private static final String DRIVERS = System.getProperty("pgreplica.drivers");
 
@@ -58,26 +59,74 @@ public final class PrintedClients implements AutoCloseable {
         return DRIVERS != null && Pool.isInstalled() && Exec.attempt(List.of("sh", "-c", "command -v haproxy")).ok();
     }
 
-    /** The name in the page's table for what a client writes. */
-    static String nameOf(String written) {
-        return written.equals("pg") ? NODE_POOL : written;
-    }
-
-    /** Returns the names of the clients. */
+    /** Returns the names of the clients. The database needs the extension. */
     public List<String> start() throws IOException {
-        python("libpq", withAddresses(blocks("libpq: psql, psycopg").getFirst()));
-        hikari("HikariCP", blocks("JDBC").get(1));
-        hikari("HikariCP with its defaults", "");
-        if (NODE != null) {
-            run(NODE_POOL, List.of("env", "CLUSTER_URL=" + withAddresses("postgresql://app@db1,db2,db3/app"), "node",
-                    NODE + "/test/writers.js", "pg"));
-            names.add(NODE_POOL);
-        }
         python("HAProxy", "postgresql://app@127.0.0.1:" + startHaproxy() + "/app");
         pgbouncer("PgBouncer behind HAProxy", blocks("PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
         pgbouncerWithoutErrors();
+        var libpq = withAddresses(blocks("libpq: psql, psycopg").getFirst());
+        python("libpq", libpq);
+        python("libpq with tcp_user_timeout=500", libpq + "&tcp_user_timeout=500");
+        for (var name : List.of("sqlalchemy", "django"))
+            client(name, "env", urlFor(name), DRIVERS, "python3", RECIPES + "/with_" + name + ".py");
+        client("rails", DRIVERS, "ruby", "-e", withLists(Files.readString(RECIPES.resolve("with_rails.rb"))));
+        client("pgx", "env", urlFor("pgx"), System.getProperty("pgreplica.pgx"));
+        asyncpg();
+        pdo();
+        hikari("JDBC", blocks("JDBC").getFirst(), "");
+        hikari("JDBC with socketTimeout=3", blocks("JDBC").get(1), blocks("JDBC").get(2));
+        if (NODE != null) node();
         return names;
+    }
+
+    private String urlFor(String driver) {
+        return "CLUSTER_URL=" + cluster.awaitPrimary()
+                .sql("app", "select pg_replica.connection_string('" + driver + "')").single().replace("://", "://app@");
+    }
+
+    private void client(String name, String... program) throws IOException {
+        run(name, List.of(program));
+        names.add(name);
+    }
+
+    private void asyncpg() throws IOException {
+        client("asyncpg", DRIVERS, "python3", "-uc", """
+                import asyncio, asyncpg
+                async def main() -> None:
+                    %s
+                    while True:
+                        try:
+                            await pool.execute("INSERT INTO orders VALUES ('asyncpg')")
+                        except Exception as error:
+                            print(repr(error))
+                        await asyncio.sleep(0.05)
+                asyncio.run(main())""".formatted(withAddresses(blocks("asyncpg").getFirst())));
+    }
+
+    private void pdo() throws IOException {
+        client("pdo", DRIVERS, "php", "-n", "-d", "extension=pdo", "-d", "extension=pdo_pgsql", "-r", """
+                $password = getenv("PGPASSWORD");
+                for (;; usleep(50000)) {
+                    try {
+                        %s
+                        for (;; usleep(50000)) $pdo->exec("INSERT INTO orders VALUES ('pdo')");
+                    } catch (PDOException $error) {
+                        echo $error->getMessage(), PHP_EOL;
+                    }
+                }""".formatted(withLists(blocks("PHP").getFirst())));
+    }
+
+    private void node() throws IOException {
+        client("pg", "env", urlFor("node"), "node", NODE + "/test/writers.js");
+        names.addAll(List.of("knex", "kysely", "drizzle", "prisma"));
+        client("postgres.js", "env", "-C", NODE, "node", "--input-type=module", "-e", """
+                import { setTimeout } from 'node:timers/promises';
+                import postgres from 'postgres';
+                %s
+                for (;; await setTimeout(50)) {
+                    await sql`INSERT INTO orders VALUES ('postgres.js')`.catch((error) => console.log(`${error}`));
+                }""".formatted(withAddresses(blocks("Node.js").getLast())));
     }
 
     private void python(String name, String url) throws IOException {
@@ -91,11 +140,11 @@ public final class PrintedClients implements AutoCloseable {
         names.add(name);
     }
 
-    private void hikari(String name, String printed) throws IOException {
+    private void hikari(String name, String url, String printed) throws IOException {
         var settings = new Properties();
         settings.load(new StringReader(printed));
         var config = new HikariConfig(settings);
-        config.setJdbcUrl(withAddresses(blocks("JDBC").getFirst()));
+        config.setJdbcUrl(withAddresses(url));
         config.setUsername(Blueprint.APPLICATION);
         config.setPassword(password);
         var pool = new HikariDataSource(config);
@@ -119,7 +168,8 @@ public final class PrintedClients implements AutoCloseable {
 
     /** Returns its port. */
     public int startHaproxy() throws IOException {
-        var config = String.join("\n", blocks("HAProxy")).replace("*:5000", "127.0.0.1:" + ports.getFirst());
+        var debians = "defaults\n timeout client 50s\n timeout server 50s\n";
+        var config = debians + String.join("\n", blocks("HAProxy")).replace("*:5000", "127.0.0.1:" + ports.getFirst());
         for (var node : cluster.nodes()) config = config.replace("db" + node.spec().number() + ":5432", at(node));
         run("haproxy", List.of("haproxy", "-db", "-f", write("haproxy.cfg", config + "\n").toString()));
         return ports.getFirst();
@@ -184,8 +234,16 @@ public final class PrintedClients implements AutoCloseable {
     }
 
     private String withAddresses(String url) {
-        return url.replace("db1,db2,db3",
+        return url.replace("proxy:5000", "127.0.0.1:" + ports.getFirst()).replace("db1,db2,db3",
                 cluster.nodes().stream().map(PrintedClients::at).collect(Collectors.joining(",")));
+    }
+
+    /** For a recipe that lists hosts and ports apart. */
+    private String withLists(String recipe) {
+        var specs = cluster.nodes().stream().map(Node::spec).toList();
+        return recipe.replace("db1,db2,db3", specs.stream().map(NodeSpec::host).collect(Collectors.joining(",")))
+                .replace("5432,5432,5432",
+                        specs.stream().map(spec -> String.valueOf(spec.port())).collect(Collectors.joining(",")));
     }
 
     private static String at(Node node) {

@@ -55,7 +55,8 @@ class OrdinaryRoleTest {
             end $$;
             create extension pg_replica""";
 
-    private static final String HARMLESS = ".*\\.\"?(status|members|history|rules|check|url|last_commit|wait_for)\\b.*";
+    private static final String HARMLESS = ".*\\.\"?(status|members|history|rules|check|url|connection_string"
+            + "|last_commit|wait_for)\\b.*";
 
     @Test
     @Guards(P12)

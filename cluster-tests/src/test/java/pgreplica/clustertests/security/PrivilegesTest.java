@@ -27,7 +27,7 @@ import pgreplica.harness.wire.Target;
 public class PrivilegesTest {
     private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final List<String> READING = List.of("status()", "members()", "history()", "rules()", "check()",
-            "url()");
+            "url()", "connection_string()");
     private static final List<String> ACTING = List.of("failover()", "switchover('n1')", "pause()", "resume()",
             "reinit('n1')", "remove_node('n1')", "add_node('n1')", "force_new_cluster()", "restart()",
             "follow_cluster()", "discard_and_follow('')", "promote_cluster()", "adopt()", "reinit('n1', true)");

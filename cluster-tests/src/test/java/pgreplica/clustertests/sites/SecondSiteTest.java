@@ -296,7 +296,7 @@ class SecondSiteTest {
                 + node.spec().port();
         Recipe.in(PAGE, "Start the standby cluster").getLast()
                 .with("a1,a2,a3,b1,b2,b3", each(without, socket) + "," + each(with, socket))
-                .with("read-write\"", "read-write\" -c 'begin; create table found (); rollback'")
+                .with("psql ", "psql -c 'begin; create table found (); rollback' ")
                 .followOn(with, with.nodes().getFirst());
     }
 

@@ -108,7 +108,9 @@ class ExtensionUpdateTest {
         try (var session = Session.open(node.superuser("updated"), LIMIT)) {
             session.query(DEFAULTS + "create extension pg_replica", LIMIT);
             assertThat(session.notices()).isEmpty();
-            assertThat(callable("everywhere")).containsExactly("apply_setting", "last_commit", "wait_for");
+            assertThat(callable("everywhere")).containsExactly("apply_setting", "connection_string", "last_commit",
+                    "wait_for");
+            assertThat(sql("select proname from pg_proc where proacl::text ~ 'everywhere'")).isEmpty();
             assertThat(sql(mayCreate)).containsExactly("f");
 
             sql("drop extension pg_replica; create extension pg_replica version '1.3.0'");

@@ -17,7 +17,7 @@ import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/** Processes that write with the URL and the retry loop for psycopg, as docs/clients.md prints them. */
+/** Processes that write with the URL and the retry loop for psycopg of docs/clients.md, and its short timeout. */
 final class ManualClients implements AutoCloseable {
     private static final int MANY = 100;
     /** Each client says when it has committed on a new connection. It notices at once when that is closed. */
@@ -62,7 +62,8 @@ final class ManualClients implements AutoCloseable {
             var program = PROGRAM.replace("FIRST_LINE", loop.removeFirst()).replace("LOOP",
                     String.join("\n", loop).indent(4));
             var command = List.of(System.getenv().getOrDefault("PGREPLICA_DRIVERS", "env"), "python3", "-c", program,
-                    blocks.getFirst().replace("db1,db2,db3", hosts), String.valueOf(count),
+                    blocks.getFirst().replace("db1,db2,db3", hosts) + "&tcp_user_timeout=500&keepalives_idle=1",
+                    String.valueOf(count),
                     count >= MANY ? "2" : "0.05");
             process = Exec.builder(command, Map.of("PGPASSWORD", cluster.blueprint().passwords().application()))
                     .redirectError(ProcessBuilder.Redirect.INHERIT).start();

@@ -16,7 +16,7 @@ final class Calls {
     private static final List<String> ALL = List.of(
             "select count(*) from pg_replica.status(), pg_replica.members(), pg_replica.history()",
             "select count(*) from pg_replica.rules(), pg_replica.check()",
-            "select pg_replica.url()",
+            "select pg_replica.url(), pg_replica.connection_string()",
             "call pg_replica.wait_for(pg_replica.last_commit())",
             "select pg_replica.found('LIST')",
             "select pg_replica.join('LIST', 'not the secret of this cluster', discard => true)",

@@ -1,0 +1,127 @@
+package pgreplica.clustertests.clients;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static pgreplica.clustertests.support.Guarantee.P11;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Pattern;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.support.SharedCluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.wire.Session;
+
+/** The manual, the demo and connection_string() print the strings that ClientRecipesTest takes through a lost host. */
+@Tag("cluster")
+@Timeout(180)
+class ConnectionStringTest {
+    private static final Duration LIMIT = Duration.ofSeconds(60);
+    private static final Path DOCS = Path.of(System.getProperty("user.dir")).resolveSibling("docs");
+
+    private static String recipe(String heading, int block) throws IOException {
+        return String.join("\n", Recipe.blocksIn("clients.md", heading).get(block));
+    }
+
+    private static String parameters() throws IOException {
+        return recipe("libpq: psql, psycopg", 0).replaceAll(".*\\?", "?");
+    }
+
+    @Test
+    @Guards(P11)
+    void everyPrintedStringHasTheTimeouts() throws IOException {
+        var lines = new ArrayList<>(Files.readAllLines(DOCS.resolveSibling("README.md")));
+        try (var pages = Files.newDirectoryStream(DOCS, "*.md")) {
+            for (var page : pages) lines.addAll(Files.readAllLines(page));
+        }
+        var parameters = parameters();
+        assertThat(lines).filteredOn(Pattern.compile("(?<!jdbc:)postgres(ql)?://(?!app@proxy)").asPredicate())
+                .hasSizeGreaterThan(6).allSatisfy(line -> assertThat(line).contains(parameters));
+        assertThat(lines).filteredOn(Pattern.compile("host=.*target_session_attrs").asPredicate()).isNotEmpty()
+                .allSatisfy(line -> assertThat(line).contains("tcp_user_timeout", "keepalives_idle"));
+    }
+
+    @Test
+    @Guards(P11)
+    void theFunctionReturnsTheRecipes() throws Exception {
+        SharedCluster.use(cluster -> {
+            assertThat(cluster.uri()).as("the demo's").endsWith(parameters());
+            try (var session = Session.open(cluster.awaitPrimary().superuser("app"), LIMIT)) {
+                session.query(withMembers("db1:5432,db2:5432,db3:5432"), LIMIT);
+                var strings = session.query("select pg_replica.connection_string(unnest("
+                        + "'{libpq,PDO,jdbc,rails,pgx,node}'::text[]))", LIMIT).column(0);
+                assertThat(strings.get(0)).isEqualTo("postgresql://db1:5432,db2:5432,db3:5432/app" + parameters());
+                assertThat(recipe("PHP", 0)).contains('"' + strings.get(1) + '"');
+                assertThat(recipe("JDBC", 1)).isEqualTo(strings.get(2).replace(":5432", "") + "&socketTimeout=3");
+                assertThat(session.notices()).anyMatch(notice -> notice.contains("JDBC driver does not notice"));
+                assertThat(strings.get(3).replace("\"", "").lines()).hasSize(8)
+                        .isSubsetOf(recipe("Rails", 0).replace("\"", "").lines().toList());
+                assertThat(strings.subList(4, 6))
+                        .containsOnly(session.query("select pg_replica.url()", LIMIT).single());
+                assertThatThrownBy(() -> session.query("select pg_replica.connection_string('asyncpg')", LIMIT))
+                        .hasMessageContaining("no connection string for the driver \"asyncpg\"");
+            }
+        });
+    }
+
+    @Test
+    @Guards(P11)
+    void namesAndAddressesAreQuotedForEachDriver() throws Exception {
+        SharedCluster.use(cluster -> {
+            var primary = cluster.awaitPrimary();
+            var name = "a'b\\ &=?";
+            primary.sql("create database \"" + name + "\"");
+            try (var session = Session.open(primary.superuser(name), LIMIT)) {
+                session.query(withMembers("fd00::2:6,fe80::1%eth0:5"), LIMIT);
+                assertThat(session.query("select pg_replica.connection_string('pdo')", LIMIT).single())
+                        .startsWith("pgsql:host=fd00::2,fe80::1%eth0;port=6,5;dbname='a\\'b\\\\ &=?';");
+                assertThat(session.query("select pg_replica.connection_string('rails')", LIMIT).single())
+                        .startsWith("database: \"a'b\\\\ &=?\"\nhost: \"fd00::2,fe80::1%eth0\"\nport: \"6,5\"\n");
+            } finally {
+                primary.sql("drop database \"" + name + "\" with (force)");
+            }
+        });
+    }
+
+    /** Begins a transaction in which members() has these addresses. It is never committed. */
+    private static String withMembers(String addresses) {
+        return """
+                begin;
+                create extension if not exists pg_replica;
+                alter function pg_replica.members rename to real_members;
+                create function pg_replica.members() returns table (node text, state text, address text)
+                    as $$ select it, 'streaming', it from string_to_table('%s', ',') it $$ language sql"""
+                .formatted(addresses);
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aBulkLoadSurvivesAServerThatStopsReadingForFourSeconds() throws Exception {
+        SharedCluster.use(cluster -> {
+            var primary = cluster.awaitPrimary();
+            assertThat(load(primary, cluster.uri())).contains("COPY 30000");
+            assertThat(load(primary, cluster.uri() + "&tcp_user_timeout=500")).contains("CREATE TABLE")
+                    .doesNotContain("COPY 30000");
+        });
+    }
+
+    /** 30 MB are more than the sockets buffer. */
+    private static String load(Node node, String url) {
+        var statements = List.of("create temp table loaded (i int check (i > 1 or pg_sleep(4) is not null))",
+                "\\copy loaded from program 'seq -f %1000.0f 30000'");
+        return Exec.attempt(node.command("psql", "-X", url, "-c", statements.getFirst(), "-c", statements.getLast()))
+                .output();
+    }
+}
