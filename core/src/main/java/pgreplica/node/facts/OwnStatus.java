@@ -4,7 +4,6 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.base.Secrets;
 import pgreplica.base.Term;
-import pgreplica.cluster.Appointment;
 import pgreplica.cluster.Lineage;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.WalReport;
@@ -150,22 +149,6 @@ public final class OwnStatus {
                 ? turn.peer(founder).status().map(NodeStatus::reason).orElse("it was not heard yet")
                 : oneWay;
         return there.isEmpty() ? here : here + "; " + founder + ", which founds the cluster: " + there;
-    }
-
-    /**
-     * Whether Postgres has failed to do in time what it was asked to. A standby has to replay all that it received
-     * before its promotion ends, so it is waited for while its replay advances and no other node was appointed.
-     */
-    public static boolean isOperationOverdue(Turn turn) {
-        long patience = turn.settings.electionTimeoutMillis() * (turn.operation.isPromotion() ? 5L : 60L);
-        long asked = turn.operation.sinceMillis();
-        long since = isPromotionWanted(turn) ? Math.max(asked, turn.operation.movedMillis()) : asked;
-        return turn.now - since > patience || turn.operation.isPromotion() && turn.observed.fails();
-    }
-
-    /** Whether the promotion under way belongs to the latest appointment. */
-    public static boolean isPromotionWanted(Turn turn) {
-        return turn.cluster.latest().map(Appointment::timeline).equals(Optional.of(turn.operation.promotingTo()));
     }
 
     /** The status of this node, or the last one of another node that has been heard. */

@@ -19,8 +19,8 @@ import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
-import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.PromotionAttempt;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.facts.Texts;
@@ -36,8 +36,6 @@ import pgreplica.node.state.Turn;
 public final class LeaderView implements View {
     /** Crashes of the same primary that are less far apart count as a series (B10). */
     private static final long CRASHES_APART_MILLIS = 60_000;
-    private static final int MAX_DOUBLINGS = 5;
-    private static final int ATTEMPTS_WAL_BYTES = 1024;
 
     private final Turn turn;
 
@@ -110,20 +108,12 @@ public final class LeaderView implements View {
 
     @Override
     public boolean promoting() {
-        return isAppointedHere(turn);
+        return new PromotionAttempt(turn).isUnderWay();
     }
 
     @Override
     public boolean promotionOverdue() {
-        // A primary that stops is no primary either, and may have been appointed long ago.
-        if (turn.observed.phase() == Phase.STOPPING || !isAppointedHere(turn)) return false;
-        // A leader may have waited for minutes before it appointed itself.
-        long began = Math.max(turn.leadership.sinceMillis(), turn.leadership.appointedMillis());
-        // An election does not start the count anew, but leaves a server that was frozen a moment to finish.
-        long since = OwnStatus.isPromotionWanted(turn) ? turn.operation.movedMillis()
-                : Math.max(began, turn.operation.movedMillis());
-        boolean settled = turn.now - began > turn.settings.electionTimeoutMillis() * 5L;
-        return turn.observed.fails() || settled && turn.now - since > promotionPatience(turn);
+        return new PromotionAttempt(turn).isOverdue();
     }
 
     @Override
@@ -348,28 +338,6 @@ public final class LeaderView implements View {
         if (appointments.size() < 2) return least;
         long tenure = appointments.getLast().atMillis() - appointments.get(appointments.size() - 2).atMillis();
         return tenure > least * 60 ? least : Math.max(least, 2 * tenure);
-    }
-
-    private static boolean isAppointedHere(Turn turn) {
-        var latest = turn.cluster.latest();
-        if (latest.isEmpty() || !latest.get().node().equals(turn.self())) return false;
-        if (turn.observed.isPrimaryOrRecoveringPrimary()) return false;
-        // A promotion from a former term may still end. Another appointment would then force a restart (A10).
-        return turn.leadership.appointing() && latest.get().term().equals(turn.term())
-                || OwnStatus.isPromotionWanted(turn) && !turn.observed.fails();
-    }
-
-    /** Twice as long at each new attempt of this node, or a promotion that is slow on every node would never end. */
-    private static long promotionPatience(Turn turn) {
-        var appointments = turn.cluster.appointments();
-        int attempts = 0;
-        for (int i = appointments.size() - 2; i >= 0; i--) {
-            var earlier = appointments.get(i);
-            // An attempt that was given up late has a fork, too, but has written only its end-of-recovery record.
-            if (earlier.fork().map(turn.observed.replayed()::bytesAfter).orElse(0L) > ATTEMPTS_WAL_BYTES) break;
-            if (earlier.node().equals(turn.self())) attempts++;
-        }
-        return turn.settings.promotionPatienceMillis() << Math.min(attempts, MAX_DOUBLINGS);
     }
 
     private static Optional<String> awaited(Turn turn, SortedMap<NodeId, WalReport> reports) {

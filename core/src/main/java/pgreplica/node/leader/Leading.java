@@ -17,8 +17,8 @@ import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
-import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.PromotionAttempt;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.message.Action;
@@ -26,7 +26,6 @@ import pgreplica.node.message.PeerMessage;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.WalComparison;
 import pgreplica.node.state.Leadership;
-import pgreplica.node.state.PendingOperation;
 import pgreplica.node.state.Syncing;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Vacancy;
@@ -221,14 +220,7 @@ public final class Leading {
         return view.lossBytes() == 0 ? "no data loss detected" : "data loss: at least " + wal;
     }
 
-    /** The reservation is committed in this leader's own term before the promotion is first asked for (A3). */
     private static void promoteIfAppointed(Turn turn) {
-        var latest = turn.cluster.latest();
-        boolean mine = latest.isPresent() && latest.get().node().equals(turn.self())
-                && (latest.get().term().equals(turn.term()) || OwnStatus.isPromotionWanted(turn));
-        boolean free = turn.operation.equals(PendingOperation.NONE)
-                || turn.operation.isPromotion() && OwnStatus.isOperationOverdue(turn);
-        boolean ready = turn.observed.isStandby() && free && !turn.observed.fails();
-        if (mine && ready) OwnServer.promote(turn, latest.get().timeline());
+        if (new PromotionAttempt(turn).needsRequest()) OwnServer.promote(turn, turn.cluster.latest().get().timeline());
     }
 }

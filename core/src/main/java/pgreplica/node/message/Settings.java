@@ -48,11 +48,6 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
         return heartbeatMillis() + Division.quotient(electionTimeoutMillis, 8);
     }
 
-    /** How long a node's first promotion may make no progress. */
-    public long promotionPatienceMillis() {
-        return electionTimeoutMillis * 30L;
-    }
-
     /** How long commits wait for standbys that are gone before a leader lets them wait for fewer. */
     public long syncPatienceMillis() {
         return electionTimeoutMillis * 5L;

@@ -14,8 +14,8 @@ import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.InstanceRecord;
-import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.Observation;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.SyncReading;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Lease;
@@ -28,7 +28,7 @@ import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OwnData;
-import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.PromotionAttempt;
 import pgreplica.node.facts.UnhealthyPrimary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
@@ -153,39 +153,15 @@ public final class OwnServer {
         turn.act(new Action.NoteFloor(turn.instance.identity(), turn.observed.timeline(), position));
     }
 
-    /**
-     * Forgets an overdue restart, so that it is asked for again. A server that is stuck in its promotion while another
-     * node leads is restarted, because it could not follow that node.
-     */
+    /** An overdue restart is forgotten, so that it is asked for again. */
     private static void giveUpOverdueOperation(Turn turn) {
         if (turn.operation.isPromotion() && turn.leaderChanged()) turn.operation = turn.operation.ledSince(turn.now);
-        if (!OwnStatus.isOperationOverdue(turn) && !isAbandoned(turn)) return;
-        boolean another = turn.raft.leader().isPresent() && !turn.raft.isLeader();
-        if (turn.operation.restarting()) {
+        long waited = turn.now - turn.operation.sinceMillis();
+        if (turn.operation.restarting() && waited > turn.settings.electionTimeoutMillis() * 60L) {
             turn.operation = PendingOperation.NONE;
-        } else if (turn.operation.isPromotion() && turn.observed.isStandby() && another && !isVoteAwaited(turn)) {
+        } else if (new PromotionAttempt(turn).needsRestart()) {
             restart(turn, true, "its promotion to timeline " + turn.operation.promotingTo() + " did not end");
         }
-    }
-
-    /**
-     * Whether the restart waits: a new leader may need this node's vote, and a server that hangs takes seconds to end.
-     * A leader that has only just been heard, as after a network outage, hands over if this node has the most WAL.
-     */
-    private static boolean isVoteAwaited(Turn turn) {
-        long timeout = turn.settings.electionTimeoutMillis();
-        boolean recent = turn.now - turn.operation.sinceMillis() <= timeout * 10 && !isAbandoned(turn)
-                || turn.now - turn.operation.ledMillis() <= timeout * 3;
-        return OwnStatus.isPromotionWanted(turn) && recent;
-    }
-
-    /**
-     * Whether the promotion has hung for as long as rule 50 allows, and no other node was appointed. The restart then
-     * has to begin within five election timeouts, after which a leader that lacks commits hands back to this node.
-     */
-    private static boolean isAbandoned(Turn turn) {
-        return turn.operation.isPromotion() && OwnStatus.isPromotionWanted(turn)
-                && turn.now - turn.operation.movedMillis() > turn.settings.promotionPatienceMillis();
     }
 
     /** The founding primary's data becomes the cluster's; every other node's is cloned from it. */
