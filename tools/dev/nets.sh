@@ -398,17 +398,22 @@ need_companions() (
 # left out, and with --turn=N also those whose turn it is not.
 cluster_tests() {
     local version groups='' turn='' excluded=none failed=0 properties=() traces begun reports runs=('') tests
-    local basic=''
+    local basic='' layout=''
     for argument in "$@"; do
         case $argument in
             -D*) properties+=("$argument") ;;
             --essential) groups=essential ;;
             --basic) basic=$(basic_tests) excluded=long ;;
+            --layout=three | --layout=five | --layout=witness | --layout=priority-0)
+                layout=${argument#*=}
+                properties+=("-Dpgreplica.layout=$layout")
+                ;;
             --short) excluded=long ;;
             --turn=[0-9] | --turn=1[0-7]) excluded=long turn=${argument#*=} ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "cluster-tests does not know \"$argument\"." \
-                "It takes: [--pg VERSION] [--essential] [--basic | --short | --turn=0..17] [-Dtest=NAME]" ;;
+                "It takes: [--pg VERSION] [--essential] [--basic | --short | --turn=0..17] [-Dtest=NAME]" \
+                "[--layout=three|five|witness|priority-0]" ;;
         esac
     done
     version=$(versions_in "$@")
@@ -447,7 +452,7 @@ cluster_tests() {
     begun=$(mktemp)
     for tests in "${runs[@]}"; do
         PGREPLICA_PG=${version:-$PGREPLICA_PG} quiet_maven -pl harness,cluster-tests -Dcluster.skip=false \
-            -DexcludedGroups="$excluded" ${tests:+"-Dtest=$tests"} \
+            -DexcludedGroups="$excluded${layout:+,not-$layout}" ${tests:+"-Dtest=$tests"} \
             -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version" -DtempDir="surefire-$version"} \
             -Dpgreplica.traces="$traces" -Dsurefire.failIfNoSpecifiedTests=false "${properties[@]}" test || failed=1
     done

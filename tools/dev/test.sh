@@ -180,6 +180,18 @@ deb_of_all() {
     done
 }
 
+# All cluster tests have run on three equal nodes before.
+on_each_layout() {
+    local layout mode cuts=''
+    [ "$EUID" != 0 ] || cuts=--netns
+    for layout in three five witness priority-0; do
+        [ $layout = three ] || stage cluster-tests --essential --layout=$layout
+        for mode in off quorum; do
+            stage chaos --layout $layout --sync $mode --only machine --runs 40 $cuts
+        done
+    done
+}
+
 # Hours. Each stage is a command that can also be given alone.
 prove() {
     need_java
@@ -228,6 +240,7 @@ stages_of_prove() {
     on_others "$SUPPORTED" --essential
     stage cluster-tests --essential -Dpgreplica.production=true
     on_others 17 --essential -Dpgreplica.production=true
+    on_each_layout
     on_others 16 -Dtest=SlotExtensionTest
     on_others "$SUPPORTED" -Dtest=RetractRoundsTest
 }

@@ -28,7 +28,7 @@ public record Blueprint(String name, Path home, String version, Network network,
 
     /** {@code plain}: ordinary servers without the extension, each for itself. */
     public record Options(boolean plain, boolean checksums, boolean fsync, boolean configInside, String superuser,
-            int segmentMegabytes) {}
+            int segmentMegabytes, Layout layout) {}
 
     /** The passwords of the superuser, of the replication role, and of the role that applications use. */
     public record Passwords(String superuser, String replication, String application) {}
@@ -54,6 +54,15 @@ public record Blueprint(String name, Path home, String version, Network network,
 
     boolean needsExtension() {
         return !options.plain() || settings.getOrDefault("shared_preload_libraries", "").contains("pg_replica");
+    }
+
+    /** The settings in which the layout makes this node differ from the others. */
+    Map<String, String> ownSettings(NodeSpec node) {
+        return node.number() == nodes.size() ? options.layout().settingsOfLastNode() : Map.of();
+    }
+
+    boolean isWitness(NodeSpec node) {
+        return ownSettings(node).containsKey("pg_replica.witness");
     }
 
     /** The value of pg_replica.nodes. */
@@ -95,6 +104,7 @@ public record Blueprint(String name, Path home, String version, Network network,
         json.put("configInside", options.configInside());
         json.put("superuser", options.superuser());
         json.put("segmentMegabytes", options.segmentMegabytes());
+        json.put("layout", options.layout().toString());
         json.put("settings", settings);
         json.put("passwords", List.of(passwords.superuser(), passwords.replication(), passwords.application()));
         var encoded = new ArrayList<Object>();
@@ -110,7 +120,8 @@ public record Blueprint(String name, Path home, String version, Network network,
         Network network = subnet == 0 ? new Loopback() : new Namespaces("pgr" + subnet, subnet);
         var options = new Options((Boolean) json.get("plain"), (Boolean) json.get("checksums"),
                 (Boolean) json.get("fsync"), (Boolean) json.get("configInside"), (String) json.get("superuser"),
-                number(json.getOrDefault("segmentMegabytes", DEFAULT_SEGMENT_MEGABYTES)));
+                number(json.getOrDefault("segmentMegabytes", DEFAULT_SEGMENT_MEGABYTES)),
+                Layout.named((String) json.getOrDefault("layout", "three")));
         var settings = new LinkedHashMap<String, String>();
         Json.object(json.get("settings")).forEach((setting, value) -> settings.put(setting, (String) value));
         var secrets = (List<?>) json.get("passwords");

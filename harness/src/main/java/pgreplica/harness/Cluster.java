@@ -37,6 +37,7 @@ public final class Cluster implements AutoCloseable {
     }
 
     private final Blueprint blueprint;
+    private final List<Node> voters;
     private final List<Node> nodes;
     private final List<Writer> writers = new java.util.concurrent.CopyOnWriteArrayList<>();
     private final Map<String, LoopDisk> disks = new ConcurrentHashMap<>();
@@ -44,7 +45,8 @@ public final class Cluster implements AutoCloseable {
 
     private Cluster(Blueprint blueprint) {
         this.blueprint = blueprint;
-        this.nodes = blueprint.nodes().stream().map(spec -> new Node(blueprint, spec)).toList();
+        this.voters = blueprint.nodes().stream().map(spec -> new Node(blueprint, spec)).toList();
+        this.nodes = voters.stream().filter(node -> !blueprint.isWitness(node.spec())).toList();
     }
 
     public static ClusterBuilder of(int nodes) {
@@ -74,13 +76,28 @@ public final class Cluster implements AutoCloseable {
 
     // ---- nodes
 
+    /** All nodes, with the witness of {@link Layout#WITNESS}. */
+    public List<Node> voters() {
+        return voters;
+    }
+
+    public List<Node> otherVoters(Node node) {
+        return voters.stream().filter(other -> !other.name().equals(node.name())).toList();
+    }
+
+    /** The nodes that the layout allows to be primary. */
+    public List<Node> candidates() {
+        return nodes.stream().filter(node -> blueprint.ownSettings(node.spec()).isEmpty()).toList();
+    }
+
+    /** The nodes that have the data. */
     public List<Node> nodes() {
         return nodes;
     }
 
     public Node node(String name) {
-        return nodes.stream().filter(node -> node.name().equals(name)).findFirst()
-                .orElseThrow(() -> new HarnessException("there is no node " + name + ", only " + nodes));
+        return voters.stream().filter(node -> node.name().equals(name)).findFirst()
+                .orElseThrow(() -> new HarnessException("there is no node " + name + ", only " + voters));
     }
 
     public List<Node> others(Node node) {
@@ -93,7 +110,7 @@ public final class Cluster implements AutoCloseable {
     }
 
     synchronized void mountDisks() {
-        for (var node : nodes) disks.put(node.name(), LoopDisk.at(node.files().home()));
+        for (var node : voters) disks.put(node.name(), LoopDisk.at(node.files().home()));
     }
 
     /** Empty unless the cluster was built with {@link ClusterBuilder#ownDisks}. */
@@ -106,19 +123,21 @@ public final class Cluster implements AutoCloseable {
     }
 
     public void startAll() {
-        nodes.forEach(Node::start);
+        voters.forEach(Node::start);
     }
 
     /** Kills all nodes. They are stopped first, or the last ones would have time to elect a primary. */
     public void killAll() {
         ProcessTable.signal("STOP",
-                nodes.stream().flatMap(node -> node.processes().stream()).map(ProcessTable.Entry::pid).toList());
-        nodes.forEach(Node::kill);
+                voters.stream().flatMap(node -> node.processes().stream()).map(ProcessTable.Entry::pid).toList());
+        voters.forEach(Node::kill);
     }
 
     /** The node that new sessions can write to, if there is exactly one. */
     public Optional<Node> primary() {
         var writable = writableNodes();
+        if (!candidates().containsAll(writable))
+            throw new IllegalStateException("priority 0 takes writes: " + writable);
         return writable.size() == 1 ? Optional.of(writable.getFirst()) : Optional.empty();
     }
 
@@ -127,7 +146,7 @@ public final class Cluster implements AutoCloseable {
     }
 
     public List<NodeStatus> statuses() {
-        return nodes.parallelStream().map(Node::status).toList();
+        return voters.parallelStream().map(Node::status).toList();
     }
 
     public Node awaitPrimary() {
@@ -157,7 +176,7 @@ public final class Cluster implements AutoCloseable {
 
     /** A restart in place keeps the process id, so a node without a postmaster will not come back by itself. */
     private void requireAllUp() {
-        for (var node : nodes) {
+        for (var node : voters) {
             if (node.life() == NodeStatus.Life.DOWN) throw new HarnessException(node + " has ended\n" + describe());
         }
     }
@@ -196,7 +215,7 @@ public final class Cluster implements AutoCloseable {
      * last time.
      */
     public long isolate(Node node) {
-        for (var other : others(node)) {
+        for (var other : otherVoters(node)) {
             cut(node, other);
             cut(other, node);
         }
@@ -226,7 +245,7 @@ public final class Cluster implements AutoCloseable {
 
     private long cutPort(Node node, ToIntFunction<NodeSpec> port) {
         long instant = System.nanoTime();
-        for (var other : others(node)) {
+        for (var other : otherVoters(node)) {
             // In namespaces both nodes have the same port.
             for (int number : new TreeSet<>(List.of(port.applyAsInt(node.spec()), port.applyAsInt(other.spec())))) {
                 blueprint.network().cutPort(node.spec().number(), other.spec().number(), number);
@@ -237,7 +256,7 @@ public final class Cluster implements AutoCloseable {
     }
 
     public void heal() {
-        blueprint.network().heal(nodes.size());
+        blueprint.network().heal(voters.size());
     }
 
     // ---- clients
@@ -265,7 +284,7 @@ public final class Cluster implements AutoCloseable {
     // ---- for people
 
     public String describe() {
-        return nodes.parallelStream().map(Node::describe).collect(Collectors.joining("\n"));
+        return voters.parallelStream().map(Node::describe).collect(Collectors.joining("\n"));
     }
 
     /** A JVM that is told to end closes as well, perhaps at the same moment: one does it all, the other waits. */
@@ -276,7 +295,7 @@ public final class Cluster implements AutoCloseable {
         // A test that has timed out is interrupted, which would end the first wait here and leave servers running.
         Thread.interrupted();
         writers.forEach(Writer::close);
-        for (var node : nodes) {
+        for (var node : voters) {
             node.kill();
             SharedMemory.remove(node.files().sharedMemory());
         }
@@ -294,7 +313,7 @@ public final class Cluster implements AutoCloseable {
         var kept = System.getProperty("pgreplica.traces");
         if (kept == null) return;
         try {
-            for (var node : nodes) {
+            for (var node : voters) {
                 for (var end : List.of("", ".1", ".2", ".3")) {
                     var trace = Path.of(node.files().trace() + end);
                     if (!Files.isReadable(trace)) continue;
@@ -314,7 +333,7 @@ public final class Cluster implements AutoCloseable {
         if (kept == null) return;
         try {
             var directory = Files.createDirectories(Path.of(kept, blueprint.name()));
-            for (var node : nodes) {
+            for (var node : voters) {
                 for (var file : List.of(node.files().log(), node.files().config())) {
                     if (!Files.isReadable(file)) continue;
                     Files.copy(file, directory.resolve(node.name() + "." + file.getFileName()),

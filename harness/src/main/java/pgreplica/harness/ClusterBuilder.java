@@ -27,7 +27,8 @@ public final class ClusterBuilder {
     private static final int SERVER_PORT_IN_NAMESPACE = 5432;
     private static final int RAFT_PORT_IN_NAMESPACE = 5433;
 
-    private final int count;
+    private int count;
+    private Layout layout = Layout.THREE;
     private final Map<String, String> settings = new LinkedHashMap<>();
     private String name = "pgr" + HexFormat.of().toHexDigits(new SecureRandom().nextInt());
     private Path home;
@@ -75,6 +76,12 @@ public final class ClusterBuilder {
     /** Servers without the extension, each for itself. */
     public ClusterBuilder plain() {
         plain = true;
+        return this;
+    }
+
+    /** Makes the last node a witness, or gives it priority 0. The number of nodes stays. */
+    public ClusterBuilder layout(Layout chosen) {
+        layout = chosen;
         return this;
     }
 
@@ -177,7 +184,7 @@ public final class ClusterBuilder {
         var place = home != null ? home : Homes.ofName(name);
         makeHome(place);
         Network network = namespaces ? Namespaces.choose(place) : new Loopback();
-        var options = new Blueprint.Options(plain, checksums, fsync, configInside, superuser, segmentMegabytes);
+        var options = new Blueprint.Options(plain, checksums, fsync, configInside, superuser, segmentMegabytes, layout);
         var blueprint = new Blueprint(name, place, version, network, options, settings, PASSWORDS,
                 nodes(network, place));
         blueprint.write();
@@ -193,7 +200,7 @@ public final class ClusterBuilder {
             CompletableFuture.allOf(blueprint.nodes().stream()
                     .map(node -> CompletableFuture.runAsync(() -> {
                         var setup = new NodeSetup(blueprint, node).create(secret);
-                        if (node.number() <= copies) setup.withFoundersData(identifier);
+                        if (node.number() <= copies && !blueprint.isWitness(node)) setup.withFoundersData(identifier);
                         else setup.withFreshData();
                     }))
                     .toArray(CompletableFuture[]::new)).join();
@@ -207,8 +214,15 @@ public final class ClusterBuilder {
         }
     }
 
-    /** A running cluster: every node is up, one is the primary, the others stream from it. */
+    /**
+     * A running cluster: every node is up, one is the primary, the others stream from it. With -Dpgreplica.layout=NAME,
+     * that layout takes the place of three equal nodes.
+     */
     public Cluster start() {
+        if (count == 3 && layout == Layout.THREE && !plain) {
+            layout = Layout.named(System.getProperty("pgreplica.layout", "three"));
+            count = layout.nodes();
+        }
         boolean production = ProductionSetup.IS_WANTED && !plain;
         if (production)
             ProductionSetup.settings(home != null ? home : Homes.ofName(name), count).forEach(settings::putIfAbsent);

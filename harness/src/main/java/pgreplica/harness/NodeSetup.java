@@ -86,6 +86,7 @@ final class NodeSetup {
         settings.put("fsync", blueprint.options().fsync() ? "on" : "off");
         if (!blueprint.options().plain()) addExtension(settings);
         settings.putAll(blueprint.settings());
+        settings.putAll(blueprint.ownSettings(node));
         return settings;
     }
 

@@ -65,6 +65,8 @@ class CrashInPromotionTest {
     @Guards({P7, P11})
     @Tag("essential")
     @Tag("turn")
+    @Tag("not-witness")
+    @Tag("not-priority-0")
     void aNodeWithOnlyTheFirstRecordOfItsTimelineIsRewound() throws IOException {
         var target = cluster.others(cluster.awaitPrimary()).getFirst();
         assertThat(crashes(target, "--inject=fdatasync:signal=STOP")).isTrue();
@@ -129,7 +131,7 @@ class CrashInPromotionTest {
         }
         var marks = cluster.nodes().stream().map(Node::logMark).toList();
         if (returnsFirst) target.start().awaitAccepting(Cluster.PRIMARY_LIMIT);
-        cluster.others(target).forEach(Node::start);
+        cluster.otherVoters(target).forEach(Node::start);
         cluster.awaitPrimary().sql("select pg_logical_emit_message(true, '', '')");
         if (!returnsFirst) target.start();
         var primary = cluster.awaitWhole().awaitPrimary();

@@ -126,7 +126,7 @@ class FencedFunctionsTest {
             Await.condition("a statement waits", LIMIT,
                     () -> !primary.sql("select from pg_locks where not granted").values().isEmpty(), primary::describe);
             long mark = primary.logMark();
-            cluster.others(primary).forEach(Node::kill);
+            cluster.otherVoters(primary).forEach(Node::kill);
             primary.awaitLog("writes are refused here", mark, LIMIT);
             holder.query("select pg_advisory_unlock(1)", LIMIT);
             for (var refusal : List.of(number.join(), refusal(pooled, "notify news")))

@@ -37,6 +37,7 @@ class FailoverSlotsTest {
 
     @Test
     @Guards({P3, P11})
+    @Tag("not-witness")
     void aSubscriberHasAllThatThePrimaryHasAfterEachFailover() {
         try (var cluster = publisher("quorum").start(); var subscriber = Cluster.of(1).plain().start()) {
             var replica = subscribe(subscriber, cluster);
@@ -127,6 +128,7 @@ class FailoverSlotsTest {
     /** As in an update of the packages of one server after the other, while the slot's reader is stopped. */
     @Test
     @Guards(P11)
+    @Tag("not-witness")
     void aSlotWhoseReaderRestsComesBackToAFormerPrimary() {
         try (var cluster = publisher("quorum").start()) {
             var first = cluster.awaitWhole().awaitPrimary();
@@ -194,6 +196,8 @@ class FailoverSlotsTest {
     @Test
     @Guards(P11)
     @Tag("turn")
+    @Tag("not-witness")
+    @Tag("not-priority-0")
     void aStopHandsOverToTheStandbyThatHasTheSlot() {
         try (var cluster = publisher("off").start()) {
             var first = cluster.awaitWhole().awaitPrimary();
@@ -221,6 +225,7 @@ class FailoverSlotsTest {
     /** A process that waits for the frozen primary's answer neither holds up the promotion nor stays. */
     @Test
     @Guards(P11)
+    @Tag("not-witness")
     void aFrozenPrimaryHoldsUpNobody() {
         try (var cluster = publisher("quorum").start(); var subscriber = Cluster.of(1).plain().start()) {
             var replica = subscribe(subscriber, cluster);

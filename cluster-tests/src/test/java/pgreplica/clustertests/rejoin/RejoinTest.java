@@ -49,6 +49,8 @@ class RejoinTest {
     @Guards({P4, P7, P10, P11})
     @Tag("essential")
     @Tag("turn")
+    @Tag("not-witness")
+    @Tag("not-priority-0")
     void aDivergedPrimaryIsRewound() throws IOException {
         try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var former = cluster.awaitPrimary();

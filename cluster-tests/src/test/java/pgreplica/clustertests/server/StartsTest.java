@@ -364,7 +364,7 @@ public class StartsTest {
             primary.sql("create tablespace fast location '/proc/self/cwd/fast'");
             Await.condition("members() names the directory", LIMIT,
                     () -> primary.sql("select count(*) from pg_replica.members() "
-                            + "where reason like '%/proc/self/cwd/fast%'").single().equals("2"),
+                            + "where reason like '%/proc/self/cwd/fast%'").single().equals("" + standbys.size()),
                     cluster::describe);
             for (var standby : standbys) assertThat(problems(standby)).contains("replay: ", "/proc/self/cwd/fast");
             writer.awaitRows(500);

@@ -46,7 +46,8 @@ public class SharedSettingsTest {
             var primary = cluster.awaitPrimary();
             var third = cluster.others(primary).getLast();
             var blocks = Recipe.blocksIn("shared-settings.md", "Change settings on all nodes");
-            assertThat(ask(primary, blocks.get(0).getFirst())).hasSize(3).allMatch(it -> it.endsWith(": in effect"));
+            assertThat(ask(primary, blocks.get(0).getFirst())).filteredOn(it -> !it.endsWith("it is a witness"))
+                    .hasSize(cluster.nodes().size()).allMatch(it -> it.endsWith(": in effect"));
             awaitValue(cluster.nodes(), "work_mem", "64MB");
             assertThatThrownBy(() -> third.sql("alter system set work_mem = '1MB'")).hasMessageContaining("is shared");
 
@@ -73,9 +74,11 @@ public class SharedSettingsTest {
             cluster.awaitWhole();
             awaitValue(cluster.nodes(), "checkpoint_timeout", "17min");
 
-            assertThat(set(primary, "shared_buffers", "24MB")).hasSize(3).allMatch(it -> it.contains("waits for"));
+            assertThat(set(primary, "shared_buffers", "24MB")).filteredOn(it -> !it.endsWith("it is a witness"))
+                    .hasSize(cluster.nodes().size()).allMatch(it -> it.contains("waits for"));
             assertThat(primary.sql("select pg_replica.restart(dry_run => true)").single())
-                    .contains("restart one after the other", "hands over");
+                    .contains(cluster.nodes().size() > 2 ? "restart one after the other" : third + " restarts",
+                            "hands over");
 
             // The files keep what a dropped extension has put there.
             primary.sql("drop extension pg_replica; create extension pg_replica");

@@ -19,6 +19,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.LoopDisk;
 
@@ -36,7 +37,13 @@ public final class Chaos implements AutoCloseable {
      * @param inOrder  these kinds take turns, instead of being drawn
      */
     public record Options(int nodes, String syncMode, int runs, Duration patience, long seed, boolean namespaces,
-            String version, Path keep, List<String> only, boolean inOrder) {}
+            String version, Path keep, List<String> only, boolean inOrder, Layout layout) {
+        /** With equal nodes. */
+        public Options(int nodes, String syncMode, int runs, Duration patience, long seed, boolean namespaces,
+                String version, Path keep, List<String> only, boolean inOrder) {
+            this(nodes, syncMode, runs, patience, seed, namespaces, version, keep, only, inOrder, Layout.THREE);
+        }
+    }
 
     private final Options options;
     private final Cluster cluster;
@@ -54,7 +61,8 @@ public final class Chaos implements AutoCloseable {
         this.history = History.to(options.keep().resolve("history"));
         this.report = new ChaosReport(options);
         this.random = new Random(options.seed());
-        var builder = Cluster.of(options.nodes()).version(options.version()).syncMode(options.syncMode())
+        var builder = Cluster.of(options.nodes()).layout(options.layout()).version(options.version())
+                .syncMode(options.syncMode())
                 .set("max_prepared_transactions", "64").set("max_connections", "200")
                 .ownDisks(Fault.wantsPowerLoss(options.only()) && LoopDisk.isAvailable());
         this.cluster = (options.namespaces() ? builder.namespaces() : builder).start();
@@ -135,12 +143,21 @@ public final class Chaos implements AutoCloseable {
         var now = cluster.awaitPrimary();
         var appends = history.judged().appends();
         var since = appends.subList(from, appends.size());
+        requireCandidates(since);
         var missing = missing(now, since);
         double silence = silenceAfter(struck, since);
         report.ran(run, fault, primary, now, silence, (whole - healed) / 1e6, missing.size());
         if ((!mayLose() || fault.kind().isOrderly()) && !missing.isEmpty())
             throw new HarnessException("lost after " + fault + ": " + missing);
         return appends.size();
+    }
+
+    private void requireCandidates(List<Append> appends) {
+        var candidates = cluster.candidates().stream().map(Node::name).toList();
+        for (var append : appends) {
+            if (append.wasAcknowledged() && !candidates.contains(append.node()))
+                throw new HarnessException("acknowledged by a node with priority 0: " + append);
+        }
     }
 
     private void awaitAppendAfter(long nanos) {
@@ -208,7 +225,7 @@ public final class Chaos implements AutoCloseable {
     }
 
     private void keepLogs() throws IOException {
-        for (var node : cluster.nodes()) Files.writeString(options.keep().resolve(node.name() + ".log"), node.log());
+        for (var node : cluster.voters()) Files.writeString(options.keep().resolve(node.name() + ".log"), node.log());
     }
 
     /** Checks once more what an earlier run in quorum mode left in a directory. */

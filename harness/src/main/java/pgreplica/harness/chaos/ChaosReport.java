@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 
 import pgreplica.checker.Verdict;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.bench.Report;
 import pgreplica.harness.bench.Statistics;
@@ -25,6 +26,7 @@ public final class ChaosReport {
         this.options = options;
         this.report = new Report("chaos", options.version());
         report.condition("nodes", options.nodes());
+        if (options.layout() != Layout.THREE) report.condition("layout", options.layout().toString());
         report.condition("sync_mode", options.syncMode());
         report.condition("seed", options.seed());
         report.condition("network", options.namespaces() ? "namespaces" : "loopback");
@@ -84,6 +86,7 @@ public final class ChaosReport {
         return "./dev chaos --nodes " + options.nodes() + " --sync " + options.syncMode() + " --runs " + options.runs()
                 + " --seed " + options.seed() + (options.namespaces() ? " --netns" : "")
                 + (options.only().isEmpty() ? "" : " --only " + String.join(",", options.only()))
+                + (options.layout() == Layout.THREE ? "" : " --layout " + options.layout())
                 + (options.inOrder() ? " --in-order" : "");
     }
 

@@ -118,10 +118,11 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
         }
         // Every number is drawn in every case, so that the same seed tells the same story a little longer.
         var kind = kinds.get(random.nextInt(kinds.size()));
-        var standbys = cluster.others(primary);
+        // The operator finds out what to repair by SQL, and the witness here does not have the functions.
+        var standbys = kind.isMistake() ? cluster.others(primary) : cluster.otherVoters(primary);
         var standby = standbys.get(random.nextInt(standbys.size()));
         boolean strikesPrimary = random.nextInt(4) > 0 || kind.isAboutThePrimary();
-        boolean spreads = random.nextInt(3) == 0 && kind.maySpread() && cluster.nodes().size() >= 5;
+        boolean spreads = random.nextInt(3) == 0 && kind.maySpread() && cluster.voters().size() >= 5;
         long lasts = random.nextLong(200, 3500) / (kind.isMistake() ? 4 : 1);
         if (!strikesPrimary) return new Fault(kind, List.of(standby), lasts);
         return new Fault(kind, spreads ? List.of(primary, standby) : List.of(primary), lasts);
@@ -202,8 +203,8 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
             }
             case CUT_ALL -> cluster.isolateCompletely(victim);
             case CUT_FROM_NODES -> cluster.isolate(victim);
-            case CUT_OUTGOING -> cluster.others(victim).forEach(other -> cluster.cut(victim, other));
-            case CUT_INCOMING -> cluster.others(victim).forEach(other -> cluster.cut(other, victim));
+            case CUT_OUTGOING -> cluster.otherVoters(victim).forEach(other -> cluster.cut(victim, other));
+            case CUT_INCOMING -> cluster.otherVoters(victim).forEach(other -> cluster.cut(other, victim));
             case CUT_DATA -> cluster.cutData(victim);
             case CUT_CONTROL -> cluster.cutControl(victim);
             case EDIT_AND_RELOAD -> operator.editAndReload(victim);
@@ -219,7 +220,7 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
     }
 
     private static void inAnyOrder(Cluster cluster, Random random, Consumer<Node> act) {
-        var nodes = new ArrayList<>(cluster.nodes());
+        var nodes = new ArrayList<>(cluster.voters());
         Collections.shuffle(nodes, random);
         for (var node : nodes) {
             act.accept(node);
@@ -296,8 +297,8 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
     /** Everything is put right: packets arrive, processes run, servers that ended are started. */
     static void heal(Cluster cluster) {
         cluster.heal();
-        cluster.nodes().forEach(Node::thaw);
-        for (var node : cluster.nodes()) {
+        cluster.voters().forEach(Node::thaw);
+        for (var node : cluster.voters()) {
             if (node.life() == NodeStatus.Life.RUNNING) continue;
             node.kill();
             node.start();

@@ -163,7 +163,7 @@ final class Operator {
         leftTraces = true;
         // Without this the removal of one of three is refused in quorum mode.
         for (var each : cluster.nodes()) {
-            edit(each, Edits.added(each, "pg_replica.sync_standbys = " + (cluster.nodes().size() - 1) / 2));
+            edit(each, Edits.added(each, "pg_replica.sync_standbys = " + (cluster.voters().size() - 1) / 2));
             reload(each);
         }
         var other = anyOf(cluster.others(node));
@@ -309,11 +309,15 @@ final class Operator {
     }
 
     private boolean isSound() {
+        var barred = cluster.voters().stream().filter(node -> !cluster.candidates().contains(node)).map(Node::name)
+                .toList();
         var sound = "select count(*) from pg_replica.members(), (select paused from pg_replica.status()) own "
-                + "where voter and not paused and (state = 'primary' or can_take_over)";
+                + "where voter and not paused and (state = 'primary' or can_take_over"
+                + " or node = any('{" + String.join(",", barred) + "}') and (state = 'witness' or state = 'streaming'"
+                + " and current_setting('synchronous_standby_names') ~ ('^$|' || node || '_i')))";
         try {
             return cluster.isWhole() && cluster.primary().stream()
-                    .anyMatch(primary -> Integer.parseInt(primary.sql(sound).single()) == cluster.nodes().size());
+                    .anyMatch(primary -> Integer.parseInt(primary.sql(sound).single()) == cluster.voters().size());
         } catch (HarnessException notNow) {
             return false;
         }

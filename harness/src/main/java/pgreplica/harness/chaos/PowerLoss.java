@@ -18,7 +18,7 @@ final class PowerLoss {
 
     static void ofAll(Cluster cluster) {
         cluster.killAll();
-        cluster.nodes().parallelStream().forEach(node -> boot(cluster, node));
+        cluster.voters().parallelStream().forEach(node -> boot(cluster, node));
     }
 
     private static void boot(Cluster cluster, Node node) {

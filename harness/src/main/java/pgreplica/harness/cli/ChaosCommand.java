@@ -9,14 +9,19 @@ import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
+import pgreplica.harness.Layout;
 import pgreplica.harness.chaos.Chaos;
 
 /** Random faults on a real cluster, and an independent judgement of what its clients were told. */
 @Command(name = "chaos", mixinStandardHelpOptions = true,
         description = "Random faults under load; then checks every answer that clients got.")
 public final class ChaosCommand implements Callable<Integer> {
-    @Option(names = "--nodes", paramLabel = "N", defaultValue = "3", description = "how many (default 3)")
-    private int nodes;
+    @Option(names = "--nodes", paramLabel = "N", description = "how many (default: those of the layout)")
+    private Integer nodes;
+
+    @Option(names = "--layout", paramLabel = "NAME", defaultValue = "three",
+            description = "three (default), five, witness (the last node is one) or priority-0 (the last node has it)")
+    private String layout;
 
     @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
             description = "off, quorum or quorum_available")
@@ -63,8 +68,10 @@ public final class ChaosCommand implements Callable<Integer> {
             return verdict.holds() ? 0 : 1;
         }
         long chosen = seed != null ? seed : System.currentTimeMillis();
-        var done = Chaos.run(new Chaos.Options(nodes, syncMode, runs, Duration.ofMinutes(minutes), chosen, namespaces,
-                version, keep, only, inOrder && !only.isEmpty()));
+        var site = Layout.named(layout);
+        var done = Chaos.run(new Chaos.Options(nodes != null ? nodes : site.nodes(), syncMode, runs,
+                Duration.ofMinutes(minutes), chosen, namespaces,
+                version, keep, only, inOrder && !only.isEmpty(), site));
         var report = done.report();
         report.print();
         if (json != null) report.write(json);
