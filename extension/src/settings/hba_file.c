@@ -33,6 +33,11 @@
 	" AND bool_or(database && '{all," PGR_DATABASE "}')"                                                   \
 	" AND bool_and((to_jsonb(r) ->> 'file_name' = current_setting('hba_file')) IS NOT FALSE)"
 
+/* " 2 7 " */
+#define LINES_OF_NODES                                                                                \
+	"SELECT ' ' || string_agg(line_number || ' ', '') FROM pg_hba_file_rules WHERE type LIKE 'host%'" \
+	" AND $1 = ANY (user_name) AND EXISTS (" LAST_LINE_OF_NODES ")"
+
 /* Whether the database and the user of one of the rules $1 can be those of a node.  %s is the replication user. */
 #define MAY_MATCH_NODES                                                                                       \
 	"SELECT 'yes' FROM regexp_matches($1, '(?n)^[ \t]*host[a-z]*[ \t]+([^ \t]+)[ \t]*([^ \t]*)', 'g') field"  \
@@ -177,7 +182,8 @@ has_empty_block(const char *text)
 
 /*
  * Removes the empty block, and the lines "moved" that have its rules.  The new block takes the place of the first of
- * them, so that no other rule comes to win over a shared one; but it must not win over the rules for the nodes.
+ * them, so that no other rule comes to win over a shared one.  If it could lock out the nodes, their rules move up
+ * before it.  Where no rules name their user, any rule may be theirs.
  */
 static char *
 with_block_restored(const char *text, char *moved, const char *block)
@@ -185,30 +191,26 @@ with_block_restored(const char *text, char *moved, const char *block)
 	const char *begin = strstr(text, BLOCK_BEGIN);
 	const char *end = begin + Max(strlen(pgr_hba_block(text)), pgr_hba_line_length(begin));
 	long next_moved = strtol(moved, &moved, 10);
-	long first_moved = next_moved;
+	long first_moved = next_moved != 0 ? next_moved : count_newlines(text, place_of_new_block(text)) + 1;
 	bool follows_nodes =
-		first_moved == 0 ||
 		pgr_session_value(psprintf(MAY_MATCH_NODES, quote_literal_cstr(pgr_replication_user)), block) != NULL;
-	const char *earliest = follows_nodes ? place_of_new_block(text) : text;
-	StringInfoData result;
+	const char *of_nodes = follows_nodes ? pgr_session_value(LINES_OF_NODES, pgr_replication_user) : "";
+	StringInfoData before, after;
 	int number = 1;
 
-	initStringInfo(&result);
+	initStringInfo(&before);
+	initStringInfo(&after);
 	for (const char *line = text, *next; *line != '\0'; number += count_newlines(line, next), line = next)
 	{
+		bool is_before = number < first_moved || of_nodes == NULL || strstr(of_nodes, psprintf(" %d ", number)) != NULL;
+
 		next = line + pgr_hba_line_length(line);
-		if (number >= first_moved && line >= earliest)
-		{
-			appendStringInfoString(&result, block);
-			block = "";
-		}
 		if (number == next_moved)
 			next_moved = strtol(moved, &moved, 10);
 		else if ((next <= begin || line >= end) && !is_end_mark(line))
-			appendBinaryStringInfo(&result, line, next - line);
+			appendBinaryStringInfo(is_before ? &before : &after, line, next - line);
 	}
-	appendStringInfoString(&result, block);
-	return result.data;
+	return psprintf("%s%s%s", before.data, block, after.data);
 }
 
 char *

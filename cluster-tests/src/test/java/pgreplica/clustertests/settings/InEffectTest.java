@@ -68,7 +68,7 @@ class InEffectTest {
 
     @Test
     @Guards({P11, P12})
-    void movedRulesKeepTheirPlaceUnlessTheyCanLockOutTheNodes() throws IOException, SqlFailure {
+    void movedRulesKeepTheirPlaceAndCannotLockOutTheNodes() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(1).start()) {
             var node = cluster.awaitPrimary();
             Files.write(node.files().hba(),
@@ -79,7 +79,12 @@ class InEffectTest {
             assertThat(users(node)).containsExactly("kept", "own", "replicator", "postgres");
             rewrite(node, Stream::sorted);
             set(node, HBA, "host all all 192.0.2.0/24 reject");
-            assertThat(users(node)).containsExactly("own", "replicator", "all", "postgres");
+            assertThat(users(node)).containsExactly("replicator", "all", "own", "postgres");
+
+            // Ansible sorts the nodes' rule last. The shared "reject" must stay ahead of a wider rule that admits.
+            rewrite(node, lines -> Stream.concat(lines, Stream.of("host all wide 192.0.0.0/16 md5")).sorted());
+            node.sql("select pg_replica.apply_setting('')");
+            assertThat(users(node)).containsExactly("replicator", "all", "own", "wide", "postgres");
         }
     }
 
