@@ -215,7 +215,7 @@ start_scratch() {
         -c data_directory='$WORK/scratch' -c external_pid_file='$WORK/pid' -c cluster_name=$SERVING \
         -c shared_preload_libraries='$LIBRARIES' -c listen_addresses= -k '$WORK' -p $PGPORT -c shared_buffers=32MB \
         -c huge_pages=off -c fsync=off -c archive_mode=off -c synchronous_standby_names= -c logging_collector=off \
-        -c log_destination=stderr -c default_transaction_read_only=off -c default_tablespace= $1" 9>&- ||
+        -c log_destination=stderr -c default_tablespace= $1" 9>&- ||
         refuse "PostgreSQL $NEW does not start with these settings: $(tail -n 5 scratch.log)"
 }
 
@@ -224,7 +224,8 @@ start_scratch() {
 # version and its objects.
 rehearse() {
     local status=0 available missing
-    "$NEW_BIN/initdb" --no-sync --auth=trust -U "$PGUSER" "$(segment_size)" -D scratch >/dev/null
+    "$NEW_BIN/initdb" --no-sync --auth=trust -U "$PGUSER" "$(segment_size)" --locale=C \
+        --encoding="$(ask 'show server_encoding')" -D scratch >/dev/null
     put_mark "$WORK/scratch"
     cp "$NEW_DATA/postgresql.auto.conf" scratch
     # The node's pg_hba.conf has to load, but may ask for a password that this server does not have.
@@ -233,11 +234,12 @@ rehearse() {
     start_scratch "-b -c hba_file='$WORK/scratch/pg_hba.conf' -c allow_system_table_mods=on \
         -c max_logical_replication_workers=0 -c max_slot_wal_keep_size=-1"
     available=$(sql -h "$WORK" -c 'select name from pg_available_extensions')
+    : >schema.log
     # A database that was once named postgres or template1 has an OID that is in use here.
-    "$NEW_BIN/pg_dumpall" -w --binary-upgrade --schema-only --no-tablespaces --no-role-passwords 2>schema.log |
+    "$NEW_BIN/pg_dumpall" -w --binary-upgrade --schema-only --no-tablespaces --no-role-passwords 2>>schema.log |
         sed -e '/^CREATE UNLOGGED TABLE /w emptied' -e '/^CREATE DATABASE /s/ OID = [0-9]* / /' \
             -e '/^SELECT pg_catalog.binary_upgrade_create_empty_extension(/w extensions' 2>/dev/null |
-        sql -h "$WORK" >/dev/null 2>>schema.log || status=$?
+        PGOPTIONS='-c default_transaction_read_only=off' sql -h "$WORK" >/dev/null 2>>schema.log || status=$?
     "$NEW_BIN/pg_ctl" -s -D scratch -m immediate stop
     remove "$WORK/scratch"
     # Minor releases have added this option to each new column, in all major versions at the same time.
