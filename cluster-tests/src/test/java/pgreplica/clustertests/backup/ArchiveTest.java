@@ -193,7 +193,7 @@ class ArchiveTest {
             Files.writeString(Path.of(second.sql("show hba_file").single()), "host replication all all reject\n"
                     + Files.readString(Path.of(second.sql("show hba_file").single())));
             second.sql("select pg_reload_conf()");
-            second.sql("select pg_replica.switchover('" + second + "')");
+            second.sql("select pg_replica.switchover('" + second + "', allow_loss => true)");
             var name = "%08X.history".formatted(Checks.awaitStatus(second).server().orElseThrow().timeline());
             var real = Files.readString(second.files().data().resolve("pg_wal").resolve(name));
             Await.condition("its history is archived", Quorums.LIMIT, () -> Files.exists(archive.resolve(name)),
@@ -220,7 +220,7 @@ class ArchiveTest {
             var rules = Path.of(second.sql("show hba_file").single());
             Files.writeString(rules, "host replication all all reject\n" + Files.readString(rules));
             second.sql("select pg_reload_conf()");
-            second.sql("select pg_replica.switchover('" + second + "')");
+            second.sql("select pg_replica.switchover('" + second + "', allow_loss => true)");
             awaitArchiver(second, "last_archived_wal ~ 'partial'");
             second.kill();
             var third = cluster.awaitPrimaryOtherThan(second);
