@@ -203,7 +203,7 @@ fetch_managers() {
     say "fetching Patroni, etcd and repmgr for a test"
     mkdir -p "$into.new/partial" && update_package_lists &&
         apt-get install -qq -y --no-install-recommends --download-only -o Dir::Cache::archives="$into.new" \
-            patroni etcd-server "postgresql-$OWN-repmgr" >&2 &&
+            patroni etcd-server haproxy "postgresql-$OWN-repmgr" >&2 &&
         mv "$into.new" "$into"
 }
 

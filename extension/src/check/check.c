@@ -346,6 +346,7 @@ pgr_check_report_all(PgrReport *to)
 		pgr_report_load(to);
 		pgr_report_limits(to);
 		pgr_report_cpu(to);
+		pgr_report_start_conf(to);
 		report_judgement(to, "replication password", pgr_role_password_is_well,
 						 "Reload this server: then it gives the role its password, or the server log says why not.");
 	}

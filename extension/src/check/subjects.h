@@ -17,6 +17,10 @@ extern void pgr_report_limits(PgrReport *to);
 /* check/check_cpu.c: a CPU limit that has throttled this server. */
 extern void pgr_report_cpu(PgrReport *to);
 
+/* check/start_conf.c: a server that Debian does not start at boot, and root's command for that; NULL if it starts. */
+extern void pgr_report_start_conf(PgrReport *to);
+extern char *pgr_start_conf_fix(void);
+
 /* check/connections.c: whether the other nodes would let this one in. */
 extern void pgr_report_connections(PgrReport *to);
 

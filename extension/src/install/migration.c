@@ -33,7 +33,7 @@
 static const char *const notes[][2] = {
 	{"SELECT DISTINCT application_name FROM pg_catalog.pg_stat_activity"
 	 " WHERE application_name ~ '^(Patroni|repmgr|pgautofailover)'",
-	 "Another failover manager is connected. Stop it on all servers first"},
+	 "Another failover manager is connected. Pause it now, and disable and stop it on each server before the restart"},
 	{SETTINGS "$1 <> 'off' AND name = 'synchronous_commit' AND setting IN ('off', 'local', 'remote_write')"
 			  " AND sourcefile IS NOT NULL UNION ALL SELECT coalesce('role ' || rolname, 'database ' || datname,"
 			  " 'all roles') FROM pg_catalog.pg_db_role_setting LEFT JOIN pg_catalog.pg_roles r ON r.oid = setrole"

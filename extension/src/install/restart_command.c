@@ -10,6 +10,7 @@
 #include "utils/guc.h"
 
 #include "base/files.h"
+#include "check/subjects.h"
 #include "install/installation.h"
 
 #define SERVICE ".service"
@@ -60,10 +61,12 @@ pgr_restart_command(void)
 		return psprintf("as root:\n\n    systemctl restart %s", service);
 	if (sscanf(ConfigFileName, "/etc/postgresql/%7[0-9]/%63[^/]/%n", version, cluster, &end) == 2 && end > 0)
 	{
+		const char *at_boot = pgr_start_conf_fix();
+
 		/* root's "restart" goes to systemd there, which would start a second server beside one that it does not know */
 		if (pgr_file_exists("/run/systemd/system"))
-			return psprintf("as root:\n\n    pg_ctlcluster %s %s stop && systemctl start postgresql@%s-%s", version,
-							cluster, version, cluster);
+			return psprintf("as root:\n\n    %spg_ctlcluster %s %s stop && systemctl start postgresql@%s-%s",
+							at_boot != NULL ? psprintf("%s && ", at_boot) : "", version, cluster, version, cluster);
 		return psprintf("as root:\n\n    pg_ctlcluster %s %s restart", version, cluster);
 	}
 	return psprintf("as the server's user:\n\n    %.*s/pg_ctl restart -D '%s'",

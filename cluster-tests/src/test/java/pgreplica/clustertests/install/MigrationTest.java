@@ -8,6 +8,7 @@ import static pgreplica.clustertests.support.Guarantee.P7;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
+import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -122,8 +123,10 @@ class MigrationTest extends OnMachines {
         awaitSubscriber();
 
         var page = Recipe.blocksIn("migration.md", "From Patroni");
+        var proxied = new BehindHaproxy(this, writer);
+        proxied.awaitServed();
+        int failures = proxied.failures().size();
         asRoot(db1, page.get(0).getFirst());
-        for (var machine : machines) page.get(1).forEach(line -> asRoot(machine, line));
         assertThat(ask(db1, "select count(*) from pg_stat_replication where application_name ~ '^db'"))
                 .as("the servers go on").isEqualTo("2");
         for (var machine : machines.subList(0, 2))
@@ -132,11 +135,19 @@ class MigrationTest extends OnMachines {
         SlotExtension.build(version, home.resolve("shared/slots"));
         for (var machine : machines) {
             asRoot(machine, "cp /shared/slots/pg_failover_slots.so /usr/lib/postgresql/15/lib");
-            append(machine, "postgresql.conf", SlotExtension.settings().stream()
+            append(machine, "postgresql.base.conf", page.get(1));
+            append(machine, "postgresql.base.conf", SlotExtension.settings().stream()
                     .map(line -> line.replace("=replicator", "=node_replicator")).toList());
         }
-        append(machines.getLast(), "postgresql.conf", page.get(3));
-        adopt(page.get(2), "db2", "db3");
+        append(machines.getLast(), "postgresql.base.conf", List.of("pg_replica.priority = 0"));
+        assertThat(foundAndJoin()).contains(filledIn("echo auto > /etc/postgresql/15/main/start.conf"));
+        proxied.awaitServed();
+        assertThat(proxied.failures()).as("until the restarts, however long that is").hasSize(failures);
+        withSsh(String.join("\n", page.get(2)));
+        proxied.awaitServed();
+        proxied.stop();
+        finishAdoption("db2", "db3");
+        startsAtBoot(machines.get(1));
         aRestartBySystemdHandsOver(writer);
         awaitSubscriber();
         assertThat(asRoot(db1, "cat /var/log/postgresql/*")).as("nofailover").contains("following db2")
@@ -230,14 +241,31 @@ class MigrationTest extends OnMachines {
 
     /** The way that is common to all. */
     private void adopt(List<String> restart, String... slots) throws IOException {
-        var page = Recipe.blocksIn("migration.md", "From plain streaming replication").stream().map(List::getFirst)
+        foundAndJoin();
+        for (var machine : machines.reversed()) restart.forEach(line -> asRoot(machine, line));
+        finishAdoption(slots);
+    }
+
+    private static List<String> commonSteps() throws IOException {
+        return Recipe.blocksIn("migration.md", "From plain streaming replication").stream().map(List::getFirst)
                 .toList();
+    }
+
+    /** Returns the answer of found(). */
+    private String foundAndJoin() throws IOException {
+        var page = commonSteps();
         var db1 = machines.getFirst();
         for (var machine : machines) machine.run("root", "/shared", filledIn(page.get(0)));
-        var arguments = asPostgres(db1, page.get(1)).replaceAll("(?s).*pg_replica.join\\((.*?)\\).*", "$1");
+        var answer = asPostgres(db1, page.get(1));
+        var arguments = answer.replaceAll("(?s).*pg_replica.join\\((.*?)\\).*", "$1");
         for (var standby : standbys())
             awaitOutput(standby, page.get(2).replace("'db1, db2, db3', 'SECRET'", arguments));
-        for (var machine : machines.reversed()) restart.forEach(line -> asRoot(machine, line));
+        return answer;
+    }
+
+    private void finishAdoption(String... slots) throws IOException {
+        var page = commonSteps();
+        var db1 = machines.getFirst();
         Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
         for (var slot : slots) asPostgres(db1, page.get(4).replace("standby_2", slot));
         for (var machine : machines) {
@@ -248,6 +276,40 @@ class MigrationTest extends OnMachines {
                     + " and problem !~ '^db3 lacks 1 '"))
                     .as(() -> "but for the copy that Patroni did not make\n" + logs()).isEmpty();
         }
+    }
+
+    /** Runs a script whose "ssh" enters the machines, which have no SSH server. */
+    private void withSsh(String script) {
+        var ssh = new StringBuilder("ssh() { case $1 in ");
+        for (var machine : machines) ssh.append("root@%s) pid=%d ;; ".formatted(machine.name(), machine.first()));
+        ssh.append("*) exit 1 ;; esac; nsenter -t $pid -m -p -n -i -u -r -w"
+                + " env -i PATH=/usr/bin:/bin sh -c \"$2\" || exit; }\n");
+        var result = Exec.attempt(List.of("sh", "-c", ssh + filledIn(script)), Map.of(), "", LIMIT.multipliedBy(2));
+        assertThat(result.ok()).as(() -> result.output() + logs()).isTrue();
+    }
+
+    private void startsAtBoot(Machine standby) {
+        var fix = "select fix from pg_replica.check() where setting = 'start.conf' and not ok";
+        assertThat(runsAfterBoot(standby)).isTrue();
+        asRoot(standby, "echo manual >/etc/postgresql/15/main/start.conf");
+        var command = ask(standby, fix).replace("Run as root: ", "");
+        assertThat(runsAfterBoot(standby)).as("as Patroni left it").isFalse();
+        asRoot(standby, command);
+        assertThat(runsAfterBoot(standby)).isTrue();
+        assertThat(ask(standby, fix)).isEmpty();
+        Await.condition("two standbys stream", LIMIT, () -> isWhole(machines.getFirst()), this::logs);
+    }
+
+    /**
+     * A machine's files vanish with its systemd. So this does what a reboot does to the database: it stops its
+     * services, runs the generators, and starts what is enabled.
+     */
+    private boolean runsAfterBoot(Machine machine) {
+        asRoot(machine,
+                "set -- postgresql@15-main postgresql patroni@15-main; systemctl stop $@ && systemctl daemon-reload"
+                        + " && for unit; do [ $(systemctl is-enabled $unit) != enabled ] || systemctl start $unit; done"
+                        + " && ! systemctl is-active patroni@15-main");
+        return machine.attempt("root", "/", filledIn("systemctl is-active postgresql@15-main")).ok();
     }
 
     /** Afterwards db1 is the primary again. */
@@ -307,7 +369,7 @@ class MigrationTest extends OnMachines {
             asPostgres(machine, page.get(2));
             asPostgres(machine,
                     "sed -Ei '/^pg_replica[.]|standby_slot_names/d; /^shared_preload/s/, pg_replica|pg_replica, //' "
-                            + "/etc/postgresql/15/main/postgresql.conf "
+                            + "/etc/postgresql/15/main/postgresql*.conf "
                             + DATA + "/postgresql.auto.conf");
             asPostgres(machine,
                     "cat >>" + DATA + "/postgresql.auto.conf <<'END'\n"
