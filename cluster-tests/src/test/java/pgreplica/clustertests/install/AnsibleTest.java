@@ -89,10 +89,13 @@ class AnsibleTest extends OnMachines {
         edit("    db3:\n", printedYaml(1) + "      pg_replica_node_settings: {pg_replica.zone: office}\n");
         edit("sync_mode: quorum", "sync_mode: off");
         addSetting("pg_replica.election_timeout: 3s");
-        succeeds(playbook + " -e pg_replica_restart=false");
+        append(machines.getFirst(), "pg_hba.conf", List.of("host all reports all scram-sha-256"));
+        assertThat(fails(playbook)).contains("the nodes do not let the same clients in");
         assertThat(states()).isEqualTo("db1 primary, db2 streaming, db3 witness");
         assertThat(sql(control, "show pg_replica.zone")).isEqualTo("office");
 
+        asPostgres(machines.getFirst(), "sed -i /reports/d /etc/postgresql/15/main/pg_hba.conf");
+        edit("pg_replica_hba:\n", "pg_replica_hba:\n      - host all reports all scram-sha-256\n");
         offerPackage(2, root.resolve("build"));
         succeeds(playbook);
 
