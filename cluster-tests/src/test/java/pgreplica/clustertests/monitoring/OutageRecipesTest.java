@@ -69,6 +69,7 @@ class OutageRecipesTest {
         n1.sql("select pg_replica.pause()");
         n1.kill();
         awaitOutput(NOT_PROMOTED, n2);
+        awaitAnswer(n2, "select count(*) from pg_replica.check() where fix ~ '" + NOT_PROMOTED + "'", "1");
         follow(NOT_PROMOTED, 1, n2);
         cluster.awaitPrimary().sql("create table afterwards ()");
     }

@@ -157,7 +157,7 @@ public final class Checks {
         }
         if (FollowedCluster.isFollowed(turn)) return row("primary", "in another cluster", "", "");
         return row("primary", "", "no server takes writes" + wordsOf(turn, leader.get()),
-                "If this stays, see \"There is no primary\" in troubleshooting.md.");
+                "If this stays, see \"No node is promoted\" in troubleshooting.md.");
     }
 
     private static List<String> otherCluster(Turn turn) {
