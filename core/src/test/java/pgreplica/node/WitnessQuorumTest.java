@@ -77,7 +77,7 @@ class WitnessQuorumTest {
     }
 
     @Test
-    void theRemovalOfTheLostNodeEndsNoWaitUnasked() {
+    void theLostNodeCannotBeRemoved() {
         losePrimary("n2");
         cluster.give("n2", request(1, "remove_node", "n1"));
         primaryAfter(4000, "none");
@@ -89,6 +89,18 @@ class WitnessQuorumTest {
         cluster.give("n1", new Event.HandoverSeen(0, true, true));
         cluster.run(2000);
         assertThat(cluster.last("n1", Action.GoOnStopping.class)).isPresent();
+        assertThat(cluster.last("n2", Action.Promote.class)).isEmpty();
+    }
+
+    @Test
+    void aPrimaryThatWasElectedAgainDoesNotHandOverDuringItsShutdown() {
+        losePrimary("n2");
+        cluster.restartWorker("n1");
+        primaryAfter(2000, "n1");
+        cluster.give("n1", new Event.HandoverSeen(0, true, true));
+        cluster.run(2000);
+        cluster.member("n1").phase = Phase.STOPPING;
+        cluster.run(3000);
         assertThat(cluster.last("n2", Action.Promote.class)).isEmpty();
     }
 

@@ -6,6 +6,7 @@ import pgreplica.base.NodeId;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
@@ -34,6 +35,8 @@ final class Candidates {
 
     static boolean mayLead(Turn turn, NodeId node, WalReport report) {
         if (!report.isValid() || Reports.isOutside(turn, node, report)) return false;
+        // The successor would take this for a switchover, and expect this node back as its standby.
+        if (turn.leaving.isToldToStop() && NextQuorum.needsThisNode(turn)) return false;
         if (turn.vacancy.tried().contains(node)) return false;
         if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
         if (Collations.isHeldBack(turn, node) || isTooOld(turn, node, report)) return false;
