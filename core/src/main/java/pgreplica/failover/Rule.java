@@ -20,6 +20,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
     public static final int REPORTS_MISSING = 90;
     public static final int OLD_DATA = 95;
     public static final int LAST_PRIMARY = 97;
+    public static final int COULD_NOT_COMMIT = 135;
 
     public static final List<Rule> ALL = List.of(
             new Rule(10, v -> !v.ownTermCommitted(), Decision.WAIT,
@@ -133,7 +134,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                             + "failover(allow_loss => true) accepts the data loss",
                     v -> v.lossBytes() == 0 ? "not known: it was not heard of since this node started"
                             : v.lossBytes() + " bytes"),
-            new Rule(135, v -> v.missingStandbys().isPresent(), Decision.WAIT,
+            new Rule(COULD_NOT_COMMIT, v -> v.missingStandbys().isPresent(), Decision.WAIT,
                     "too few data nodes answer to confirm a commit",
                     "a new primary could not commit, so this node stays a standby",
                     v -> "start " + v.missingStandbys().orElse("")

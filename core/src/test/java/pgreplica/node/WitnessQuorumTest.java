@@ -85,6 +85,15 @@ class WitnessQuorumTest {
     }
 
     @Test
+    void allowLossIsRefusedWithTheRemedy() {
+        losePrimary("n2");
+        cluster.give("n2", request(1, "failover", "allow_loss"));
+        primaryAfter(6000, "none");
+        assertThat(cluster.last("n2", Action.Reply.class).toString()).contains("ok=false", "start n1",
+                "quorum_available");
+    }
+
+    @Test
     void aStopDoesNotHandOver() {
         cluster.give("n1", new Event.HandoverSeen(0, true, true));
         cluster.run(2000);

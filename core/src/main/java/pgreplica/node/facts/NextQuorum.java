@@ -22,6 +22,14 @@ public final class NextQuorum {
         return Membership.standbys(turn).size() - away.size() < needed(turn) ? away : List.of();
     }
 
+    /** Whether one of the missing nodes answers already. An operator who allows a loss does not wait for its WAL. */
+    public static boolean awaitsReturningPrimary(Turn turn) {
+        for (var node : missing(turn)) {
+            if (Membership.answers(turn, node)) return true;
+        }
+        return false;
+    }
+
     /** Whether a successor of the primary here could not commit while this node is down. */
     public static boolean needsThisNode(Turn turn) {
         return needed(turn) > 0 && Membership.standbys(turn).size() - away(turn).size() <= needed(turn);

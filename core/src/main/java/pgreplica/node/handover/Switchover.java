@@ -12,6 +12,7 @@ import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Names;
+import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.leader.Leading;
@@ -133,6 +134,8 @@ public final class Switchover {
     /** The way out when nodes that may hold acknowledged commits do not come back (B7). */
     private static Optional<String> allowLoss(Turn turn) {
         if (turn.leadership.rule() == 0) return Optional.of("this leader has not looked at the cluster yet");
+        if (turn.leadership.rule() == Rule.COULD_NOT_COMMIT && !NextQuorum.awaitsReturningPrimary(turn))
+            return Optional.of("allow_loss does not help: " + turn.leadership.ruleText());
         turn.log(Action.Level.WARNING, "an operator allows that acknowledged commits are lost; rule "
                 + turn.leadership.rule() + " stood against a promotion: " + turn.leadership.ruleText());
         Leading.allowLoss(turn, true);
