@@ -123,9 +123,10 @@ final class FailoverCheck {
         if (primary.history.unhealthyMillis > since || !primary.history.isEligible())
             return excused(Excuse.INELIGIBLE_NODE);
         if (primary.history.badPromotionMillis > since) return excused(Excuse.SLOW_PROMOTION);
-        boolean heard = Math.max(primary.history.cutOffMillis, host.history.awayMillis) < since
-                && !world.isRecent(since, SLACK_MILLIS)
-                && world.network.hasPassed(host, primary, world.nowMillis - since);
+        // Any node that answers may have led the election.
+        boolean heard = primary.history.cutOffMillis < since && !world.isRecent(since, SLACK_MILLIS)
+                && world.hosts.stream().filter(any -> any != primary && (any == host || any.history.upMillis > since))
+                        .allMatch(any -> any.history.awayMillis < since && world.network.hasPassed(any, primary, world.nowMillis - since));
         return heard ? Optional.of(primary.id + " recovers, and crash_restart_grace has not passed")
                 : excused(Excuse.UNREACHABLE_NODE);
     }

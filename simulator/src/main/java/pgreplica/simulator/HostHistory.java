@@ -148,7 +148,7 @@ final class HostHistory {
         if (postgres.receiver.isStalled() || postgres.replayStopsAt != Long.MAX_VALUE) stalledMillis = now;
         if (postgres.promotion.isFaulty()) badPromotionMillis = now;
         if (postgres.phase() == Phase.PRIMARY || postgres.promotion.isUnderWay()) primaryMillis = now;
-        if (postgres.isStreaming()) streamedMillis = now;
+        if (postgres.isStreaming() && postgres.receiver.followsAPrimary()) streamedMillis = now;
         rebuilt |= postgres.hasUnfinishedWork();
         if (postgres.wal().end() == walEnd) return;
         walEnd = postgres.wal().end();

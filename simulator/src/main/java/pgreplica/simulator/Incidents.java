@@ -42,6 +42,23 @@ final class Incidents {
         incident.repair();
     }
 
+    /** The most common failures: a backend of the primary crashes, or its host is lost while the standbys are level. */
+    void failPlainly() {
+        if (world.history.standbysNeeded == 0 && dice.chance(standbys.size() > 2 ? 0.1 : 0.9)) {
+            incident.pass(4000); // The last incident is no excuse any more.
+            standbys.forEach(host -> incident.hinder(host, Hindrance.STALLED));
+            incident.pass(300);
+            primary.postgres.crash(dice.oneOf(List.of(50, 2500)));
+            incident.relieve();
+        } else {
+            incident.idle();
+            incident.pass(300);
+            primary.losePower();
+        }
+        incident.leaveAlone();
+        incident.repair();
+    }
+
     private void combine() {
         if (dice.chance(0.05)) incident.ask(primary, "pause");
         if (dice.chance(0.4)) weaken(dice.oneOf(standbys));

@@ -85,6 +85,11 @@ final class WalReceiver {
         throttled = now;
     }
 
+    boolean followsAPrimary() {
+        return gate.map(Action.Follow::upstream)
+                .filter(node -> node.equals(OtherSite.PRIMARY) || world.host(node).postgres.isPrimary()).isPresent();
+    }
+
     boolean isStalled() {
         return stalled;
     }
