@@ -12,6 +12,7 @@ import pgreplica.base.NodeId;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.server.LastCommit;
+import pgreplica.raft.Message;
 
 /** The limits of the node that is promoted hold, whichever node wins the election (P4). */
 class LossLimitsTest {
@@ -82,6 +83,24 @@ class LossLimitsTest {
         cluster.crash("n1");
         primaryAfter(19_000, "none");
         primaryAfter(6000, "n2");
+    }
+
+    @Test
+    void theEndOfAPauseDoesNotEndTheWaitForTheLastPrimary() {
+        withWitness("n3", -1);
+        cluster.give("n1", request(1, "pause"));
+        cluster.run(1000);
+        cluster.kill("n1");
+        cluster.start("n2");
+        cluster.start("n3");
+        primaryAfter(5000, "none");
+        // The heartbeat that says that resume() is committed does not arrive before the handover.
+        cluster.loses = (from, sent) -> from.name().equals("n3")
+                && sent.envelope().message() instanceof PeerMessage.Raft(Message.AppendRequest append)
+                && append.entries().isEmpty();
+        cluster.give("n3", request(2, "resume"));
+        primaryAfter(10_000, "none");
+        primaryAfter(15_000, "n2");
     }
 
     @Test

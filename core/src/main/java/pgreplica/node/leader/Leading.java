@@ -68,8 +68,10 @@ public final class Leading {
     /** The leader of the term before asks this node to take over. */
     public static void toldToLead(Turn turn, NodeId by, Term next) {
         boolean accepted = turn.leadership.lossAccepted() || vouchesForLoss(turn, by);
+        // A leader hands over as soon as resume() is committed, before this node hears of that commit.
+        boolean paused = turn.cluster.paused() && Consensus.everythingKnown(turn).paused();
         // After a leader that has applied no limits, this node decides as if it had won the election itself.
-        begin(turn, next, accepted || turn.cluster.paused() || !onlyPassesOn(turn, by));
+        begin(turn, next, accepted || paused || !onlyPassesOn(turn, by));
         turn.leadership = turn.leadership.accepting(accepted);
         // A leader whose promotion did not end is not handed leadership again at once, whatever WAL it has.
         boolean inVain = Primary.isPromotedInVain(turn, by);
