@@ -126,7 +126,8 @@ final class FailoverCheck {
         // Any node that answers may have led the election.
         boolean heard = primary.history.cutOffMillis < since && !world.isRecent(since, SLACK_MILLIS)
                 && world.hosts.stream().filter(any -> any != primary && (any == host || any.history.upMillis > since))
-                        .allMatch(any -> any.history.awayMillis < since && world.network.hasPassed(any, primary, world.nowMillis - since));
+                        .allMatch(any -> any.history.awayMillis < since
+                                && world.network.hasPassed(any, primary, world.nowMillis - since));
         return heard ? Optional.of(primary.id + " recovers, and crash_restart_grace has not passed")
                 : excused(Excuse.UNREACHABLE_NODE);
     }

@@ -42,9 +42,15 @@ final class Incidents {
         incident.repair();
     }
 
-    /** The most common failures: a backend of the primary crashes, or its host is lost while the standbys are level. */
+    /** Common failures: both servers beside a witness lose power, a backend crashes, or an idle primary is lost. */
     void failPlainly() {
-        if (world.history.standbysNeeded == 0 && dice.chance(standbys.size() > 2 ? 0.1 : 0.9)) {
+        boolean asynchronous = world.history.standbysNeeded == 0;
+        if (asynchronous && standbys.size() == 1 && dice.chance(0.7)) {
+            standbys.getFirst().losePower();
+            incident.pass(320);
+            primary.losePower();
+            standbys.getFirst().boot();
+        } else if (asynchronous && dice.chance(standbys.size() > 2 ? 0.1 : 0.9)) {
             incident.pass(4000); // The last incident is no excuse any more.
             standbys.forEach(host -> incident.hinder(host, Hindrance.STALLED));
             incident.pass(300);
@@ -170,7 +176,7 @@ final class Incidents {
         long millis = dice.oneOf(List.of(15_000, 40_000));
         boolean replays = dice.chance(0.2);
         var ahead = letOneGetAhead();
-        incident.slowPromotion(ahead, millis, replays);
+        incident.slowPromotion(ahead, replays ? 40_000 : millis, replays);
         incident.slowRecovery(ahead, dice.oneOf(List.of(0, 7000)));
         incident.pass(300);
         primary.losePower();
@@ -189,15 +195,13 @@ final class Incidents {
         }
         incident.pass(300);
         standbys.forEach(host -> incident.hinder(host, Hindrance.DISCONNECTED));
-        if (slow) passOneOf(6300, 13_000);
-        else passOneOf(350, 350, 4000);
+        int millis = dice.oneOf(slow ? List.of(6300, 13_000) : List.of(350, 350, 4000));
+        incident.pass(millis);
         primary.losePower();
-        switch (slow ? 1 + dice.below(3) : 0) {
-            case 0 -> incident.reboot(standbys);
-            case 1 -> incident.reboot(incident.others);
-            case 2 -> incident.others.forEach(host -> host.postgres.crash());
-            default -> {}
-        }
+        int fate = slow ? dice.below(3) : 0;
+        if (!slow) incident.reboot(standbys);
+        else if (fate == 0 && millis > 10_000) incident.reboot(incident.others);
+        else if (fate < 2) incident.others.forEach(host -> host.postgres.crash());
         incident.relieve();
     }
 
