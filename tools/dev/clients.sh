@@ -27,6 +27,9 @@ clients() {
     if tools/servers "$SERVERS" drivers && "$drivers" true; then
         "$drivers" env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE="$work/go" CGO_ENABLED=0 \
             go build -o "$work/with_pgx" clients/recipes/with_pgx.go
+        need_java
+        quiet_maven -f clients/spring/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/spring"
+        properties+=("-Dpgreplica.spring=$work/spring")
         properties+=("-Dpgreplica.drivers=$drivers" "-Dpgreplica.pgx=$work/with_pgx")
     else
         say "NOT TESTED: the recipes and their recovery times, because the drivers cannot be fetched here"

@@ -76,6 +76,7 @@ public final class PrintedClients implements AutoCloseable {
         pdo();
         hikari("JDBC", blocks("JDBC").getFirst(), "");
         hikari("JDBC with socketTimeout=3", blocks("JDBC").get(1), blocks("JDBC").get(2));
+        spring();
         if (NODE != null) node();
         return names;
     }
@@ -115,6 +116,16 @@ public final class PrintedClients implements AutoCloseable {
                         echo $error->getMessage(), PHP_EOL;
                     }
                 }""".formatted(withLists(blocks("PHP").getFirst())));
+    }
+
+    private void spring() throws IOException {
+        var properties = write("application.properties", withAddresses(blocks("Spring Boot").getFirst()));
+        var libraries = Files.readString(Path.of(System.getProperty("pgreplica.spring"))).strip();
+        client("Spring Boot", System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1", "-cp",
+                libraries + ":" + Path.of("target/test-classes").toAbsolutePath(),
+                "org.springframework.boot.SpringApplication", "--spring.config.location=file:" + properties,
+                "--spring.main.sources=org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration,"
+                        + SpringWriter.class.getName());
     }
 
     private void node() throws IOException {
