@@ -39,7 +39,7 @@ final class Happening {
             case Item.Checkpointing _ -> {
                 draft.put(index, draft.server(index).afterCheckpoint());
                 draft.look(index);
-                if (draft.member(index).state().prepared().login().isPresent())
+                if (draft.member(index).isRunning() && draft.member(index).state().prepared().login().isPresent())
                     draft.step(index, new Event.TaskDone(Task.LOGIN, true, ""), 0);
                 draft.step(index, new Event.TaskDone(Task.CHECKPOINT, true, ""), 0);
             }
