@@ -48,6 +48,7 @@ final class FailoverCheck {
                 .anyMatch(other -> world.isRecent(other.history.primaryMillis, history.timeoutMillis()));
         if (quorum && !relieves && standbys < history.standbysNeeded)
             throw new Promises.Broken("P11: " + host.id + " is promoted, although too few nodes can confirm a commit");
+        host.history.primaryMillis = world.nowMillis;
     }
 
     void opens(Host host) {

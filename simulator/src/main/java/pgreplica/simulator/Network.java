@@ -222,6 +222,8 @@ final class Network {
     }
 
     private void open(Host host, Host other) {
+        // A node that connects before its first observation says that its server is down. A real handshake is slower.
+        if (!host.postgres.observer.hasLooked()) host.history.disturbed();
         connected[host.index][other.index] = true;
         lifeSeen[host.index][other.index] = other.life;
         lifeOfDialler[host.index][other.index] = host.life;

@@ -23,6 +23,7 @@ final class Observer {
     private int lastReadIn;
     private boolean due;
     private boolean sawPrimary;
+    private int lookedIn;
     private long commitsToldMillis;
     /** The end of the frequent looks that the core asked for, by true time. */
     long oftenUntilMillis;
@@ -79,6 +80,7 @@ final class Observer {
         if (read.isEmpty() && seen.equals(lastSeen)) return;
         lastSeen = seen;
         sawPrimary = seen.isPrimary();
+        lookedIn = host.life;
         lastRead = read.orElse(lastRead);
         host.give(new Event.Observed(seen, read));
     }
@@ -105,6 +107,11 @@ final class Observer {
         memory.ifPresent(kept -> host.give(new Event.Recalled(kept.followed(), kept.timeline(), kept.commitsEnd())));
     }
 
+    /** Whether the core's present process has been told of its server yet. */
+    boolean hasLooked() {
+        return lookedIn == host.life;
+    }
+
     boolean lastSawPrimary() {
         return sawPrimary;
     }
@@ -122,6 +129,7 @@ final class Observer {
     Observation seenNow() {
         lastSeen = server.get();
         sawPrimary = lastSeen.isPrimary();
+        lookedIn = host.life;
         return lastSeen;
     }
 }
