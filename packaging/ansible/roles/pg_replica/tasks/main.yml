@@ -63,6 +63,10 @@
         - name: Apply settings and rules
           ansible.builtin.import_tasks: settings.yml
 
+        - name: Compare the nodes' rules
+          ansible.builtin.import_tasks: rules.yml
+          when: not ansible_check_mode
+
         - name: Roll out what needs a restart
           ansible.builtin.import_tasks: restart.yml
 

@@ -10,16 +10,6 @@
 - name: Restart the nodes one by one
   when: pg_replica_restart | bool and not ansible_check_mode and __pg_replica_needs_restart
   block:
-    # The founder's own rules are not copied. check() sees a reload after a few seconds. Its value can hold a password.
-    - name: Check that a switchover would lock no client out
-      community.postgresql.postgresql_query:
-        query: SELECT problem, fix FROM pg_replica.check() WHERE setting = 'pg_hba.conf' AND NOT ok
-      register: __pg_replica_drift
-      until: __pg_replica_drift.rowcount | default(1) == 0
-      retries: 4
-      delay: 3
-      when: __pg_replica_state.state == 'primary'
-
     - name: Call restart()
       community.postgresql.postgresql_query:
         query: SELECT pg_replica.restart(all_servers => %(all)s)

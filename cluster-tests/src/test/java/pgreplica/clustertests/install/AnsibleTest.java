@@ -90,6 +90,7 @@ class AnsibleTest extends OnMachines {
         edit("sync_mode: quorum", "sync_mode: off");
         addSetting("pg_replica.election_timeout: 3s");
         append(machines.getFirst(), "pg_hba.conf", List.of("host all reports all scram-sha-256"));
+        assertThat(fails(playbook + " -e pg_replica_restart=false")).contains("do not let the same clients in");
         assertThat(fails(playbook)).contains("the nodes do not let the same clients in");
         assertThat(states()).isEqualTo("db1 primary, db2 streaming, db3 witness");
         assertThat(sql(control, "show pg_replica.zone")).isEqualTo("office");
