@@ -158,6 +158,7 @@ public final class EnvelopeCodec {
         if (out.speaks(Format.SECOND)) out.u32(status.failoverSlots());
         if (out.speaks(Format.SECOND)) out.str(status.zone());
         if (out.speaks(Format.THIRD)) writeDeparture(out, status.departure());
+        if (out.speaks(Format.THIRD)) out.bool(status.quorumMode());
     }
 
     static void writeDeparture(ByteWriter out, Departure departure) {
@@ -173,7 +174,8 @@ public final class EnvelopeCodec {
                 stateOf(in.str()), in.str(), in.has(Format.SECOND) ? Words.readTimeline(in) : Timeline.NONE,
                 in.has(Format.SECOND) ? in.number() : 0, in.has(Format.SECOND) ? in.str() : "",
                 in.has(Format.THIRD) ? new Departure(Words.readTimeline(in), ChangeCause.named(in.str()))
-                        : Departure.NONE);
+                        : Departure.NONE,
+                in.has(Format.THIRD) && in.bool());
     }
 
     private static State stateOf(String word) {

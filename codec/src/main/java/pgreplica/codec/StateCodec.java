@@ -288,6 +288,13 @@ final class StateCodec {
         EnvelopeCodec.writeDeparture(out, reported.departure());
         out.i64(reported.departedAtMillis());
         out.i64(reported.readersUntilMillis());
+        out.list(reported.backlogs(), StateCodec::writeBacklog);
+    }
+
+    private static void writeBacklog(ByteWriter out, Reported.Backlog backlog) {
+        out.str(backlog.node().name());
+        Words.writeLsn(out, backlog.replayed());
+        out.i64(backlog.sinceMillis());
     }
 
     private static void writeMoving(ByteWriter out, Reported.Moving moving) {

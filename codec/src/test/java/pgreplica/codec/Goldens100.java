@@ -156,17 +156,18 @@ final class Goldens100 {
     }
 
     static NodeStatus status(Timeline followed) {
-        return status(followed, PeerMessage.Departure.NONE);
+        return status(followed, PeerMessage.Departure.NONE, false);
     }
 
-    static NodeStatus status(Timeline followed, PeerMessage.Departure departure) {
+    static NodeStatus status(Timeline followed, PeerMessage.Departure departure, boolean quorumMode) {
         var listed = List.of(new ListedNode(new NodeId("n1"), "a", 5432, 5433), new ListedNode(N2, "b", 5432, 5433),
                 new ListedNode(new NodeId("n3"), "c", 5432, 5433));
         return new NodeStatus(TERM, listed, Phase.STANDBY,
                 7_300_000_000_000_000_001L, DataCondition.OURS, T3, FORK, END, true, true, false, T3, 99,
                 Optional.of(TERM), Optional.of(report()), 100,
                 new Collation("libc 2.36, icu 153.120", false), "1.0.0", "b:5432", State.STREAMING, "", followed,
-                followed.equals(Timeline.NONE) ? 0 : 2, followed.equals(Timeline.NONE) ? "" : "eu-1a", departure);
+                followed.equals(Timeline.NONE) ? 0 : 2, followed.equals(Timeline.NONE) ? "" : "eu-1a", departure,
+                quorumMode);
     }
 
     static Envelope envelope(PeerMessage message) {

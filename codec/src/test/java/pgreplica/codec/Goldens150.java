@@ -18,7 +18,7 @@ final class Goldens150 {
 
     static PeerMessage status() {
         var departure = new PeerMessage.Departure(new Timeline(3), ChangeCause.SWITCHOVER);
-        return new PeerMessage.Status(Goldens100.status(new Timeline(3), departure));
+        return new PeerMessage.Status(Goldens100.status(new Timeline(3), departure, true));
     }
 
     static Golden message(String name, PeerMessage message) {

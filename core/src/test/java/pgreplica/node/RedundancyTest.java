@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import pgreplica.base.Lsn;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.Request;
@@ -83,6 +84,36 @@ class RedundancyTest {
         cluster.crash("n3");
         cluster.run(15_000);
         assertThat(problems("n1")).containsExactly("redundancy: without n3, one more failure blocks commits");
+    }
+
+    @Test
+    void aWitnessGoesByTheSyncModeOfThePrimary() {
+        cluster = new SmallCluster(3);
+        cluster.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
+        cluster.run(8000);
+        for (var mode : SyncWish.Mode.values()) {
+            for (var node : List.of("n1", "n2")) cluster.give(node, new Event.Configured(new SyncWish(mode, 0), false));
+            cluster.run(8000);
+            assertThat(attention("n3")).isEqualTo(attention("n1"))
+                    .containsExactly(mode == SyncWish.Mode.QUORUM ? "one more failure blocks commits" : "", "", "");
+        }
+    }
+
+    @Test
+    void replayShowsOnlyWhileItHasWalAndDoesNotAdvance() {
+        found(3, SyncWish.OFF);
+        cluster.member("n3").halfRecordBytes = 100;
+        for (int i = 0; i < 2; i++) {
+            cluster.run(25_000);
+            assertThat(attention("n1")).containsOnly("");
+            cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 1000);
+        }
+        cluster.run(40_000);
+        for (var node : List.of("n1", "n2", "n3"))
+            assertThat(attention(node)).containsExactly("", "", "replay is paused or blocked");
+        cluster.member("n3").halfRecordBytes = 0;
+        cluster.run(5000);
+        assertThat(attention("n1")).containsOnly("");
     }
 
     @Test

@@ -102,7 +102,8 @@ class RefusalsTest {
                 status.timeline(), status.replayed(), status.flushed(), status.endProven(), streaming,
                 status.checkpointOnTimeline(), status.following(), status.incarnation(), status.sealedTerm(), report,
                 status.priority(), status.collation(), status.version(), status.address(), State.CONNECTING,
-                status.reason(), status.followed(), status.failoverSlots(), "", status.departure());
+                status.reason(), status.followed(), status.failoverSlots(), "", status.departure(),
+                status.quorumMode());
     }
 
     @Test

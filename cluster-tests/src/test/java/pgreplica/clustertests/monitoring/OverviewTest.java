@@ -5,17 +5,22 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
 
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ServerCopy;
 
 /** The view overview: what psql prints of it, who may read it, and what an update makes of users' views. */
 @Tag("cluster")
@@ -79,6 +84,53 @@ class OverviewTest {
             node.sql("restored", dump);
             assertThat(node.sql("restored", "select from public.mine, public.nodes, public.primaries").values())
                     .isNotEmpty();
+        }
+    }
+
+    @Test
+    @Tag("long")
+    @Guards(P11)
+    void anUpgradedWitnessGetsItAndSeesWhatTheDataNodesSee() throws IOException {
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        try (var cluster = Cluster.of(3).configInside().untraced().create()) {
+            var witness = cluster.node("n3");
+            cluster.install(former);
+            Recipe.in("upgrades.md", "Major upgrades by hand").get(1).with("/new/bin/", "").with("/new/data", "$PGDATA")
+                    .followOn(cluster, witness);
+            witness.reconfigure(Map.of("pg_replica.witness", "on"));
+            cluster.startAll();
+            cluster.awaitPrimary();
+            cluster.node("n2").awaitStreaming(Cluster.WHOLE_LIMIT);
+            cluster.nodes().reversed().forEach(Node::stop);
+            cluster.install(ServerCopy.builtFor(witness.version()).orElseThrow());
+            cluster.startAll();
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            var outdated = "select name from pg_available_extensions where installed_version <> default_version";
+            assertThat(witness.sql(outdated).column(0)).containsExactly("pg_replica");
+
+            witness.stop();
+            Recipe.in("upgrades.md", "Update a witness").getFirst().followOn(cluster, witness);
+            witness.start();
+            awaitRow(witness, "n3,witness,witness,\\d*,,");
+            assertThat(witness.sql(outdated).values()).isEmpty();
+
+            primary.sql("create extension pg_replica");
+            primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum')");
+            awaitRow(witness, primary + ",primary,.*,one more failure blocks commits");
+            primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum_available')");
+            awaitRow(witness, primary + ",primary,primary,\\d+,,");
+
+            standby.sql("select pg_wal_replay_pause()");
+            primary.sql("create table waits ()");
+            awaitRow(witness, standby + ",standby,streaming,.*,replay is paused or blocked");
+            standby.sql("select pg_wal_replay_resume()");
+            awaitRow(witness, standby + ",standby,streaming,\\d+,0 bytes,");
+            assertThat(witness.sql("select setting, problem from pg_replica.check() where not ok").values()).isEmpty();
+
+            // The failover needs the vote of the witness.
+            primary.kill();
+            assertThat(cluster.awaitPrimary()).isEqualTo(standby);
         }
     }
 

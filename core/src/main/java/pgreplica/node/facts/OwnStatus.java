@@ -10,6 +10,7 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.message.Settings;
 import pgreplica.node.state.Leaving.Staying;
 import pgreplica.node.state.Stage;
@@ -31,7 +32,8 @@ public final class OwnStatus {
                 observed.checkpointOnTimeline(), turn.gate.following(), turn.instance.identity().incarnation(),
                 sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
                 address(turn), state(turn), Secrets.removedFrom(reason(turn, false)), turn.server.followed(),
-                turn.server.failoverSlots(), turn.server.zone(), turn.reported.departure());
+                turn.server.failoverSlots(), turn.server.zone(), turn.reported.departure(),
+                turn.settings.sync().mode() == SyncWish.Mode.QUORUM);
     }
 
     static String address(Turn turn) {

@@ -106,6 +106,7 @@ public sealed interface PeerMessage {
      * @param following  the timeline the gate is open for; {@link Timeline#NONE} if closed
      * @param followed   the last timeline that the gate was open for since the node started. Format 2
      * @param zone       its {@code pg_replica.zone}. Format 2
+     * @param quorumMode its {@code pg_replica.sync_mode} is {@code quorum}. Only shown to people. Format 3
      */
     record NodeStatus(Term term, List<Settings.ListedNode> listed, Phase phase, long systemIdentifier,
             DataCondition data,
@@ -113,7 +114,7 @@ public sealed interface PeerMessage {
             boolean checkpointOnTimeline, Timeline following, long incarnation,
             Optional<Term> sealedTerm, Optional<WalReport> report,
             int priority, Collation collation, String version, String address, State state, String reason,
-            Timeline followed, int failoverSlots, String zone, Departure departure) {}
+            Timeline followed, int failoverSlots, String zone, Departure departure, boolean quorumMode) {}
 
     /**
      * Why the primary of a timeline has left, as far as a node knows. While it serves the cause is {@code SILENT_HOST},

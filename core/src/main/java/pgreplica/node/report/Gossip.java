@@ -52,6 +52,7 @@ public final class Gossip {
         return new NodeStatus(status.term(), List.of(), status.phase(), 0, status.data(), status.timeline(), Lsn.ZERO,
                 Lsn.ZERO, false, status.streaming(), false, status.following(), status.incarnation(),
                 status.sealedTerm(), report, status.priority(), new Collation("", false), "", "", status.state(),
-                status.reason(), Timeline.NONE, status.failoverSlots(), status.zone(), PeerMessage.Departure.NONE);
+                status.reason(), Timeline.NONE, status.failoverSlots(), status.zone(), PeerMessage.Departure.NONE,
+                false);
     }
 }

@@ -10,11 +10,15 @@ import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.message.PeerMessage.State;
+import pgreplica.node.state.Reported.Backlog;
 import pgreplica.node.state.Turn;
 
 /** The column {@code attention} of {@code members()} and of the view {@code overview}. */
 @OnlyReads
 final class Overview {
+    /** An idle primary can send a part of a record, and the rest only with its next record, about 15 s later. */
+    private static final long STALLED_AFTER_MILLIS = 30_000;
+
     private Overview() {}
 
     /**
@@ -30,6 +34,10 @@ final class Overview {
         boolean isCandidate = status.state() == State.STREAMING && status.priority() > 0;
         if (!reason.isEmpty()) notes.add(reason);
         else if (isCandidate && !obstacle.isEmpty()) notes.add("cannot take over: " + obstacle);
+        for (var backlog : turn.reported.backlogs()) {
+            if (backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
+                notes.add("replay is paused or blocked");
+        }
         if (turn.leaderNode().equals(Optional.of(node))) {
             String risk = Redundancy.of(turn).risk();
             if (!risk.isEmpty()) notes.add(risk);
@@ -38,6 +46,24 @@ final class Overview {
         var waiting = turn.restarts.server(node).waiting();
         if (!waiting.isEmpty()) notes.add("pending restart: " + Texts.list(waiting));
         return joined(notes);
+    }
+
+    /** The streaming standbys that have WAL to replay now. */
+    static List<Backlog> backlogs(Turn turn) {
+        var backlogs = new ArrayList<Backlog>();
+        for (var listed : turn.settings.listed()) {
+            var node = listed.node();
+            if (!Membership.answers(turn, node)) continue;
+            var status = OwnStatus.of(turn, node);
+            if (!status.streaming() || !status.flushed().isAfter(status.replayed())) continue;
+            long since = turn.now;
+            for (var before : turn.reported.backlogs()) {
+                if (before.node().equals(node) && before.replayed().equals(status.replayed()))
+                    since = before.sinceMillis();
+            }
+            backlogs.add(new Backlog(node, status.replayed(), since));
+        }
+        return List.copyOf(backlogs);
     }
 
     private static String silence(Turn turn, NodeId node, String reason) {

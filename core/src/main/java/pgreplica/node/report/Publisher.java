@@ -63,7 +63,7 @@ public final class Publisher {
                 turn.raft.leader().isPresent(), primary(turn), turn.fence.why(), Quorum.mode(turn),
                 Quorum.state(turn), turn.cluster.paused()));
         if (!due && turn.reported.moving().equals(facts)) return;
-        turn.reported = turn.reported.withMoving(facts, turn.now + timeout * 3);
+        turn.reported = turn.reported.withMoving(facts, turn.now + timeout * 3).withBacklogs(Overview.backlogs(turn));
         turn.act(new Action.Publish(Action.Page.MOVING, List.of(status(turn), members(turn))));
         turn.act(new Action.PrimaryIsAt(
                 Primary.node(turn).map(node -> OwnStatus.of(turn, node).flushed()).orElse(Lsn.ZERO)));

@@ -49,12 +49,20 @@ record Redundancy(String risk, List<NodeId> missing) {
     }
 
     private static String risk(Turn turn, int streaming, boolean hasSuccessor) {
-        int needed = turn.settings.sync().mode() == SyncWish.Mode.QUORUM ? turn.cluster.sync().standbys() : 0;
+        int needed = isQuorumMode(turn) ? turn.cluster.sync().standbys() : 0;
         if (streaming < needed) return "too few standbys stream, so commits wait";
         if (!hasSuccessor) return "no standby can take over";
         var anyThatAnswers = turn.leaderNode().orElse(turn.self());
         if (!Membership.isMajorityWithout(turn, anyThatAnswers)) return "one more failure leaves no majority";
         return needed > 0 && streaming == needed ? "one more failure blocks commits" : "";
+    }
+
+    /** A witness gets no shared settings, so it goes by what the primary says. */
+    private static boolean isQuorumMode(Turn turn) {
+        var primary = Primary.takingWrites(turn);
+        if (turn.settings.witness() && primary.isPresent() && !turn.peer(primary.get()).runsBefore("1.5.0"))
+            return OwnStatus.of(turn, primary.get()).quorumMode();
+        return turn.settings.sync().mode() == SyncWish.Mode.QUORUM;
     }
 
     /** A cluster that was built without redundancy, as of two nodes, has the risk and is not degraded. */

@@ -2,6 +2,8 @@ package pgreplica.node.state;
 
 import java.util.List;
 import java.util.Optional;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.node.message.PeerMessage.Departure;
 import pgreplica.node.message.PeerMessage.NodeStatus;
@@ -17,9 +19,12 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
  */
 public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optional<Moving> moving, long publishAtMillis,
         Optional<Settled> settled, long degradedSinceMillis, Departure departure, long departedAtMillis,
-        long readersUntilMillis) {
+        long readersUntilMillis, List<Backlog> backlogs) {
     public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty(), 0,
-            Departure.NONE, 0, 0);
+            Departure.NONE, 0, 0, List.of());
+
+    /** A streaming standby has had WAL to replay since this time, and has stayed at {@code replayed}. */
+    public record Backlog(NodeId node, Lsn replayed, long sinceMillis) {}
 
     /** The facts whose change is published at once in {@code status()} and {@code members()}. */
     public record Moving(Optional<NodeStatus> status, boolean leads, boolean knowsLeader, String primary,
@@ -31,31 +36,36 @@ public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optiona
 
     public Reported withStatus(Optional<NodeStatus> sent, long atMillis) {
         return new Reported(sent, atMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis);
+                departedAtMillis, readersUntilMillis, backlogs);
     }
 
     public Reported withMoving(Optional<Moving> published, long nextAtMillis) {
         return new Reported(status, statusAtMillis, published, nextAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis);
+                departedAtMillis, readersUntilMillis, backlogs);
     }
 
     public Reported withSettled(Optional<Settled> published) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, published, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis);
+                departedAtMillis, readersUntilMillis, backlogs);
     }
 
     public Reported withDeparture(Departure known, long atMillis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, known,
-                atMillis, readersUntilMillis);
+                atMillis, readersUntilMillis, backlogs);
     }
 
     public Reported withReadersUntil(long millis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, millis);
+                departedAtMillis, millis, backlogs);
+    }
+
+    public Reported withBacklogs(List<Backlog> seen) {
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
+                departedAtMillis, readersUntilMillis, seen);
     }
 
     public Reported withDegradedSince(long millis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, millis, departure,
-                departedAtMillis, readersUntilMillis);
+                departedAtMillis, readersUntilMillis, backlogs);
     }
 }

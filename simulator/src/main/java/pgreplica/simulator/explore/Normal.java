@@ -80,6 +80,7 @@ final class Normal {
             Map.entry("Instructed.atMillis", new Rule.Fixed(-TIMEOUT / 2)),
             Map.entry("Reported.publishAtMillis", new Rule.Fixed(TIMEOUT)),
             Map.entry("Reported.degradedSinceMillis", new Rule.Zero()),
+            Map.entry("Backlog.sinceMillis", new Rule.Zero()),
             Map.entry("Reported.departedAtMillis", new Rule.Zero()),
             Map.entry("Reported.readersUntilMillis", new Rule.Zero()),
             Map.entry("KeptSlots.atMillis", new Rule.Fixed(0)),
@@ -240,6 +241,8 @@ final class Normal {
             case "Leadership.ruleText", "Appoint.why", "Appointment.why", "NodeStatus.reason" -> (_, _) -> "";
             case "Reported.status", "Reported.moving", "Reported.settled" -> (_, _) -> Optional.empty();
             case "Reported.departure", "NodeStatus.departure" -> (_, _) -> Departure.NONE;
+            case "NodeStatus.quorumMode" -> (_, _) -> false;
+            case "Reported.backlogs" -> (_, _) -> List.of();
             case "KeptSlots.phase" -> (_, _) -> Observation.Phase.DOWN;
             case "Syncing.lags" -> (_, _) -> FrozenMap.empty();
             case "KeptSlots.names" -> (_, _) -> List.of();
