@@ -165,7 +165,9 @@ final class OperatorCommands {
             boolean answers = request.asked() instanceof Request.PromoteCluster || request.granted()
                     || turn.raft.isLeader() || request.asked() instanceof Request.Failover && request.lossAllowed();
             if (!answers || request.refusal().isPresent()) continue;
-            if (request.asked() instanceof Request.CanTakeOver && !LoginTrial.passes(turn, key)) continue;
+            if (request.asked() instanceof Request.CanTakeOver
+                    && !LoginTrial.passes(turn, key, Switchover.obstacle(turn, request)))
+                continue;
             outcome(turn, request).ifPresent(outcome -> Requests.answer(turn, key, true, outcome));
         }
     }

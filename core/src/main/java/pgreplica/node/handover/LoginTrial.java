@@ -38,12 +38,15 @@ public final class LoginTrial {
                 .map(why -> node + " cannot take over: " + turn.self() + " could not follow it, because it " + why);
     }
 
-    /** Whether a dry run has passed its trial. Begins the trial, and refuses the request if it fails. */
-    public static boolean passes(Turn turn, long key) {
+    /**
+     * Whether a dry run has passed its trial. Begins the trial, and refuses the request if it fails.
+     *
+     * @param obstacle what else keeps the handover from beginning now
+     */
+    public static boolean passes(Turn turn, long key, Optional<String> obstacle) {
         var request = turn.requests.get(key);
         var node = request.target().get();
         if (node.equals(turn.self()) || turn.observed.flags().ails()) return true;
-        var obstacle = Switchover.obstacle(turn, request);
         if (obstacle.isPresent()) {
             Requests.keep(turn, key, request.refused(obstacle));
             return false;

@@ -105,7 +105,7 @@ public final class Preparation {
         if (!(handover.step() instanceof AwaitingReplay(var least)) || bytes < least) {
             Stages.getOn(turn, handover, new AwaitingReplay(bytes));
         } else if (Stages.isOverdue(turn, handover)) {
-            Switchover.stay(turn, "replay on " + Texts.list(awaited) + " lags by " + (bytes >> 20)
+            Stages.stay(turn, "replay on " + Texts.list(awaited) + " lags by " + (bytes >> 20)
                     + " MB and does not catch up", " when members() shows less in replay_lag_bytes");
         }
     }

@@ -3,6 +3,7 @@ package pgreplica.node.handover;
 import static pgreplica.base.Invariant.check;
 
 import pgreplica.base.NodeId;
+import pgreplica.node.consensus.Requests;
 import pgreplica.node.leader.Leading;
 import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Leaving.Cause;
@@ -14,6 +15,7 @@ import pgreplica.node.state.Leaving.Stopping;
 import pgreplica.node.state.Leaving.WithoutHandover;
 import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
+import pgreplica.node.state.Waiting;
 
 /** Moves {@link Leaving} from stage to stage, as the table in {@link Stage} allows. No other class changes it. */
 public final class Stages {
@@ -57,6 +59,19 @@ public final class Stages {
     static void giveUp(Turn turn) {
         check(turn.leaving.stage().canBeGivenUp, "a shutdown is not taken back");
         turn.leaving = turn.leaving.stop();
+    }
+
+    /** Whether leadership is on its way to the target, or has left this node. */
+    static boolean isOutOfHand(Turn turn) {
+        return !turn.raft.isLeader() || turn.raft.released() || turn.raft.handover().isPresent()
+                || turn.leaving.stage().shutsDown();
+    }
+
+    /** Gives the handover up, and tells those who have asked for it. */
+    static void stay(Turn turn, String why, String otherwise) {
+        turn.log("handing over given up: " + why);
+        giveUp(turn);
+        Requests.answerAll(turn, Waiting::handsOver, false, why + "; the primary goes on. Try again" + otherwise);
     }
 
     /** A handover ends with its term, unless the server shuts down for it. */

@@ -63,7 +63,7 @@ public final class Stop {
         if (!Membership.isMajorityWithout(turn, turn.self()))
             return Optional.of("the other nodes that answer are no majority");
         if (Shutdown.hasFailed(turn)) return Optional.of("no other node has taken over");
-        if (begun && isOutOfHand(turn) || turn.leaving.stage().shutsDown()) return Optional.empty();
+        if (begun && Stages.isOutOfHand(turn) || turn.leaving.stage().shutsDown()) return Optional.empty();
         if (Stages.goesToOtherSite(turn)) return Optional.empty();
         if (!Primary.servesHere(turn)) return Optional.of("no primary serves here");
         if (turn.cluster.paused() && !isRequested(turn)) return Optional.of("automatic failover is paused");
@@ -82,22 +82,16 @@ public final class Stop {
         return false;
     }
 
-    /** Whether leadership is on its way to the target, or has left this node. */
-    static boolean isOutOfHand(Turn turn) {
-        return !turn.raft.isLeader() || turn.raft.released() || turn.raft.handover().isPresent()
-                || turn.leaving.stage().shutsDown();
-    }
-
     private static void giveUp(Turn turn, String why) {
         turn.log("the server stops without waiting for a switchover: " + why);
-        if (turn.handover().isPresent() && !isOutOfHand(turn)) Switchover.stay(turn, "the server stops", "");
+        if (turn.handover().isPresent() && !Stages.isOutOfHand(turn)) Stages.stay(turn, "the server stops", "");
         Stages.moveStop(turn, new NotingEnd(turn.now, Lsn.ZERO));
     }
 
     private static void goOn(Turn turn, NotingEnd noting) {
-        if (!isOutOfHand(turn) && LastPosition.advance(turn, noting)) return;
+        if (!Stages.isOutOfHand(turn) && LastPosition.advance(turn, noting)) return;
         Stages.moveStop(turn, new Stopping());
         turn.act(new Action.GoOnStopping());
-        if (!isOutOfHand(turn)) LastPosition.noteForGood(turn);
+        if (!Stages.isOutOfHand(turn)) LastPosition.noteForGood(turn);
     }
 }

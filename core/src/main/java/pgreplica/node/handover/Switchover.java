@@ -98,7 +98,7 @@ public final class Switchover {
      * the next best is tried. A primary that is being stopped cannot stay, so it keeps the last one.
      */
     private static void dropUnfitTarget(Turn turn) {
-        if (!(turn.leaving instanceof HandingOver handover) || Stop.isOutOfHand(turn)) return;
+        if (!(turn.leaving instanceof HandingOver handover) || Stages.isOutOfHand(turn)) return;
         if (handover.cause() == Cause.ILL_HEALTH || handover.cause() == Cause.OTHER_SITE) return;
         var target = handover.target();
         boolean prepares = handover.stage().prepares();
@@ -114,7 +114,7 @@ public final class Switchover {
             Stages.enter(turn, handover.to(next.get(), handover.stopWaits() ? handover.sinceMillis() : turn.now));
             LoginTrial.begin(turn, next.get());
         } else if (!handover.stopWaits()) {
-            stay(turn, obstacle.get(), " when that is fixed");
+            Stages.stay(turn, obstacle.get(), " when that is fixed");
         }
     }
 
@@ -193,12 +193,12 @@ public final class Switchover {
                 || waited && mayLose(turn, losesNothing, missing);
         if (Stages.isOverdue(turn, turn.leaving)) {
             if (voter.isEmpty()) {
-                stay(turn, target + " is no voter any more", "");
+                Stages.stay(turn, target + " is no voter any more", "");
             } else if (enough) {
-                stay(turn, awaitsEntry ? "no majority has stored where the WAL ends"
+                Stages.stay(turn, awaitsEntry ? "no majority has stored where the WAL ends"
                         : target + " does not take leadership", "");
             } else {
-                stay(turn, target + (missing.isEmpty() ? " does not stream any more"
+                Stages.stay(turn, target + (missing.isEmpty() ? " does not stream any more"
                         : " still lacks " + missing.get() + " bytes of WAL"),
                         "; failover(allow_loss => true) does without it");
             }
@@ -255,12 +255,6 @@ public final class Switchover {
             Requests.answer(turn, key, true, Requests.handedTo(target) + ", which becomes primary in a moment; "
                     + turn.self() + " restarts as a standby");
         }
-    }
-
-    static void stay(Turn turn, String why, String otherwise) {
-        turn.log("handing over given up: " + why);
-        Stages.giveUp(turn);
-        Requests.answerAll(turn, Waiting::handsOver, false, why + "; the primary goes on. Try again" + otherwise);
     }
 
     /**
