@@ -13,6 +13,7 @@
 #include "check.h"
 
 static PgrFenceShared fence;
+PgrRestartShared *pgr_restart = &(PgrRestartShared){0};
 
 /* There is none to wake. */
 void

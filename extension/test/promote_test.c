@@ -29,6 +29,7 @@
 /* Stand-ins for the rest of the host and for the server. */
 static PgrWorkerShared worker;
 PgrWorkerShared *pgr_worker = &worker;
+PgrRestartShared *pgr_restart = &(PgrRestartShared){0};
 bool pgr_is_before_start = false;
 bool IsUnderPostmaster = false;
 pid_t PostmasterPid;

@@ -155,6 +155,10 @@ class SecretTest {
     void checkNamesWhatAnEditorHasDoneToThePasswordFile() throws IOException {
         try (var cluster = Cluster.of(2).start()) {
             var node = cluster.awaitWhole().awaitPrimary();
+            // check() connects only to a node that members() shows as streaming, which can be a second late.
+            Await.condition("the standby is shown", LIMIT,
+                    () -> node.sql("select state from pg_replica.members()").column(0).contains("streaming"),
+                    node::describe);
             var line = Files.readString(node.files().passfile()).strip();
             var saved = Map.of("begins with a byte order mark", ("\uFEFF" + line).getBytes(UTF_8), "UTF-16",
                     line.getBytes(UTF_16), "begins or ends", ("  " + line).getBytes(UTF_8), "ends with blanks",
