@@ -51,13 +51,13 @@ basic_tests() {
     with_commas "${BASIC_TESTS[@]}"
 }
 
-# The same on each commit. The seeded simulation is among the simulator's unit tests.
+# The same on each commit. The seeded simulation is among the simulator's unit tests; maven-verify runs more seeds.
 stages_of_test() {
     # shellcheck disable=SC2034 # For watch_stage: a run that passes fits on one screen.
     PROGRESS_SECONDS=90
     stage translate
     stage compile-tests
-    beside "unit core codec entry simulator"
+    JAVA_TOOL_OPTIONS="${JAVA_TOOL_OPTIONS:-} -Dseeds=3" beside "unit core codec entry simulator"
     stage build
     stage cluster-tests --basic -Dpgreplica.cheap=true
 }
