@@ -54,6 +54,9 @@ class LateFlushTest {
                 assertThat(cluster.awaitPrimary().name()).isEqualTo(n1.name());
                 Quorums.awaitOneMind(cluster, 2, cluster.others(n1));
 
+                // The late WAL must end in the segment of the fork. PostgreSQL refuses a stream from a later one.
+                n1.sql("select pg_switch_wal()");
+                n1.sql("create table in_a_new_segment ()");
                 stopSending(cluster, n1);
                 disk.hang();
                 writeFor(n2, n1);
