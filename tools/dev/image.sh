@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Part of ./dev: the container image, built by podman and run without an engine; and the Helm chart.
+# Part of ./dev: the container image, under Docker and Kubernetes on test hosts; and the Helm chart.
 
 # The checks of the chart that need no cluster. With --write: makes the files that follow from other ones.
 chart() {
@@ -13,38 +13,49 @@ chart() {
     PATH=$PATH:${PROMTOOL%/*} packaging/test/test-chart "$@"
 }
 
-# $@: compose or kubernetes, and stories of that test. Without any: all of both.
-image() {
-    local store=$BUILD/image tool test
-    if [ "$(id -u)" != 0 ]; then
-        say "NOT TESTED: the image, which needs root for its namespaces"
-        return
-    fi
-    for tool in jq:jq ip:iproute2 curl:curl openssl:openssl psql:postgresql-client podman:podman mkfs.ext4:e2fsprogs; do
-        has "${tool%:*}" || install_packages --no-install-recommends "${tool#*:}"
-    done
-    build
-    pack
-    if ! whole_debian 17 trixie; then
-        say "NOT TESTED: the image, whose base cannot be fetched here"
-        return
-    fi
+# $@: stories of the test.
+image_under_compose() {
+    local old=$BUILD/image/old
     build_for 15
-    rm -rf "$store/old"
-    packaging/test/copy-server 15 "$(server_tree_of 15)" "$(build_of 15)" "$SERVERS/17-debian-trixie" "$store/old"
-    packaging/test/containers/build "$store" "$SERVERS/podman" "$SERVERS/17-debian-trixie"
-    if ! from_conda_forge "$SERVERS/orchestrators" docker-compose etcd kubernetes-{client,server}=1.34 ||
-        ! need_helm; then
-        say "NOT TESTED: the image's containers. Docker Compose and Kubernetes cannot be fetched from conda-forge here"
+    rm -rf "$old"
+    packaging/test/copy-server 15 "$(server_tree_of 15)" "$(build_of 15)" "$SERVERS/hosts/base" "$old"
+    packaging/test/containers/compose "$BUILD/image" "" "$@"
+}
+
+image_under_kubernetes() {
+    if ! from_conda_forge "$SERVERS/kubernetes" etcd coredns kubernetes-{client,server,node}=1.34 \
+        kubernetes-helm=4; then
+        say "NOT TESTED: the image under Kubernetes, which cannot be fetched from conda-forge here"
         return
     fi
     need_promtool
-    PATH=$PATH:${PROMTOOL%/*}
-    [ "$*" = compose ] || tools/servers "$SERVERS" 17-libc || true
-    if [[ $# -gt 1 && $2 != compose && $2 != kubernetes ]]; then
-        "packaging/test/containers/$1" "$store" "$SERVERS/orchestrators/bin" "${@:2}"
+    tools/servers "$SERVERS" 17-libc || true
+    PATH=$PATH:${PROMTOOL%/*} packaging/test/containers/kubernetes "$BUILD/image" "$SERVERS/kubernetes/bin" "$@"
+}
+
+# $@: compose or kubernetes, and stories of that test. Without any: all of both.
+image() {
+    local tool test why
+    [ $# -gt 0 ] || set -- compose kubernetes
+    [[ $1 = compose || $1 = kubernetes ]] || die "image does not know \"$1\". It takes: [compose|kubernetes [STORY...]]"
+    has ip || [ "$(id -u)" != 0 ] || install_packages --no-install-recommends iproute2
+    if ! why=$(packaging/test/containers/isolate); then
+        say "NOT TESTED: the image, because $why"
         return
     fi
-    [ $# -gt 0 ] || set -- compose kubernetes
-    for test in "$@"; do "packaging/test/containers/$test" "$store" "$SERVERS/orchestrators/bin"; done
+    for tool in jq curl git openssl psql:postgresql-client mmdebstrap dpkg-scanpackages:dpkg-dev mkfs.ext4:e2fsprogs; do
+        has "${tool%:*}" || install_packages --no-install-recommends "${tool#*:}"
+    done
+    if ! packaging/test/containers/fetch "$SERVERS/hosts"; then
+        say "NOT TESTED: the image, because Debian 13 and its Docker cannot be fetched here"
+        return
+    fi
+    translate
+    pack
+    packaging/test/containers/build "$BUILD/image"
+    if [[ ${2:-} = compose || ${2:-} = kubernetes ]]; then
+        for test in "$@"; do "image_under_$test"; done
+    else
+        "image_under_$1" "${@:2}"
+    fi
 }

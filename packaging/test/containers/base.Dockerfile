@@ -1,15 +1,17 @@
-# Stands in for an image that is made from the official one, as those of pgvector, PostGIS and ParadeDB are. "tree" is
-# a Debian with PostgreSQL 17 (tools/servers).
-FROM localhost/tree
-# The official image has no cluster of Debian's, no headers, the user 999, and libnss_wrapper.
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends libnss-wrapper postgresql-17-pgvector \
-    && rm -rf /etc/postgresql/17 /var/lib/postgresql/17 /usr/include/postgresql/17 /var/lib/apt/lists/* \
-    && groupmod --non-unique --gid 999 postgres && usermod --non-unique --uid 999 postgres \
-    && install -d -o postgres -g postgres -m 1777 /var/lib/postgresql /var/lib/postgresql/data /run/postgresql \
-    && mkdir /docker-entrypoint-initdb.d
+# Stands in for the official image, which no test can fetch. "tree" is the Debian with PostgreSQL 17 of "fetch".
+FROM tree AS official
+# Packages and Maven's libraries come from the copies in the test's network.
+RUN echo 'deb [trusted=yes] http://10.77.0.1/debian ./' >/etc/apt/sources.list \
+    && mkdir /root/.m2 \
+    && echo '<settings><mirrors><mirror><id>copy</id><mirrorOf>central</mirrorOf>' \
+        '<url>http://10.77.0.1/maven</url></mirror></mirrors></settings>' >/root/.m2/settings.xml
+COPY docker-ensure-initdb.sh /usr/local/bin/docker-ensure-initdb.sh
+ENV PG_MAJOR=17 LANG=en_US.utf8 PGDATA=/var/lib/postgresql/data PATH=$PATH:/usr/lib/postgresql/17/bin
+VOLUME /var/lib/postgresql/data
+
+# And for an image that is made from it, as those of pgvector, PostGIS and ParadeDB are.
+FROM official
+RUN apt-get update && apt-get install -y --no-install-recommends postgresql-17-pgvector
 # An image with an extension may load a library, and bring a script.
 RUN echo "shared_preload_libraries = 'pg_stat_statements'" >>/usr/share/postgresql/17/postgresql.conf.sample \
     && echo 'CREATE EXTENSION vector' >/docker-entrypoint-initdb.d/10-vector.sql
-COPY packaging/test/containers/docker-ensure-initdb.sh /usr/local/bin/docker-ensure-initdb.sh
-ENV PG_MAJOR=17 LANG=C.UTF-8 PGDATA=/var/lib/postgresql/data PATH=$PATH:/usr/lib/postgresql/17/bin

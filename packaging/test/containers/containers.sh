@@ -1,29 +1,26 @@
 # shellcheck shell=bash
-# What an engine would do for the tests of the image: a network, and containers in it. A test takes the arguments
-# STORE, where test/build has described the image pg_replica, and TOOLS, the directory of docker-compose and Kubernetes.
+# What the tests of the image share: their hosts, waiting, failing, and questions to servers. A test takes the arguments
+# STORE, where "build" has saved the images, and TOOLS, a directory of further programs in $PGREPLICA_SERVERS, or "".
 set -Eeuo pipefail
-# The test is process 1 of namespaces of its own, so its processes, mounts and networks end with it.
-[ $$ = 1 ] || exec unshare --mount --net --pid --mount-proc --fork --kill-child "$0" "$@"
-store=$1 PATH=$2:$PATH
 tests=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+[[ $$ = 1 && -n ${DISKS:-} ]] || exec "$tests/isolate" "$0" "$@"
+# shellcheck disable=SC2034 # The tests use them.
+store=$1 tools=${2:-} checkout=${tests%/packaging/*}
+PATH=${tools:+$tools:}$PATH PATIENCE=${PATIENCE:-120}
+# This also hides the sockets of this machine's daemons.
 mount -t tmpfs -o mode=755 tmpfs /run
 work=/run/test
 mkdir "$work" && cd "$work"
-GATEWAY=10.39.0.1 PATIENCE=${PATIENCE:-120}
-ip link set lo up
-# Without an address of its own, a bridge changes it when containers come and go.
-ip link add bridge0 address 02:00:00:00:00:01 up type bridge
-ip address add "$GATEWAY/24" dev bridge0
-last_address=1
-declare -A addresses holders
-echo "127.0.0.1 localhost" >hosts
-: >resolv.conf
+declare -A addresses
 
 # A failure is also shown from a function whose output goes to a file.
 exec {screen}>&2
+# A test may define how its containers' logs get into $work/*.log.
+collect_logs() { :; }
 fail() {
     echo "${0##*/}: $*" >&"$screen"
-    tail -n 25 "$work"/*.log >&"$screen"
+    collect_logs || true
+    tail -n 25 "$work"/*.log >&"$screen" || true
     exit 1
 }
 trap '[ "$BASH_SUBSHELL" != 0 ] || fail "line $LINENO of ${BASH_SOURCE[0]##*/} has failed: $BASH_COMMAND"' ERR
@@ -38,43 +35,7 @@ await() {
         sleep 0.3
     done
 }
-
-# Gives the host $1 a network namespace with an address that nobody has had.
-connect() {
-    local device=veth$((++last_address))
-    addresses[$1]=${GATEWAY%.*}.$last_address
-    [ ! -e "/run/netns/$1" ] || ip netns delete "$1"
-    ip netns add "$1"
-    ip link add "$device" master bridge0 up type veth peer name eth0 netns "$1"
-    printf '%s\n' "address add ${addresses[$1]}/24 dev eth0" "link set eth0 up" "link set lo up" | ip -n "$1" -batch -
-}
-
-# Starts a new container, as docker run does: run NAME HOST [OPTION...] -- [ARGUMENT...]. It has the options of
-# test/enter, and --entrypoint PROGRAM. HOST has been connected. IMAGE may name another file than that of pg_replica.
-run() {
-    local name=$1 host=$2 options=() layers environment entrypoint cmd
-    # shellcheck disable=SC1090 # The image's variables, made local.
-    . <(sed 's/^declare -g/local/' "${IMAGE:-$store/pg_replica.image}")
-    while [ "$3" != -- ]; do
-        if [ "$3" = --entrypoint ]; then entrypoint=("$4") cmd=(); else options+=("$3" "$4"); fi
-        shift 2
-    done
-    [ $# -le 3 ] || cmd=("${@:4}")
-    rm -rf "$work/containers/$name"
-    ip netns exec "$host" "$tests/enter" "$layers" "$work/containers/$name" "${environment[@]/#/-e}" \
-        -v "$work/hosts:/etc/hosts:ro" -v "$work/resolv.conf:/etc/resolv.conf:ro" "${options[@]}" \
-        -- "${entrypoint[@]}" "${cmd[@]}" >>"$work/$name.log" 2>&1 &
-    holders[$name]=$!
-}
-
-first_process() { tr -d ' ' <"/proc/${holders[$1]}/task/${holders[$1]}/children"; }
-has_ended() { [ ! -e "/proc/${holders[$1]}" ]; }
-# Sends the container $1 the signal $2, or the image's.
-signal() {
-    # shellcheck disable=SC1091,SC2154
-    kill -s "${2:-$(. "$store/pg_replica.image" && echo "$stop_signal")}" "$(first_process "$1")"
-}
-stop() { signal "$@" && await "$1 has ended" has_ended "$1"; }
+quietly() { "$@" >"$work/answer" 2>&1; }
 
 # Asks the server of the host $1 over the network, as a client with the variables PGUSER, PGPASSWORD and PGDATABASE.
 ask() { PGCONNECT_TIMEOUT=5 psql -h "${addresses[$1]:-$1}" -p 5432 -XAtqc "$2" 2>&1 | tee "$work/answer"; }
@@ -93,3 +54,7 @@ is_whole() {
 }
 others_than() { printf '%s\n' "${@:2}" | grep -vx "$1"; }
 has_no_problem() { answers "$1" "select string_agg(problem, '; ') from pg_replica.check() where not ok" ""; }
+
+# shellcheck source=hosts.sh
+. "$tests/hosts.sh"
+start_lan
