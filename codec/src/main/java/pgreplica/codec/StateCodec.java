@@ -333,5 +333,6 @@ final class StateCodec {
         out.i64(request.incarnation());
         out.str(request.refusal().orElse(""));
         out.i64(request.sinceMillis());
+        Words.writeTerm(out, request.term());
     }
 }

@@ -34,7 +34,7 @@ final class OperatorCommands {
 
     static void ask(Turn turn, long requestId, Request asked) {
         var refusal = obstacle(turn, asked);
-        var request = Waiting.of(requestId, Optional.empty(), asked, turn.now);
+        var request = Waiting.of(requestId, Optional.empty(), asked, turn.now, turn.term());
         if (refusal.isPresent()) {
             Requests.reply(turn, requestId, false, refusal.get());
         } else if (asked instanceof Request.ForceNewCluster(var carriesOut)) {
@@ -55,7 +55,8 @@ final class OperatorCommands {
     static void forwarded(Turn turn, NodeId from, long requestId, Request asked) {
         var refusal = turn.raft.isLeader() ? obstacle(turn, asked) : doesNotLead(turn);
         if (refusal.isEmpty()) {
-            accept(turn, Requests.freshKey(turn), Waiting.of(requestId, Optional.of(from), asked, turn.now));
+            accept(turn, Requests.freshKey(turn),
+                    Waiting.of(requestId, Optional.of(from), asked, turn.now, turn.term()));
         } else {
             turn.send(from, new PeerMessage.RequestReply(requestId, false, refusal.get()));
         }
@@ -161,8 +162,10 @@ final class OperatorCommands {
     private static void settle(Turn turn) {
         for (var key : turn.requests.keySet()) {
             var request = turn.requests.get(key);
+            // While the leader may still carry out or refuse promote_cluster(), the primary known here proves nothing.
+            boolean outlived = request.asked() instanceof Request.PromoteCluster && !request.term().equals(turn.term());
             // A failover that allows a loss only wants a primary, so it is answered even if another node leads by now.
-            boolean answers = request.asked() instanceof Request.PromoteCluster || request.granted()
+            boolean answers = outlived || request.granted()
                     || turn.raft.isLeader() || request.asked() instanceof Request.Failover && request.lossAllowed();
             if (!answers || request.refusal().isPresent()) continue;
             if (request.asked() instanceof Request.CanTakeOver

@@ -408,6 +408,15 @@ class FollowedClusterTest {
     }
 
     @Test
+    void aStandbyLeavesTheAnswerToPromoteClusterToTheLeader() {
+        assertThat(ask("n2", "promote_cluster").text()).isEqualTo("node n1 is primary");
+        cluster.loses = (_, sent) -> sent.envelope().message() instanceof PeerMessage.ForwardedRequest;
+        cluster.give("n2", request(8, "promote_cluster", "allow_loss"));
+        cluster.run(9000);
+        assertThat(cluster.last("n2", Action.Reply.class).orElseThrow().text()).contains("may still take effect");
+    }
+
+    @Test
     void aPrimaryThatHearsOfItsSuccessorRefusesWrites() {
         replace();
         assertThat(cluster.open()).isEmpty();

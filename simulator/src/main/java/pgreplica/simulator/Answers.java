@@ -49,6 +49,10 @@ final class Answers {
         waiting.add(one);
     }
 
+    boolean awaits(String verb) {
+        return waiting.stream().anyMatch(one -> one.verb.equals(verb));
+    }
+
     boolean awaitsHandover() {
         return !waiting.isEmpty() && waiting.stream().anyMatch(one -> HANDOVERS.contains(one.verb));
     }

@@ -53,6 +53,9 @@ final class SecondSite {
     /** The other cluster takes over from this one, which gets the primary back without what was written there. */
     void takeBack() {
         decisions++;
+        // A call with allow_loss that has not returned yet may rightly overrule the other cluster.
+        world.runUntil(Run.RECOVERY_MILLIS,
+                () -> !world.answers.awaits("promote_cluster") && world.promises.unwell().isEmpty());
         other.takeOverFrom(
                 world.hosts.stream().filter(host -> host.postgres.isPrimary()).findFirst().orElseThrow());
         world.runUntil(world.nowMillis + dice.between(3000, 6000));

@@ -2,6 +2,7 @@ package pgreplica.node.state;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.base.Term;
 import pgreplica.node.message.Request;
 
 /**
@@ -10,33 +11,35 @@ import pgreplica.node.message.Request;
  * @param granted     the leader has handed over to the node that the request now names, which takes no writes yet
  * @param incarnation the incarnation that a {@code reinit()} replaces; otherwise 0
  * @param refusal     why the leader could not begin it yet; empty if it has begun, or another node leads
+ * @param term        in which it arrived here
  */
 public record Waiting(long id, Optional<NodeId> origin, Request asked, boolean granted, long incarnation,
-        Optional<String> refusal, long sinceMillis) {
-    public static Waiting of(long id, Optional<NodeId> origin, Request asked, long nowMillis) {
-        return new Waiting(id, origin, asked, false, 0, Optional.empty(), nowMillis);
+        Optional<String> refusal, long sinceMillis, Term term) {
+    public static Waiting of(long id, Optional<NodeId> origin, Request asked, long nowMillis, Term term) {
+        return new Waiting(id, origin, asked, false, 0, Optional.empty(), nowMillis, term);
     }
 
     public Waiting refused(Optional<String> why) {
-        return new Waiting(id, origin, asked, granted, incarnation, why, sinceMillis);
+        return new Waiting(id, origin, asked, granted, incarnation, why, sinceMillis, term);
     }
 
     public Waiting renewed(long nowMillis) {
-        return new Waiting(id, origin, asked, granted, incarnation, refusal, nowMillis);
+        return new Waiting(id, origin, asked, granted, incarnation, refusal, nowMillis, term);
     }
 
     public Waiting replacing(long former) {
-        return new Waiting(id, origin, asked, granted, former, Optional.empty(), sinceMillis);
+        return new Waiting(id, origin, asked, granted, former, Optional.empty(), sinceMillis, term);
     }
 
     /** A rolling restart becomes this failover request when it is the primary's turn. */
     public Waiting handingOver(long nowMillis) {
-        return of(id, origin, new Request.Failover(false, false), nowMillis);
+        return of(id, origin, new Request.Failover(false, false), nowMillis, term);
     }
 
     /** A handover that the leader has granted becomes this request on the node whose client asked for it. */
     public Waiting awaiting(NodeId heir) {
-        return new Waiting(id, origin, new Request.Switchover(heir, false), true, 0, Optional.empty(), sinceMillis);
+        return new Waiting(id, origin, new Request.Switchover(heir, false), true, 0, Optional.empty(), sinceMillis,
+                term);
     }
 
     /** The copy that waits here while the leader has the request. It has no options: they count only on the leader. */
@@ -48,7 +51,7 @@ public record Waiting(long id, Optional<NodeId> origin, Request asked, boolean g
             case Request.FollowCluster _ -> new Request.FollowCluster(false, false, Optional.empty());
             case Request.PromoteCluster _ -> new Request.PromoteCluster(false);
             default -> asked;
-        }, sinceMillis);
+        }, sinceMillis, term);
     }
 
     /** The node that the request names. */
