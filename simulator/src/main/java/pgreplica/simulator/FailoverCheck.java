@@ -42,7 +42,7 @@ final class FailoverCheck {
         boolean quorum = world.sync.mode() == SyncWish.Mode.QUORUM && !history.reconfigures && !history.hadSlowDisks()
                 && !history.stillCounts(history.lossAllowedMillis);
         long standbys = world.hosts.stream().filter(other -> other != host && !other.witness
-                && world.isRecent(other.history.poweredMillis, 3 * history.timeoutMillis())).count();
+                && (other.powered || world.isRecent(other.history.poweredMillis, 3 * history.timeoutMillis()))).count();
         // A primary without enough standbys lets another node try (B9).
         boolean relieves = world.hosts.stream()
                 .anyMatch(other -> world.isRecent(other.history.primaryMillis, history.timeoutMillis()));
