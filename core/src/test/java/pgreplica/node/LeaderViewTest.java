@@ -84,6 +84,18 @@ class LeaderViewTest {
     }
 
     @Test
+    void priorityCountsAlthoughACrashedPrimarySawAnotherStandbyAhead() {
+        cluster.give("n1", new Event.FailoverConfigured(100, 0, -1, 0));
+        configure("n3", 101, -1);
+        leaveBehind("n3");
+        cluster.member("n3").end = cluster.member("n1").end;
+        cluster.member("n1").phase = Phase.CRASH_RECOVERY;
+        cluster.run(3000);
+        assertThat(cluster.log).anyMatch(line -> line.contains("node n1] handing leadership to n2"));
+        assertThat(cluster.open()).contains(new NodeId("n3"));
+    }
+
+    @Test
     void moreWalGoesBeforePriority() {
         configure("n3", 101, -1);
         leaveBehind("n3");

@@ -3,6 +3,7 @@ package pgreplica.node.leader;
 import java.util.Optional;
 import java.util.SortedMap;
 import pgreplica.base.NodeId;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.Membership;
@@ -91,7 +92,10 @@ final class Candidates {
         // A primary that handed over may have more, written behind its closed fence. A standby with more WAL was passed
         // over only because it could not lead for a moment.
         boolean handedOver = report.primary() && turn.leadership.lossAccepted();
-        if (turn.leadership.toldToLead()) return progress > 0 && !handedOver;
+        // A primary that crashed chose among standbys that still received WAL, so it could not see a tie.
+        boolean unseenTie = progress == 0 && turn.leadership.lossAccepted()
+                && Predecessor.whyItLeft(turn) == ChangeCause.CRASH;
+        if (turn.leadership.toldToLead() && !unseenTie) return progress > 0 && !handedOver;
         if (progress != 0) return progress > 0;
         if (turn.cluster.paused()) return false; // With equal WAL the primary keeps its place.
         if (report.primary() != own.primary()) return report.primary();
