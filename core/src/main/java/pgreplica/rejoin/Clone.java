@@ -134,7 +134,11 @@ final class Clone {
         arguments.addAll(places.mappings());
         job.show(Job.Phase.COPYING);
         var program = new Program(job, "pg_basebackup", arguments);
-        if (!program.run(new LeftOut(job.versionDirectory))) throw from.failureOf(program, Source.Kind.WAL_SENDER);
+        if (program.run(new LeftOut(job.versionDirectory))) return;
+        // pg_basebackup gives a directory the source's mode before it fills it.
+        if (program.lastLine.contains(CLONE + "/") && program.lastLine.endsWith("Permission denied"))
+            program.lastLine = "run chmod u+w on its read-only directory: " + program.lastLine;
+        throw from.failureOf(program, Source.Kind.WAL_SENDER);
     }
 
     /**

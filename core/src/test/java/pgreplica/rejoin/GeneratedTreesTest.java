@@ -22,6 +22,8 @@ import org.junit.jupiter.params.provider.MethodSource;
 /**
  * Rewinds and clones with random trees of files on the node and on its source. The node gets the source's files, and
  * nothing changes behind a link, in a mounted volume, or in a directory of another user.
+ *
+ * <p>Both programs are played. The real pg_basebackup cannot fill a read-only directory: see RejoinedDataTest.
  */
 class GeneratedTreesTest {
     private static final List<String> NAMES = List.of("a", "ab", "c d");

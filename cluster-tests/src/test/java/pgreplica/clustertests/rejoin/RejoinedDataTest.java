@@ -92,6 +92,25 @@ class RejoinedDataTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aReadOnlyDirectoryThatStopsPgBasebackupIsNamedWithItsRemedy() throws IOException {
+        try (var cluster = Cluster.of(2).start()) {
+            var source = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(source).getFirst();
+            var directory = source.files().data().resolve("keys").toString();
+            write(source, "keys/1", "new");
+            Exec.run(List.of("chmod", "-R", "a-w", directory));
+            source.sql("select pg_replica.reinit('" + standby + "')");
+            SlowWork.awaitReason(source, standby, "/keys/1", cluster);
+            SlowWork.awaitReason(source, standby, "run chmod u+w", cluster);
+            Exec.run(List.of("chmod", "u+w", directory));
+            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            assertThat(standby.files().data().resolve("keys/1")).hasContent("new");
+        }
+    }
+
     /**
      * Common WAL is the same on both servers, and there may be much of it. Archives may refuse what they have already.
      */
