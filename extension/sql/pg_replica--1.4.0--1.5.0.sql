@@ -148,6 +148,7 @@ $$;
 DO $columns$
 DECLARE
     added record;
+    object text;
 BEGIN
     FOR added IN SELECT routine::regprocedure, name, type::regtype FROM (VALUES
         ('pg_replica.members()', 'replay_lag_bytes', 'bigint'), -- the update to 1.3.0 leaves it out if there is a view
@@ -157,6 +158,20 @@ BEGIN
         UPDATE pg_proc SET proargnames = proargnames || added.name, proargmodes = proargmodes || 'o'::"char",
             proallargtypes = proallargtypes || added.type::oid
         WHERE oid = added.routine AND added.name <> ALL (proargnames);
+    END LOOP;
+    -- A dump names a function's columns by position, so the name of a column that follows them goes to a new one.
+    -- PostgreSQL lets this script replace no object of a user.
+    FOR object IN SELECT DISTINCT
+            coalesce(pg_describe_object('pg_class'::regclass, ev_class, 0), pg_describe_object(classid, objid, 0))
+        FROM pg_depend LEFT JOIN pg_rewrite r ON (r.tableoid, r.oid) = (classid, objid)
+        WHERE refclassid = 'pg_proc'::regclass
+            AND CASE WHEN refobjid IN ('pg_replica.members()'::regprocedure, 'pg_replica.history()'::regprocedure)
+                THEN coalesce(pg_get_ruledef(r.oid), pg_get_function_sqlbody(objid)) END
+                ~ '(members|history)[(][)] WITH ORDINALITY|ROWS FROM[(].*(members|history)[(][)]'
+    LOOP
+        RAISE WARNING '% must be created again, or pg_dump and pg_upgrade will not restore it correctly', object USING
+            DETAIL = 'It uses WITH ORDINALITY or ROWS FROM on members() or history(), which have new columns.',
+            HINT = 'Use your original statement. If that lists column aliases, add one for each new column.';
     END LOOP;
 END
 $columns$;

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.upgrade;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P12;
 import static pgreplica.clustertests.support.Quorums.LIMIT;
 
@@ -122,6 +123,29 @@ class ExtensionUpdateTest {
             assertThat(callable("everywhere")).as("a monitor goes on working").isEqualTo(callable("pg_monitor"))
                     .contains("members");
             assertThat(sql(mayCreate)).containsExactly("f");
+        }
+    }
+
+    @Test
+    @Guards(P12)
+    void theUpdateNamesWhatItsNewColumnsWouldShiftInADump() throws Exception {
+        var numbered = "view numbered as select node, ordinality + 1 as n from pg_replica.members() with ordinality;";
+        sql("create extension pg_replica version '1.4.0'; create " + numbered + """
+                create materialized view paired as select * from rows from (pg_replica.history(), abs(1));
+                create function latest() returns bigint
+                    return (select max(ordinality) from pg_replica.history() with ordinality);
+                create view plain as select * from pg_replica.members(), abs(1) with ordinality""");
+        try (var session = Session.open(node.superuser("updated"), LIMIT)) {
+            session.query(UPDATE, LIMIT);
+            assertThat(session.notices()).hasSize(3).asString().contains("view public.numbered must be created again",
+                    "materialized view public.paired", "function public.latest()");
+            assertThat(sql("select n from numbered")).containsExactly("2");
+            var dumped = "select 'select n from (' || rtrim(pg_get_viewdef('numbered'), ';') || ') restored'";
+            assertThatThrownBy(() -> sql(sql(dumped).getFirst())).hasMessageContaining("ambiguous");
+            sql("create or replace " + numbered);
+            assertThat(sql(sql(dumped).getFirst())).containsExactly("2");
+        } finally {
+            sql("drop extension pg_replica cascade");
         }
     }
 
