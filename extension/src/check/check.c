@@ -65,6 +65,9 @@ static const struct
 	{PGR_FINDING_SESSIONS, "new sessions",
 	 "Fix what it names, and restart the server if that is not enough. A postmaster that does not answer may be "
 	 "stopped, or the machine can start no processes."},
+	{PGR_FINDING_EFFECT, "effect of set()", "Remove the cause, or take the change back with pg_replica.set()."},
+	{PGR_FINDING_EDIT, "shared rules",
+	 "Call pg_replica.set() with the rules that you want, even if they are the same."},
 	{PGR_FINDING_UNCHECKED, "comparison of the nodes",
 	 "See the server log. If no background worker was free, raise max_worker_processes and restart the server."},
 };

@@ -25,6 +25,7 @@
 #define BLOCK_MARK "# pg_replica.set() "
 #define BLOCK_BEGIN BLOCK_MARK "overwrites the following rules, from table "
 #define BLOCK_END BLOCK_MARK "ends here"
+#define KEEP_MARK "not shared"
 
 /* The last line that names the user, if such lines admit both kinds of its connections and none is in another file. */
 #define LAST_LINE_OF_NODES                                                                                 \
@@ -43,8 +44,6 @@
 	"SELECT 'yes' FROM regexp_matches($1, '(?n)^[ \t]*host[a-z]*[ \t]+([^ \t]+)[ \t]*([^ \t]*)', 'g') field"  \
 	" WHERE field[1] || field[2] ~ '[^[:alnum:]_]' OR field[1] IN ('all', 'replication', '" PGR_DATABASE "')" \
 	" AND field[2] IN ('all', %s)"
-
-#define FIRST_INVALID_LINE "SELECT min(line_number) FROM pg_hba_file_rules WHERE type IS NULL"
 
 char *
 pgr_hba_read(void)
@@ -141,6 +140,14 @@ block_of(Oid table, const char *rules)
 	return psprintf(BLOCK_BEGIN "%u\n%s\n" BLOCK_END "\n", table, lines);
 }
 
+static const char *
+line_at(const char *text, long number)
+{
+	for (; number > 1 && strchr(text, '\n') != NULL; number--)
+		text = strchr(text, '\n') + 1;
+	return text;
+}
+
 /* Where the replication user is not admitted by name, any rule may be the one that admits it. */
 static const char *
 place_of_new_block(const char *text)
@@ -149,8 +156,7 @@ place_of_new_block(const char *text)
 
 	if (last == NULL)
 		return text + strlen(text);
-	for (int line = atoi(last); line > 1 && strchr(text, '\n') != NULL; line--)
-		text = strchr(text, '\n') + 1;
+	text = line_at(text, atoi(last));
 	return text + pgr_hba_line_length(text);
 }
 
@@ -198,6 +204,8 @@ with_block_restored(const char *text, char *moved, const char *block)
 	StringInfoData before, after;
 	int number = 1;
 
+	if (of_nodes != NULL && has_rule(block, "host"))
+		pgr_hba_history_check_place(first_moved);
 	initStringInfo(&before);
 	initStringInfo(&after);
 	for (const char *line = text, *next; *line != '\0'; number += count_newlines(line, next), line = next)
@@ -228,38 +236,47 @@ pgr_hba_with_block(const char *text, Oid table, const char *rules)
 			return with_block_restored(text, moved != NULL ? moved : "", block);
 	}
 	if (begin == NULL)
+	{
 		begin = end = place_of_new_block(text);
+		if (has_rule(block, "host"))
+			pgr_hba_history_check_place(count_newlines(text, begin) + 1);
+	}
 	else if (end == NULL)
 		ereport(ERROR, (errmsg("the line \"%s\" is missing in \"%s\"", BLOCK_END, HbaFileName)));
 	return psprintf("%.*s%s%s", (int) (begin - text), text, block, end);
 }
 
-void
+bool
 pgr_hba_record_block(const char *text)
 {
 	const char *begin = strstr(text, BLOCK_BEGIN);
 	const char *end = begin == NULL ? NULL : end_of_block(begin);
 
 	if (strcmp(text, pgr_hba_read()) != 0)
-		return;
+		return false;
 	if (end == NULL)
-		pgr_hba_history_record(0, 0);
-	else
-		pgr_hba_history_record(count_newlines(text, begin) + 1, count_newlines(text, end));
+		return pgr_hba_history_record(0, 0);
+	return pgr_hba_history_record(count_newlines(text, begin) + 1, count_newlines(text, end));
 }
 
 char *
 pgr_hba_obstacle(const char *text)
 {
-	char *lines = pgr_session_value(FIRST_INVALID_LINE, NULL);
+	char *revoked = pgr_hba_history_revoked_lines();
+	char *lines = NULL;
 
+	for (char *number; (number = strsep(&revoked, " ")) != NULL && (lines == NULL || strlen(lines) < 50);)
+	{
+		const char *line = line_at(text, atoi(number));
+
+		if (strstr(pnstrdup(line, pgr_hba_line_length(line)), KEEP_MARK) == NULL)
+			lines = lines == NULL ? number : psprintf("%s, %s", lines, number);
+	}
 	if (lines != NULL)
-		return psprintf("the server keeps its former rules, because line %s is invalid; see pg_hba_file_rules", lines);
-	if ((lines = pgr_hba_history_revoked_lines()) != NULL)
 		return psprintf(
-			"a rule that is no longer shared still applies, because \"%s\" has it outside the shared block; "
-			"to revoke it, remove line %.200s and reload",
-			HbaFileName, lines);
+			"a rule that is no longer shared still applies, because pg_hba.conf has it outside the shared block; "
+			"remove line %s and reload, or append \"# " KEEP_MARK "\" to keep it",
+			lines);
 	if (has_rule(pgr_hba_block(text), "hostssl") && strcmp(GetConfigOption("ssl", false, false), "on") != 0)
 		return "\"hostssl\" rules match no connection until you set ssl = on";
 	return NULL;

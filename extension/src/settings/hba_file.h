@@ -29,10 +29,13 @@ extern bool pgr_hba_rejects_after_block(const char *text);
  */
 extern char *pgr_hba_with_block(const char *text, Oid table, const char *rules);
 
-/* Remembers the rules in the block of "text" as the shared ones, if the file has this text.  Needs a transaction. */
-extern void pgr_hba_record_block(const char *text);
+/*
+ * Remembers the rules in the block of "text" as the shared ones, if the file has this text.  True: the same rules were
+ * shared before.  Needs a transaction.
+ */
+extern bool pgr_hba_record_block(const char *text);
 
-/* Why the last change of the shared rules does not have its full effect, or NULL.  Needs a transaction. */
+/* Why a valid file does not give the shared rules, or their removal, the full effect; or NULL.  Needs a transaction. */
 extern char *pgr_hba_obstacle(const char *text);
 
 #endif /* PGR_HBA_FILE_H */

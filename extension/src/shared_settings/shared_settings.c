@@ -38,21 +38,18 @@
 #include "base/text.h"
 #include "node/worker.h"
 #include "peers/check_connections.h"
-#include "restart/next_start.h"
 #include "restart/trial.h"
 #include "settings/auto_conf.h"
 #include "settings/hba_file.h"
+#include "settings/hba_history.h"
+#include "shared_settings/effect.h"
 #include "shared_settings/mapping_access.h"
 #include "shared_settings/shared_settings.h"
 #include "shared_settings/shared_values.h"
 #include "state/facts.h"
+#include "state/findings.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
-
-#define HBA "pg_hba.conf"
-
-/* The answer for a change that was made, and does not have its full effect. */
-#define NEEDS_ATTENTION "needs attention"
 
 /* Whoever chooses the rows can run programs, and a role with CREATE on the schema can make a relation of this name. */
 #define TRUSTED_TABLE                                                                                  \
@@ -190,6 +187,7 @@ take(void *argument)
 	char *listed = strstr(names, psprintf(" %s ", change->name));
 	char *present = pgr_conf_value(pgr_auto_conf_read(), change->name);
 	char *hba = NULL;
+	char *rules_before = "";
 
 	if (strcmp(change->name, HBA) == 0)
 	{
@@ -197,9 +195,10 @@ take(void *argument)
 		hba = pgr_hba_with_block(present, change->table, change->value);
 		if (strcmp(hba, present) == 0)
 		{
-			pgr_hba_record_block(hba);
+			(void) pgr_hba_record_block(hba);
 			return;
 		}
+		rules_before = pgr_hba_history_hashes();
 	}
 	else if (listed != NULL && present != NULL && change->value != NULL && strcmp(present, change->value) == 0)
 		return;
@@ -215,8 +214,8 @@ take(void *argument)
 								  : psprintf("%u%s%s ", change->table, names, change->name);
 	try_and_write(change, (PgrNewSetting[]){{change->name, change->value}, {PGR_SHARED_NAMES, names}},
 				  hba != NULL ? present : NULL, hba);
-	if (hba != NULL)
-		pgr_hba_record_block(hba);
+	if (hba != NULL && pgr_hba_record_block(hba) && strcmp(rules_before, pgr_hba_history_hashes()) != 0)
+		pgr_effect_warn_of_undone_edit();
 	/* The statement may hold a password. */
 	ereport(LOG, (errmsg("pg_replica has applied the shared setting \"%s\"", change->name), errhidestmt(true),
 				  errhidecontext(true)));
@@ -299,6 +298,8 @@ pgr_shared_settings_apply(const char *asked_for)
 {
 	Oid table = oid_from(TRUSTED_TABLE);
 	bool waits = asked_for == NULL && replays_old_rows();
+	/* The rows of a restored backup are not the cluster's. */
+	bool has_rows = OidIsValid(table) && !(pgr_config.restored && RecoveryInProgress());
 	List *changes;
 	char *published;
 	ListCell *cell;
@@ -307,8 +308,7 @@ pgr_shared_settings_apply(const char *asked_for)
 	/* One process at a time, until its commit.  SQL can take advisory locks only with 1 or 2 in the last field. */
 	SET_LOCKTAG_ADVISORY(tag, MyDatabaseId, 0, 0, 0x5052);
 	(void) LockAcquire(&tag, ExclusiveLock, false, false);
-	/* The rows of a restored backup are not the cluster's. */
-	changes = OidIsValid(table) && !(pgr_config.restored && RecoveryInProgress()) ? changes_wanted(table) : NIL;
+	changes = has_rows ? changes_wanted(table) : NIL;
 	published = pgr_facts_published(PGR_PUBLISHED_SHARED);
 	/* One change may need another, as "ssl" needs its key.  So the refused ones are repeated while others succeed. */
 	for (int left = list_length(changes), before = left + 1; left > 0 && left < before;)
@@ -328,6 +328,10 @@ pgr_shared_settings_apply(const char *asked_for)
 		}
 	}
 	publish(changes);
+	if (!has_rows)
+		pgr_finding_set(PGR_FINDING_EFFECT, "");
+	else if (!waits)
+		pgr_effect_publish();
 }
 
 static void
@@ -357,61 +361,13 @@ ask_node(const char *name, const char *node, const char **answer)
 }
 
 static void
-answer_for_rules(bool is_shared, const char **answer)
-{
-	char *text = pgr_hba_read();
-	const char *obstacle;
-
-	/* Without a row, a block is left only if it names another table. */
-	if (!is_shared && *pgr_hba_block(text) != '\0')
-	{
-		answer[0] = "refused";
-		answer[1] = "its rules were shared before the extension was created again; set '' to remove them";
-		return;
-	}
-	if (!is_shared)
-		pgr_hba_record_block(text);
-	/* Another program may have given the file its present text, without a reload. */
-	(void) kill(PostmasterPid, SIGHUP);
-	obstacle = pgr_hba_obstacle(text);
-	answer[0] = obstacle != NULL ? NEEDS_ATTENTION : "in effect";
-	if (obstacle != NULL)
-		answer[1] = obstacle;
-	else if (pgr_hba_rejects_after_block(text))
-		answer[1] =
-			"the shared rules come before this node's own \"reject\" rules; move those above them if they must win";
-}
-
-static void
 apply_here(const char *name, const char **answer)
 {
-	char *refusal;
-
 	/* Only set() has changed the rows in this transaction, and an error takes that back. */
 	if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		pgr_shared_values_check_promotion(name);
 	pgr_shared_settings_apply(name);
-	/* NULL: the name is not shared.  Empty: it is, and the files have its value. */
-	refusal = pgr_fact_find(pgr_facts_published(PGR_PUBLISHED_SHARED), name);
-	if (refusal != NULL && refusal[0] != '\0')
-	{
-		answer[0] = "refused";
-		answer[1] = refusal;
-	}
-	else if (strcmp(name, HBA) == 0)
-		answer_for_rules(refusal != NULL, answer);
-	else if (refusal == NULL && pgr_conf_value(pgr_auto_conf_read(), name) != NULL)
-	{
-		answer[0] = NEEDS_ATTENTION;
-		answer[1] = "postgresql.auto.conf keeps a value from ALTER SYSTEM, or one that was shared before the extension "
-					"was created again; to remove it, share a value and then NULL";
-	}
-	else
-	{
-		/* Reading the view marks the settings that need a restart, in this process. */
-		(void) pgr_session_value("SELECT count(*) FROM pg_file_settings", NULL);
-		answer[0] = pgr_next_start_state_of(name);
-	}
+	pgr_effect_answer(name, answer);
 }
 
 /* apply_setting(name, node): runs with its owner's rights, and every role has EXECUTE. */
@@ -448,7 +404,6 @@ pgr_sql_apply_setting(PG_FUNCTION_ARGS)
 	return result;
 }
 
-/* A refusal can quote the value, so only a superuser's session sees it. */
 /* PostgreSQL calls this before ALTER SYSTEM writes the file. */
 static void
 refuse_alter_system(ObjectAccessType access, Oid class_id, const char *name, int kind, void *argument)

@@ -22,6 +22,8 @@ typedef enum PgrFinding
 	PGR_FINDING_RELOAD,	   /* the configuration files have a mistake with which a reload changes nothing */
 	PGR_FINDING_TWIN,	   /* a copy of another node calls */
 	PGR_FINDING_IS_TWIN,   /* another node takes this server for such a copy */
+	PGR_FINDING_EFFECT,	   /* a change by set() does not have its full effect */
+	PGR_FINDING_EDIT,	   /* an edit of the shared rules in pg_hba.conf was undone */
 	PGR_FINDING_COUNT
 } PgrFinding;
 

@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.wire.SqlFailure;
@@ -183,6 +184,108 @@ class InEffectTest {
             assertThat(ask(node, "do $$ begin " + call + "; end $$")).singleElement().asString().endsWith("in effect");
             ask(node, "create procedure public.set() language sql as 'select'; call public.set()");
         }
+    }
+
+    @Test
+    @Guards(P12)
+    @Tag("essential")
+    void noSharedRuleMovesAboveAStricterRuleOfTheNode() throws IOException, SqlFailure {
+        var nodes = "host replication,postgres replicator all scram-sha-256";
+        var wide = "host b all 192.0.0.0/16 md5";
+        var shared = KEPT + "\n" + wide;
+        // The first puts the own rule between the shared ones. After the second, a new block follows the nodes' rule.
+        List<UnaryOperator<Stream<String>>> tools = List.of(Stream::sorted,
+                lines -> Stream.concat(Stream.of(nodes), lines.filter(it -> !it.startsWith("#") && !it.equals(nodes))));
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            for (var own : List.of(OWN, "host all own samenet scram-sha-256")) {
+                for (var tool : tools) {
+                    rewrite(node, _ -> Stream.of(own, nodes, "local all postgres trust"));
+                    set(node, HBA, shared);
+                    rewrite(node, tool);
+                    node.sql("select pg_replica.apply_setting('')");
+                    assertThat(users(node)).containsSubsequence("own", "all").containsOnlyOnce("all");
+                    var advice = "override line " + (Files.readAllLines(node.files().hba()).indexOf(own) + 1);
+                    assertThat(problem(node, "shared settings")).contains(advice);
+                    assertThatThrownBy(() -> set(node, HBA, wide)).hasMessageContaining(advice);
+                    rewrite(node, lines -> lines.sorted(Comparator.comparing(it -> !it.equals(own))));
+                    assertThat(set(node, HBA, shared)).singleElement().asString().endsWith("in effect");
+                    assertThat(users(node)).startsWith("own");
+                    remove(node, HBA);
+                }
+            }
+            // A rule for other clients is no obstacle.
+            rewrite(node, _ -> Stream.of("host all own 198.51.100.0/24 reject", "host all own ::1/128 reject", nodes,
+                    "local all postgres trust"));
+            set(node, HBA, shared);
+            rewrite(node, Stream::sorted);
+            assertThat(set(node, HBA, shared)).singleElement().asString().contains("in effect");
+        }
+    }
+
+    @Test
+    @Guards(P12)
+    void anEditOfTheSharedRulesIsNotUndoneInSilence() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            set(node, HBA, KEPT);
+            set(node, HBA, GUEST);
+            rewrite(node, InEffectTest::commentsFirst);
+            node.sql("select pg_replica.apply_setting('')");
+            assertThat(node.log()).doesNotContain("has undone");
+            for (var edited : List.of("#" + GUEST, OWN + "\n" + GUEST)) {
+                long mark = node.logMark();
+                rewrite(node, lines -> lines.map(it -> it.replace(GUEST, edited)));
+                node.sql("select pg_reload_conf()");
+                node.awaitLog("has undone that change", mark, Cluster.WHOLE_LIMIT);
+                node.sql("select pg_replica.apply_setting('')");
+                assertThat(problem(node, "shared rules")).contains("has undone that change");
+                set(node, HBA, GUEST);
+                assertThat(problem(node, "shared rules")).isEmpty();
+            }
+        }
+    }
+
+    @Test
+    @Guards(P12)
+    void aRevokedRuleIsReportedUntilItIsRemovedOrKept() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            set(node, HBA, GUEST);
+            rewrite(node, lines -> lines.filter(it -> !it.startsWith("#")));
+            set(node, HBA, KEPT);
+            assertThat(remove(node, HBA)).contains("still applies");
+            assertThat(problem(node, "effect of set()")).contains("still applies", "# not shared");
+            rewrite(node, lines -> lines.map(it -> it.replace(GUEST, GUEST + " # not shared")));
+            node.sql("select pg_reload_conf()");
+            Await.condition("check() is content", Cluster.WHOLE_LIMIT,
+                    () -> problem(node, "effect of set()").isEmpty(), node::describe);
+            // A rule that had left the file is the node's own when it returns.
+            rewrite(node, lines -> Stream.concat(lines, Stream.of(KEPT)));
+            assertThat(remove(node, HBA)).endsWith(": in effect");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void anArchiveCommandNeedsArchiveMode() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(1).set("archive_mode", "off").start()) {
+            var node = cluster.awaitPrimary();
+            assertThat(set(node, "archive_command", "")).singleElement().asString().endsWith("in effect");
+            assertThat(set(node, "archive_command", "true")).singleElement().asString().contains("needs attention");
+            set(node, "archive_mode", "on");
+            assertThat(problem(node, "effect of set()")).contains("archive_mode = on");
+            node.stop();
+            node.start();
+            assertThat(set(cluster.awaitPrimary(), "archive_command", "true")).singleElement().asString()
+                    .endsWith("in effect");
+            assertThat(problem(node, "effect of set()")).isEmpty();
+        }
+    }
+
+    private static String problem(Node node, String row) {
+        return String.join("\n",
+                node.sql("select problem from pg_replica.check() where not ok and setting = '" + row + "'").column(0));
     }
 
     private static Stream<String> commentsFirst(Stream<String> lines) {
