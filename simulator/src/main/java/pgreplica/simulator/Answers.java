@@ -66,7 +66,7 @@ final class Answers {
         last = text;
         if (ok && answered.verb.equals("resume")) host.world.history.resumed();
         // Passed on by another node the answer may come late, when this one is primary again.
-        boolean handsOver = host.state().map(state -> state.raft().handover().isPresent()).orElse(false);
+        boolean handsOver = text.contains(" " + host.id + " restarts");
         boolean handedOver = ok && handsOver && text.startsWith(HANDED);
         // A request that comes while a handover with allowed loss runs gets the answer of that handover.
         if (handedOver && !answered.lossAllowed && host.world.nowMillis > lossAllowedMillis + LATEST_MILLIS) {

@@ -95,8 +95,8 @@ final class Host {
     boolean lost;
     /** Counts the processes in which the core ran. */
     int life;
-    /** Whether the log asked for a quorum when its core was last alive. */
-    boolean waitsByLog;
+    /** The sync_mode that its core was last given. */
+    SyncWish.Mode knownMode = SyncWish.Mode.OFF;
     /** The state that the promises were last checked on. */
     RaftState checked;
     /** Chance that the power fails in the middle of a list of actions. */
@@ -269,6 +269,7 @@ final class Host {
         session = Optional.of(new Session());
         limits = ownLimits.orElse(new Limits(5000, world.maxFailoverLagBytes, world.lastPrimaryWaitMillis));
         var sync = witness && ownLimits.isPresent() ? SyncWish.OFF : world.sync;
+        knownMode = sync.mode();
         // Wall clocks may show anything: they are for people's eyes only.
         var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, limits.graceMillis(),
                 limits.lagBytes(), limits.waitMillis(), sync, witness, "15.1",
@@ -353,13 +354,16 @@ final class Host {
             return;
         }
         world.events++;
+        if (event instanceof HostEvent.Plain(Event.Configured(var sync, _))) knownMode = sync.mode();
+        world.promises.followTheMode(this);
         var timed = new HostEvent.Timed(clock.now(), event);
         if (world.traces) world.say(this, "<- " + Words.of(event));
         var before = state().map(NodeState::raft);
         var actions = step(timed);
-        if (before.isPresent()) world.promises.durableFirst(this, before.get(), actions);
+        if (before.isPresent()) world.invariants.durableFirst(this, before.get(), actions);
         carryOut(actions, 0, life);
-        world.promises.check(this);
+        world.promises.oneOpenFence();
+        world.invariants.check(this);
     }
 
     private List<HostAction> step(HostEvent.Timed timed) {
@@ -451,7 +455,8 @@ final class Host {
             return;
         }
         carryOut(actions, next, sameLife);
-        world.promises.check(this);
+        world.promises.oneOpenFence();
+        world.invariants.check(this);
         catchUp();
     }
 

@@ -36,6 +36,8 @@ final class HostHistory {
     long receivedMillis = NEVER;
     long heardPrimaryMillis = NEVER;
     long primaryMillis = NEVER;
+    /** The WAL receiver was stopped for an election. */
+    long sealedMillis = NEVER;
     /** The start of the postmaster. A crash of a backend does not end it. */
     long startedMillis = NEVER;
     /** A backend of the primary here crashed, and nothing else has happened to the server since. */

@@ -2,7 +2,7 @@ package pgreplica.simulator;
 
 import java.util.ArrayList;
 import java.util.List;
-import pgreplica.cluster.RequiredWal;
+import java.util.Optional;
 
 /**
  * A primary that loses its data or state directory can take WAL with it that the Raft log requires. The cluster then
@@ -13,7 +13,7 @@ final class LostWal {
     /** The operator looks so long after the last fault, when the cluster has done what it can do by itself. */
     private static final long LOOKS_AFTER_MILLIS = 20_000;
 
-    private record Loss(Host host, Wal.Branch branch) {}
+    private record Loss(Host host, Wal.Branch branch, long end) {}
 
     private final World world;
     private final List<Loss> losses = new ArrayList<>();
@@ -24,7 +24,10 @@ final class LostWal {
 
     /** To be called before the host loses a directory. */
     void note(Host host) {
-        losses.add(new Loss(host, host.postgres.wal().branch()));
+        var wal = host.postgres.wal();
+        boolean wroteIt = world.history.primary.equals(Optional.of(host)) && wal.branch() == world.history.branch;
+        long end = Math.max(wal.completeEnd(), wroteIt ? host.postgres.observer.commitsEnd : 0);
+        losses.add(new Loss(host, wal.branch(), end));
     }
 
     void acceptLater(int request) {
@@ -32,21 +35,17 @@ final class LostWal {
     }
 
     private void accept(int request) {
+        if (!isMissed() || world.hosts.stream().anyMatch(host -> host.postgres.isPrimary())) return;
         for (var host : world.hosts) {
-            var required = host.state().filter(state -> state.raft().isLeader())
-                    .flatMap(state -> state.cluster().required());
-            if (host.postgres.isPrimary() || required.filter(this::includes).isEmpty()) continue;
             world.say(host, "IS ASKED to accept the loss");
             host.ask(request, "failover", List.of("allow_loss"));
         }
     }
 
-    /** Whether the primary that required this WAL has lost a directory since, and no other host has the WAL. */
-    boolean includes(RequiredWal required) {
-        return losses.stream()
-                .filter(loss -> loss.host().id.equals(required.primary())
-                        && loss.branch().timeline() == required.timeline().number())
+    /** Whether a host that lost a directory had WAL that no other one has, and no primary has served without it. */
+    boolean isMissed() {
+        return losses.stream().filter(loss -> loss.branch().timeline() >= world.history.branch.timeline())
                 .anyMatch(loss -> world.hosts.stream().filter(other -> other != loss.host())
-                        .noneMatch(other -> other.postgres.wal().contains(loss.branch(), required.end().value())));
+                        .noneMatch(other -> other.postgres.wal().contains(loss.branch(), loss.end())));
     }
 }

@@ -62,9 +62,10 @@ final class Outages {
     /** An operator pauses failover, and stops a primary that has served for longer than a promotion may take (B16). */
     void stopItInAPause() {
         pass(31L * primary.electionTimeoutMillis);
+        world.answers.last = "";
         primary.ask(PAUSE, "pause", List.of());
         pass(2000);
-        if (primary.postgres.isOpen() && primary.state().filter(state -> state.cluster().paused()).isPresent()) {
+        if (primary.postgres.isOpen() && world.answers.last.equals("automatic failover is paused")) {
             stop();
             for (long until = world.nowMillis + 10_000; world.nowMillis < until; pass(10)) {
                 if (others.stream().anyMatch(host -> host.postgres.isPrimary()))

@@ -42,8 +42,8 @@ final class Overload {
         open().ifPresent(host -> {
             host.losePower();
             world.runUntil(world.nowMillis + noticedWithinMillis);
-            boolean noticed = world.hosts.stream().flatMap(other -> other.state().stream())
-                    .noneMatch(state -> state.raft().leader().filter(it -> it.node().equals(host.id)).isPresent());
+            boolean noticed = world.hosts.stream()
+                    .allMatch(other -> other == host || other.history.sealedMillis > host.history.poweredMillis);
             if (!noticed) throw new Promises.Broken("P11: " + host.id + " is still waited for after an overload");
             host.boot();
         });

@@ -351,6 +351,7 @@ final class Postgres {
 
     void seal(Term term, boolean beforeStart) {
         receiver.close();
+        host.history.sealedMillis = world.nowMillis;
         int sameLife = host.life;
         boolean stuck = !beforeStart && dice.chance(0.005);
         if (stuck) host.history.disturbed();
@@ -378,7 +379,7 @@ final class Postgres {
             done(dice.between(1, 50), Task.PROMOTE, false);
             return;
         }
-        world.promises.promotes(host, timeline);
+        world.invariants.promotes(host, timeline);
         promotion.begin(dice.between(50, 200), start, () -> beginTimeline(timeline), this::becomePrimary);
     }
 

@@ -252,7 +252,7 @@ final class Scenario {
             case "data" -> host.postgres.loseData();
             case "identity" -> {
                 host.postgres.loseIdentity();
-                world().promises.foundedAnew();
+                world().invariants.foundedAnew();
             }
             default -> throw new IllegalArgumentException("lose state, data or identity, not \"" + what + "\"");
         }

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
 
 /** Two shortages that the core has to judge in a cluster that was well: room for WAL, and a setting that is too low. */
 final class Shortages {
@@ -58,10 +59,11 @@ final class Shortages {
 
     /** Judged by the machines, not by what the core has heard. The end of an earlier fault may have booted one. */
     private boolean commitsNeed(Host slow, List<Host> down) {
-        var sync = primary.state().orElseThrow().cluster().sync();
-        var members = sync.members().stream().map(member -> world.host(member.node())).toList();
-        return members.contains(slow) && sync.standbys() > members.stream()
-                .filter(host -> host != primary && host != slow && (host.powered || !down.contains(host))).count();
+        int needed = primary.postgres.sync.readers.standbys();
+        if (world.sync.mode() == SyncWish.Mode.QUORUM && !world.history.reconfigures)
+            needed = Math.max(needed, world.history.standbysNeeded);
+        return needed > standbys.stream().filter(host -> host != slow && (host.powered || !down.contains(host)))
+                .count();
     }
 
     /** The primary has raised a setting: replay stops at that record on every standby, until its server restarts. */

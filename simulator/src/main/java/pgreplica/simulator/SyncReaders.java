@@ -93,6 +93,11 @@ final class SyncReaders {
                 && file.text().split(",").length == standbys && senders.stream().allMatch(sender -> sender.counts);
     }
 
+    /** For how many standbys the setting lets a commit wait. */
+    int standbys() {
+        return file.standbys();
+    }
+
     boolean letCommitsWait() {
         return commitsWait;
     }

@@ -91,7 +91,7 @@ final class SyncRep {
         for (var next = waiting.iterator(); next.hasNext();) {
             var commit = next.next();
             if (commit.lsn() > passed) return;
-            if (commit.lsn() > shown) host.world.promises.shows(host, commit.branch(), commit.lsn());
+            if (commit.lsn() > shown) host.world.invariants.shows(host, commit.branch(), commit.lsn());
             shown = Math.max(shown, commit.lsn());
             if (commit.frozenUntilMillis() > host.world.nowMillis) continue;
             next.remove();

@@ -62,7 +62,7 @@ final class WalReceiver {
     }
 
     void follow(Action.Follow follow) {
-        world.promises.follows(host, follow);
+        world.invariants.follows(host, follow);
         gate = Optional.of(follow);
     }
 

@@ -34,6 +34,7 @@ final class World {
     final List<ListedNode> listed = new ArrayList<>();
     final Network network;
     final Promises promises;
+    final Invariants invariants = new Invariants(this);
     final Answers answers = new Answers();
     final Downtime downtime = new Downtime(this);
     final History history = new History(this);

@@ -9,10 +9,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.TreeSet;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** Negative controls of the checks: a promotion by hand, or a setting that the nodes were not told, must be seen. */
 class ExcuseTest {
@@ -24,11 +23,25 @@ class ExcuseTest {
         assertThat(rows).containsExactlyElementsOf(Stream.of(Excuse.values()).map(Excuse::words).toList());
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"History", "HostHistory", "FailoverCheck", "WritesCheck", "Site", "Incident", "Stalls"})
-    void readsNoStateOfANode(String name) throws IOException {
-        assertThat(Files.readString(Path.of("src/main/java/pgreplica/simulator", name + ".java")))
-                .doesNotContain(".state()", "NodeState", "waitsByLog", "everyHostVotes");
+    @Test
+    void noCheckTakesAnExcuseFromTheStateOfANode() throws IOException {
+        var allowed = new TreeSet<>(List.of("Host", "Invariants"));
+        // These print or count, and judge nothing.
+        allowed.addAll(List.of("Scenario", "Downtime"));
+        // As an operator who calls status(), these look whether the next step or fault is due.
+        allowed.addAll(List.of("World", "Faults", "ClumsyOperator", "LostMajority", "RestoreDrill", "SecondSite"));
+        var readsState = Pattern.compile("(?<!status)\\.state\\(\\)|::state\\b|NodeState|RaftState|\\.checked\\b");
+        var readers = new TreeSet<String>();
+        try (var files = Files.newDirectoryStream(Path.of("src/main/java/pgreplica/simulator"), "*.java")) {
+            for (var file : files) {
+                String source = Files.readString(file);
+                if (source.contains("Excuse.")) assertThat(source).doesNotContain("everyHostVotes");
+                if (!readsState.matcher(source).find()) continue;
+                readers.add(file.getFileName().toString().replace(".java", ""));
+                assertThat(source).doesNotContain("Excuse.");
+            }
+        }
+        assertThat(readers).isEqualTo(allowed);
     }
 
     @Test

@@ -6,10 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.Arrays;
 import org.junit.jupiter.api.Test;
-import pgreplica.base.Lsn;
 import pgreplica.base.Term;
-import pgreplica.base.Timeline;
-import pgreplica.cluster.RequiredWal;
 import pgreplica.codec.Session;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Action;
@@ -45,16 +42,12 @@ class SimulationTest {
     void theOperatorAcceptsOnlyTheLossOfWalThatIsGone() {
         var world = running();
         var primary = primaryOf(world);
-        var wal = primary.postgres.wal();
-        var timeline = new Timeline(wal.timeline());
-        var streamed = new RequiredWal(primary.id, timeline, new Lsn(wal.branch().start()), true);
-        wal.write(100);
-        var unsent = new RequiredWal(primary.id, timeline, new Lsn(wal.end()), true);
+        primary.postgres.wal().write(100);
         var lost = new LostWal(world);
-        assertThat(lost.includes(unsent)).isFalse();
+        world.hosts.stream().filter(host -> host != primary).forEach(lost::note);
+        assertThat(lost.isMissed()).isFalse();
         lost.note(primary);
-        assertThat(lost.includes(unsent)).isTrue();
-        assertThat(lost.includes(streamed)).isFalse();
+        assertThat(lost.isMissed()).isTrue();
     }
 
     @Test
