@@ -32,6 +32,7 @@ USER root
 COPY --from=package /package/*.deb /tmp/package/
 COPY packaging/docker/entrypoint /usr/local/bin/pg_replica-entrypoint
 COPY packaging/kubernetes/label /usr/local/bin/pg_replica-label
+COPY packaging/kubernetes/prestop /usr/local/bin/pg_replica-prestop
 COPY packaging/kubernetes/ready /usr/local/bin/pg_replica-ready
 # Docker's classic builder has no COPY --chmod.
 RUN dpkg --install /tmp/package/*.deb && rm -r /tmp/package && chmod 755 /usr/local/bin/pg_replica-*

@@ -30,7 +30,7 @@ metadata:
 data:
   nodes: pg_0=pg-0,pg_1=pg-1,pg_2=pg-2
 ---
-# The container "label" sets the label that the services select by, and reads how many replicas there are.
+# The container "label" reads and sets the label that the services select by, and reads how many replicas there are.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -39,7 +39,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     resourceNames: [pg-0, pg-1, pg-2, pg-3, pg-4]
-    verbs: [patch]
+    verbs: [get, patch]
   - apiGroups: [apps]
     resources: [statefulsets/scale]
     resourceNames: [pg]
@@ -53,7 +53,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: pg}
 subjects:
   - {kind: ServiceAccount, name: pg}
 ---
-# For reads: the standbys that stream.
+# For reads: the standbys that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -71,6 +71,8 @@ metadata:
   name: pg-write
 spec:
   type: ClusterIP
+  # The label alone decides. A pod whose kubelet is down counts as not ready, though its server accepts writes.
+  publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: pg, pg-replica/role: primary}
   ports:
     - {name: postgres, port: 5432, targetPort: postgres}
@@ -167,6 +169,11 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
+          # In a rolling update the primary switches over to a pod that is updated already.
+          lifecycle:
+            preStop:
+              exec:
+                command: [pg_replica-prestop]
           resources:
             requests:
               cpu: 250m
@@ -191,6 +198,9 @@ spec:
             - name: POD_NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
+            - name: POD_UID
+              valueFrom:
+                fieldRef: {fieldPath: metadata.uid}
             - {name: STATEFULSET, value: pg}
           resources:
             requests:

@@ -5,7 +5,7 @@ metadata:
   name: {{ $name }}
 automountServiceAccountToken: false
 ---
-# The container "label" sets the label that the services select by, and reads how many replicas there are.
+# The container "label" reads and sets the label that the services select by, and reads how many replicas there are.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -14,7 +14,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     resourceNames: [{{ include "pg-replica.pods" . }}]
-    verbs: [patch]
+    verbs: [get, patch]
   - apiGroups: [apps]
     resources: [statefulsets/scale]
     resourceNames: [{{ $name }}]

@@ -1,7 +1,7 @@
 {{- $name := include "pg-replica.fullname" . -}}
 {{- range $suffix, $role := dict "write" "primary" "read" "standby" }}
 ---
-# {{ eq $role "primary" | ternary "For writes: the primary." "For reads: the standbys that stream." }}
+# {{ eq $role "primary" | ternary "For writes: the primary." "For reads: the standbys that are ready." }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,6 +11,10 @@ metadata:
   {{- end }}
 spec:
   type: {{ $.Values.service.type }}
+  {{- if eq $role "primary" }}
+  # The label alone decides. A pod whose kubelet is down counts as not ready, though its server accepts writes.
+  publishNotReadyAddresses: true
+  {{- end }}
   selector: { {{- include "pg-replica.selector" $ }}, pg-replica/role: {{ $role -}} }
   ports:
     - {name: postgres, port: 5432, targetPort: postgres}

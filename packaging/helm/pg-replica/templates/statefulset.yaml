@@ -93,6 +93,11 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
+          # In a rolling update the primary switches over to a pod that is updated already.
+          lifecycle:
+            preStop:
+              exec:
+                command: [pg_replica-prestop]
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
@@ -123,6 +128,9 @@ spec:
             - name: POD_NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
+            - name: POD_UID
+              valueFrom:
+                fieldRef: {fieldPath: metadata.uid}
             - {name: STATEFULSET, value: {{ $name -}} }
           resources: {{- toYaml .Values.labelResources | nindent 12 }}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
