@@ -89,6 +89,14 @@ test_who_is_not(void)
 	CHECK(get(&facts, "/primary") == 503 && says("the lease ran out"));
 	CHECK(get(&facts, "/readiness") == 503 && get(&facts, "/read-only") == 503 && get(&facts, "/health") == 200);
 
+	facts.keeps_readers = true;
+	CHECK(get(&facts, "/read-only") == 503);
+	facts.reads_allowed = true;
+	CHECK(get(&facts, "/read-only") == 200 && get(&facts, "/primary") == 503 && get(&facts, "/replica") == 503);
+	CHECK(get(&facts, "/readiness") == 503 && get(&facts, "/read-only-sync") == 503);
+	facts.excluded = true;
+	CHECK(get(&facts, "/read-only") == 503);
+
 	facts = primary;
 	facts.stopping = true;
 	CHECK(get(&facts, "/primary") == 503 && get(&facts, "/health") == 503 && says("is stopping"));

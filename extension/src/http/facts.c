@@ -99,8 +99,6 @@ look_at_standby(PgrHttpFacts *facts)
 	facts->flushed_lsn = Max(facts->replayed_lsn, GetWalRcvFlushRecPtr(NULL, NULL));
 	facts->streaming = pgr_gate_is_streaming();
 	facts->synchronous = facts->streaming && pgr_gate_upstream(&upstream) && is_synchronous(upstream.application_name);
-	facts->keeps_readers = pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_worker->readers_until_ms);
-	facts->excluded = !pgr_load_balance;
 	end = end_of_primary(facts->streaming);
 	if (XLogRecPtrIsInvalid(end) && facts->keeps_readers)
 		end = Max(facts->flushed_lsn, pg_atomic_read_u64(&pgr_worker->readers_lsn));
@@ -127,6 +125,8 @@ pgr_http_look(PgrHttpFacts *facts)
 	look_at_worker(facts);
 	facts->stopping = is_stopping();
 	facts->reads_allowed = pgr_reads_are_allowed();
+	facts->keeps_readers = pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_worker->readers_until_ms);
+	facts->excluded = !pgr_load_balance;
 	facts->recovering = RecoveryInProgress();
 	pgr_finding_get(PGR_FINDING_SESSIONS, why, sizeof(why));
 	facts->takes_sessions = !facts->stopping && (!facts->recovering || HotStandbyActive()) && why[0] == '\0';

@@ -67,6 +67,8 @@ first_unmet(int demands, const PgrHttpFacts *facts)
 {
 	bool standby = facts->recovering;
 	int needs_stream = STANDBY_STREAMS | STANDBY_SYNC | STANDBY_ASYNC | (facts->keeps_readers ? 0 : STANDBY_READS);
+	/* A standby that was just promoted stays in /read-only while it answers reads. */
+	bool still_read = demands == READABLE && facts->keeps_readers && facts->reads_allowed && !facts->excluded;
 	const struct
 	{
 		int demand;
@@ -76,7 +78,7 @@ first_unmet(int demands, const PgrHttpFacts *facts)
 		{RUNS, facts->stopping, "the server is stopping"},
 		{IS_PRIMARY, standby, "this server is a standby, or still starting"},
 		{IS_STANDBY, !standby, "this server is no standby"},
-		{PRIMARY_COMMITS, !standby && !facts->fence_open, facts->fence_reason},
+		{PRIMARY_COMMITS, !standby && !facts->fence_open && !still_read, facts->fence_reason},
 		/* packaging/kubernetes/label looks for the name of this setting. */
 		{STANDBY_READS, standby && facts->excluded, "pg_replica.load_balance is off"},
 		{needs_stream, standby && !facts->streaming, "this standby receives nothing from a primary"},

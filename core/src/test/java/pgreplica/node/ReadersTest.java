@@ -10,6 +10,7 @@ import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.server.LastCommit;
 
 /** Which standby stays in the read pools while it does not stream. */
@@ -61,6 +62,38 @@ class ReadersTest {
         assertThat(isKept("n2")).isTrue();
         assertThat(cluster.last("n3", Action.KeepReaders.class).orElseThrow().end())
                 .isEqualTo(cluster.member("n1").end);
+    }
+
+    /** The promoted n2 waits 5 s for a standby before it commits alone. */
+    private static SmallCluster losePrimaryBesideAWitness() {
+        var pair = new SmallCluster(3, _ -> 3, new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0));
+        pair.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
+        pair.run(8000);
+        pair.done.clear();
+        pair.kill("n1");
+        pair.run(4000);
+        assertThat(pair.member("n2").state.observed().isPrimary()).isTrue();
+        assertThat(pair.open()).isEmpty();
+        return pair;
+    }
+
+    @Test
+    void theLastDataNodeUntilItAcceptsWrites() {
+        var pair = losePrimaryBesideAWitness();
+        assertThat(pair.last("n2", Action.AllowReads.class)).isEmpty();
+        assertThat(pair.last("n2", Action.KeepReaders.class, it -> it.untilMillis() == 0)).isEmpty();
+        assertThat(pair.member("n2").state.reported().readersUntilMillis()).isGreaterThan(pair.now + 3000);
+        pair.run(5000);
+        assertThat(pair.open()).isPresent();
+        assertThat(pair.member("n2").state.reported().readersUntilMillis()).isZero();
+    }
+
+    @Test
+    void notAPromotedNodeThatIsCutOff() {
+        var pair = losePrimaryBesideAWitness();
+        pair.loses = (_, _) -> true;
+        pair.run(2500);
+        assertThat(pair.member("n2").state.reported().readersUntilMillis()).isZero();
     }
 
     @Test

@@ -25,7 +25,8 @@ public final class Readers {
         long until = turn.reported.readersUntilMillis();
         long timeout = turn.settings.electionTimeoutMillis();
         if (until > turn.now + (GRACE - 1) * timeout) return;
-        boolean isFit = turn.observed.isStandby() && OwnData.condition(turn) == DataCondition.OURS
+        boolean isPromoted = until > turn.now && Primary.servesHere(turn) && !Primary.takesWritesHere(turn);
+        boolean isFit = (turn.observed.isStandby() || isPromoted) && OwnData.condition(turn) == DataCondition.OURS
                 && hearsMajority(turn);
         if (!isFit) {
             if (until > turn.now) tell(turn, 0);

@@ -61,7 +61,9 @@ public final class SyncSetting {
         boolean follows = turn.gate.following().isAfter(Timeline.NONE) && !turn.leadership.hasBegunFetch();
         boolean known = turn.observed.isPrimary() ? turn.syncAsked.reads() || Primary.takesWritesHere(turn)
                 : turn.observed.isStandby() && (turn.syncAsked.reads() || follows);
-        boolean leaving = turn.operation.isPromotion() || turn.operation.restarting();
+        // In a sync set of two, all that the standby has is on both members, so its promotion shows nothing unsafe.
+        boolean keepsReaders = turn.syncAsked.reads() && turn.cluster.sync().members().size() == 2;
+        boolean leaving = turn.operation.isPromotion() && !keepsReaders || turn.operation.restarting();
         boolean allowed = turn.settings.sync().mode() == SyncWish.Mode.OFF || known && !leaving;
         if (turn.syncAsked.reads() == allowed) return;
         turn.syncAsked = new SyncAsked(turn.syncAsked.text(), turn.syncAsked.atMillis(), allowed);
