@@ -60,6 +60,20 @@ class RollingRestartsTest {
         assertThat(restarted()).containsExactly("n2", "n3", "n1");
     }
 
+    @Test
+    void loadBalancersGetTimeToTakeAStandbyBack() {
+        cluster.member("n2").ignores = Action.Restart.class::isInstance;
+        cluster.give("n1", request(7, "restart", "all"));
+        cluster.run(4000);
+        cluster.member("n2").ignores = _ -> false;
+        cluster.start("n2");
+        cluster.done.clear();
+        cluster.run(3900);
+        assertThat(restarted()).isEmpty();
+        cluster.run(15_000);
+        assertThat(restarted()).containsExactly("n3", "n1");
+    }
+
     /** Without n3 the restart of n2 would leave the primary alone. */
     @Test
     void aServerThatTheMajorityNeedsIsNotRestarted() {

@@ -25,6 +25,7 @@ import pgreplica.node.state.Waiting;
  */
 public final class RollingRestart {
     public static final String RUNS = "servers are being restarted; see pg_replica.members()";
+    private static final long LONGEST_PAUSE_MILLIS = 10_000;
 
     private RollingRestart() {}
 
@@ -129,6 +130,8 @@ public final class RollingRestart {
         if (!Primary.servesHere(turn)) {
             // A primary that has handed over in its own turn keeps the round: it restarts to become a standby.
             if (!own || round.toldMillis() == 0) end(turn, false, turn.self() + " is not the primary any more");
+        } else if (turn.now < round.sinceMillis()) {
+            return;
         } else if (own) {
             handOverInOwnTurn(turn, round);
         } else if (round.toldMillis() > 0 && isBack(turn, round)) {
@@ -170,9 +173,13 @@ public final class RollingRestart {
         var done = new ArrayList<>(round.done());
         done.add(round.current());
         var left = round.left().subList(1, round.left().size());
+        // A load balancer takes a server back after fewer checks than it needs to drop it. So if it has dropped this
+        // standby, it has taken it back after as long a time again, and then the next one can go.
+        long pause = turn.peer(round.current()).isWitness() ? 0
+                : Math.min(turn.now - round.sinceMillis(), LONGEST_PAUSE_MILLIS);
         if (left.isEmpty()) end(turn, true, Texts.list(done) + (done.size() == 1 ? " has" : " have") + " restarted");
         else turn.restarts = turn.restarts
-                .with(Optional.of(new Round(List.copyOf(left), turn.now, 0, 0, List.copyOf(done))));
+                .with(Optional.of(new Round(List.copyOf(left), turn.now + pause, 0, 0, List.copyOf(done))));
     }
 
     /** The primary's own turn is a failover on request, which answers the operator and may be given up as any other. */
