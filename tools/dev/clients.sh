@@ -34,8 +34,14 @@ clients() {
     else
         say "NOT TESTED: the recipes and their recovery times, because the drivers cannot be fetched here"
     fi
+    if tools/servers "$SERVERS" exporter-bookworm exporter-trixie; then
+        properties+=("-Dpgreplica.exporters=$SERVERS")
+    else
+        say "NOT TESTED: postgres_exporter, which cannot be fetched here"
+    fi
     say "NOT TESTED: Npgsql, which neither Debian nor conda-forge has"
-    cluster_tests -Dtest=DriversTest,ClientRecipesTest "${properties[@]}"
+    # One class at a time, so that no other test runs during the measurement.
+    cluster_tests -Dtest=DriversTest,ExporterTest,ClientRecipesTest -Dcluster.forks=1 "${properties[@]}"
     if [ "$EUID" = 0 ] && (servers 17 >/dev/null); then
         quiet_maven -f clients/debezium/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/debezium"
         cluster_tests --pg 17 -Dtest=DebeziumTest -Dpgreplica.debezium="$work/debezium"
