@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.differential.DifferentialTools;
+import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
@@ -28,7 +29,7 @@ import pgreplica.harness.run.Exec;
 
 /** docs/backup.md on Barman, followed: WAL and backups go on when the primary changes. */
 @Tag("cluster")
-@Timeout(300)
+@Timeout(600)
 class BarmanTest {
     private static final String PAGE = "backup.md";
     private static final String HEADING = "Barman";
@@ -39,7 +40,8 @@ class BarmanTest {
     void barmanGoesOnWithTheNewPrimary() throws IOException {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v barman")).ok(), "no Barman");
         DifferentialTools.assumeThisMachinesServer();
-        try (var cluster = Cluster.of(3).start()) {
+        assumeTrue(Account.isRoot(), "network namespaces need root");
+        try (var cluster = Cluster.of(3).namespaces().start()) {
             cluster.awaitWhole().prepareLedger();
             var home = configure(cluster);
             var first = cluster.awaitPrimary();
@@ -56,37 +58,56 @@ class BarmanTest {
                 first.sql("select pg_replica.failover()");
                 var second = cluster.awaitPrimaryOtherThan(first);
                 writer.awaitRows(50);
-                Await.condition("Barman receives from " + second, Cluster.WHOLE_LIMIT, () -> {
-                    barman(home, "barman cron");
-                    return second.sql("select active from pg_replication_slots where slot_name = 'barman'").single()
-                            .equals("t");
-                }, cluster::describe);
+                awaitReceiving(home, second);
                 interrupted.join();
                 var before = backups(home);
                 barman(home, commands.get(2));
                 barman(home, commands.get(3));
                 assertThat(backups(home)).isEqualTo(before + 1);
-                assertThat(segmentsMissing(home)).as("gaps in the archive").isEmpty();
+
+                // The lost host is the first of Barman's list.
+                cluster.awaitWhole();
+                Checks.switchOver(second, first);
+                cluster.awaitWhole();
+                awaitReceiving(home, first);
                 writer.stop();
+                Await.condition("every standby has a copy of the slot", Cluster.WHOLE_LIMIT,
+                        () -> cluster.nodes().stream().allMatch(node -> hasSlot(node)), cluster::describe);
+                cluster.isolateCompletely(first);
+                awaitReceiving(home, cluster.awaitPrimaryOtherThan(first));
+                barman(home, commands.get(2));
+                barman(home, commands.get(3));
+                assertThat(backups(home)).isEqualTo(before + 2);
+                assertThat(segmentsMissing(home)).as("gaps in the archive").isEmpty();
             } finally {
                 attempt(home, "barman receive-wal --stop main");
             }
         }
     }
 
-    /** Barman reaches the servers over sockets, which ask for no password. Its files are in the cluster's home. */
+    private static void awaitReceiving(Path home, Node primary) {
+        Await.condition("Barman receives from " + primary, Cluster.WHOLE_LIMIT, () -> {
+            barman(home, "barman cron");
+            return primary.sql("select active from pg_replication_slots where slot_name = 'barman'").single()
+                    .equals("t");
+        }, primary::describe);
+    }
+
+    /** The servers ask Barman for no password. Its files are in the cluster's home. */
     private static Path configure(Cluster cluster) throws IOException {
         var home = Files.createDirectories(cluster.blueprint().home().resolve("barman"));
-        var hosts = cluster.nodes().stream().map(node -> node.files().socket().toString())
-                .collect(Collectors.joining(","));
-        var ports = cluster.nodes().stream().map(node -> String.valueOf(node.spec().port()))
-                .collect(Collectors.joining(","));
+        var hosts = cluster.nodes().stream().map(node -> node.spec().host()).collect(Collectors.joining(","));
+        for (var node : cluster.nodes()) {
+            var rules = node.files().hba();
+            Files.writeString(rules, "host all,replication barman samenet trust\n" + Files.readString(rules));
+            node.sql("select pg_reload_conf()");
+        }
         var page = String.join("\n", Recipe.blocksIn(PAGE, HEADING).getFirst());
         assertThat(page).contains("host=db1,db2,db3");
         Files.writeString(home.resolve("barman.conf"),
                 "[barman]\nbarman_user = " + Account.forServers().name() + "\nbarman_home = " + home
                         + "\nbarman_lock_directory = " + home + "\nlog_file = " + home + "/log\n"
-                        + page.replace("host=db1,db2,db3", "host=" + hosts + " port=" + ports) + "\n");
+                        + page.replace("host=db1,db2,db3", "host=" + hosts) + "\n");
         Account.forServers().own(home);
         return home;
     }

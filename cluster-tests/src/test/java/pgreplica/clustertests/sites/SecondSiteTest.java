@@ -12,6 +12,7 @@ import static pgreplica.clustertests.support.Guarantee.P8;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
@@ -28,6 +29,8 @@ import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.chaos.Snapshots;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.Ports;
 
 /** A cluster follows another one, takes its place, and gives it back, by the commands of docs/second-site.md. */
@@ -94,6 +97,55 @@ class SecondSiteTest {
             primary.sql("select pg_replication_slot_advance('cdc', pg_log_standby_snapshot())");
             return count(site.nodes(), "select count(*) from pg_replication_slots where synced and not temporary") == 1;
         }, site::describe);
+    }
+
+    /** The lost host is the first in the client's list, and in pg_replica.other_cluster. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void thePrintedStringsGetPastALostHostAndALostSite() throws IOException {
+        assumeTrue(Account.isRoot(), "network namespaces need root");
+        try (var first = Cluster.of(3).namespaces().start(); var second = found(1)) {
+            var lost = first.awaitWhole().awaitPrimary();
+            var remote = second.nodes().getFirst();
+            assertThat(lost).isEqualTo(first.nodes().getFirst());
+            lost.sql("app", "set role app;"
+                    + " create table orders (server inet default inet_server_addr())");
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            var client = startClient(first, second);
+            try {
+                awaitOrder(remote, lost);
+                long begun = first.isolateCompletely(lost);
+                var next = first.awaitPrimaryOtherThan(lost);
+                awaitOrder(next, next);
+                assertThat(Duration.ofNanos(System.nanoTime() - begun)).isLessThan(Duration.ofSeconds(10));
+                awaitOrder(remote, next);
+
+                first.others(lost).forEach(first::isolateCompletely);
+                remote.sql("postgres", "select pg_replica.promote_cluster(allow_loss => true)", Cluster.WHOLE_LIMIT);
+                awaitOrder(remote, remote);
+            } finally {
+                client.destroy();
+            }
+        }
+    }
+
+    /** The page's psql inserts orders, and is started again after an error. */
+    private static Process startClient(Cluster first, Cluster second) throws IOException {
+        Function<Node, String> address = node -> node.spec().host() + ":" + node.spec().port();
+        var psql = Recipe.blocksIn(PAGE, "Start the standby cluster").getLast().getFirst()
+                .replace("a1,a2,a3,b1,b2,b3", each(first, address) + "," + each(second, address));
+        var loop = "while sleep 0.05; do echo 'insert into orders default values \\watch 0.05' | " + psql + "; done";
+        return Exec.builder(List.of("timeout", "600", "sh", "-c", loop + " >/dev/null 2>&1"),
+                Map.of("PGUSER", "app", "PGPASSWORD", first.blueprint().passwords().application())).start();
+    }
+
+    private static void awaitOrder(Node reader, Node primary) {
+        var query = "select from orders where server = '" + primary.spec().host() + "' limit 1";
+        Await.condition("an order was committed on " + primary.spec().host(), Cluster.WHOLE_LIMIT,
+                () -> !reader.sql("app", query).values().isEmpty(), reader::describe);
     }
 
     /** One server each: the whole story is in the other test. */
