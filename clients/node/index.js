@@ -156,6 +156,14 @@ export class Pool extends pg.Pool {
         this.on('error', ignore);
         this.on('connect', (client) => {
             client.connection.on('errorMessage', ({ code }) => code === READ_ONLY && refused.add(client));
+            // Drizzle never releases a connection on which BEGIN has failed, so one failover could use up the pool.
+            // release() is not called here, because it throws when the borrower calls it, too.
+            client.once('end', () => {
+                const pool = Object(this);
+                if (!pool._clients.includes(client)) return;
+                pool._clients.splice(pool._clients.indexOf(client), 1);
+                pool._pulseQueue();
+            });
         });
         // Query builders give a connection back whatever happened on it, also when query_timeout gave up on a statement.
         this.on('release', (_, client) => {

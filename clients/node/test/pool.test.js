@@ -102,6 +102,15 @@ test('survives the end of idle and of borrowed connections', async (t) => {
     assert(!pids.includes((await session(pool)).pid));
 });
 
+test('replaces a lost connection that is never released', async (t) => {
+    const pool = poolOf(t, hosts, { max: 1 });
+    const { pid } = await session(await pool.connect());
+    const waiting = session(pool);
+    await poolOf(t, hosts).query('SELECT pg_terminate_backend($1)', [pid]);
+    assert.notEqual((await waiting).pid, pid);
+    assert.equal(pool.totalCount, 1);
+});
+
 /** @type {[{ text: string, query_timeout?: number }, RegExp, boolean][]} */
 const failures = [
     [{ text: 'SELECT 1 / 0' }, /division by zero/, true],
