@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -25,6 +26,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
 
 /**
@@ -51,6 +53,7 @@ class ClientRecipesTest {
             set role app;
             create table orders (client text, id serial, at timestamptz default clock_timestamp(),
                 server inet default inet_server_addr(), waited text default pg_advisory_xact_lock_shared(1)::text);
+            create index on orders (at);
             create view followed as table orders""";
 
     @BeforeAll
@@ -113,6 +116,30 @@ class ClientRecipesTest {
                     primary.sql("app", "select distinct client from orders where at <@ tstzrange '" + meanwhile + "'")
                             .column(0))
                     .as(() -> "those that began again\n" + clients.logs()).containsExactly(TIGHT_JDBC);
+        }
+    }
+
+    /** One client keeps sending statements, and the other waits for a result. */
+    @Test
+    @Guards(P11)
+    void sessionsFromBeforeAReloadOfHaproxyEndWithTheirHost() throws Exception {
+        try (var cluster = startCluster(); var clients = new PrintedClients(cluster)) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var url = cluster.uri().replaceFirst("@.*", "@127.0.0.1:" + clients.startHaproxy() + "/app");
+            Await.condition("HAProxy has dropped the standbys", LIMIT,
+                    () -> clients.logs().contains("1 active and 0 backup servers left"), clients::logs);
+            var sessions = Stream.of("select pg_sleep(0) \\watch 0.2", "select pg_sleep(90)")
+                    .map(sql -> Thread.ofPlatform()
+                            .start(() -> Exec.attempt(primary.command("psql", "-X", url), Map.of(), sql, LIMIT)))
+                    .toList();
+            var running = "select from pg_stat_activity where query ~ '^select pg_sleep'";
+            Await.condition("both run", LIMIT, () -> primary.sql(running).values().size() == 2, clients::logs);
+            clients.reloadHaproxy();
+            assertThat(sessions).allMatch(Thread::isAlive);
+
+            cluster.isolateCompletely(primary);
+            Await.condition("both get an error", Duration.ofSeconds(9),
+                    () -> sessions.stream().noneMatch(Thread::isAlive), clients::logs);
         }
     }
 

@@ -186,6 +186,14 @@ public final class PrintedClients implements AutoCloseable {
         return ports.getFirst();
     }
 
+    /** As in a reload, a new process takes over from that of startHaproxy(), which keeps its sessions. */
+    void reloadHaproxy() throws IOException {
+        long old = programs.getFirst().children().findFirst().orElseThrow().pid();
+        run("haproxy-reloaded", List.of("haproxy", "-db", "-f", directory + "/haproxy.cfg", "-sf", "" + old));
+        Await.condition("the old process stops listening", Cluster.PRIMARY_LIMIT,
+                () -> logs().contains("Proxy primary stopped"), this::logs);
+    }
+
     private void pgbouncer(String name, List<String> printed, int port) throws IOException {
         var config = String.join("\n", printed) + """
 
