@@ -6,6 +6,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 
+import java.io.IOException;
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -19,10 +21,12 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
 import pgreplica.harness.run.ProcessTable;
 
 /** A subscriber outside the cluster goes on after a failover (lesson 37): 17 and later. */
@@ -66,6 +70,37 @@ class FailoverSlotsTest {
                         .isEmpty();
             }
             copiesSlotsWhenAsked(cluster.others(cluster.awaitPrimary()).getFirst());
+        }
+    }
+
+    /** The lost host is the first of the list, and a subscription ignores connect_timeout. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    @Tag("not-witness")
+    void thePrintedSubscriptionGetsPastALostHost() throws IOException {
+        assumeTrue(Account.isRoot(), "network namespaces need root");
+        try (var cluster = publisher("off").namespaces().start(); var subscriber = Cluster.of(1).plain().start()) {
+            var lost = cluster.awaitWhole().awaitPrimary();
+            assertThat(lost).isEqualTo(cluster.nodes().getFirst());
+            cluster.prepareLedger();
+            subscriber.prepareLedger();
+            lost.sql(DATABASE, "create role subscriber login replication password 'p' in role app;"
+                    + " create publication " + SLOT + " for all tables");
+            var hosts = cluster.nodes().stream().map(node -> node.spec().host()).collect(Collectors.joining(","));
+            var printed = Recipe.blocksIn("logical-replication.md", "Subscriptions that survive a failover").get(1);
+            var replica = subscriber.nodes().getFirst();
+            replica.sql(DATABASE, String.join(" ", printed).replace("orders", SLOT).replace("db1,db2,db3",
+                    hosts + " password=p"));
+            insert(lost, 1);
+            awaitSame(replica, lost);
+            awaitCopied(cluster);
+
+            long begun = cluster.isolateCompletely(lost);
+            var next = cluster.awaitPrimaryOtherThan(lost);
+            insert(next, 2);
+            awaitSame(replica, next);
+            assertThat(Duration.ofNanos(System.nanoTime() - begun)).as(replica::log).isLessThan(Duration.ofSeconds(10));
         }
     }
 
