@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Quorums.LIMIT;
 
 import java.time.Duration;
+import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -56,6 +57,26 @@ class FirstWritesTest {
             links.toServer(promoted).silentAfter(Long.MAX_VALUE);
             awaitTrue(promoted, "select count(*) > 0 from t");
             assertThat(promoted.log()).doesNotContainPattern("pg_cron launcher.* exited with exit code 1");
+        }
+    }
+
+    @Test
+    @Tag("long")
+    void aWorkerIsRefusedAfterAMinute() throws Exception {
+        try (var cluster = with("pg_cron"); var links = new Links(cluster)) {
+            // Otherwise the promoted node would hand over to this one before the minute is over.
+            cluster.node("n3").reconfigure(Map.of("pg_replica.priority", "0"));
+            start(cluster, links).sql("create extension pg_cron; create table t (i int);"
+                    + " select cron.schedule('@reboot', 'insert into t values (1)')");
+            var promoted = promoteWithoutStandby(cluster, links);
+            long mark = promoted.logMark();
+            Await.staysTrue("the launcher waits", Duration.ofSeconds(50),
+                    () -> !promoted.logSince(mark).contains("cannot write"), promoted::describe);
+            awaitWaiting(promoted, "backend_type = 'pg_cron launcher'", 1);
+            promoted.awaitLog("cannot write", mark, Duration.ofSeconds(20));
+
+            links.toServer(promoted).silentAfter(Long.MAX_VALUE);
+            awaitTrue(promoted, "select count(*) > 0 from t");
         }
     }
 
