@@ -21,8 +21,8 @@
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
-#include "base/files.h"
 #include "base/process.h"
+#include "base/program.h"
 #include "node/worker.h"
 #include "peers/addresses.h"
 #include "rejoin/job.h"
@@ -118,30 +118,11 @@ fork_child(PgrChild *child)
 		ereport(FATAL, (errmsg("pg_replica could not fork: %m")));
 }
 
-/* Wrappers such as timeout(1) leave the helper's process group, but not its session. */
-static void
-signal_session(pid_t helper, int signal_number)
-{
-	(void) kill(-helper, signal_number);
-	pgr_file_foreach (entry, "/proc", NULL)
-	{
-		pid_t pid = atoi(entry.name);
-		pid_t group = getsid(pid) == helper ? getpgid(pid) : 0;
-
-		if (group > 1)
-			(void) kill(-group, signal_number);
-	}
-}
-
 static void
 signal_child(const PgrChild *child, int signal_number)
 {
-	if (child->pid <= 0)
-		return;
-	/* The helper may not have made its process group yet, so it gets the signal by its own ID, too. */
-	if (child->run == run_helper)
-		signal_session(child->pid, signal_number);
-	(void) kill(child->pid, signal_number);
+	if (child->pid > 0)
+		(void) kill(child->pid, signal_number);
 }
 
 /* All children must be gone before this process becomes a server, or ends. */
@@ -151,7 +132,8 @@ end_children(void)
 	int64 begun = pgr_now_ms();
 	bool left = true;
 
-	signal_child(&children[HELPER], SIGKILL);
+	if (children[HELPER].pid > 0)
+		pgr_program_end_tree(children[HELPER].pid, SIGKILL, false);
 	signal_child(&children[RESOLVER], SIGKILL);
 	signal_child(&children[VOTER], SIGTERM);
 	while (left)
@@ -183,7 +165,7 @@ tend_children(int first)
 		if (pgr_process_has_ended(child, &status) && i == HELPER)
 		{
 			/* No program that the helper has left behind may go on writing. */
-			signal_session(pid, SIGKILL);
+			pgr_program_end_tree(pid, SIGKILL, false);
 			if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
 				return true;
 		}

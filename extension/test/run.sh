@@ -78,7 +78,8 @@ build modes_test modes_test.c ../src/base/files.c
 "$work/modes_test" "$work"
 build job_test job_test.c ../fuzz/host.c ../src/rejoin/job.c ../src/rejoin/order.c "$(through clock_gettime _exit)"
 "$work/job_test"
-build start_test start_test.c ../fuzz/host.c ../src/start_children.c ../src/base/{process,files}.c "$(through poll)"
+build start_test start_test.c ../fuzz/host.c ../src/start_children.c ../src/base/{process,program,files,text}.c \
+    "$(through poll)"
 "$work/start_test"
 build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \
     ../src/wal/timeline_history.c ../src/base/files.c "$(through fsync)"

@@ -97,13 +97,14 @@ static void
 counts_with_what_it_starts(void)
 {
 	has_group = setpgid(0, 0) == 0;
-	CHECK_OR_SAY(is_ended_whole("(trap '' TERM; sleep 30) | cat", 300), " at its time limit");
+	CHECK_OR_SAY(is_ended_whole("(trap '' TERM INT; sleep 30) | cat", 300), " at its time limit");
 	CHECK_OR_SAY(is_ended_whole("exec >&- 2>&-; sleep 30; true", 300), " without its output");
+	CHECK_OR_SAY(is_ended_whole("(sleep 30 &); sleep 30", 300), " with an orphan");
 	/* QEMU's emulator lacks this call, without which an orphan in another process group cannot be found. */
 	if (prctl(PR_SET_CHILD_SUBREAPER, 0L) != 0)
 		puts("NOT TESTED: the end of a program in another process group, without PR_SET_CHILD_SUBREAPER");
 	else
-		CHECK_OR_SAY(is_ended_whole("timeout 30 sh -c \"trap '' TERM; sleep 30\"; true", 300), " in another group");
+		CHECK_OR_SAY(is_ended_whole("timeout 30 sh -c \"trap '' TERM INT; sleep 30\"; true", 300), " in another group");
 	CHECK_OR_SAY(run("sleep 30 & echo done", SOON_MS) && strcmp(said, "[done]") == 0, " before its daemon");
 	stall_limit_ms = 1000;
 	CHECK_OR_SAY(run("(for i in $(seq 150); do sleep 0.02; done); true", PGR_MUST_WORK), " while its child works");
@@ -131,7 +132,8 @@ goes_on_while_its_directory_grows(const char *path)
 static void
 is_killed_otherwise(void)
 {
-	CHECK_OR_SAY(!run("trap '' TERM; echo now; kill -STOP $$", PGR_MUST_WORK), " when it was killed");
+	CHECK_OR_SAY(!run("trap '' TERM INT; echo now; kill -STOP $$; exec sleep 20", PGR_MUST_WORK),
+				 " when it was killed");
 	CHECK_OR_SAY(took_ms >= AT_LEAST_MS && took_ms < AT_MOST_MS, ": %d ms", (int) took_ms);
 }
 

@@ -98,10 +98,10 @@ end_command(pid_t command)
 				 errdetail("It gets SIGTERM, or SIGINT if it ignores that, and SIGKILL after %d s.", GRACE_MS / 1000)));
 		asked = command;
 		asked_ms = pgr_now_ms();
-		pgr_program_end_tree(command, SIGTERM);
+		pgr_program_end_tree(command, SIGTERM, PostmasterPid == 1);
 	}
 	else if (command != 0 && pgr_now_ms() - asked_ms >= GRACE_MS)
-		pgr_program_end_tree(command, SIGKILL);
+		pgr_program_end_tree(command, SIGKILL, PostmasterPid == 1);
 }
 
 void

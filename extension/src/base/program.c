@@ -24,6 +24,7 @@
 #define STALL_LIMIT_MS (10 * 60 * 1000)
 #endif
 #define POLL_MS 200
+#define TREE_MAX 4096
 /* Fields of /proc/PID/stat, as proc(5) numbers them. */
 #define STAT_PARENT 4
 #define STAT_IGNORED_SIGNALS 33
@@ -114,56 +115,57 @@ pgr_program_child_of(pid_t parent)
 	return 0;
 }
 
-/*
- * It is stopped first, so that it starts no further process, and signalled last, so that its children are still found.
- * A postmaster with PID 1 would inherit the ended children, and take them for crashed backends.  There a parent goes
- * on and collects them.
- */
-void
-pgr_program_end_tree(pid_t pid, int signal_number)
-{
-	bool has_children = false;
-
-	(void) kill(pid, SIGSTOP);
-	pgr_file_foreach (entry, "/proc", NULL)
-		if (stat_field(atoi(entry.name), STAT_PARENT) == pid)
-		{
-			pgr_program_end_tree(atoi(entry.name), signal_number);
-			has_children = true;
-		}
-	/* The checkpointer's commands inherit that SIGTERM is ignored, and a shell cannot trap such a signal. */
-	if (signal_number == SIGTERM && (stat_field(pid, STAT_IGNORED_SIGNALS) & 1 << (SIGTERM - 1)) != 0)
-		signal_number = SIGINT;
-	if (!has_children || PostmasterPid != 1)
-		(void) kill(pid, signal_number);
-	(void) kill(pid, SIGCONT);
-}
-
-/* Whether it or an ancestor is in our process group.  Wrappers such as timeout(1) make a group of their own. */
 static bool
-is_ours(pid_t pid)
+is_among(pid_t pid, const pid_t *tree, int count)
 {
-	while (pid > 0 && getpgid(pid) != getpid())
-		pid = stat_field(pid, STAT_PARENT);
-	return pid > 0;
+	while (count > 0 && tree[count - 1] != pid)
+		count--;
+	return count > 0;
 }
 
-/* Sends a signal to the program, and to what it has started if that is known.  Returns their CPU time. */
-static int64
-signal_all(const PgrProgram *program, int signal_number)
+/* Lists a tree, and signals each process as it is found.  Orphans are found by their process group or session. */
+static int
+find_tree(pid_t root, int signal_number, pid_t *tree)
 {
-	int64 used = used_ms(program->pid);
+	int count = 0;
 
-	(void) kill(program->pid, signal_number);
-	if (program->has_group)
+	if (root != getpid() && kill(root, signal_number) == 0)
+		tree[count++] = root;
+	for (int before = -1; count > before;)
+	{
+		before = count;
 		pgr_file_foreach (entry, "/proc", NULL)
 		{
 			pid_t pid = atoi(entry.name);
+			pid_t parent = stat_field(pid, STAT_PARENT);
+			bool is_below = parent == root || is_among(parent, tree, count);
+			bool is_new = pid > 0 && pid != getpid() && count < TREE_MAX && !is_among(pid, tree, count);
 
-			if (pid != getpid() && pid != program->pid && is_ours(pid) && kill(pid, signal_number) == 0)
-				used += used_ms(pid);
+			if (is_new && (is_below || getpgid(pid) == root || getsid(pid) == root))
+			{
+				(void) kill(pid, signal_number);
+				tree[count++] = pid;
+			}
 		}
-	return used;
+	}
+	return count;
+}
+
+/* All are stopped first, so that none starts a process that would be missed. */
+void
+pgr_program_end_tree(pid_t root, int signal_number, bool spares_parents)
+{
+	pid_t tree[TREE_MAX];
+
+	for (int i = find_tree(root, SIGSTOP, tree) - 1; i >= 0; i--)
+	{
+		/* The checkpointer's commands inherit that SIGTERM is ignored, and a shell cannot trap such a signal. */
+		bool ignores_term = (stat_field(tree[i], STAT_IGNORED_SIGNALS) & 1 << (SIGTERM - 1)) != 0;
+
+		if (!spares_parents || pgr_program_child_of(tree[i]) == 0)
+			(void) kill(tree[i], signal_number == SIGTERM && ignores_term ? SIGINT : signal_number);
+		(void) kill(tree[i], SIGCONT);
+	}
 }
 
 static bool
@@ -173,9 +175,12 @@ is_stuck(PgrProgram *program)
 		program->is_stuck = pgr_now_ms() - program->begun_ms > program->limit_ms;
 	else if (!program->is_stuck && pgr_now_ms() - program->worked_ms > STALL_LIMIT_MS)
 	{
-		int64 used = signal_all(program, 0);
+		int64 used = used_ms(program->pid);
+		pid_t tree[TREE_MAX];
 		uint64 bytes = program->directory == NULL ? 0 : pgr_file_tree_size(program->directory);
 
+		for (int i = program->has_group ? find_tree(getpid(), 0, tree) : 0; i > 0; i--)
+			used += used_ms(tree[i - 1]);
 		program->is_stuck = used == program->used_ms && bytes == program->bytes;
 		program->bytes = bytes;
 		program->worked_ms = pgr_now_ms();
@@ -199,7 +204,7 @@ pgr_program_kill(const PgrProgram *program)
 {
 	for (int64 since = pgr_now_ms(); !has_ended(program) && pgr_now_ms() - since <= TERM_LIMIT_MS;)
 	{
-		pgr_program_end_tree(program->pid, SIGKILL);
+		pgr_program_end_tree(program->pid, SIGKILL, PostmasterPid == 1);
 		(void) poll(NULL, 0, 10);
 	}
 }
@@ -248,19 +253,18 @@ pgr_program_line(PgrProgram *program)
 static void
 end_program(const PgrProgram *program)
 {
+	pid_t root = program->has_group ? getpid() : program->pid;
 	int64 since = pgr_now_ms();
 
 	/* So that a process whose parent ends first is still found. */
 	(void) prctl(PR_SET_CHILD_SUBREAPER, (long) program->has_group);
-	(void) signal_all(program, SIGTERM);
+	pgr_program_end_tree(root, SIGTERM, false);
 	while (!has_ended(program) && pgr_now_ms() - since <= TERM_LIMIT_MS)
 		(void) poll(NULL, 0, POLL_MS);
 	if (!has_ended(program))
 		ereport(LOG, (errmsg("pg_replica kills process %d, which did not end within %d s when it was told to",
 							 (int) program->pid, TERM_LIMIT_MS / 1000)));
-	/* Stopped first, so that none of them starts a process that would be missed. */
-	(void) signal_all(program, SIGSTOP);
-	(void) signal_all(program, SIGKILL);
+	pgr_program_end_tree(root, SIGKILL, false);
 	(void) prctl(PR_SET_CHILD_SUBREAPER, 0L);
 }
 

@@ -45,8 +45,13 @@ extern void pgr_program_kill(const PgrProgram *program);
 /* Waits for its end, and ends it first if it is stuck or "now" is set.  True if it ended by itself, with 0. */
 extern bool pgr_program_finish(PgrProgram *program, bool now);
 
-/* These two are for any process, such as a command that Postgres has started.  A tree includes the process itself. */
-extern pid_t pgr_program_child_of(pid_t parent); /* 0 if it has none */
-extern void pgr_program_end_tree(pid_t pid, int signal_number);
+/* For any process, such as a command that Postgres has started; 0 if it has no child. */
+extern pid_t pgr_program_child_of(pid_t parent);
+
+/*
+ * Signals a process, the group or session that it leads, and all their descendants, but never the caller.  A postmaster
+ * with PID 1 takes killed orphans for crashed backends; with "spares_parents", parents go on and collect them.
+ */
+extern void pgr_program_end_tree(pid_t root, int signal_number, bool spares_parents);
 
 #endif /* PGR_PROGRAM_H */

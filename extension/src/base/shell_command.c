@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/process.h"
+#include "base/program.h"
 #include "base/shell_command.h"
 #include "base/text.h"
 
@@ -89,7 +90,7 @@ pgr_shell_kill(PgrShell *shell)
 {
 	if (shell->pid == 0)
 		return;
-	(void) kill(-shell->pid, SIGKILL);
+	pgr_program_end_tree(shell->pid, SIGKILL, false);
 	shell->killed = true;
 }
 
