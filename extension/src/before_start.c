@@ -191,17 +191,15 @@ assert_standby(void)
 static void
 pause_after_failures(void)
 {
-	int64 pause_ms = pgr_restart_pause_ms(pgr_failed_starts - PGR_FAILED_STARTS_MAX);
-
 	if (pgr_failed_starts < PGR_FAILED_STARTS_MAX || !pgr_start_pauses)
 		return;
 	ereport(LOG,
 			(errmsg("pg_replica starts the server again in %d s, and votes until then: %d starts in a row have failed",
-					(int) (pause_ms / 1000), pgr_failed_starts),
+					PGR_MILLIS_PAUSE_AFTER_FAILURE / 1000, pgr_failed_starts),
 			 errhint("The messages above say why. Only if this data is damaged and another node is primary: stop the "
 					 "server, put the data directory aside, run initdb, copy the *.conf files of the old data "
 					 "directory to the new one, and start the server; the node is cloned from there.")));
-	pgr_children_vote(pgr_now_ms() + pause_ms, NULL);
+	pgr_children_vote(pgr_now_ms() + PGR_MILLIS_PAUSE_AFTER_FAILURE, NULL);
 }
 
 /* An operator's start that fails counts as a stop. */

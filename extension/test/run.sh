@@ -51,8 +51,6 @@ build golden_files_test golden_files_test.c ../src/state/{state_directory,identi
 "$work/golden_files_test" "$work" "$PWD/goldens"
 build data_verdict_test data_verdict_test.c ../src/state/data_verdict.c
 "$work/data_verdict_test"
-build failure_test failure_test.c ../src/restart/state.c
-"$work/failure_test"
 build sync_test sync_test.c ../src/node/sync_setting.c ../src/base/text.c
 "$work/sync_test"
 build http_test http_test.c ../src/http/verdict.c

@@ -251,13 +251,6 @@ tend_readiness(void)
 }
 
 static void
-tend_next_start(void)
-{
-	pgr_next_start_tend();
-	pgr_restart_failure_tend(RecoveryInProgress(), GetXLogReplayRecPtr(NULL));
-}
-
-static void
 tend_guarded_timeline(void)
 {
 	TimeLineID timeline = 0;
@@ -297,7 +290,7 @@ static const struct
 	{pgr_cleanup_command_tend},
 	{pgr_replay_resume},
 	{pgr_restored_tend},
-	{tend_next_start, .at_start = pgr_next_start_look, .after_reload = pgr_next_start_look},
+	{pgr_next_start_tend, .at_start = pgr_next_start_look, .after_reload = pgr_next_start_look},
 	{pgr_wal_room_tend},
 	{tend_guarded_timeline},
 	{pgr_log_catch_up},

@@ -108,8 +108,7 @@ typedef struct PgrAssistantShared
 	PgrRoomLook short_room; /* id 0: there is enough */
 	int64 give_up_look;		/* on which the core wants this slot given up */
 	char give_up[PGR_NAME_SIZE];
-	int64 replay_stopped_ms; /* since when a setting is too low for replay; 0: none is */
-	char replay_needs[160];
+	char replay_needs[160]; /* which setting is too low for replay; empty: none is */
 	PgrWalQuestion wal_questions[PGR_WAL_QUESTIONS];
 	uint32 file_length; /* 0: nothing to store */
 	char file_name[PGR_NAME_SIZE];

@@ -10,7 +10,6 @@
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
-#include "base/clock.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
 
@@ -37,7 +36,7 @@ find_need(PgrNeed *need)
  * A standby with less room than its primary pauses, until somebody restarts it
  * with more.  It cannot be promoted meanwhile, nor follow another primary.  Every
  * start gives it what its data needs by then (settings/settings.c), and the core
- * decides when it is this node's turn (StoppedReplay.java).
+ * decides when it is this node's turn (Attempt.java).
  */
 void
 pgr_replay_resume(void)
@@ -46,7 +45,6 @@ pgr_replay_resume(void)
 	PgrNeed need;
 	const char *value = NULL;
 	char why[sizeof(shared->replay_needs)] = "";
-	int64 now = pgr_now_ms();
 
 	if (RecoveryInProgress() && GetRecoveryPauseState() == RECOVERY_PAUSED && !pgr_restart_is_under_way())
 		value = find_need(&need);
@@ -54,8 +52,6 @@ pgr_replay_resume(void)
 		snprintf(why, sizeof(why), "its primary has %s = %d, and with %s here replay has stopped", need.setting,
 				 need.least, value);
 	SpinLockAcquire(&shared->mutex);
-	if (value == NULL || shared->replay_stopped_ms == 0)
-		shared->replay_stopped_ms = value == NULL ? 0 : now;
 	strlcpy(shared->replay_needs, why, sizeof(why));
 	SpinLockRelease(&shared->mutex);
 }

@@ -360,6 +360,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_HurryReplay:
 			pgr_replay_hurry(action->HurryReplay.until_ms);
 			break;
+		case PGR_ACTION_ForgetFailure:
+			pgr_restart_failure_forget();
+			break;
 		case PGR_ACTION_GoOnStopping:
 			pgr_restart_go_on_stopping();
 			pgr_shutdown_handed_over();

@@ -307,10 +307,15 @@ pgr_event_room_is_short(PgrWriter *to, const PgrRoomLook *look)
 }
 
 static inline void
-pgr_event_replay_stopped(PgrWriter *to, int64 waited_ms, const char *why)
+pgr_event_replay_stopped(PgrWriter *to, PgrFailure kind, int earlier_failures, bool restarted, int64 waited_ms,
+						 XLogRecPtr position, const char *why)
 {
 	pgr_event_begin(to, 22);
+	pgr_put_u32(to, kind);
+	pgr_put_u32(to, earlier_failures);
+	pgr_put_u8(to, restarted);
 	pgr_put_i64(to, waited_ms);
+	pgr_put_i64(to, (int64) position);
 	pgr_put_str(to, why);
 }
 
@@ -445,6 +450,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(33, ShutDown, STR(receiver))                                                              \
 	ACTION(34, HurryReplay, I64(until_ms))                                                           \
 	ACTION(35, PrimaryIsAt, I64(position))                                                           \
+	ACTION(36, ForgetFailure, )                                                                      \
 	ACTION(38, Remember, U32(followed) U32(timeline) I64(commits_end))                               \
 	ACTION(41, AllowDecoding, I64(end))                                                              \
 	ACTION(45, TryLogin, STR(node))                                                                  \

@@ -153,6 +153,33 @@ pgr_loop_tell_slots(PgrLoop *loop, int64 now)
 	pgr_loop_step(loop);
 }
 
+/* "needs" names a setting that is too low for replay, or is empty. */
+static void
+tell_stopped_replay(PgrLoop *loop, const char *needs)
+{
+	static PgrFailure told = PGR_FAILURE_NONE;
+	static int64 since;
+	PgrFailure kind = needs[0] != '\0' ? PGR_FAILURE_LOW_SETTING : pg_atomic_read_u32(&pgr_restart->waits_after);
+	char why[PGR_FAILURE_SIZE];
+	XLogRecPtr position = pgr_restart_failure_get(why, sizeof(why));
+	int64 ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
+	int64 now = pgr_now_ms();
+
+	if (kind != told)
+		since = now;
+	told = kind;
+	if (kind != PGR_FAILURE_NONE)
+		pgr_event_replay_stopped(&loop->event, kind, pgr_restart_recent_failures(), false, now - since, position,
+								 needs[0] != '\0' ? needs : why);
+	else if (pgr_restart->failure_kind != PGR_FAILURE_NONE)
+		pgr_event_replay_stopped(&loop->event, pgr_restart->failure_kind, Max(pgr_failed_starts - 1, 0), true,
+								 ready == 0 ? 0 : now - ready, position, why);
+	else
+		return;
+	pg_atomic_write_u64(&pgr_restart->reported_ms, now);
+	pgr_loop_step(loop);
+}
+
 /* The assistant has found too little room for WAL, or a setting that is too low for replay. */
 void
 pgr_loop_tell_shortages(PgrLoop *loop)
@@ -160,7 +187,6 @@ pgr_loop_tell_shortages(PgrLoop *loop)
 	PgrAssistantShared *shared = pgr_assistant;
 	static PgrRoomLook look;
 	char why[sizeof(shared->replay_needs)];
-	int64 stopped_ms;
 	bool is_new;
 
 	if (loop->child || loop->broken)
@@ -169,7 +195,6 @@ pgr_loop_tell_shortages(PgrLoop *loop)
 	is_new = shared->short_room.id != look.id;
 	if (is_new)
 		look = shared->short_room;
-	stopped_ms = shared->replay_stopped_ms;
 	strlcpy(why, shared->replay_needs, sizeof(why));
 	SpinLockRelease(&shared->mutex);
 	if (is_new && look.id != 0)
@@ -177,9 +202,6 @@ pgr_loop_tell_shortages(PgrLoop *loop)
 		pgr_event_room_is_short(&loop->event, &look);
 		pgr_loop_step(loop);
 	}
-	if (stopped_ms != 0 && !loop->broken)
-	{
-		pgr_event_replay_stopped(&loop->event, pgr_now_ms() - stopped_ms, why);
-		pgr_loop_step(loop);
-	}
+	if (!loop->broken)
+		tell_stopped_replay(loop, why);
 }

@@ -10,19 +10,20 @@
  * primary would lose its majority.
  *
  * So the startup process waits before it ends.  Until then the standby votes,
- * receives WAL and confirms it, and answers queries.  It goes on, by a restart,
- * when the cause is seen to be mended; where that cannot be seen, it is tried
- * from time to time.
+ * receives WAL and confirms it, and answers queries.  It reports the kind of its
+ * failure, and the core says when the server restarts (Attempt.java).
  */
 #include "postgres.h"
 #include "base/compat.h"
 
+#include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
+#include "commands/tablespace.h"
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "storage/pmsignal.h"
@@ -40,31 +41,27 @@
 
 #define LOOK_EVERY_MS 200
 
-/* An operator often mends all standbys at the same moment.  They take turns, so as not to restart together. */
-#define TURN_OF_A_NODE_MS 2000
-#define TURNS 5
-
 static emit_log_hook_type former_log_hook = NULL;
+static void (*former_redo)(XLogReaderState *record);
 
-/* "WAL redo at 0/3000060 for Tablespace/CREATE: 16384 "/srv/fast"": that part of a message is in no other language. */
-static bool
-directory_of_record(const char *context, char *directory, size_t size)
+/* The location of the tablespace whose creation is being replayed, or empty. */
+static const char *location = "";
+
+static void
+redo_tablespace(XLogReaderState *record)
 {
-	const char *begin = context == NULL ? NULL : strstr(context, "\"/");
-	const char *end = begin == NULL ? NULL : strchr(begin + 1, '"');
-
-	if (end == NULL || (size_t) (end - begin) > size)
-		return false;
-	strlcpy(directory, begin + 1, end - begin);
-	return true;
+	if ((XLogRecGetInfo(record) & ~XLR_INFO_MASK) == XLOG_TBLSPC_CREATE)
+		location = ((xl_tblspc_create_rec *) XLogRecGetData(record))->ts_path;
+	former_redo(record);
+	location = "";
 }
 
 static bool
-is_usable_directory(const char *path)
+lacks_directory(void)
 {
 	struct stat info;
 
-	return stat(path, &info) == 0 && S_ISDIR(info.st_mode) && info.st_uid == geteuid();
+	return location[0] != '\0' && (stat(location, &info) != 0 || !S_ISDIR(info.st_mode) || info.st_uid != geteuid());
 }
 
 /* Recovery, and a promotion at its end, want whole segments. */
@@ -84,32 +81,6 @@ is_everywhere_room(void)
 	pgr_file_foreach (tablespace, "pg_tblspc", &good)
 		good = has_room(tablespace.path);
 	return good;
-}
-
-/* The cause that the startup process waits to see mended. */
-typedef struct Cause
-{
-	char directory[MAXPGPATH]; /* that it exists; empty: for something else */
-	bool space;
-} Cause;
-
-static Cause
-cause_of(const ErrorData *message)
-{
-	Cause cause = {.space = !is_everywhere_room()};
-
-	if (!directory_of_record(message->context, cause.directory, sizeof(cause.directory)) ||
-		is_usable_directory(cause.directory))
-		cause.directory[0] = '\0';
-	return cause;
-}
-
-static bool
-is_mended(const Cause *cause)
-{
-	if (cause->directory[0] != '\0')
-		return is_usable_directory(cause->directory);
-	return cause->space && is_everywhere_room();
 }
 
 /* False: the server is stopping, so the startup process must not wait. */
@@ -138,49 +109,51 @@ go_on_receiving(void)
 }
 
 static void
-wait_until_mended(const ErrorData *message)
+await_restart(void)
 {
-	Cause cause = cause_of(message);
-	bool is_known = cause.directory[0] != '\0' || cause.space;
-	int64 pause = is_known ? PGR_FAILURE_PAUSE_MAX_MS : pgr_restart_pause_ms(pgr_restart_recent_failures());
+	bool is_watched = lacks_directory() || !is_everywhere_room();
+	PgrFailure kind = !is_watched		  ? pgr_restart->failure_kind
+					  : lacks_directory() ? PGR_FAILURE_NO_DIRECTORY
+										  : PGR_FAILURE_NO_ROOM;
 	int64 since = pgr_now_ms();
-	int64 mended = 0;
-	char failure[PGR_FAILURE_SIZE];
 
-	(void) pgr_restart_failure_get(failure, sizeof(failure));
-	ereport(LOG,
-			(errmsg("pg_replica keeps this server running: %s", failure),
-			 is_known ? errhint("The server goes on by itself when this is corrected.")
-					  : errhint("The server tries again in %d s. Restart it to try at once.", (int) (pause / 1000))));
-	while (wait_a_moment())
+	ereport(LOG, (errmsg("pg_replica keeps this server running: %s", pgr_restart->failure),
+				  is_watched ? errhint("The server goes on by itself when this is corrected.")
+							 : errhint("Restart the server to try again at once.")));
+	do
 	{
-		int64 now = pgr_now_ms();
-
+		if (is_watched && (kind == PGR_FAILURE_NO_ROOM ? is_everywhere_room() : !lacks_directory()))
+		{
+			kind = PGR_FAILURE_CORRECTED;
+			is_watched = false;
+		}
+		pg_atomic_write_u32(&pgr_restart->waits_after, kind);
 		go_on_receiving();
-		/* That there is little room may not have been the reason. */
-		if (mended == 0 && (is_mended(&cause) || (cause.directory[0] == '\0' && now - since >= pause)))
-			mended = now;
-		if (mended != 0 && now - mended >= (pgr_config.self % TURNS) * TURN_OF_A_NODE_MS)
-			break;
-	}
-	/* The next start does not wait as well. */
-	pg_atomic_write_u32(&pgr_restart->failure_waited, 1);
-	if (is_mended(&cause))
-		pgr_restart_failure_set(PGR_FAILURE_NONE, InvalidXLogRecPtr, "");
+		/* The fixed pause runs out only while no core hears of the failure. */
+		since = Max(since, (int64) pg_atomic_read_u64(&pgr_restart->reported_ms));
+	} while ((is_watched || pgr_now_ms() - since < PGR_MILLIS_PAUSE_AFTER_FAILURE) && wait_a_moment());
 }
 
 static void
 note_failure(const ErrorData *message)
 {
 	bool promotes = PromoteIsTriggered();
-	bool lacks_locks = message->sqlerrcode == ERRCODE_OUT_OF_MEMORY && strcmp(message->filename, "lock.c") == 0;
+	/* With this error, Postgres's hint names the setting to increase. */
+	const char *hint = message->sqlerrcode == ERRCODE_OUT_OF_MEMORY ? message->hint : NULL;
 	char line[PGR_FAILURE_SIZE];
 
 	snprintf(line, sizeof(line), "%s: %s%s", promotes ? "its promotion failed" : "replay has stopped", message->message,
-			 lacks_locks ? "; if that stays, raise max_locks_per_transaction on all nodes and restart them" : "");
+			 hint != NULL ? pgr_sprintf(". %s If the error stays, do so on all nodes and restart them", hint) : "");
 	line[strcspn(line, "\n")] = '\0';
-	pgr_restart_failure_set(promotes ? PGR_FAILURE_PROMOTION : PGR_FAILURE_REPLAY, GetXLogReplayRecPtr(NULL), line);
 	pg_atomic_write_u64(&pgr_restart->failed_ms, pgr_now_ms());
+	pgr_restart_failure_set(promotes ? PGR_FAILURE_PROMOTION : PGR_FAILURE_REPLAY, GetXLogReplayRecPtr(NULL), line);
+}
+
+/* For events that have no hook and no SQLSTATE.  The identifier is the same in all languages. */
+static bool
+has_id(const ErrorData *message, const char *id)
+{
+	return message->message_id != NULL && strcmp(message->message_id, id) == 0;
 }
 
 /* Tells the next start if shared memory had no room for another prepared transaction, lock or running transaction. */
@@ -189,22 +162,21 @@ note_reached_limit(const ErrorData *message)
 {
 	TimeLineID timeline;
 
-	if (message->sqlerrcode != ERRCODE_OUT_OF_MEMORY &&
-		(message->message_id == NULL || strcmp(message->message_id, "too many KnownAssignedXids") != 0))
+	if (message->sqlerrcode != ERRCODE_OUT_OF_MEMORY && !has_id(message, "too many KnownAssignedXids"))
 		return;
 	(void) GetXLogReplayRecPtr(&timeline);
 	/* There is no timeline yet while pg_twophase is read, and those transactions can be of any age. */
 	pg_atomic_write_u32(&pgr_restart->limit_reached_on, Max(timeline, 1));
 }
 
-/* "startup process (PID 1234) was terminated by signal 11: ...", in the language of the server. */
+/* The postmaster logs the first child that a signal has ended, right after it has collected that child. */
 static bool
 tells_the_end_of_startup(const ErrorData *message)
 {
-	if (IsUnderPostmaster || message->message_id == NULL ||
-		strstr(message->message_id, "(PID %d) was terminated") == NULL)
-		return false;
-	return strstr(message->message, pgr_sprintf("(PID %u)", pg_atomic_read_u32(&pgr_restart->startup_pid))) != NULL;
+	pid_t startup = (pid_t) pg_atomic_read_u32(&pgr_restart->startup_pid);
+
+	return !IsUnderPostmaster && has_id(message, "%s (PID %d) was terminated by signal %d: %s") && startup != 0 &&
+		   kill(startup, 0) != 0;
 }
 
 /*
@@ -269,7 +241,7 @@ on_message(ErrorData *message)
 	if (IsUnderPostmaster && PgrAmStartup())
 	{
 		pgr_restart_note_startup();
-		if (message->message_id != NULL && strcmp(message->message_id, "selected new timeline ID: %u") == 0)
+		if (has_id(message, "selected new timeline ID: %u"))
 			pgr_raised_numbers_to_report();
 		if (message->elevel >= FATAL && !pgr_restart_server_is_stopping())
 		{
@@ -280,7 +252,7 @@ on_message(ErrorData *message)
 			 * must end.  Where nothing can be replayed at all, nobody is served.
 			 */
 			if (InterruptHoldoffCount == 0 && CritSectionCount == 0 && !XLogRecPtrIsInvalid(GetXLogReplayRecPtr(NULL)))
-				wait_until_mended(message);
+				await_restart();
 		}
 	}
 	inside = false;
@@ -291,5 +263,7 @@ pgr_stuck_replay_init(void)
 {
 	former_log_hook = emit_log_hook;
 	emit_log_hook = on_message;
+	former_redo = RmgrTable[RM_TBLSPC_ID].rm_redo;
+	RmgrTable[RM_TBLSPC_ID].rm_redo = redo_tablespace;
 	see_all_messages();
 }

@@ -28,15 +28,6 @@ typedef struct PgrNextStart
 	bool would_not_start;			 /* the obstacle ends the start itself */
 } PgrNextStart;
 
-/* What has failed.  A restart in place passes the number on, perhaps to a later release. */
-typedef enum PgrFailureKind
-{
-	PGR_FAILURE_NONE,
-	PGR_FAILURE_START,
-	PGR_FAILURE_REPLAY,
-	PGR_FAILURE_PROMOTION
-} PgrFailureKind;
-
 typedef struct PgrRestartShared
 {
 	pg_atomic_uint32 mode;			/* PgrRestartMode that was asked for */
@@ -55,12 +46,13 @@ typedef struct PgrRestartShared
 	pg_atomic_uint64 requested_ms;
 	pg_atomic_uint32 began;			   /* this start has come as far as its first process */
 	pg_atomic_uint64 ready_ms;		   /* since when the server is open for clients; 0: not since the start or crash */
-	pg_atomic_uint32 startup_pid;	   /* the startup process, as soon as it has logged something */
+	pg_atomic_uint32 startup_pid;	   /* the startup process, from its first message until it exits */
 	pg_atomic_uint64 failed_ms;		   /* when the startup process failed; 0: it has not, in this start */
-	pg_atomic_uint32 failure_waited;   /* the startup process has waited before it ended */
+	pg_atomic_uint32 waits_after;	   /* the PgrFailure after which it waits, or has waited, before it ends */
+	pg_atomic_uint64 reported_ms;	   /* when the core was last told of a failure */
 	pg_atomic_uint32 limit_reached_on; /* the timeline on which it ran out of room, or 0 (state/former_limits.c) */
 	slock_t mutex;					   /* protects the next */
-	PgrFailureKind failure_kind;
+	PgrFailure failure_kind;
 	XLogRecPtr failure_position;
 	char failure[PGR_FAILURE_SIZE];
 	PgrNextStart next_start;
@@ -108,17 +100,11 @@ extern bool pgr_restart_server_is_stopping(void);
  * Why a start, replay or a promotion could not go on, in this start or an earlier
  * one, and up to where WAL was replayed; empty if nothing failed.  For any process.
  */
-extern void pgr_restart_failure_set(PgrFailureKind kind, XLogRecPtr position, const char *text);
+extern void pgr_restart_failure_set(PgrFailure kind, XLogRecPtr position, const char *text);
 extern XLogRecPtr pgr_restart_failure_get(char *text, size_t size);
 
-/* The longest that a node stays away for a failure: from promotions, or while it watches a disk that is full. */
-#define PGR_FAILURE_PAUSE_MAX_MS 640000
-
-/* How long to wait before the next start, after so many failed ones. */
-extern int64 pgr_restart_pause_ms(int failures);
-
-/* In the assistant: forgets the failure of an earlier start when this one has got past it, or has lasted. */
-extern void pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed);
+/* Forgets the failure of an earlier start, unless this one has failed, too. */
+extern void pgr_restart_failure_forget(void);
 
 /* ---- restart.c ---- */
 

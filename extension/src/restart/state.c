@@ -8,6 +8,7 @@
 #include <signal.h>
 
 #include "miscadmin.h"
+#include "storage/ipc.h"
 #include "storage/pmsignal.h"
 
 #include "base/clock.h"
@@ -15,10 +16,6 @@
 #include "state/shared_memory.h"
 
 #define GOOD_START_MS 60000
-#define FIRST_PAUSE_MS 10000
-
-/* The cause of a failed start can go away at any time, and commits or a failover may be waiting for this node. */
-#define START_PAUSE_MAX_MS 30000
 
 PgrRestartShared *pgr_restart = NULL;
 int pgr_failed_starts = 0;
@@ -57,19 +54,21 @@ pgr_restart_judge_start(bool crashed)
 
 	/* A process that crashed may have held it. */
 	SpinLockInit(&restart->mutex);
-	if (ready != 0 && (good ? pgr_now_ms() : failed) - ready >= GOOD_START_MS)
-		pgr_failed_starts = 0;
+	pgr_failed_starts = pgr_restart_recent_failures();
 	if (!good && !is_first_without_room)
 		pgr_failed_starts++;
-	pgr_start_pauses = !good && pg_atomic_read_u32(&restart->failure_waited) == 0;
+	pgr_start_pauses = !good && pg_atomic_read_u32(&restart->waits_after) == PGR_FAILURE_NONE;
+	if (pg_atomic_read_u32(&restart->waits_after) == PGR_FAILURE_CORRECTED)
+		pgr_restart_failure_set(PGR_FAILURE_NONE, InvalidXLogRecPtr, "");
 }
 
 int
 pgr_restart_recent_failures(void)
 {
 	int64 ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
+	int64 failed = (int64) pg_atomic_read_u64(&pgr_restart->failed_ms);
 
-	return ready != 0 && pgr_now_ms() - ready >= GOOD_START_MS ? 0 : pgr_failed_starts;
+	return ready != 0 && (failed != 0 ? failed : pgr_now_ms()) - ready >= GOOD_START_MS ? 0 : pgr_failed_starts;
 }
 
 /* A server that crashes again and again before it is open starts anew, because a start can pause and keep the vote. */
@@ -83,6 +82,7 @@ pgr_restart_note_recovery(void)
 		return false;
 	pgr_restart_judge_start(true);
 	pg_atomic_write_u64(&restart->ready_ms, 0);
+	pg_atomic_write_u32(&restart->startup_pid, 0);
 	recovers_from_crash = true;
 	return true;
 }
@@ -91,6 +91,12 @@ void
 pgr_restart_note_began(void)
 {
 	pg_atomic_write_u32(&pgr_restart->began, 1);
+}
+
+static void
+note_startup_exit(int code, Datum argument)
+{
+	pg_atomic_write_u32(&pgr_restart->startup_pid, 0);
 }
 
 /*
@@ -103,7 +109,8 @@ void
 pgr_restart_note_startup(void)
 {
 	pgr_restart_note_began();
-	pg_atomic_write_u32(&pgr_restart->startup_pid, MyProcPid);
+	if (!proc_exit_inprogress && pg_atomic_exchange_u32(&pgr_restart->startup_pid, MyProcPid) != MyProcPid)
+		on_proc_exit(note_startup_exit, 0);
 	if (recovers_from_crash && pg_atomic_read_u64(&pgr_restart->ready_ms) == 0)
 	{
 		SendPostmasterSignal(PMSIGNAL_RECOVERY_STARTED);
@@ -134,7 +141,7 @@ pgr_restart_server_is_stopping(void)
 }
 
 void
-pgr_restart_failure_set(PgrFailureKind kind, XLogRecPtr position, const char *text)
+pgr_restart_failure_set(PgrFailure kind, XLogRecPtr position, const char *text)
 {
 	PgrRestartShared *restart = pgr_restart;
 
@@ -158,26 +165,13 @@ pgr_restart_failure_get(char *text, size_t size)
 	return position;
 }
 
-/* After a promotion that failed the pause goes on doubling, because each attempt uses up a timeline. */
-int64
-pgr_restart_pause_ms(int failures)
-{
-	bool was_promotion = pgr_restart->failure_kind == PGR_FAILURE_PROMOTION;
-
-	return pgr_clock_backoff(Max(failures, 0), FIRST_PAUSE_MS,
-							 was_promotion ? PGR_FAILURE_PAUSE_MAX_MS : START_PAUSE_MAX_MS);
-}
-
 void
-pgr_restart_failure_tend(bool recovering, XLogRecPtr replayed)
+pgr_restart_failure_forget(void)
 {
-	char text[PGR_FAILURE_SIZE];
-	XLogRecPtr position = pgr_restart_failure_get(text, sizeof(text));
-	int64 ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
-
-	if (pgr_restart->failure_kind == PGR_FAILURE_NONE || pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
+	if (pg_atomic_read_u64(&pgr_restart->failed_ms) != 0)
 		return;
-	if (!recovering || replayed > position ||
-		(ready != 0 && pgr_now_ms() - ready >= pgr_restart_pause_ms(pgr_failed_starts)))
-		pgr_restart_failure_set(PGR_FAILURE_NONE, InvalidXLogRecPtr, "");
+	pgr_restart_failure_set(PGR_FAILURE_NONE, InvalidXLogRecPtr, "");
+	/* The time in which no promotion was tried does not make this a start that lasted. */
+	if (pg_atomic_read_u64(&pgr_restart->ready_ms) != 0)
+		pgr_restart_note_ready();
 }

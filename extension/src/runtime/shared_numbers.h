@@ -14,6 +14,18 @@ typedef enum PgrCore
 	PGR_CORE_OK = 0
 } PgrCore;
 
+typedef enum PgrFailure
+{
+	PGR_FAILURE_NONE = 0,
+	PGR_FAILURE_START = 1,
+	PGR_FAILURE_REPLAY = 2,
+	PGR_FAILURE_PROMOTION = 3,
+	PGR_FAILURE_NO_ROOM = 4,
+	PGR_FAILURE_NO_DIRECTORY = 5,
+	PGR_FAILURE_CORRECTED = 6,
+	PGR_FAILURE_LOW_SETTING = 7
+} PgrFailure;
+
 typedef enum PgrFlag
 {
 	PGR_FLAG_REBUILT_STANDBY = 1,
@@ -39,6 +51,7 @@ typedef enum PgrMethod
 
 typedef enum PgrMillis
 {
+	PGR_MILLIS_PAUSE_AFTER_FAILURE = 10000,
 	PGR_MILLIS_PREPARATION = 15000,
 	PGR_MILLIS_OVERLOAD_REMEMBERED = 600000
 } PgrMillis;

@@ -175,6 +175,7 @@ public final class HostActionCodec {
                 Words.writeLsn(out, position);
             }
             case Action.GoOnStopping() -> out.u8(32);
+            case Action.ForgetFailure() -> out.u8(36);
             case Action.ShutDown(var receiver) -> {
                 out.u8(33);
                 out.str(receiver);
@@ -308,6 +309,7 @@ public final class HostActionCodec {
             case 30 -> new Action.GiveUpSlot(in.i64(), in.str());
             case 31 -> new Action.HoldWrites(in.i64());
             case 32 -> new Action.GoOnStopping();
+            case 36 -> new Action.ForgetFailure();
             case 33 -> new Action.ShutDown(in.str());
             case 45 -> new Action.TryLogin(Words.readNode(in));
             case 34 -> new Action.HurryReplay(in.i64());

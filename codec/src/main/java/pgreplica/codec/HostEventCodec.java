@@ -68,7 +68,8 @@ public final class HostEventCodec {
                     refusalOf(in.u8()), in.str(), in.str(), in.number(), in.number());
             case 21 -> new Event.RoomIsShort(in.i64(), in.notNegative(), in.notNegative(), in.notNegative(),
                     in.list(HostActionCodec.MOST_SLOTS, HostEventCodec::readKept));
-            case 22 -> new Event.ReplayStopped(in.notNegative(), in.str());
+            case 22 -> new Event.ReplayStopped(in.number(), in.number(), in.bool(), in.notNegative(),
+                    Words.readLsn(in), in.str());
             case 23 -> new Event.CommitsSeen();
             case 24 -> new Event.HandoverSeen(in.number(), in.bool(), in.bool());
             case 25 -> new Event.FailoverSlotsSeen(in.number());
@@ -442,9 +443,13 @@ public final class HostEventCodec {
                 begin(out, 26, now);
                 out.u32(stalledMillis);
             }
-            case Event.ReplayStopped(var waitedMillis, var why) -> {
+            case Event.ReplayStopped(var kind, var failures, var restarted, var waited, var position, var why) -> {
                 begin(out, 22, now);
-                out.i64(waitedMillis);
+                out.u32(kind);
+                out.u32(failures);
+                out.bool(restarted);
+                out.i64(waited);
+                Words.writeLsn(out, position);
                 out.str(why);
             }
             case Event.SmartShutdownSeen() -> begin(out, 34, now);

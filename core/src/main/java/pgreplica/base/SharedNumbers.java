@@ -147,8 +147,24 @@ public final class SharedNumbers {
         int DENIED = 2;
     }
 
+    /** Why a server does not go on. A restart in place passes the number on, perhaps to a later release. */
+    public interface Failure {
+        int NONE = 0;
+        int START = 1;
+        int REPLAY = 2;
+        int PROMOTION = 3;
+        /** The host watches this cause and the next one, until they are CORRECTED. */
+        int NO_ROOM = 4;
+        int NO_DIRECTORY = 5;
+        int CORRECTED = 6;
+        /** A setting is higher on the primary. The next start takes that value. */
+        int LOW_SETTING = 7;
+    }
+
     /** Timeouts of the core that the host allows for. */
     public interface Millis {
+        /** The first pause of the backoff, and the only one that the host makes by itself. */
+        int PAUSE_AFTER_FAILURE = 10_000;
         /** The preparation of a planned handover. */
         int PREPARATION = 15_000;
         /** How long the nodes allow for a primary that was overloaded. */

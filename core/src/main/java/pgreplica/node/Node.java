@@ -40,7 +40,6 @@ import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.Rejoining;
 import pgreplica.node.server.SlotsOfNodes;
 import pgreplica.node.server.SlotsOfOthers;
-import pgreplica.node.server.StoppedReplay;
 import pgreplica.node.server.WalComparison;
 import pgreplica.node.server.WalRoom;
 import pgreplica.node.site.Follower;
@@ -108,7 +107,7 @@ public final class Node {
                 OwnServer.workProgress(turn, work, Secrets.removedFrom(phase), done, total);
             case Event.AttemptFailed failed -> Rejoining.failed(turn, failed);
             case Event.RoomIsShort room -> WalRoom.isShort(turn, room);
-            case Event.ReplayStopped(var waited, var why) -> StoppedReplay.told(turn, waited, why);
+            case Event.ReplayStopped stop -> OwnServer.replayStopped(turn, stop);
             case Event.SlotsSeen(var slots) -> SlotsOfOthers.tell(turn, slots);
             case Event.ServerWaits(var server, var wouldNotStart) -> PendingRestarts.told(turn, server, wouldNotStart);
             case Event.OtherClusterSeen(var cluster) -> Follower.seen(turn, cluster);

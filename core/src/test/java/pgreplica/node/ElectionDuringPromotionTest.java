@@ -69,7 +69,7 @@ class ElectionDuringPromotionTest {
     @Test
     void aPromotionHasAMomentToEndAfterAnOutageOfAnyLength() {
         cutNetwork(60_000, "n2");
-        cluster.run(2000);
+        cluster.run(4500);
         endsItsPromotionWithoutARestart();
     }
 

@@ -76,8 +76,8 @@ class PendingOperationTest {
         cluster.run(1500);
         cluster.loses = (from, sent) -> SmallCluster.isCandidacy(sent) && from.equals(new NodeId("n2"))
                 || sent.envelope().message() instanceof PeerMessage.Raft(Message.TimeoutNow _);
-        cluster.run(2000);
-        assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
+        cluster.run(23_000);
+        assertThat(cluster.last("n2", Action.Restart.class)).as("before the deadline").isEmpty();
         cluster.run(10_000);
         assertThat(cluster.last("n2", Action.Restart.class)).as(() -> told()).isPresent();
     }

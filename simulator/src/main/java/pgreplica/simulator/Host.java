@@ -494,6 +494,7 @@ final class Host {
             case Action.TryLogin login -> planned.tryLogin(world.host(login.node()));
             case Action.HurryReplay _ -> load.hurryReplay();
             case Action.GoOnStopping() -> planned.goOnStopping();
+            case Action.ForgetFailure() -> postgres.promotion.forgetFailure();
             case Action.ShutDown(var receiver) -> planned.shutDown(receiver);
             case Action.Remember memory -> postgres.observer.memory = Optional.of(memory);
             case Action.ForUsers _ -> {}

@@ -1,9 +1,12 @@
 package pgreplica.simulator;
 
+import pgreplica.base.Lsn;
+import pgreplica.base.SharedNumbers.Failure;
+import pgreplica.node.message.Event;
+
 /** How the promotions of one server go: they take their time, may never end, crash, or fail for want of room. */
 final class Promotion {
-    /** A start that lasted so long may be asked again for what failed before it, and each time later. */
-    private static final long FAILURE_COUNTS_MILLIS = 10_000;
+    private static final long REPORT_MILLIS = 250;
     private static final long SLOW_MILLIS = 40_000;
 
     private final Postgres postgres;
@@ -19,6 +22,7 @@ final class Promotion {
     private boolean crashesNext;
     private String failure = "";
     private int failures;
+    private Lsn failedAt = Lsn.ZERO;
 
     private boolean underWay;
     private long movedMillis;
@@ -97,11 +101,24 @@ final class Promotion {
     }
 
     void serverStarted(int start) {
+        report(true, 0, start);
+    }
+
+    /** As the host does: until the core has the server restarted, or the failure forgotten. */
+    private void report(boolean restarted, long waitedMillis, int start) {
         if (failure.isEmpty()) return;
-        postgres.after(FAILURE_COUNTS_MILLIS << Math.min(failures, 6), start, () -> {
-            failure = "";
-            postgres.look();
+        int reported = failures;
+        postgres.after(REPORT_MILLIS, start, () -> {
+            if (failure.isEmpty() || failures != reported) return;
+            host.give(new Event.ReplayStopped(Failure.PROMOTION, failures - 1, restarted, waitedMillis, failedAt,
+                    failure));
+            report(restarted, waitedMillis + REPORT_MILLIS, start);
         });
+    }
+
+    void forgetFailure() {
+        failure = "";
+        postgres.later(1, postgres::look);
     }
 
     void begin(long usualMillis, int start, Runnable writeRecord, Runnable open) {
@@ -115,6 +132,8 @@ final class Promotion {
             if (fail) {
                 failure = "its promotion failed: no room for WAL";
                 failures++;
+                failedAt = new Lsn(postgres.wal().completeEnd());
+                report(false, 0, start);
                 postgres.look();
                 return;
             }

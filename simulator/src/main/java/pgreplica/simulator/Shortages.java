@@ -2,6 +2,8 @@ package pgreplica.simulator;
 
 import java.util.ArrayList;
 import java.util.List;
+import pgreplica.base.Lsn;
+import pgreplica.base.SharedNumbers.Failure;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
@@ -81,7 +83,8 @@ final class Shortages {
             stopped.removeIf(host -> host.postgres.replayStopsAt == Long.MAX_VALUE);
             for (var host : stopped) {
                 if (host.postgres.wal().completeEnd() < host.postgres.replayStopsAt) continue;
-                host.give(new Event.ReplayStopped(world.nowMillis - began, "its primary has more max_connections"));
+                host.give(new Event.ReplayStopped(Failure.LOW_SETTING, 0, false, world.nowMillis - began, Lsn.ZERO,
+                        "its primary has more max_connections"));
             }
             var away = standbys.stream().filter(host -> host.postgres.phase() != Phase.STANDBY)
                     .map(host -> host.id).toList();

@@ -50,7 +50,7 @@ class LockTableTest {
             forViews(primary, 1, locks, "lock %I");
             primary.sql("set synchronous_commit = local; create table afterwards ()");
             awaitAnswer(cluster, primary, "select bool_or(reason ~ '" + OUT_OF_ROOM
-                    + ".*raise max_locks_per_transaction on all nodes') from pg_replica.members()", "t");
+                    + ".*increase .?max_locks_per_transaction.* on all nodes') from pg_replica.members()", "t");
 
             cluster.nodes().forEach(node -> node.reconfigure(Map.of("max_locks_per_transaction", "512")));
             for (var standby : cluster.others(primary)) {

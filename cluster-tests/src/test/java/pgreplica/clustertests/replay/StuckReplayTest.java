@@ -108,6 +108,10 @@ class StuckReplayTest {
             Await.condition("a pause of 640 s", LIMIT,
                     () -> standbys.stream().anyMatch(standby -> standby.log().contains("again in 640 s")),
                     cluster::describe);
+            Await.staysTrue("no second promotion of a node", Duration.ofSeconds(40),
+                    () -> standbys.stream().allMatch(standby -> standby.log().lines()
+                            .filter(line -> line.contains("selected new timeline ID")).count() <= 1),
+                    cluster::describe);
         }
     }
 
@@ -151,7 +155,7 @@ class StuckReplayTest {
         for (var standby : standbys) {
             // From 18 on PostgreSQL holds interrupts back while it works on a table's file, so the server must end.
             boolean keepsRunning = Integer.parseInt(standby.version()) < 18;
-            standby.awaitLog(keepsRunning ? "replay has stopped" : "starts the server again in 30 s", 0, LIMIT);
+            standby.awaitLog(keepsRunning ? "replay has stopped" : "starts the server again in 10 s", 0, LIMIT);
             setPermissionsOfDatabase(standby, "rwx------");
         }
     }

@@ -12,6 +12,7 @@ import pgreplica.failover.View;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
+import pgreplica.node.facts.Attempt;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
@@ -20,7 +21,6 @@ import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
-import pgreplica.node.facts.PromotionAttempt;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.facts.Texts;
@@ -108,12 +108,12 @@ public final class LeaderView implements View {
 
     @Override
     public boolean promoting() {
-        return new PromotionAttempt(turn).isUnderWay();
+        return new Attempt(turn).isUnderWay();
     }
 
     @Override
     public boolean promotionOverdue() {
-        return new PromotionAttempt(turn).isOverdue();
+        return new Attempt(turn).isOverdue();
     }
 
     @Override

@@ -13,12 +13,12 @@ import pgreplica.failover.Rule;
 import pgreplica.failover.View;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.Consensus;
+import pgreplica.node.facts.Attempt;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
-import pgreplica.node.facts.PromotionAttempt;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.message.Action;
@@ -223,6 +223,6 @@ public final class Leading {
     }
 
     private static void promoteIfAppointed(Turn turn) {
-        if (new PromotionAttempt(turn).needsRequest()) OwnServer.promote(turn, turn.cluster.latest().get().timeline());
+        if (new Attempt(turn).needsRequest()) OwnServer.promote(turn, turn.cluster.latest().get().timeline());
     }
 }

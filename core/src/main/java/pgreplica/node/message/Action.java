@@ -175,6 +175,9 @@ public sealed interface Action {
     /** The postmaster carries out the operator's stop that it has held back. */
     record GoOnStopping() implements Plain {}
 
+    /** The failure from before the last restart is no longer reported. */
+    record ForgetFailure() implements Plain {}
+
     /**
      * PostgreSQL's fast shutdown begins, while this node goes on voting and its server counts as a primary, until
      * {@link Restart} or {@link GoOnStopping}. {@link Event.TaskDone} tells whether this receiver has got the shutdown

@@ -120,11 +120,14 @@ public sealed interface Event {
     record KeptWal(String slot, long bytes, boolean connected) {}
 
     /**
-     * Again and again while replay here has stopped at a setting that is higher on the primary.
+     * Again and again while replay or a promotion cannot go on here, and after the restart until
+     * {@link Action.ForgetFailure}.
      *
-     * @param why the setting and its two values, in words
+     * @param kind         one of {@link pgreplica.base.SharedNumbers.Failure}
+     * @param waitedMillis since this kind was first reported; after the restart, since the server opened
      */
-    record ReplayStopped(long waitedMillis, String why) implements Event {}
+    record ReplayStopped(int kind, int earlierFailures, boolean restarted, long waitedMillis, Lsn position, String why)
+            implements Event {}
 
     /**
      * Told when one of its values changes.

@@ -5,6 +5,7 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
+import pgreplica.base.SharedNumbers.Failure;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
@@ -22,13 +23,13 @@ import pgreplica.node.consensus.Lease;
 import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.consensus.Peers;
+import pgreplica.node.facts.Attempt;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.CopySource;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OwnData;
-import pgreplica.node.facts.PromotionAttempt;
 import pgreplica.node.facts.UnhealthyPrimary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
@@ -159,8 +160,20 @@ public final class OwnServer {
         long waited = turn.now - turn.operation.sinceMillis();
         if (turn.operation.restarting() && waited > turn.settings.electionTimeoutMillis() * 60L) {
             turn.operation = PendingOperation.NONE;
-        } else if (new PromotionAttempt(turn).needsRestart()) {
+        } else if (new Attempt(turn).needsRestart()) {
             restart(turn, true, "its promotion to timeline " + turn.operation.promotingTo() + " did not end");
+        }
+    }
+
+    public static void replayStopped(Turn turn, Event.ReplayStopped stop) {
+        var attempt = new Attempt(turn);
+        boolean causeIsUnknown = stop.kind() == Failure.REPLAY || stop.kind() == Failure.PROMOTION;
+        if (attempt.needsRestart(stop)) {
+            restart(turn, stop.kind() != Failure.LOW_SETTING, stop.why());
+        } else if (attempt.isOver(stop)) {
+            turn.act(new Action.ForgetFailure());
+        } else if (causeIsUnknown && !stop.restarted() && stop.waitedMillis() == 0) {
+            turn.log("the server tries again in " + Division.quotient(Attempt.pauseMillis(stop), 1000) + " s");
         }
     }
 

@@ -97,7 +97,7 @@ final class Actions {
             case Action.EnsureSlots _, Action.NoteFloor _, Action.Reply _, Action.Log _, Action.WakeAt _,
                     Action.FlushWal _, Action.CompareWal _, Action.StartAfter _, Action.TryAgain _, Action.ListNodes _,
                     Action.ReadFiles _, Action.LookOften _,
-                    Action.HurryReplay _, Action.Remember _, Action.ForUsers _ ->
+                    Action.HurryReplay _, Action.Remember _, Action.ForgetFailure _, Action.ForUsers _ ->
                 {}
         }
     }
