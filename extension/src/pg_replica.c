@@ -15,7 +15,6 @@
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
 #include "base/command_line.h"
-#include "base/files.h"
 #include "base/process.h"
 #include "before_start.h"
 #include "check/configuration.h"

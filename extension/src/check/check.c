@@ -21,7 +21,6 @@
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
 #include "base/files.h"
-#include "base/text.h"
 #include "check/check.h"
 #include "check/configuration.h"
 #include "check/subjects.h"

@@ -21,7 +21,6 @@
 #include "check/subjects.h"
 #include "settings/auto_conf.h"
 #include "settings/settings.h"
-#include "shared_settings/shared_settings.h"
 #include "state/facts.h"
 #include "state/published_tables.h"
 

@@ -12,7 +12,6 @@
 #include "base/own_session.h"
 #include "check/logical_slots.h"
 #include "peers/check_connections.h"
-#include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "state/node_table.h"
 

@@ -22,7 +22,6 @@
 #include "base/own_session.h"
 #include "install/installation.h"
 #include "node/worker.h"
-#include "receiver/gate.h"
 #include "settings/hba_file.h"
 #include "shared_settings/shared_settings.h"
 #include "state/node_table.h"

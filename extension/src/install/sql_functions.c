@@ -24,7 +24,6 @@
 #include "install/installation.h"
 #include "node/worker.h"
 #include "peers/internal.h"
-#include "receiver/gate.h"
 #include "shared_settings/shared_settings.h"
 #include "state/consent.h"
 #include "state/identity.h"

@@ -37,7 +37,6 @@
 #include "receiver/stuck_replay.h"
 #include "restart/restart.h"
 #include "settings/raised.h"
-#include "settings/settings.h"
 
 #define LOOK_EVERY_MS 200
 

@@ -6,10 +6,6 @@ final class Crc32 {
 
     private Crc32() {}
 
-    static int of(byte[] bytes) {
-        return of(bytes, 0, bytes.length);
-    }
-
     static int of(byte[] bytes, int start, int length) {
         int sum = 0xffffffff;
         for (int i = 0; i < length; i++) {

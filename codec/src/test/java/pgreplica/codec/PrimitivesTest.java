@@ -14,7 +14,7 @@ class PrimitivesTest {
     void checksumIsTheUsualOne(@ForAll byte[] bytes) {
         var usual = new java.util.zip.CRC32();
         usual.update(bytes);
-        assertThat(Crc32.of(bytes)).isEqualTo((int) usual.getValue());
+        assertThat(Crc32.of(bytes, 0, bytes.length)).isEqualTo((int) usual.getValue());
     }
 
     @Property
