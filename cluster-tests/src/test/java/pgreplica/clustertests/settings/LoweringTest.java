@@ -203,6 +203,9 @@ class LoweringTest {
                         () -> cluster.nodes().stream().anyMatch(Node::isWritable), cluster::describe);
                 primary = cluster.awaitWhole().awaitPrimary();
                 assertThat(primary.sql("show max_locks_per_transaction").single()).isEqualTo("256");
+                // A standby streams for a moment before it restarts for that value.
+                awaitOnStandbys(cluster, primary, "show max_locks_per_transaction", "256");
+                cluster.awaitWhole();
             }
             primary.sql("commit prepared 'many locks'");
         }
