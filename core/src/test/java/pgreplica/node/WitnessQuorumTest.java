@@ -118,4 +118,20 @@ class WitnessQuorumTest {
         cluster.give("n1", request(1, "switchover", "n2"));
         primaryAfter(4000, "n2");
     }
+
+    @Test
+    void aStandbyThatRestartsAloneAnswersReads() {
+        losePrimary("n3");
+        cluster.start("n2");
+        primaryAfter(4000, "none");
+        assertThat(cluster.member("n2").state.syncAsked().reads()).isTrue();
+    }
+
+    @Test
+    void aPrimaryThatRestartsAloneHidesCommitsThatNobodyHasConfirmed() {
+        cluster.kill("n2");
+        cluster.start("n1");
+        primaryAfter(6000, "none");
+        assertThat(cluster.member("n1").state.syncAsked().reads()).as("B19").isFalse();
+    }
 }

@@ -3,6 +3,7 @@ package pgreplica.node.server;
 import java.util.Optional;
 import pgreplica.base.Timeline;
 import pgreplica.instance.SyncReading;
+import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.SyncWish;
@@ -60,7 +61,7 @@ public final class SyncSetting {
     public static void allowReads(Turn turn) {
         boolean follows = turn.gate.following().isAfter(Timeline.NONE) && !turn.leadership.hasBegunFetch();
         boolean known = turn.observed.isPrimary() ? turn.syncAsked.reads() || Primary.takesWritesHere(turn)
-                : turn.observed.isStandby() && (turn.syncAsked.reads() || follows);
+                : turn.observed.isStandby() && (turn.syncAsked.reads() || follows || isOnlyStandby(turn));
         // In a sync set of two, all that the standby has is on both members, so its promotion shows nothing unsafe.
         boolean keepsReaders = turn.syncAsked.reads() && turn.cluster.sync().members().size() == 2;
         boolean leaving = turn.operation.isPromotion() && !keepsReaders || turn.operation.restarting();
@@ -68,5 +69,16 @@ public final class SyncSetting {
         if (turn.syncAsked.reads() == allowed) return;
         turn.syncAsked = new SyncAsked(turn.syncAsked.text(), turn.syncAsked.atMillis(), allowed);
         turn.act(new Action.AllowReads(allowed));
+    }
+
+    /** In a sync set of two, all that the standby has received from the last primary is on both members. */
+    private static boolean isOnlyStandby(Turn turn) {
+        var sync = turn.cluster.sync();
+        if (!sync.waits() || sync.members().size() != 2 || !turn.knowsWhatWasDecided()) return false;
+        var own = OwnData.report(turn);
+        return own.isValid() && sync.has(turn.self(), own.incarnation()) && turn.applied.term().equals(turn.term())
+                && turn.cluster.latest()
+                        .filter(last -> !last.node().equals(turn.self()) && last.timeline().equals(own.timeline()))
+                        .isPresent();
     }
 }
