@@ -90,4 +90,15 @@ class LostWalTest {
         cluster.run(10_000);
         assertThat(isCloned()).isFalse();
     }
+
+    @Test
+    void aStandbyAheadOfItsPrimaryIsClonedOnlyIfItsWalWasReset() {
+        breakTheStream(Lsn.ZERO);
+        n2.end = new Lsn(0x2004000);
+        cluster.run(6000);
+        assertThat(isCloned()).isFalse();
+        n2.end = new Lsn(0x30000A0);
+        cluster.run(6000);
+        assertThat(isCloned()).isTrue();
+    }
 }

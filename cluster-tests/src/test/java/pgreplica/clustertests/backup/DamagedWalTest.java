@@ -16,6 +16,7 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -58,6 +59,25 @@ class DamagedWalTest {
             Files.delete(standby.files().data().resolve("standby.signal"));
             writeAsSingleUser(standby);
             awaitCalledACopy(primary, standby.start());
+        }
+    }
+
+    @Test
+    @Guards(P3)
+    @Tag("turn")
+    void aStandbyThatWasResetUnderRelease140IsCloned() {
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        try (var cluster = Cluster.of(3).untraced().start()) {
+            var primary = cluster.awaitPrimary();
+            var reset = cluster.others(primary).getLast();
+            stopAfterCheckpoint(primary, reset);
+            resetWal(reset);
+            primary.sql("create table acknowledged ()");
+            cluster.install(former);
+            long mark = reset.logMark();
+            reset.start().awaitLog("pg_resetwal was run on its data", mark, Cluster.WHOLE_LIMIT);
+            cluster.awaitWhole();
+            assertThat(reset.sql("select to_regclass('acknowledged')").single()).isEqualTo("acknowledged");
         }
     }
 

@@ -35,7 +35,7 @@ public final class Peers {
         var before = turn.peer(node);
         var after = before.heard(envelope.from(), envelope.clusterId(), status, turn.now);
         if (hasLostWal(turn, node, after.reached(), status)) after = after.withReach(Peer.Reach.NONE.with(status));
-        var noted = after.withIdleSince(idleSince(before, status, turn.observed.oldest(), turn.now));
+        var noted = after.withIdleSince(idleSince(before, status, turn.observed, turn.now));
         var end = Primary.end(turn);
         var reached = Primary.isLatest(turn, node) ? turn.observed.flushed() : status.flushed();
         boolean level = end.isAfter(Lsn.ZERO) && !end.isAfter(reached);
@@ -53,12 +53,13 @@ public final class Peers {
     }
 
     /** Since when a rewind or clone stands still, or a node that is to follow does not stream; else 0 (B9). */
-    private static long idleSince(Peer before, NodeStatus status, Lsn oldest, long now) {
+    private static long idleSince(Peer before, NodeStatus status, Observation own, long now) {
         boolean worked = before.status().isPresent() && before.status().get().data() == DataCondition.WORKING;
         if (status.data() == DataCondition.WORKING)
             return worked && before.status().get().reason().equals(status.reason()) ? before.idleSinceMillis() : now;
         // Each request for a missing segment streams for a moment, until the WAL sender fails to open the file.
-        boolean inVain = before.idleSinceMillis() != 0 && oldest.isAfter(status.flushed());
+        boolean missing = own.oldest().isAfter(status.flushed()) || status.flushed().isAfter(own.flushed());
+        boolean inVain = before.idleSinceMillis() != 0 && missing;
         boolean idle = status.following().number() > 0 && (!status.streaming() || inVain);
         boolean moved = worked || before.status().isEmpty()
                 || !before.status().get().flushed().equals(status.flushed());

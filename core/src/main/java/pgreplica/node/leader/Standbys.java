@@ -166,6 +166,8 @@ public final class Standbys {
         // A standby that follows can be past the fork, too: its WAL receiver may flush more after the report.
         boolean past = ancestry.relationOf(status.timeline(), status.replayed()) != Ancestry.Relation.PREFIX;
         if (attached && past) return rewind(turn, ancestry);
+        if (attached && wasReset(turn, peer, status))
+            return new Directive.Clone(turn.self(), timeline, ancestry, "pg_resetwal was run on its data");
         if (attached) return lostItsWal(turn, peer, status)
                 ? new Directive.Clone(turn.self(), timeline, ancestry,
                         "the WAL it needs next, from " + status.flushed() + ", is gone on " + turn.self(),
@@ -189,9 +191,21 @@ public final class Standbys {
 
     /** A standby that stands still below the oldest WAL that is left needs the archive, or a clone. */
     private static boolean lostItsWal(Turn turn, Peer peer, NodeStatus status) {
-        boolean idle = !status.streaming() && peer.idleSinceMillis() > 0
+        return isIdle(turn, peer, status) && turn.observed.oldest().isAfter(status.flushed());
+    }
+
+    /**
+     * A release before 1.5.0 starts after pg_resetwal, and leaves no sign of it. Such WAL ends after the first record
+     * of a segment that the primary has not written. Every segment size is a multiple of 1 MB.
+     */
+    private static boolean wasReset(Turn turn, Peer peer, NodeStatus status) {
+        boolean afterFirstRecord = (status.replayed().value() & 0xFFFFF) < 256;
+        return afterFirstRecord && status.replayed().isAfter(turn.observed.replayed()) && isIdle(turn, peer, status);
+    }
+
+    private static boolean isIdle(Turn turn, Peer peer, NodeStatus status) {
+        return !status.streaming() && peer.idleSinceMillis() > 0
                 && turn.now - peer.idleSinceMillis() > turn.settings.electionTimeoutMillis() * 3L;
-        return idle && turn.observed.oldest().isAfter(status.flushed());
     }
 
     /** A standby that streams as it should needs no reminder; everything else is repeated until it is so. */
