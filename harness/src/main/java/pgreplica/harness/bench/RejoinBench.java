@@ -80,9 +80,10 @@ public final class RejoinBench {
                             + (done + 1) + ", " + Math.min(done + ROWS_AT_A_TIME, rows) + ") i",
                     LIMIT);
         }
+        var standbys = String.valueOf(cluster.others(primary).size());
         Await.condition("all standbys have the data", LIMIT,
                 () -> primary.sql("select count(*) from pg_stat_replication"
-                        + " where pg_current_wal_lsn() - replay_lsn < 1000000").single().equals("2"),
+                        + " where pg_current_wal_lsn() - replay_lsn < 1000000").single().equals(standbys),
                 cluster::describe);
     }
 

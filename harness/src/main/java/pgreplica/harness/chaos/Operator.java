@@ -245,9 +245,10 @@ final class Operator {
         if (replaced) acceptLossIfAsked();
     }
 
-    /** As the manual says: rule 90 does not count the report of data that was cloned or rewound since. */
+    /** Data that was cloned or rewound since its snapshot does not count. He does what the waiting rule advises. */
     private void acceptLossIfAsked() {
-        var sql = "select pg_replica.failover(allow_loss => true) from pg_replica.rules() where current and id = 90";
+        var sql = "select pg_replica.failover(allow_loss => true) from pg_replica.rules() where current"
+                + " and id in (90, 95, 97, 130)";
         if (Await.comesTrue(Cluster.PRIMARY_LIMIT, () -> cluster.primary().isPresent())) return;
         cluster.nodes().forEach(node -> Calls.attempt(node, sql));
     }
