@@ -1,6 +1,6 @@
 /*
  * assistant/login_trial.c
- *		Logs in to the target of a switchover as a standby would, in a child of the assistant.
+ *		Logs in to another node as its standby would, in a child of the assistant.
  */
 #include "postgres.h"
 
@@ -34,11 +34,18 @@ pgr_login_trial_is_due(PgrChild *child)
 	return due;
 }
 
+/* A switchover must not wait for a trial of another node that does not answer. */
+static bool
+login_is_replaced(void)
+{
+	return request != *(volatile uint64 *) &pgr_assistant->login.asked;
+}
+
 void
 pgr_login_trial_run(void)
 {
 	char conninfo[PGR_CONNINFO_SIZE];
-	PgrQuery query = {.problem = "has a connection string that is too long"};
+	PgrQuery query = {.is_over = login_is_replaced, .problem = "has a connection string that is too long"};
 	bool accepted;
 
 	pgr_conninfo_forget_environment();

@@ -219,7 +219,8 @@ look(bool is_due)
 	else
 		due_ms = pgr_now_ms() + AGAIN_MS;
 	next.version = found.version;
-	if (next.version != 0 && memcmp(&next, &found, sizeof(next)) == 0)
+	/* The core hears of each reload, after which the other nodes try their logins again. */
+	if (is_due && next.version != 0 && memcmp(&next, &found, sizeof(next)) == 0)
 		return;
 	SpinLockAcquire(&pgr_restart->mutex);
 	next.version = pgr_restart->next_start.version + 1;

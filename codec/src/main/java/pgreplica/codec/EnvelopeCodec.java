@@ -1,7 +1,11 @@
 package pgreplica.codec;
 
 import java.util.List;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import pgreplica.base.FrozenMap;
 import pgreplica.base.InvariantViolation;
+import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.CloneMethod;
@@ -159,6 +163,7 @@ public final class EnvelopeCodec {
         if (out.speaks(Format.SECOND)) out.str(status.zone());
         if (out.speaks(Format.THIRD)) writeDeparture(out, status.departure());
         if (out.speaks(Format.THIRD)) out.bool(status.quorumMode());
+        if (out.speaks(Format.THIRD)) out.map(status.logins(), Words::writeNode, ByteWriter::str);
     }
 
     static void writeDeparture(ByteWriter out, Departure departure) {
@@ -175,7 +180,13 @@ public final class EnvelopeCodec {
                 in.has(Format.SECOND) ? in.number() : 0, in.has(Format.SECOND) ? in.str() : "",
                 in.has(Format.THIRD) ? new Departure(Words.readTimeline(in), ChangeCause.named(in.str()))
                         : Departure.NONE,
-                in.has(Format.THIRD) && in.bool());
+                in.has(Format.THIRD) && in.bool(), in.has(Format.THIRD) ? readLogins(in) : FrozenMap.empty());
+    }
+
+    private static SortedMap<NodeId, String> readLogins(ByteReader in) {
+        var logins = new TreeMap<NodeId, String>();
+        for (int left = in.count(HostEventCodec.MOST_NODES); left > 0; left--) logins.put(Words.readNode(in), in.str());
+        return FrozenMap.of(logins);
     }
 
     private static State stateOf(String word) {

@@ -105,6 +105,8 @@ final class StateCodec {
             to.bool(login.runs());
             to.optional(login.failure(), ByteWriter::str);
         });
+        out.map(prepared.logins(), Words::writeNode, ByteWriter::str);
+        out.map(prepared.nextTry(), Words::writeNode, ByteWriter::i64);
         out.bool(prepared.noted());
         out.optional(prepared.replaced(), ClusterCodec::writeRequired);
     }

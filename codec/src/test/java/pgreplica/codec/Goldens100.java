@@ -4,7 +4,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.SortedMap;
 import java.util.TreeSet;
+import pgreplica.base.FrozenMap;
 import pgreplica.base.LogPosition;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
@@ -156,10 +158,11 @@ final class Goldens100 {
     }
 
     static NodeStatus status(Timeline followed) {
-        return status(followed, PeerMessage.Departure.NONE, false);
+        return status(followed, PeerMessage.Departure.NONE, false, FrozenMap.empty());
     }
 
-    static NodeStatus status(Timeline followed, PeerMessage.Departure departure, boolean quorumMode) {
+    static NodeStatus status(Timeline followed, PeerMessage.Departure departure, boolean quorumMode,
+            SortedMap<NodeId, String> logins) {
         var listed = List.of(new ListedNode(new NodeId("n1"), "a", 5432, 5433), new ListedNode(N2, "b", 5432, 5433),
                 new ListedNode(new NodeId("n3"), "c", 5432, 5433));
         return new NodeStatus(TERM, listed, Phase.STANDBY,
@@ -167,7 +170,7 @@ final class Goldens100 {
                 Optional.of(TERM), Optional.of(report()), 100,
                 new Collation("libc 2.36, icu 153.120", false), "1.0.0", "b:5432", State.STREAMING, "", followed,
                 followed.equals(Timeline.NONE) ? 0 : 2, followed.equals(Timeline.NONE) ? "" : "eu-1a", departure,
-                quorumMode);
+                quorumMode, logins);
     }
 
     static Envelope envelope(PeerMessage message) {

@@ -1,6 +1,8 @@
 package pgreplica.codec;
 
 import java.util.List;
+import pgreplica.base.FrozenMap;
+import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.ChangeCause;
@@ -13,12 +15,13 @@ final class Goldens150 {
 
     static List<Golden> all() {
         return List.of(message("loss-accepted", new PeerMessage.LossAccepted(new Term(7))),
-                message("status", status()));
+                message("log-in-again", new PeerMessage.LogInAgain()), message("status", status()));
     }
 
     static PeerMessage status() {
         var departure = new PeerMessage.Departure(new Timeline(3), ChangeCause.SWITCHOVER);
-        return new PeerMessage.Status(Goldens100.status(new Timeline(3), departure, true));
+        return new PeerMessage.Status(Goldens100.status(new Timeline(3), departure, true,
+                FrozenMap.with(FrozenMap.empty(), new NodeId("n3"), "refuses")));
     }
 
     static Golden message(String name, PeerMessage message) {

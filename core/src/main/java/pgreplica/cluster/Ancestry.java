@@ -39,6 +39,13 @@ public record Ancestry(List<Step> steps) {
         return new Ancestry(List.copyOf(steps));
     }
 
+    /** The line of {@code timeline} as far as the Raft log has its forks. */
+    public static Ancestry recorded(ClusterState cluster, Timeline timeline) {
+        var begun = cluster.appointmentOf(timeline).filter(its -> its.fork().isPresent());
+        return of(cluster, timeline, begun.map(Appointment::parent).orElse(Timeline.NONE),
+                begun.flatMap(Appointment::fork).orElse(Lsn.ZERO));
+    }
+
     public Relation relationOf(Timeline timeline, Lsn position) {
         for (var step : steps) {
             if (!step.timeline().equals(timeline)) continue;

@@ -98,7 +98,8 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
             new Rule(88, v -> v.barredAhead().isPresent() && lacksWal(v), Decision.WAIT,
                     "the WAL of a standby that must not be promoted is needed, and cannot be fetched",
                     "a standby that must not be promoted has WAL that is needed, and cannot be fetched",
-                    v -> v.barredAhead().orElse("") + "; to lose none of it, fix the connection to that node, or its "
+                    v -> v.barredAhead().orElse("")
+                            + "; to lose none of it, start the last primary, or fix this or that node's "
                             + "takeover_obstacle in members(), such as priority 0" + v.heldBack()),
             new Rule(REPORTS_MISSING, v -> v.reportsMissing() > 0, Decision.WAIT,
                     "too few members of the sync set have reported",

@@ -9,6 +9,7 @@ import pgreplica.node.consensus.Peers;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.consensus.SlowDisk;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.handover.LoginTrial;
 import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
@@ -69,6 +70,7 @@ final class Inbox {
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
             case PeerMessage.LossAccepted(var term) -> Leading.lossAccepted(turn, term);
+            case PeerMessage.LogInAgain() -> LoginTrial.invited(turn, from);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
             case PeerMessage.AnswersLate(var millis) -> Overloads.answersLate(turn, millis);
             case PeerMessage.CommitsEnd commits -> LastCommit.heard(turn, commits);

@@ -96,8 +96,8 @@ public final class Node {
             case Event.TaskDone(var task, var ok, var detail) -> {
                 if (task == Event.Task.CHECKPOINT) Preparation.checkpointed(turn);
                 if (task == Event.Task.SHUTDOWN) Shutdown.waitNoLonger(turn);
-                if (task == Event.Task.LOGIN) LoginTrial.answered(turn, ok, detail);
-                OwnServer.taskDone(turn, task, ok, detail);
+                boolean repeated = task == Event.Task.LOGIN && LoginTrial.answered(turn, ok, detail);
+                if (!repeated) OwnServer.taskDone(turn, task, ok, detail);
                 if (!ok && task == Event.Task.CHECKPOINT) Standbys.checkpointFailed(turn);
             }
             case Event.WalCompared(var questionId, var finding) ->
@@ -125,7 +125,10 @@ public final class Node {
                 Drain.told(turn, patienceMillis, drained);
                 if (stopWaits) Stop.told(turn);
             }
-            case Event.SmartShutdownSeen() -> Stop.awaitsSessions(turn);
+            case Event.SmartShutdownSeen() -> {
+                Stop.awaitsSessions(turn);
+                LoginTrial.invite(turn);
+            }
             case Event.HealthChecked(var passedAt, var failingSince, var graceMillis) ->
                 HealthCheck.told(turn, passedAt, failingSince, graceMillis);
         }
@@ -160,6 +163,7 @@ public final class Node {
         Readers.keep(turn);
         Gossip.broadcastStatus(turn);
         LastCommit.broadcast(turn);
+        LoginTrial.repeat(turn);
         Publisher.publish(turn);
         Expectation.tell(turn);
         turn.act(Attention.wakeAt(turn, nextWake(turn), routine));

@@ -150,4 +150,28 @@ class LossLimitsTest {
         cluster.give("n3", request(1, "failover", "allow_loss"));
         primaryAfter(2000, "n2");
     }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aStandbyThatWaitsForNothingDoesNotEndTheWaitOfItsSuccessor(boolean allRestart) {
+        start("n3", -1);
+        if (allRestart) {
+            cluster.kill("n1");
+            cluster.start("n2");
+            cluster.start("n3");
+        } else {
+            cluster.crash("n1");
+        }
+        primaryAfter(19_000, "none");
+        primaryAfter(6000, "n2");
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {1000, 8000})
+    void theLimitOfAStandbyThatIsNotPromotedDoesNotCount(long lagMillis) {
+        start("n3", LAG);
+        cluster.give("n3", new Event.FailoverConfigured(100, 0, 0, 0));
+        losePrimaryAfterLag(lagMillis);
+        primaryAfter(4000, "n2");
+    }
 }

@@ -7,9 +7,11 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.instance.Observation.Flags;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
@@ -113,18 +115,65 @@ class WalFetchTest {
         takesOverWithAllCommits("n1");
     }
 
-    @Test
-    void aNodeThatWentPastTheForkFetchesNothing() {
-        start(3, Mode.QUORUM, "n2");
+    private void loseTwoPrimariesInTurn(Mode mode, String elected) {
+        start(3, mode, "n2");
         losePrimary(500, "n2", "n3");
         primaryAfter(4000, "n2");
         losePrimary(500);
-        Elections.letWin(cluster, "n3");
+        Elections.letWin(cluster, elected);
+        cluster.done.clear();
+    }
+
+    private void takesOverFromPriorityZero(String node) {
+        primaryAfter(10_000, node);
+        assertThat(cluster.member(node).fork).isEqualTo(committed);
+        assertThat(cluster.last(node, Action.Restart.class, restart -> restart.work() != Event.Work.NONE)).isPresent();
+        assertThat(cluster.last("n3", Action.SetLease.class, lease -> lease.untilMillis() > 0)).isEmpty();
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void aNodeThatWentPastTheForkIsRewoundFromPriorityZero(Mode mode) {
+        loseTwoPrimariesInTurn(mode, "n3");
         cluster.start("n1");
-        primaryAfter(4000, "none");
+        takesOverFromPriorityZero("n1");
+        assertThat(cluster.log).anyMatch(line -> line.contains("replaces n3, cause: switchover"));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"n1", "n3"})
+    void priorityZeroTakesNoWritesAfterTheRestartOfItsWorker(String elected) {
+        loseTwoPrimariesInTurn(Mode.OFF, "n3");
+        cluster.member("n3").ignores = action -> action instanceof Action.Checkpoint;
+        cluster.start("n1");
+        primaryAfter(6000, "none");
+        cluster.member("n3").ignores = _ -> false;
+        Elections.letWin(cluster, elected);
+        cluster.restartWorker("n3");
+        takesOverFromPriorityZero("n1");
+    }
+
+    @Test
+    void aNodeThatWentPastTheForkFetchesNothing() {
+        loseTwoPrimariesInTurn(Mode.QUORUM, "n3");
+        cluster.upgrade("n3", "libc 2.41");
+        cluster.start("n1");
+        primaryAfter(6000, "none");
         assertThat(cluster.last("n1", Action.Follow.class)).isEmpty();
-        cluster.give("n3", new Event.FailoverConfigured(1, 5000, -1, 0));
-        primaryAfter(6000, "n3");
+        assertThat(cluster.member("n1").state.leadership().ruleText()).contains("n1 would need a rewind");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"n2", "n3"})
+    void anUnhealthyNodeThatIsAheadIsNamedAndNoLossIsAdvised(String elected) {
+        start(3, Mode.QUORUM, elected);
+        cluster.member("n3").flags = new Flags(false, false, false, false, true, false);
+        losePrimary(500, "n2");
+        primaryAfter(6000, "none");
+        assertThat(cluster.member("n2").state.leadership().ruleText()).contains("n3: its disk does not take writes")
+                .doesNotContain("allow_loss");
+        cluster.member("n3").flags = Flags.NONE;
+        takesOverWithAllCommits("n2");
     }
 
     private void stallTheFetch(Mode mode) {

@@ -140,6 +140,7 @@ final class Incident {
         if (!primary.postgres.isOpen())
             throw new Promises.Broken("P11: a switchover went to a node that refuses logins");
         target.load.refusesLogins = false;
+        pass(6000); // The nodes try again every 5 s.
     }
 
     void ail() {

@@ -19,6 +19,7 @@ final class PlannedWork {
     /** The start of the server that shuts down for a handover. */
     private int shutStart = -1;
     private long holds;
+    private int logins;
 
     PlannedWork(Host host) {
         this.host = host;
@@ -96,6 +97,9 @@ final class PlannedWork {
 
     void tryLogin(Host target) {
         boolean ok = !target.load.refusesLogins;
-        host.postgres.later(10, () -> host.give(new Event.TaskDone(Event.Task.LOGIN, ok, ok ? "" : "login failed")));
+        int mine = ++logins;
+        host.postgres.later(10, () -> {
+            if (logins == mine) host.give(new Event.TaskDone(Event.Task.LOGIN, ok, ok ? "" : "login failed"));
+        });
     }
 }

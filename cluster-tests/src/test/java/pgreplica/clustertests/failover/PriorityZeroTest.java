@@ -14,6 +14,7 @@ import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 
@@ -40,6 +41,27 @@ class PriorityZeroTest {
             var former = prepare(cluster);
             former.stop();
             failOverAfterCommits(cluster, cluster.awaitPrimaryOtherThan(former), former);
+        }
+    }
+
+    @Test
+    @Guards({P3, P11})
+    void aFormerPrimaryThatNeedsARewindGetsItFromPriorityZero() {
+        try (var cluster = Quorums.of(3).start()) {
+            var former = prepare(cluster);
+            Quorums.awaitOneMind(cluster, 1, cluster.others(former));
+            former.freezeTitled("walsender");
+            former.sql("select pg_logical_emit_message(false, '', 'only here'), pg_switch_wal()");
+            former.kill();
+            var next = cluster.awaitPrimaryOtherThan(former);
+            next.sql("create table orders as select generate_series(1, 1000)");
+            next.kill();
+            former.start();
+
+            Await.condition(former + " takes writes", Cluster.WHOLE_LIMIT, former::isWritable, cluster::describe);
+            assertThat(former.sql("select count(*) from orders").single()).isEqualTo("1000");
+            former.sql("create table committed ()");
+            assertThat(cluster.node("n3").log()).contains("promoted to timeline").doesNotContain("writes are accepted");
         }
     }
 

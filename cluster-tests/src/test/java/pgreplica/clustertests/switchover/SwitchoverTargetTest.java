@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
@@ -35,7 +36,7 @@ class SwitchoverTargetTest {
             closed.reconfigure(Map.of("pg_replica.priority", "200"));
             Files.writeString(closed.files().hba(), "local all all trust\n");
             closed.signalPostmaster("HUP");
-            awaitShown(primary, closed, "priority = 200 and can_take_over");
+            awaitShown(primary, closed, "priority = 200 and takeover_obstacle ~ 'pg_hba.conf'");
             for (var asked : List.of(primary, closed)) {
                 for (boolean dry : List.of(true, false)) {
                     assertThatThrownBy(
@@ -76,6 +77,29 @@ class SwitchoverTargetTest {
             late.thaw();
             Checks.switchOver(primary, late);
             assertThat(cluster.awaitPrimaryOtherThan(primary)).isEqualTo(late);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aFailoverPassesOverOneThatRefusesTheNodes() throws IOException {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var closed = cluster.others(primary).getFirst();
+            var open = cluster.others(primary).getLast();
+            Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
+            closed.reconfigure(Map.of("pg_replica.priority", "200"));
+            Files.writeString(closed.files().hba(), "local all all trust\n");
+            long mark = open.logMark();
+            closed.signalPostmaster("HUP");
+            open.awaitLog("admit it in pg_hba.conf", mark, Duration.ofSeconds(20));
+            Checks.awaitReceived(open, primary);
+            primary.kill();
+
+            assertThat(cluster.awaitPrimaryOtherThan(primary)).isEqualTo(open);
+            open.sql("create table committed ()");
+            assertThat(closed.log()).doesNotContain("promoted to timeline");
         }
     }
 

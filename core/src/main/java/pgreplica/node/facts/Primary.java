@@ -16,7 +16,7 @@ public final class Primary {
     /** What keeps this node from accepting writes. */
     public enum Obstacle {
         NONE, FOLLOWS_CLUSTER, NOT_LEADER, NOT_APPOINTED, NOT_REACHED, FORK_NOT_RECORDED, SYNC, REPLACED, HANDS_OVER,
-        SHUTS_DOWN, EARLIER_LEASE, LEASE_RAN_OUT
+        SHUTS_DOWN, EARLIER_LEASE, LEASE_RAN_OUT, PRIORITY_ZERO
     }
 
     private Primary() {}
@@ -72,6 +72,9 @@ public final class Primary {
         if (!turn.leaving.stage().leavesFenceOpen())
             return turn.handover().isPresent() ? Obstacle.HANDS_OVER : Obstacle.SHUTS_DOWN;
         if (turn.now < turn.raft.othersLeaseOverAtMillis()) return Obstacle.EARLIER_LEASE;
+        // A primary that is given priority 0 while it serves goes on. One that was promoted with it never begins.
+        boolean hasServed = turn.reported.departure().timeline().equals(appointment.get().timeline());
+        if (turn.settings.priority() == 0 && !hasServed) return Obstacle.PRIORITY_ZERO;
         return turn.raft.leaseUntilMillis() <= turn.now ? Obstacle.LEASE_RAN_OUT : Obstacle.NONE;
     }
 
@@ -96,6 +99,7 @@ public final class Primary {
             case HANDS_OVER -> "the primary is handing over to " + turn.handover().get().target();
             case SHUTS_DOWN -> "the server shuts down";
             case EARLIER_LEASE -> "an earlier primary's lease may still run";
+            case PRIORITY_ZERO -> "its priority is 0: it hands over as soon as another node has its data";
             case LEASE_RAN_OUT -> Membership.NO_MAJORITY;
         };
     }

@@ -26,6 +26,8 @@ public final class SwitchoverTarget {
             if (turn.vacancy.tried().contains(node) || obstacle(turn, node).isPresent()) continue;
             var status = turn.peer(node).status().get();
             boolean preferred = heir.isEmpty() || isPreferred(turn, status, turn.peer(heir.get()).status().get());
+            boolean admits = Logins.obstacle(turn, node).isEmpty();
+            if (heir.isPresent() && admits != Logins.obstacle(turn, heir.get()).isEmpty()) preferred = admits;
             if (preferred) heir = Optional.of(node);
         }
         return heir;
@@ -41,6 +43,12 @@ public final class SwitchoverTarget {
         if (turn.settings.listedNode(node).isEmpty()) return Optional.of("it is not in pg_replica.nodes");
         if (FollowedCluster.isFollowed(turn)) return Optional.of("the cluster follows another one");
         return status.isPresent() ? obstacle(turn, node, status.get()) : Optional.of("it is not reachable");
+    }
+
+    /** For people, with the last trial logins. A handover does not go by those, but makes its own. */
+    public static Optional<String> shownObstacle(Turn turn, NodeId node, Optional<NodeStatus> status) {
+        return obstacleOf(turn, node, status)
+                .or(() -> Primary.node(turn).flatMap(primary -> Logins.failure(turn, primary, node)));
     }
 
     private static Optional<String> obstacle(Turn turn, NodeId node, NodeStatus status) {

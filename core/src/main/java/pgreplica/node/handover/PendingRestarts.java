@@ -21,6 +21,7 @@ public final class PendingRestarts {
     public static void told(Turn turn, ServerStart server, boolean wouldNotStart) {
         turn.restarts = turn.restarts.withOwn(wouldNotStart);
         learn(turn, turn.self(), server);
+        LoginTrial.invite(turn);
     }
 
     /** Tells a node when the server here started, and which of its settings wait for a restart. */

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
@@ -106,7 +107,7 @@ public final class RollingRestart {
         var server = turn.restarts.server(node);
         if (!server.obstacle().isEmpty()) return Optional.of("would not come back as wanted: " + server.obstacle());
         if (node.equals(turn.self())) {
-            return SwitchoverTarget.best(turn).isPresent() ? Optional.empty()
+            return SwitchoverTarget.best(turn).isPresent() ? refusedLogin(turn)
                     : Optional.of("is the primary, and no standby can take over from it");
         }
         if (!isWell(turn, node)) return Optional.of("does not stream from the primary; see pg_replica.members()");
@@ -114,6 +115,19 @@ public final class RollingRestart {
             return Optional.of("has not said when it started; see that it runs the same release of pg_replica");
         return Membership.isMajorityWithout(turn, node) ? Optional.empty()
                 : Optional.of("is needed: without it no majority of the cluster answers");
+    }
+
+    /** Present if all standbys that could take over have refused this node, and their restart will not change that. */
+    private static Optional<String> refusedLogin(Turn turn) {
+        Optional<String> refusal = Optional.empty();
+        for (var node : Membership.standbys(turn)) {
+            if (SwitchoverTarget.obstacle(turn, node).isPresent()) continue;
+            refusal = Logins.failure(turn, turn.self(), node)
+                    .filter(_ -> !turn.restarts.server(node).waiting().contains("listen_addresses"))
+                    .map(why -> "is the primary, and " + node + " cannot take over: " + why);
+            if (refusal.isEmpty()) break;
+        }
+        return refusal;
     }
 
     private static boolean isWell(Turn turn, NodeId node) {

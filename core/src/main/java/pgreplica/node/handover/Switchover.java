@@ -36,6 +36,7 @@ public final class Switchover {
     public static void advance(Turn turn) {
         giveUpReports(turn);
         LastPosition.takeBack(turn);
+        leaveWithPriorityZero(turn);
         dropUnfitTarget(turn);
         Preparation.advance(turn);
         Drain.endIfDue(turn);
@@ -61,6 +62,15 @@ public final class Switchover {
     /** An unhealthy primary refuses writes from now on, and the target gets the WAL that it lacks. */
     public static void beginAtOnce(Turn turn, NodeId target) {
         if (Stages.mayBegin(turn)) Stages.begin(turn, Cause.ILL_HEALTH, target, Sending.holding(0));
+    }
+
+    /** A node with priority 0 was promoted only so that another one could be rewound or cloned from it. */
+    private static void leaveWithPriorityZero(Turn turn) {
+        if (turn.settings.priority() > 0 || Primary.obstacleToWrites(turn) != Primary.Obstacle.PRIORITY_ZERO) return;
+        var target = SwitchoverTarget.best(turn);
+        if (target.isEmpty() || !Stages.mayBegin(turn) || turn.syncing.target().isPresent()) return;
+        turn.log("the priority here is 0: handing over to " + target.get());
+        Preparation.begin(turn, Cause.REQUEST, target.get());
     }
 
     /** Why a handover could not begin now; empty if it could. */

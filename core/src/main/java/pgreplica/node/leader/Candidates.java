@@ -6,6 +6,8 @@ import pgreplica.base.NodeId;
 import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.LastResort;
+import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
@@ -22,12 +24,14 @@ final class Candidates {
 
     static Optional<String> selfObstacle(Turn turn, WalReport own) {
         if (turn.settings.beforeStart()) return Optional.of("Postgres is down here for a rewind or clone");
-        if (turn.settings.priority() == 0) return Optional.of("its priority is 0: it is never primary");
+        if (turn.settings.priority() == 0 && !LastResort.isNeeded(turn, turn.self()))
+            return Optional.of("its priority is 0: it is never primary");
         if (turn.operation.restarting()) return Optional.of("its Postgres is being restarted");
         if (!turn.observed.isPrimary() && turn.observed.fails()) return Optional.of(turn.observed.failure());
         if (!own.isValid()) return Optional.of(own.voidReason());
         var collation = Collations.obstacle(turn);
         if (collation.isPresent()) return collation;
+        if (Logins.barsPromotion(turn, turn.self())) return Logins.obstacle(turn, turn.self());
         if (OldData.isOld(turn, own)) return Optional.of("it lacks WAL that the last primary is known to have had");
         return Reports.isOutside(turn, turn.self(), own)
                 ? Optional.of("its data is not in the sync set (" + turn.cluster.sync() + ")")
@@ -41,12 +45,15 @@ final class Candidates {
         if (turn.vacancy.tried().contains(node)) return false;
         if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
         if (Collations.isHeldBack(turn, node) || isTooOld(turn, node, report)) return false;
+        if (Logins.barsPromotion(turn, node)) return false;
         var status = turn.peer(node).status();
-        return status.isEmpty() || status.get().priority() > 0;
+        return status.isEmpty() || status.get().priority() > 0 || LastResort.isNeeded(turn, node);
     }
 
     private static boolean isTooOld(Turn turn, NodeId node, WalReport report) {
+        // A better node may have a max_failover_lag that allows what it lacks, and judges that itself.
         return OldData.isOld(turn, report) && !OldData.isJudgedBySuccessor(turn)
+                && (turn.cluster.required().get().stopped() || !isBetter(turn, node, report, OwnData.report(turn)))
                 && OldData.isOld(turn, WalSource.afterFetch(turn, node, report));
     }
 
@@ -75,6 +82,8 @@ final class Candidates {
         if (reports.get(node).primary() != reports.get(other).primary()) return reports.get(node).primary();
         boolean otherHangs = Primary.isPromotedInVain(turn, other);
         if (Primary.isPromotedInVain(turn, node) != otherHangs) return otherHangs;
+        boolean admits = Logins.obstacle(turn, node).isEmpty();
+        if (admits != Logins.obstacle(turn, other).isEmpty()) return admits;
         var its = turn.peer(node).status();
         var others = turn.peer(other).status();
         if (its.isEmpty() || others.isEmpty()) return its.isPresent();
@@ -101,6 +110,8 @@ final class Candidates {
         if (report.primary() != own.primary()) return report.primary();
         // A server whose promotion hangs would be asked again for its priority at each election.
         if (Primary.isPromotedInVain(turn, node)) return false;
+        boolean admits = Logins.obstacle(turn, node).isEmpty();
+        if (admits != Logins.obstacle(turn, turn.self()).isEmpty()) return admits;
         var status = turn.peer(node).status();
         if (status.isEmpty()) return false;
         int priority = status.get().priority();

@@ -15,6 +15,8 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Attempt;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.LastResort;
+import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
@@ -123,7 +125,14 @@ public final class LeaderView implements View {
 
     @Override
     public Optional<NodeId> recoveringPrimary() {
-        return OldData.isJudgedBySuccessor(turn) ? Optional.empty() : recovering(turn);
+        return recovering(turn).filter(_ -> !passesOn());
+    }
+
+    /** Whether another node will be promoted, and decides by its own limits and waits. Then those here do not count. */
+    private boolean passesOn() {
+        if (OldData.isJudgedBySuccessor(turn) && !LastResort.isNeeded(turn, turn.self())) return true;
+        var next = selfObstacle().isEmpty() ? better() : successor();
+        return next.isPresent() && !turn.peer(next.get()).runsBefore("1.5.0") && !Primary.isLatest(turn, turn.self());
     }
 
     @Override
@@ -229,8 +238,9 @@ public final class LeaderView implements View {
     @Override
     public Optional<String> barredAhead() {
         if (turn.leadership.lossAllowed()) return Optional.empty();
-        String failure = turn.server.streamFailure();
-        return WalSource.find(turn).map(source -> source.node() + (failure.isEmpty() ? "" : "; " + failure));
+        return WalSource.find(turn).map(source -> source.hindrance(turn)).or(() -> WalSource.unhealthy(turn))
+                .or(() -> Logins.obstacle(turn, turn.self()).filter(_ -> Logins.barsPromotion(turn, turn.self()))
+                        .map(why -> turn.self() + ": " + why));
     }
 
     @Override
@@ -242,7 +252,7 @@ public final class LeaderView implements View {
     @Override
     public Optional<NodeId> awaitedPrimary() {
         boolean decided = turn.cluster.sync().waits() || turn.cluster.following() != Following.NO
-                || turn.leadership.toldToLead() || turn.leadership.lossAllowed() || OldData.isJudgedBySuccessor(turn);
+                || turn.leadership.toldToLead() || turn.leadership.lossAllowed() || passesOn();
         boolean waited = turn.now - turn.leadership.sinceMillis() >= turn.settings.lastPrimaryWaitMillis();
         return decided || waited ? Optional.empty() : OldData.unheardPrimary(turn);
     }
@@ -310,7 +320,7 @@ public final class LeaderView implements View {
     @Override
     public boolean lossAllowed() {
         long most = turn.settings.maxFailoverLagBytes();
-        if (most < 0 || turn.cluster.sync().waits() || OldData.isJudgedBySuccessor(turn)) return true;
+        if (most < 0 || turn.cluster.sync().waits() || passesOn()) return true;
         boolean told = turn.leadership.toldToLead() && turn.vacancy.tried().isEmpty();
         boolean judged = turn.cluster.following() == Following.ENDS || turn.leadership.lossAllowed()
                 || told && turn.leadership.lossAccepted();

@@ -79,11 +79,9 @@ public final class Leading {
         if (inVain) noteTried(turn, by);
     }
 
-    /** The other side of {@link OldData#isJudgedBySuccessor}. */
+    /** The other side of {@code LeaderView.passesOn}. */
     private static boolean onlyPassesOn(Turn turn, NodeId leader) {
-        var peer = turn.peer(leader);
-        boolean neverPrimary = peer.isWitness() || peer.status().filter(said -> said.priority() > 0).isEmpty();
-        return neverPrimary && !Primary.isLatest(turn, leader) && !peer.runsBefore("1.5.0");
+        return !Primary.isLatest(turn, leader) && !turn.peer(leader).runsBefore("1.5.0");
     }
 
     /** A running primary knows the loss best. A release before 1.5.0 does not say that an operator has accepted it. */

@@ -25,6 +25,10 @@ final class Predecessor {
             if (said.explains(last.timeline())) return said.cause();
             wasSeen = wasSeen || said.timeline().equals(last.timeline());
         }
+        // A primary with priority 0 that has never accepted writes notes no cause.
+        if (turn.leadership.lossAccepted() && Membership.answers(turn, last.node())
+                && turn.peer(last.node()).status().filter(said -> said.priority() == 0).isPresent())
+            return ChangeCause.SWITCHOVER;
         if (OldData.endOfStopped(turn, last).isPresent()) return ChangeCause.STOP;
         if (!wasSeen) return ChangeCause.UNKNOWN;
         return last.node().equals(turn.self()) ? ChangeCause.CRASH : ChangeCause.SILENT_HOST;

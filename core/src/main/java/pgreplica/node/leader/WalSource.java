@@ -2,15 +2,15 @@ package pgreplica.node.leader;
 
 import java.util.ArrayList;
 import java.util.Optional;
-import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
-import pgreplica.base.Timeline;
 import pgreplica.cluster.Ancestry;
-import pgreplica.cluster.Appointment;
 import pgreplica.cluster.Following;
+import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.LastResort;
+import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
@@ -51,7 +51,33 @@ record WalSource(NodeId node, WalReport report) {
     static boolean isBarredStandby(Turn turn, NodeId node) {
         var status = OwnStatus.of(turn, node);
         return status.phase() == Phase.STANDBY && status.state() != State.PROMOTING
-                && (status.priority() == 0 || Collations.obstacle(turn, status.collation()).isPresent());
+                && (status.priority() == 0 && !LastResort.isNeeded(turn, node) || Logins.barsPromotion(turn, node)
+                        || Collations.obstacle(turn, status.collation()).isPresent());
+    }
+
+    /** Names a standby that has more WAL than all others and whose report is void, as with a full disk, and why. */
+    static Optional<String> unhealthy(Turn turn) {
+        var reports = Reports.of(turn);
+        reports.put(turn.self(), OwnData.report(turn));
+        for (var node : reports.keySet()) {
+            var its = reports.get(node);
+            if (its.isValid() || !its.endProven() || !Membership.answers(turn, node)) continue;
+            var status = OwnStatus.of(turn, node);
+            boolean ahead = status.phase() == Phase.STANDBY && status.data() == DataCondition.OURS
+                    && !OldData.isOld(turn, its) && !Reports.isOutside(turn, node, its);
+            for (var other : reports.values()) ahead &= !other.isValid() || its.compareProgress(other) > 0;
+            if (ahead) return Optional.of(node + ": " + its.voidReason());
+        }
+        return Optional.empty();
+    }
+
+    /** Names this standby, and what keeps the leader from getting its WAL. */
+    String hindrance(Turn turn) {
+        var own = OwnData.report(turn);
+        String why = turn.peer(node).runsBefore("1.5.0") ? "it runs a release before 1.5.0"
+                : own.isValid() && !continues(turn, own) ? turn.self() + " would need a rewind"
+                        : Logins.failure(turn, turn.self(), node).orElse(turn.server.streamFailure());
+        return node + (why.isEmpty() ? "" : ": " + why);
     }
 
     /** The WAL that a candidate can be expected to have when it is promoted. */
@@ -65,6 +91,7 @@ record WalSource(NodeId node, WalReport report) {
      */
     boolean canServe(Turn turn, NodeId candidate, WalReport its) {
         if (turn.peer(node).runsBefore("1.5.0") || turn.peer(candidate).runsBefore("1.5.0")) return false;
+        if (Logins.failure(turn, candidate, node).isPresent()) return false;
         boolean stalled = turn.leadership.hasBegunFetch()
                 && turn.now - turn.leadership.fetch().movedMillis() > turn.settings.syncPatienceMillis();
         return !stalled && (continues(turn, its) || !its.endProven());
@@ -76,8 +103,6 @@ record WalSource(NodeId node, WalReport report) {
     }
 
     Ancestry ancestry(Turn turn) {
-        var begun = turn.cluster.appointmentOf(report.timeline()).filter(its -> its.fork().isPresent());
-        return Ancestry.of(turn.cluster, report.timeline(), begun.map(Appointment::parent).orElse(Timeline.NONE),
-                begun.flatMap(Appointment::fork).orElse(Lsn.ZERO));
+        return Ancestry.recorded(turn.cluster, report.timeline());
     }
 }

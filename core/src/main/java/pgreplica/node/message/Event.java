@@ -55,8 +55,8 @@ public sealed interface Event {
     record SlotsSeen(List<Slot> slots) implements Event {}
 
     /**
-     * When the server started, and which settings wait for its next start. Told when a worker begins, and at each
-     * change.
+     * When the server started, and which settings wait for its next start. Told when a worker begins, at each change,
+     * and after each reload.
      *
      * @param wouldNotStart the obstacle is one that ends the start itself
      */

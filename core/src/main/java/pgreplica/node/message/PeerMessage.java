@@ -63,6 +63,9 @@ public sealed interface PeerMessage {
     /** The leader of {@code term} is about to hand over, and {@code max_failover_lag} is not to stop the receiver. */
     record LossAccepted(Term term) implements PeerMessage {}
 
+    /** The result of the receiver's last trial login to the sender may be out of date. */
+    record LogInAgain() implements PeerMessage {}
+
     /** A primary was overloaded. For {@code forMillis} more, the sender bears so long a silence of the leader. */
     record Overloaded(long silenceMillis, long forMillis) implements PeerMessage {}
 
@@ -106,7 +109,8 @@ public sealed interface PeerMessage {
      * @param following  the timeline the gate is open for; {@link Timeline#NONE} if closed
      * @param followed   the last timeline that the gate was open for since the node started. Format 2
      * @param zone       its {@code pg_replica.zone}. Format 2
-     * @param quorumMode its {@code pg_replica.sync_mode} is {@code quorum}. Only shown to people. Format 3
+     * @param quorumMode its {@code pg_replica.sync_mode} is {@code quorum}. Format 3
+     * @param logins     why its last trial login to each standby has failed; an empty text if it has passed. Format 3
      */
     record NodeStatus(Term term, List<Settings.ListedNode> listed, Phase phase, long systemIdentifier,
             DataCondition data,
@@ -114,7 +118,8 @@ public sealed interface PeerMessage {
             boolean checkpointOnTimeline, Timeline following, long incarnation,
             Optional<Term> sealedTerm, Optional<WalReport> report,
             int priority, Collation collation, String version, String address, State state, String reason,
-            Timeline followed, int failoverSlots, String zone, Departure departure, boolean quorumMode) {}
+            Timeline followed, int failoverSlots, String zone, Departure departure, boolean quorumMode,
+            SortedMap<NodeId, String> logins) {}
 
     /**
      * Why the primary of a timeline has left, as far as a node knows. While it serves the cause is {@code SILENT_HOST},

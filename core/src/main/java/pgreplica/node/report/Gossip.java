@@ -3,6 +3,7 @@ package pgreplica.node.report;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
+import pgreplica.base.FrozenMap;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
@@ -53,6 +54,6 @@ public final class Gossip {
                 Lsn.ZERO, false, status.streaming(), false, status.following(), status.incarnation(),
                 status.sealedTerm(), report, status.priority(), new Collation("", false), "", "", status.state(),
                 status.reason(), Timeline.NONE, status.failoverSlots(), status.zone(), PeerMessage.Departure.NONE,
-                false);
+                false, FrozenMap.empty());
     }
 }

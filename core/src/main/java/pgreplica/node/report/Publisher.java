@@ -144,7 +144,7 @@ public final class Publisher {
             Optional<NodeStatus> status = !primary && Membership.answers(turn, node)
                     ? Optional.of(OwnStatus.of(turn, node))
                     : Optional.empty();
-            String obstacle = primary ? "" : SwitchoverTarget.obstacleOf(turn, node, status).orElse("");
+            String obstacle = primary ? "" : SwitchoverTarget.shownObstacle(turn, node, status).orElse("");
             row.add(primary ? "" : Boolean.toString(obstacle.isEmpty()));
             row.add(obstacle);
             row.add(Texts.list(turn.restarts.server(node).waiting()));

@@ -43,7 +43,7 @@ record Redundancy(String risk, List<NodeId> missing) {
             var status = OwnStatus.of(turn, node);
             if (status.streaming()) streaming++;
             else if (status.state() != State.WITNESS) missing.add(node);
-            hasSuccessor = hasSuccessor || SwitchoverTarget.obstacleOf(turn, node, Optional.of(status)).isEmpty();
+            hasSuccessor = hasSuccessor || SwitchoverTarget.shownObstacle(turn, node, Optional.of(status)).isEmpty();
         }
         return new Redundancy(risk(turn, streaming, hasSuccessor), List.copyOf(missing));
     }

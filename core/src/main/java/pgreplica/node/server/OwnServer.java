@@ -102,7 +102,7 @@ public final class OwnServer {
                 if (!ok) SlotsOfNodes.failed(turn);
             }
             case SHUTDOWN -> {} // The handover goes on either way.
-            case LOGIN -> {} // The request that it was for is refused.
+            case LOGIN -> {} // That standby is passed over.
             case CHECKPOINT, IDENTITY, SYNC -> {} // Asked again after a while, as long as it is not seen to be so.
         }
     }
@@ -116,7 +116,7 @@ public final class OwnServer {
             case IDENTITY -> "the data directory's identity could not be written";
             case SYNC -> "synchronous_standby_names could not be set";
             case SHUTDOWN -> "the shutdown checkpoint did not reach the next primary";
-            case LOGIN -> "the trial login for a switchover failed";
+            case LOGIN -> "a trial login to a standby failed";
         };
     }
 

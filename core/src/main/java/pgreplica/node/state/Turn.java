@@ -186,7 +186,7 @@ public final class Turn {
                 || !server.streamFailure().equals(before.server().streamFailure())
                 || server.failoverSlots() != before.server().failoverSlots()
                 || !server.zone().equals(before.server().zone())
-                || leaderChanged()
+                || leaderChanged() || prepared.logins() != before.prepared().logins()
                 || leaving != before.leaving() || leadership.rule() != before.leadership().rule()
                 || !leadership.ruleText().equals(before.leadership().ruleText())
                 || !fence.why().equals(before.fence().why());

@@ -1,0 +1,144 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
+
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
+import pgreplica.node.message.SyncWish.Mode;
+import pgreplica.node.report.Publisher;
+import pgreplica.node.state.Turn;
+
+/** n2 has the highest priority and streams, but the other nodes cannot log in to it (P11). */
+class RefusedLoginsTest {
+    private SmallCluster cluster;
+
+    private void start(int nodes, Mode mode, String elected, String... refusing) {
+        cluster = new SmallCluster(nodes, _ -> nodes, new SyncWish(mode, 0));
+        for (var node : cluster.members.keySet()) cluster.change(node.name());
+        cluster.give("n2", new Event.FailoverConfigured(200, 5000, -1, 0));
+        cluster.run(10_000);
+        Elections.letWin(cluster, elected);
+        for (var node : refusing) {
+            cluster.member(node).refusesLogins = true;
+            cluster.change(node);
+        }
+        cluster.run(1000);
+        cluster.done.clear();
+    }
+
+    private void losePrimary(String... lagging) {
+        for (var node : lagging) cluster.member(node).stalled = true;
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 1000);
+        cluster.run(500);
+        cluster.kill("n1");
+        for (var node : lagging) cluster.member(node).stalled = false;
+    }
+
+    private void primaryAfter(long millis, String expected) {
+        cluster.run(millis);
+        assertThat(cluster.open().map(NodeId::name).orElse("none")).as(() -> String.join("\n", cluster.log))
+                .isEqualTo(expected);
+    }
+
+    private long trials() {
+        return cluster.done.stream().filter(one -> one.action() instanceof Action.TryLogin).count();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"QUORUM, n2", "QUORUM, n3", "QUORUM_AVAILABLE, n2", "OFF, n2", "OFF, n3"})
+    void anotherNodeWithAsMuchWalTakesOver(Mode mode, String elected) {
+        start(3, mode, elected, "n2");
+        losePrimary();
+        primaryAfter(2000, "n3");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"n2", "n3"})
+    void amongFiveItsFurtherWalIsNotNeeded(String elected) {
+        start(5, Mode.QUORUM, elected, "n2");
+        losePrimary("n3", "n4", "n5");
+        primaryAfter(2000, "n3");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"n2, n1", "n3, n1", "n2, n2", "n3, n2"})
+    void commitsThatOnlyItHasAreWaitedFor(String elected, String repaired) {
+        start(3, Mode.QUORUM, elected, "n2");
+        losePrimary("n3");
+        primaryAfter(20_000, "none");
+        assertThat(cluster.member("n3").state.leadership().ruleText()).contains("n2: n3 could not follow it")
+                .doesNotContain("allow_loss");
+        if (repaired.equals("n1")) cluster.start("n1");
+        else cluster.member("n2").refusesLogins = false;
+        primaryAfter(3000, repaired);
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"OFF", "QUORUM_AVAILABLE"})
+    void itIsPreferredToALossWhereItCanCommitAlone(Mode mode) {
+        start(3, mode, "n3", "n2");
+        losePrimary("n3");
+        primaryAfter(8000, "n2");
+    }
+
+    @Test
+    void ifAllRefuseTheFirstThatIsFixedTakesOver() {
+        start(3, Mode.QUORUM, "n2", "n2", "n3");
+        losePrimary();
+        primaryAfter(8000, "none");
+        assertThat(cluster.member("n2").state.leadership().ruleText()).contains("could not follow it");
+        cluster.member("n3").refusesLogins = false;
+        primaryAfter(3000, "n3");
+    }
+
+    @Test
+    void noFetchFromASmartShutdownIsWaitedFor() {
+        start(3, Mode.OFF, "n3");
+        cluster.member("n2").refusesLogins = true;
+        cluster.member("n2").failure = "it is in a smart shutdown";
+        cluster.give("n2", new Event.SmartShutdownSeen());
+        losePrimary("n3");
+        cluster.member("n3").stalled = true;
+        primaryAfter(2000, "n3");
+    }
+
+    @Test
+    void membersShowsAFaultThatCameWithoutAReload() {
+        start(3, Mode.OFF, "n3");
+        cluster.member("n2").refusesLogins = true;
+        cluster.run(120_000);
+        assertThat(Publisher.members(new Turn(cluster.member("n3").state, cluster.now)).rows().get(1))
+                .contains("n1 could not follow it, because it refuses");
+        assertThat(cluster.log).filteredOn(line -> line.contains("trial login")).as("once on each node").hasSize(2);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aRestartThatCouldNotHandOverIsRefused(boolean dryRun) {
+        start(3, Mode.OFF, "n3", "n2", "n3");
+        cluster.change("n1", "shared_buffers");
+        cluster.run(100);
+        cluster.give("n1", dryRun ? request(1, "restart", "dry_run") : request(1, "restart"));
+        primaryAfter(2000, "n1");
+        assertThat(cluster.last("n1", Action.Reply.class).toString()).contains("ok=false", "could not follow it");
+    }
+
+    @Test
+    void aHealthyClusterTriesOnceAMinuteAndNotDuringAFailover() {
+        start(3, Mode.QUORUM, "n2");
+        cluster.run(61_000);
+        assertThat(trials()).isEqualTo(4);
+        losePrimary();
+        primaryAfter(2000, "n2");
+        assertThat(trials()).isEqualTo(4);
+    }
+}
