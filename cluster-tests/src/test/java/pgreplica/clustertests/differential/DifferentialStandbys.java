@@ -1,0 +1,72 @@
+package pgreplica.clustertests.differential;
+
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.Optional;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.harness.Await;
+import pgreplica.harness.Blueprint;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
+
+/** The part "standbys" of ./dev differential: a second connection, pg_resetwal, and a stop during a promotion. */
+@Tag("cluster")
+@Timeout(600)
+class DifferentialStandbys {
+    @Test
+    void standbysAreTreatedAsThePageSays() throws Exception {
+        Comparison.of("standbys", _ -> {}, side -> {
+            var standby = side.cluster().others(side.primary()).getFirst();
+            connectAgain(side, standby);
+            resetWal(side, standby);
+            stopDuringPromotion(side);
+        }).isAsThePageSays();
+    }
+
+    private static void connectAgain(Side side, Node standby) {
+        var primary = side.primary();
+        var sender = primary.sql("select pid, application_name from pg_stat_replication where application_name ~ '^"
+                + standby + "'").values().getFirst();
+        standby.freezeTitled("walreceiver"); // Or it would come back at once, and end the second connection in turn.
+        side.noteSuccess("a second connection of a standby", standby.command("psql", "-Xc", "IDENTIFY_SYSTEM",
+                "host=%s port=%s user=%s passfile=%s application_name=%s replication=true".formatted(
+                        primary.spec().host(), primary.spec().port(), Blueprint.REPLICATION,
+                        standby.files().passfile(), sender.get(1))));
+        boolean ended = Await.comesTrue(Duration.ofSeconds(2),
+                () -> primary.sql("select from pg_stat_replication where pid = " + sender.get(0)).values().isEmpty());
+        side.note("a second connection of a standby, its former WAL sender", ended ? "is ended" : "stays");
+        standby.thaw();
+        side.awaitWhole();
+    }
+
+    private static void resetWal(Side side, Node standby) {
+        standby.stop();
+        Exec.run(standby.command("pg_resetwal", "-f", "-D", standby.files().data().toString()));
+        long mark = standby.logMark();
+        standby.start();
+        side.note("a standby after pg_resetwal", Await.value(standby + " has started or failed", Side.LIMIT, () -> {
+            var log = standby.logSince(mark);
+            if (log.contains("cannot continue recovering")) return Optional.of("does not start");
+            if (!log.contains("ready to accept read-only connections")) return Optional.empty();
+            return Optional.of(log.contains("as a copy") ? "starts as a copy" : "starts");
+        }, standby::describe));
+    }
+
+    private static void stopDuringPromotion(Side side) {
+        var standby = side.standby();
+        long mark = standby.logMark();
+        standby.freezeTitled("startup");
+        side.beginSwitchover();
+        Await.condition("its promotion is requested", Side.LIMIT,
+                () -> Files.exists(standby.files().data().resolve("promote")), side.cluster()::describe);
+        standby.signalPostmaster("TERM");
+        standby.awaitLog("shutdown request", mark, Side.LIMIT);
+        side.note("a smart shutdown during a promotion",
+                standby.logSince(mark).contains("received smart shutdown request") ? "is smart" : "is fast");
+        standby.kill();
+    }
+}
