@@ -8,6 +8,17 @@ public record NodeId(String name) implements Comparable<NodeId> {
         check(!name.isEmpty(), "a node has a name");
     }
 
+    /** Each step compares many names. The generated method is slow until the JVM has optimized its callers. */
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof NodeId node && name.equals(node.name);
+    }
+
+    @Override
+    public int hashCode() {
+        return name.hashCode();
+    }
+
     @Override
     public int compareTo(NodeId other) {
         return name.compareTo(other.name);
