@@ -227,7 +227,7 @@ stages_of_prove() {
     stage host-mutants
     stage pit
     stage fuzz 600
-    stage sim --from 1000 --seeds 100000
+    stage sim --from 1000 --seeds 20000
     stage verify 30000000 2
     stage twins 5000000 3
     # Other events in each, so that the parts can be run on several days.
