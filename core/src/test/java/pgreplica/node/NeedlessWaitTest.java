@@ -12,11 +12,15 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.RequiredWal;
 import pgreplica.instance.Observation.Flags;
+import pgreplica.node.consensus.Consensus;
+import pgreplica.node.consensus.SlowDisk;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.report.Checks;
 import pgreplica.node.state.Turn;
+import pgreplica.raft.Input;
+import pgreplica.raft.Message;
 
 /** The cluster waits only where that saves commits, and moves the primary only where that helps (P11, B22). */
 class NeedlessWaitTest {
@@ -304,6 +308,17 @@ class NeedlessWaitTest {
     @Test
     void postponedEntriesCountInTheNextElection() {
         commitWhileNoFollowerCanWrite();
+        cluster.run(10_000);
+
+        assertThat(problem()).contains("rule 95");
+    }
+
+    @Test
+    void postponedEntriesCountAfterARefusedPreVote() {
+        commitWhileNoFollowerCanWrite();
+        var from = cluster.member("n3").state.raft().self();
+        cluster.inside("n2", turn -> Consensus.feed(turn, new Input.Received(from,
+                SlowDisk.pass(turn, from, new Message.PreVoteReply(turn.term().next(), false)))));
         cluster.run(10_000);
 
         assertThat(problem()).contains("rule 95");

@@ -30,9 +30,10 @@ public final class SlowDisk {
 
     /** Returns the message for Raft: this one, or only its heartbeat. */
     public static Message pass(Turn turn, VoterId from, Message message) {
-        // Whoever wins an election must know which standbys are outdated (B22).
-        boolean campaigns = message instanceof Message.PreVoteReply reply && reply.granted();
-        if (campaigns || message instanceof Message.VoteRequest) store(turn);
+        // Whoever wins an election must know which standbys are outdated (B22). Raft refuses the entries in a later
+        // term, and even a refused pre-vote can begin that.
+        boolean endsTerm = message.term().isAfter(turn.term()) && !(message instanceof Message.PreVoteRequest);
+        if (endsTerm) store(turn);
         if (!(message instanceof Message.AppendRequest request) || request.entries().isEmpty()) return message;
         long since = turn.overload.postponed().map(Postponed::sinceMillis).orElse(turn.now);
         boolean isNext = request.term().equals(turn.term()) && turn.raft.leader().equals(Optional.of(from))
