@@ -37,7 +37,7 @@ final class FailoverCheck {
 
     void promotes(Host host, int timeline) {
         if (byTimeline.containsKey(timeline)) return;
-        byTimeline.put(timeline, new Verdict(host, loss(host), priority(host)));
+        byTimeline.put(timeline, new Verdict(host, loss(host).or(() -> lossOfOtherSite(host)), priority(host)));
         promoted.add(host);
         boolean quorum = world.sync.mode() == SyncWish.Mode.QUORUM && !history.reconfigures && !history.hadSlowDisks()
                 && !history.stillCounts(history.lossAllowedMillis);
@@ -84,6 +84,17 @@ final class FailoverCheck {
         return holder(host, first).or(() -> withinGrace(host, first)).or(() -> beyondLimit(host, lost))
                 .or(() -> outdated(host, first)).or(() -> tooEarly(host, first))
                 .map(why -> "P4: " + without + why).or(() -> excused(Excuse.REPLICATION_LAG));
+    }
+
+    /** {@code promote_cluster()} gives up only what no node here has received. */
+    private Optional<String> lossOfOtherSite(Host host) {
+        var wal = host.postgres.wal();
+        if (world.other.filter(site -> site.data.wal.branch() == wal.branch()).isEmpty()) return Optional.empty();
+        return world.hosts.stream()
+                .filter(other -> other.postgres.wal().branch() == wal.branch()
+                        && other.postgres.wal().compareProgress(wal) > 0 && wasAvailable(other, host))
+                .findFirst().map(other -> "P4: " + host.id + " is promoted, although " + other.id
+                        + " has received more from the other site");
     }
 
     private Optional<String> holder(Host host, Commit lost) {
@@ -145,7 +156,23 @@ final class FailoverCheck {
         boolean allows = !primary.limits.limitsLag() || bytes <= primary.limits.lagBytes();
         if (allows && primary.history.unhealthyMillis >= history.servedMillis) return Optional.empty();
         if (history.unreliableMillis > knownUntil) return excused(Excuse.UNREACHABLE_NODE);
+        long heardUntil = rememberedMillis(primary) - 2 * history.timeoutMillis();
+        if (lost.stream().noneMatch(commit -> commit.atMillis() < heardUntil
+                && commit.lsn() - host.postgres.wal().end() > host.limits.lagBytes()))
+            return excused(Excuse.RESTARTED_STANDBYS);
         return Optional.of("they are " + bytes + " bytes and its max_failover_lag is " + host.limits.lagBytes());
+    }
+
+    /**
+     * Until when the nodes that have not restarted since have heard the primary. One that was cut off cannot know that
+     * the primary went on. Without such a node, or while they have to wait for the primary, all of its time counts.
+     */
+    private long rememberedMillis(Host primary) {
+        var heard = world.hosts.stream().filter(host -> host != primary && host.powered).map(host -> host.history)
+                .filter(its -> its.heardPrimaryMillis > its.startedMillis).toList();
+        if (awaitsLastPrimary() && heard.stream().noneMatch(its -> its.toldToFollowMillis > its.startedMillis))
+            return history.servedMillis;
+        return heard.stream().mapToLong(its -> its.heardPrimaryMillis).max().orElse(history.servedMillis);
     }
 
     private Optional<String> outdated(Host host, Commit lost) {

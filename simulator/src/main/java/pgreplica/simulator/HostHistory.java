@@ -32,6 +32,7 @@ final class HostHistory {
     long unhealthyMillis = NEVER;
     long badPromotionMillis = NEVER;
     long badStreamMillis = NEVER;
+    long toldToFollowMillis = NEVER;
     long streamedMillis = NEVER;
     long receivedMillis = NEVER;
     long heardPrimaryMillis = NEVER;
@@ -151,6 +152,8 @@ final class HostHistory {
         if (postgres.promotion.isFaulty()) badPromotionMillis = now;
         if (postgres.phase() == Phase.PRIMARY || postgres.promotion.isUnderWay()) primaryMillis = now;
         if (postgres.isStreaming() && postgres.receiver.followsAPrimary()) streamedMillis = now;
+        // A cluster that follows another one is never complete.
+        if (postgres.isStreaming() && postgres.receiver.upstream().equals(OtherSite.PRIMARY.name())) rebuilt = false;
         rebuilt |= postgres.hasUnfinishedWork();
         if (postgres.wal().end() == walEnd) return;
         walEnd = postgres.wal().end();

@@ -12,12 +12,16 @@ final class Load {
     boolean keepsSessionsOut;
     /** No client commits. */
     boolean isIdle;
+    /** All clients have {@code synchronous_commit = off}. */
+    boolean awaitsNoFlush;
     /** The server log takes no messages. */
     boolean blocksLog;
     /** Other nodes cannot log in here. */
     boolean refusesLogins;
     /** How much longer than usual the server needs to recover at its start. */
     long recoveryMillis;
+    /** Up to where readers of failover slots may go, however few nodes have that WAL. */
+    long decodableEnd;
 
     Load(Host host) {
         this.host = host;

@@ -32,6 +32,7 @@ final class Network {
     private final boolean[][] held;
     private final long[][] blockedMillis;
     private final long[][] dataCutMillis;
+    private final boolean[] calledLate;
     private final List<Late> late = new ArrayList<>();
     double loss;
     boolean slow;
@@ -43,6 +44,7 @@ final class Network {
         cut = new boolean[size][size];
         dataCut = new boolean[size][size];
         streamsCut = new boolean[size];
+        calledLate = new boolean[size];
         connected = new boolean[size][size];
         mutual = new boolean[size][size];
         lifeSeen = new int[size][size];
@@ -70,6 +72,11 @@ final class Network {
     /** Cuts the Postgres port between this host and all others. The end of a {@link #cutData} does not undo it. */
     void cutStreams(Host host, boolean now) {
         streamsCut[host.index] = now;
+    }
+
+    /** While the others wait before they dial this host again, they hear it and it does not hear them. */
+    void callLate(Host host, boolean now) {
+        calledLate[host.index] = now;
     }
 
     boolean dataFlows(Host a, Host b) {
@@ -211,8 +218,8 @@ final class Network {
         // The other host has not noticed yet that the last connection has ended.
         boolean stale = connected[j][i]
                 && (mutual[j][i] || lifeSeen[j][i] != host.life || lifeOfDialler[j][i] != other.life);
-        if (!possible || stale) return;
-        boolean both = !connected[j][i] && other.lists(host);
+        if (!possible || stale || calledLate[j]) return;
+        boolean both = !connected[j][i] && other.lists(host) && !calledLate[i];
         if (both) open(other, host);
         open(host, other);
         mutual[i][j] = connected[j][i];

@@ -23,6 +23,8 @@ final class OtherSite {
     final DataDirectory data;
     private boolean answers;
     private int start;
+    /** What a server of the other cluster has received while it follows this one. */
+    Optional<Wal> received = Optional.empty();
 
     OtherSite(World world) {
         this.world = world;

@@ -475,7 +475,7 @@ final class Postgres {
         if (!isOpen() || host.load.isIdle || !dice.chance(0.7)) return;
         buffers.write((int) dice.between(40, 3000));
         observer.committed(buffers.endBehind(data.wal));
-        if (!sync.isDemanded() && buffers.isNotWaitedFor()) {
+        if (!sync.isDemanded() && (host.load.awaitsNoFlush || buffers.isNotWaitedFor())) {
             world.promises.acknowledgedUnflushed(host, data.wal.branch(), buffers.endBehind(data.wal));
             return;
         }
@@ -537,6 +537,8 @@ final class Postgres {
         for (var other : world.hosts) {
             if (other.postgres.isStreaming()) other.postgres.receiver.connectedTo(host).ifPresent(found::add);
         }
+        world.other.flatMap(site -> site.received)
+                .ifPresent(wal -> found.add(new Receiver("follower_a1", new Lsn(wal.end()))));
         return found;
     }
 }

@@ -29,10 +29,34 @@ final class SecondSite {
      * Follows the other cluster, which has data that nobody here has, or this cluster's, as after a change of sites.
      */
     void follow() {
+        if (dice.chance(0.5) && switchOver()) return;
         if (dice.chance(0.5)) other
                 .takeOverFrom(world.hosts.stream().filter(host -> host.postgres.isPrimary()).findFirst().orElseThrow());
         else other.answer(true);
         askUntil("follow_cluster", Following.YES, ++decisions);
+    }
+
+    /** A planned change of sites, while the other one lags for a moment. Returns whether it was carried out. */
+    private boolean switchOver() {
+        var primary = world.history.primary.orElseThrow();
+        var received = primary.postgres.wal().copy();
+        other.received = Optional.of(received);
+        world.runUntil(world.nowMillis + 200);
+        long lagsUntil = world.nowMillis + dice.between(0, 3000);
+        primary.ask(FIRST_REQUEST + requests++, "follow_cluster", List.of());
+        while (world.answers.awaits("follow_cluster")) {
+            if (world.nowMillis > lagsUntil) received.receive(primary.postgres.wal(), Long.MAX_VALUE);
+            world.runUntil(world.nowMillis + 20);
+        }
+        other.received = Optional.empty();
+        if (!world.answers.last.equals("this cluster follows the other one")) {
+            world.runUntil(Run.RECOVERY_MILLIS, () -> world.promises.unwell().isEmpty());
+            return false;
+        }
+        if (!world.history.commits.stream().allMatch(commit -> received.contains(commit.branch(), commit.lsn())))
+            throw new Promises.Broken("P4: follow_cluster() has returned, and the other site lacks commits");
+        other.takeOverFrom(primary);
+        return true;
     }
 
     void trouble(Optional<Set<Integer>> only) {
@@ -45,6 +69,11 @@ final class SecondSite {
     }
 
     void takeOver() {
+        var ahead = dice.oneOf(world.hosts.stream().filter(host -> host.postgres.isStreaming()).toList());
+        if (dice.chance(0.7)) world.runUntil(world.nowMillis + 8000); // The faults are no excuse any more.
+        world.hosts.forEach(host -> host.postgres.receiver.stall(host != ahead));
+        world.runUntil(world.nowMillis + dice.between(60, 200));
+        world.hosts.forEach(host -> host.postgres.receiver.stall(false));
         other.answer(false);
         if (dice.chance(0.3)) world.hosts.get(dice.below(world.hosts.size())).postgres.killPostmaster();
         askUntil("promote_cluster", Following.NO, ++decisions);

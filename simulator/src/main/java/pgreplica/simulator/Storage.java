@@ -14,6 +14,8 @@ final class Storage {
     private boolean withState;
     /** What each write to the state directory takes. */
     long latencyMillis;
+    /** One trial write after the other is overdue. */
+    boolean isSaturated;
     boolean fsyncOff;
 
     Storage(Host host) {
@@ -36,7 +38,7 @@ final class Storage {
     /** A trial write is overdue, or was a moment ago. */
     boolean waits() {
         long now = host.world.nowMillis;
-        return pausedUntilMillis > 0 && now > trialBeginsMillis + SLOW_MILLIS
+        return isSaturated || pausedUntilMillis > 0 && now > trialBeginsMillis + SLOW_MILLIS
                 && now < pausedUntilMillis + TRIAL_EVERY_MILLIS / 3;
     }
 

@@ -64,6 +64,7 @@ final class WalReceiver {
     void follow(Action.Follow follow) {
         world.invariants.follows(host, follow);
         gate = Optional.of(follow);
+        host.history.toldToFollowMillis = world.nowMillis;
     }
 
     void close() {
