@@ -288,27 +288,26 @@ class MigrationTest extends OnMachines {
         assertThat(result.ok()).as(() -> result.output() + logs()).isTrue();
     }
 
-    private void startsAtBoot(Machine standby) {
+    private void startsAtBoot(Machine migrated) throws IOException {
         var fix = "select fix from pg_replica.check() where setting = 'start.conf' and not ok";
+        var standby = reboot(migrated);
         assertThat(runsAfterBoot(standby)).isTrue();
         asRoot(standby, "echo manual >/etc/postgresql/15/main/start.conf");
         var command = ask(standby, fix).replace("Run as root: ", "");
+        standby = reboot(standby);
         assertThat(runsAfterBoot(standby)).as("as Patroni left it").isFalse();
         asRoot(standby, command);
+        standby = reboot(standby);
         assertThat(runsAfterBoot(standby)).isTrue();
         assertThat(ask(standby, fix)).isEmpty();
         Await.condition("two standbys stream", LIMIT, () -> isWhole(machines.getFirst()), this::logs);
     }
 
-    /**
-     * A machine's files vanish with its systemd. So this does what a reboot does to the database: it stops its
-     * services, runs the generators, and starts what is enabled.
-     */
+    /** Starts the database's services that are enabled. All other enabled ones are those of the testing machine. */
     private boolean runsAfterBoot(Machine machine) {
-        asRoot(machine,
-                "set -- postgresql@15-main postgresql patroni@15-main; systemctl stop $@ && systemctl daemon-reload"
-                        + " && for unit; do [ $(systemctl is-enabled $unit) != enabled ] || systemctl start $unit; done"
-                        + " && ! systemctl is-active patroni@15-main");
+        asRoot(machine, "for unit in postgresql@15-main postgresql patroni@15-main; do"
+                + " [ $(systemctl is-enabled $unit) != enabled ] || systemctl start $unit; done"
+                + " && ! systemctl is-active patroni@15-main");
         return machine.attempt("root", "/", filledIn("systemctl is-active postgresql@15-main")).ok();
     }
 

@@ -74,6 +74,29 @@ public abstract class OnMachines {
         return machine;
     }
 
+    /** Cuts the power of a machine with systemd, and boots it with the files that it had. /run and /tmp are empty. */
+    public Machine reboot(Machine machine) throws IOException {
+        long outside = ProcessHandle.of(machine.first()).flatMap(ProcessHandle::parent).orElseThrow().pid();
+        int index = machines.indexOf(machine);
+        var files = home.resolve(machine.name()).toString();
+        Exec.run(List.of("mount", "--mkdir", "-t", "tmpfs", "tmpfs", files + ".disk"));
+        try {
+            // The working directory keeps the machine's file system, which would vanish with its last process.
+            Exec.run(List.of("sh", "-ec", """
+                    cd "/proc/$2/root$1"
+                    kill -KILL "$3"
+                    tail --pid="$3" -f /dev/null
+                    cp -a upper "$1.disk"
+                    """, "sh", files, "" + outside, "" + machine.first()));
+            machines.remove(index).holder().onExit().join();
+            startMachine(index + 1, Machine::boot);
+        } finally {
+            Exec.run(List.of("umount", "--lazy", files + ".disk"));
+        }
+        machines.add(index, machines.removeLast());
+        return machines.get(index);
+    }
+
     @AfterEach
     protected void endMachines() {
         machines.forEach(Machine::kill);
