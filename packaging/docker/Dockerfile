@@ -1,16 +1,34 @@
 # A PostgreSQL image with one more package. From the repository's root, after ./dev dist:
 #   docker build -f packaging/docker/Dockerfile --build-arg PG=17 -t pg_replica:17 .
 # BASE is the official image in its Debian variant, or an image that is made from it:
-#   --build-arg BASE=pgvector/pgvector:pg17
+#   --build-arg BASE=pgvector/pgvector:pg17-trixie
+# With --build-arg FROM_SOURCE=yes it needs no ./dev dist, but a BASE of Debian 13 or later, which has a JDK 25.
 ARG PG=17
-ARG BASE=postgres:${PG}
+ARG BASE=postgres:${PG}-trixie
 
-# The package is built in the base image, so it fits that Debian, that server and that processor.
-FROM ${BASE} AS package
+FROM ${BASE} AS base
 USER root
-WORKDIR /package
 RUN command -v apt-get && command -v docker-ensure-initdb.sh \
     || { echo "BASE must be made from a Debian variant of the official image, of 2024 or later" >&2; exit 1; }
+
+# The unpacked source archive. One stage serves both ways, because Docker's classic builder skips no stage.
+FROM base AS source
+ARG FROM_SOURCE=no
+RUN [ "$FROM_SOURCE" = no ] \
+    || { apt-get update && apt-get install -y --no-install-recommends openjdk-25-jdk-headless maven; }
+WORKDIR /clone
+COPY . .
+RUN [ "$FROM_SOURCE" = no ] || { rm -rf build && ./dev archive; }
+RUN ls build/pg_replica-*.tar.gz \
+    || { echo "Run ./dev dist first, or add --build-arg FROM_SOURCE=yes" >&2; exit 1; }
+# What the package does not need is removed, so that a change there does not cause a new compilation.
+RUN mkdir /source && cd /source \
+    && tar --strip-components=1 -xzf "$(ls -v /clone/build/pg_replica-*.tar.gz | tail -n 1)" \
+    && rm -rf docs packaging/docker packaging/helm packaging/kubernetes packaging/test
+
+# The package is built in the base image, so it fits that Debian, that server and that processor.
+FROM base AS package
+WORKDIR /package
 # The server's headers are only unpacked: their package would install clang and LLVM.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends build-essential debhelper libkrb5-dev libssl-dev \
@@ -18,9 +36,8 @@ RUN apt-get update \
     && apt-get download "postgresql-server-dev-$PG_MAJOR" \
     && dpkg-deb --extract ./*.deb / \
     && rm ./*.deb
-COPY build/pg_replica-*.tar.gz /package/
-RUN mkdir source && cd source \
-    && tar --strip-components=1 -xzf "$(ls -v ../*.tar.gz | tail -n 1)" \
+COPY --from=source /source source
+RUN cd source \
     && cp -r packaging/debian . \
     && export PG_SUPPORTED_VERSIONS="$PG_MAJOR" DEB_BUILD_OPTIONS=noautodbgsym \
     && pg_buildext updatecontrol \
@@ -35,7 +52,8 @@ COPY packaging/kubernetes/label /usr/local/bin/pg_replica-label
 COPY packaging/kubernetes/prestop /usr/local/bin/pg_replica-prestop
 COPY packaging/kubernetes/ready /usr/local/bin/pg_replica-ready
 # Docker's classic builder has no COPY --chmod.
-RUN dpkg --install /tmp/package/*.deb && rm -r /tmp/package && chmod 755 /usr/local/bin/pg_replica-*
+RUN dpkg --install /tmp/package/*.deb && chmod 755 /usr/local/bin/pg_replica-* \
+    && rm -rf /tmp/package /var/cache/debconf/*-old /var/lib/dpkg/*-old
 # A fast shutdown; SIGTERM would wait for every client.
 STOPSIGNAL SIGINT
 EXPOSE 5432 7432

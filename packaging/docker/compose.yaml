@@ -9,7 +9,7 @@ x-node: &node
     context: ../..
     dockerfile: packaging/docker/Dockerfile
     args:
-      BASE: postgres:17
+      BASE: postgres:17-trixie
   restart: unless-stopped
   stop_grace_period: 1m
   environment:
