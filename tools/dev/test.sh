@@ -305,6 +305,6 @@ stages_of_change() {
     [[ ! " ${files[*]} " =~ (\ clients/|/clients\.(md|sh)\ |/DriversTest\.java\ ) ]] || stage clients
     ! concerns_arm64 || on_arm64
     [[ ! " ${files[*]}" =~ \ packaging/(helm|kubernetes|prometheus|grafana|test/test-chart) ]] || stage chart
-    [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|helm|debian|test/containers)/|tools/dev/image.sh) ]] ||
-        stage image
+    [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|helm|debian|test/containers)/|tools/dev/image.sh) &&
+        ! " ${files[*]}" =~ \ (compose.yaml|.dockerignore) ]] || stage image
 }
