@@ -135,12 +135,12 @@ public final class HandoverBench {
         between(elected, opened, "part 2: promotion", note);
     }
 
-    private static Optional<LocalDateTime> lastLogged(String log, String words) {
+    static Optional<LocalDateTime> lastLogged(String log, String words) {
         return log.lines().filter(line -> line.contains(words)).reduce((_, later) -> later)
                 .map(line -> line.split(" ", 3)).map(fields -> LocalDateTime.parse(fields[0] + "T" + fields[1]));
     }
 
-    private static void between(Optional<LocalDateTime> from, Optional<LocalDateTime> to, String what,
+    static void between(Optional<LocalDateTime> from, Optional<LocalDateTime> to, String what,
             BiConsumer<String, Double> note) {
         if (from.isPresent() && to.isPresent())
             note.accept(what, (double) Duration.between(from.get(), to.get()).toMillis());

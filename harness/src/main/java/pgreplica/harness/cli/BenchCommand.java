@@ -11,6 +11,7 @@ import pgreplica.harness.bench.FailoverBench;
 import pgreplica.harness.bench.FootprintBench;
 import pgreplica.harness.bench.HandoverBench;
 import pgreplica.harness.bench.OverheadBench;
+import pgreplica.harness.bench.PauseBench;
 import pgreplica.harness.bench.RejoinBench;
 import pgreplica.harness.bench.Report;
 import pgreplica.harness.bench.SiteBench;
@@ -24,7 +25,7 @@ import picocli.CommandLine.Spec;
 /** Measurements. Each prints every run, a summary, and on request JSON with all values. */
 @Command(name = "bench", mixinStandardHelpOptions = true, description = "Measure.",
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
-                BenchCommand.Overhead.class, BenchCommand.Handover.class,
+                BenchCommand.Overhead.class, BenchCommand.Handover.class, BenchCommand.Pause.class,
                 BenchCommand.Commit.class, BenchCommand.Stalls.class})
 public final class BenchCommand {
 
@@ -124,6 +125,33 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return HandoverBench.run(how, pooled, runs, syncMode, version, Optional.ofNullable(against));
+        }
+    }
+
+    @Command(name = "pause", mixinStandardHelpOptions = true,
+            description = "The pause of five writers in a switchover, a crash, and a plain stop and promotion.")
+    static final class Pause extends Measurement {
+        @Option(names = "--case", split = ",", defaultValue = "switchover,crash,plain",
+                description = "${COMPLETION-CANDIDATES}; all of them by default")
+        private List<PauseBench.Case> cases;
+
+        @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
+        private int runs;
+
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
+                description = "off, quorum or quorum_available")
+        private String syncMode;
+
+        @Option(names = "--archive", description = "with archive_mode = on")
+        private boolean archive;
+
+        @Option(names = "--beside", paramLabel = "BUILD",
+                description = "the folder build of another release, whose switchovers take turns with these cases")
+        private Path beside;
+
+        @Override
+        Report measure() {
+            return PauseBench.run(cases, runs, syncMode, archive, version, Optional.ofNullable(beside));
         }
     }
 
