@@ -12,6 +12,7 @@
 #include "base/compat.h"
 
 #include "access/timeline.h"
+#include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "fmgr.h"
@@ -419,6 +420,24 @@ leave_if_past_fork(void)
 		 errhint("The leader has it rewound.")));
 }
 
+/*
+ * Postgres asks for each segment from its first byte, so that no file lacks its beginning.  On a timeline that has
+ * ended, a new primary's commits would wait for that.  What was both received and replayed here is left out, except
+ * the last page: the WAL receiver sets the archive status only of a file that it has written to.
+ */
+static XLogRecPtr
+first_needed(XLogRecPtr asked)
+{
+	TimeLineID received_on, replayed_on;
+	XLogRecPtr received = GetWalRcvFlushRecPtr(NULL, &received_on);
+	XLogRecPtr replayed = GetXLogReplayRecPtr(&replayed_on);
+	XLogRecPtr here = Min(Min(received, replayed), my_fork);
+
+	if (received_on != my_timeline || replayed_on != my_timeline || here <= asked || here > asked + wal_segment_size)
+		return asked;
+	return (here - 1) / XLOG_BLCKSZ * XLOG_BLCKSZ;
+}
+
 static bool
 gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 {
@@ -429,6 +448,7 @@ gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 		return (original.walrcv_startstreaming)(conn, options);
 	leave_if_closed();
 	note_fork(options->proto.physical.startpointTLI);
+	own.startpoint = first_needed(options->startpoint);
 	/* Not primary_slot_name: in the cluster of another site, this node's slot has another name. */
 	if (my_upstream.slot[0] != '\0')
 		own.slotname = my_upstream.slot;
