@@ -22,6 +22,7 @@
 #include "storage/proc.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
+#include "utils/wait_event.h"
 
 #include "assistant/archive_backlog.h"
 #include "assistant/assistant.h"
@@ -176,6 +177,14 @@ tend_flush(void)
 	pgr_worker_wake();
 }
 
+/* After pg_control a checkpoint still removes and creates files of WAL, which a shutdown would wait for. */
+static bool
+checkpointer_rests(void)
+{
+	return pgr_archiver_waiting_for(WAIT_EVENT_CHECKPOINTER_MAIN) != 0 ||
+		   pgr_archiver_waiting_for(WAIT_EVENT_CHECKPOINT_WRITE_DELAY) != 0;
+}
+
 /* A checkpoint that does not come is requested again.  Any that begins late enough will do. */
 static void
 tend_checkpoint(void)
@@ -209,7 +218,7 @@ tend_checkpoint(void)
 		}
 	}
 	GetOldestRestartPoint(&redo, &timeline);
-	checkpoint.under_way = redo < checkpoint.begins_after;
+	checkpoint.under_way = redo < checkpoint.begins_after || !checkpointer_rests();
 	if (checkpoint.under_way)
 		pgr_assistant_turn_within(CHECKPOINT_TURN_MS);
 	else
