@@ -14,9 +14,11 @@
 #include "base/compat.h"
 
 #include "access/xlog.h"
+#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 
 #include "fence/fence.h"
+#include "fence/opening.h"
 
 static bool of_a_node = false;
 static bool skipped = false;
@@ -37,9 +39,14 @@ pgr_login_begins(void)
 {
 	static bool begun = false;
 
-	if (begun || !PGR_HAS_LOGIN_TRIGGERS)
+	if (begun)
 		return;
 	begun = true;
+	/* Operators and probes on the Unix socket want this very server, in whichever role. */
+	if (MyBackendType == B_BACKEND && !of_a_node && MyProcPort->raddr.addr.ss_family != AF_UNIX)
+		pgr_opening_await_at_login(pgr_fence);
+	if (!PGR_HAS_LOGIN_TRIGGERS)
+		return;
 	if (!of_a_node && (RecoveryInProgress() || !pgr_fence_stays_closed()))
 		return;
 	skipped = !of_a_node;

@@ -1,6 +1,6 @@
 /*
  * fence/opening.h
- *		Writes wait between a promotion and the first opening of the fence.
+ *		Writes and logins wait for the first opening of the fence after a promotion.
  */
 #ifndef PGR_OPENING_H
 #define PGR_OPENING_H
@@ -12,6 +12,12 @@ extern void pgr_opening_init(void);
 
 /* How many more milliseconds a write of this process waits for that; 0 once the fence has been open. */
 extern int64 pgr_opening_patience_ms(PgrFenceShared *fence);
+
+/* In the node worker: this server is about to become the primary, or will not after all. */
+extern void pgr_opening_hold_logins(bool hold);
+
+/* At the end of a client's login, before it is told whether this server takes writes. */
+extern void pgr_opening_await_at_login(PgrFenceShared *fence);
 
 /* The server shuts down.  A background worker with a signal handler of its own would not notice that while it waits. */
 extern void pgr_opening_give_up(void);

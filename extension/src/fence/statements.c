@@ -310,6 +310,7 @@ is_shut(void)
 static const char *
 show_default_read_only(void)
 {
+	pgr_login_begins();
 	return DefaultXactReadOnly || is_shut() ? "on" : "off";
 }
 
@@ -326,10 +327,8 @@ show_read_only(void)
 static const char *
 show_hot_standby(void)
 {
-	const char *shown = previous_show_hot_standby();
-
 	pgr_login_begins();
-	return is_shut() ? "on" : shown;
+	return is_shut() ? "on" : previous_show_hot_standby();
 }
 
 static GucShowHook

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
+#include "fence/opening.h"
 #include "node/border.h"
 #include "node/loop.h"
 #include "node/observe.h"
@@ -123,6 +124,7 @@ follow(PgrLoop *loop, const PgrFollowAction *action)
 	strlcpy(upstream.slot, action->slot, sizeof(upstream.slot));
 	strlcpy(upstream.application_name, action->application_name, sizeof(upstream.application_name));
 	pgr_promotion_withdraw();
+	pgr_opening_hold_logins(false);
 	pg_atomic_write_u32(&pgr_restart->takes_over, 0);
 	pgr_other_follow(pgr_is_other_cluster(action->upstream));
 	pgr_gate_open(&upstream);
@@ -240,7 +242,8 @@ promote(PgrLoop *loop, const PgrPromoteAction *action)
 	bool anew = false;
 
 	/* The postmaster sets operator_stop and then reads takes_over, so one of both sees the other. */
-	(void) pg_atomic_exchange_u32(&pgr_restart->takes_over, 1);
+	if (pg_atomic_exchange_u32(&pgr_restart->takes_over, 1) == 0)
+		pgr_opening_hold_logins(true);
 	if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
 	{
 		answer(loop, PGR_TASK_PROMOTE, false, "the server is shutting down");
@@ -353,6 +356,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_HoldWrites:
 			pgr_drain_set(action->HoldWrites.until_ms);
 			pgr_assistant_wake();
+			break;
+		case PGR_ACTION_HoldLogins:
+			pgr_opening_hold_logins(true);
 			break;
 		case PGR_ACTION_TryLogin:
 			pgr_assistant_try_login(action->TryLogin.node);

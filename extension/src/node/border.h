@@ -454,7 +454,8 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(38, Remember, U32(followed) U32(timeline) I64(commits_end))                               \
 	ACTION(41, AllowDecoding, I64(end))                                                              \
 	ACTION(45, TryLogin, STR(node))                                                                  \
-	ACTION(50, KeepReaders, I64(until_ms) I64(end))
+	ACTION(50, KeepReaders, I64(until_ms) I64(end))                                                  \
+	ACTION(55, HoldLogins, )
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

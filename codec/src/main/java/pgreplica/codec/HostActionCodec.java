@@ -165,6 +165,7 @@ public final class HostActionCodec {
                 Words.writeTimeline(out, timeline);
                 Words.writeLsn(out, commitsEnd);
             }
+            case Action.HoldLogins() -> out.u8(55);
             case Action.KeepReaders(var untilMillis, var end) -> {
                 out.u8(50);
                 out.i64(untilMillis);
@@ -316,6 +317,7 @@ public final class HostActionCodec {
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 50 -> new Action.KeepReaders(in.i64(), Words.readLsn(in));
+            case 55 -> new Action.HoldLogins();
             default -> throw new Malformed("unknown action " + tag);
         };
     }

@@ -15,7 +15,9 @@ final class Goldens150 {
 
     static List<Golden> all() {
         return List.of(message("loss-accepted", new PeerMessage.LossAccepted(new Term(7))),
-                message("log-in-again", new PeerMessage.LogInAgain()), message("status", status()));
+                message("log-in-again", new PeerMessage.LogInAgain()),
+                message("shuts-down", new PeerMessage.ShutsDown()),
+                message("status", status()));
     }
 
     static PeerMessage status() {

@@ -13,6 +13,7 @@ import pgreplica.node.handover.LoginTrial;
 import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
+import pgreplica.node.handover.Shutdown;
 import pgreplica.node.leader.Leading;
 import pgreplica.node.membership.Adoption;
 import pgreplica.node.membership.NodeList;
@@ -72,6 +73,7 @@ final class Inbox {
             case PeerMessage.LossAccepted(var term) -> Leading.lossAccepted(turn, term);
             case PeerMessage.LogInAgain() -> LoginTrial.invited(turn, from);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
+            case PeerMessage.ShutsDown() -> Shutdown.heard(turn, from);
             case PeerMessage.AnswersLate(var millis) -> Overloads.answersLate(turn, millis);
             case PeerMessage.CommitsEnd commits -> LastCommit.heard(turn, commits);
             case PeerMessage.Overloaded(var silence, var millis) -> Overloads.heard(turn, silence, millis);

@@ -60,7 +60,7 @@ class LostTimelineTest {
         former.kill();
         Await.condition("a standby has the new history", Cluster.PRIMARY_LIMIT,
                 () -> standbys.stream().anyMatch(node -> streamsWithHistoryBehind(timeline, node)), cluster::describe);
-        // It streams the old timeline's segment once more, and looks for a new timeline only when that connection ends.
+        // If it still streams the old timeline, it looks for a new one only when that connection ends.
         standbys.forEach(node -> links.toServer(node).silentAfter(FILLED / 2));
         var waiting = Await.value("a standby waits for the new timeline", Cluster.PRIMARY_LIMIT,
                 () -> standbys.stream().filter(node -> asksBehind(timeline, node)).findFirst(), cluster::describe);

@@ -68,10 +68,13 @@ class HalfASegmentTest {
         cluster.prepareLedger();
         Checks.beginSegment(cluster, FILLED);
 
-        // All of the segment on the former timeline, then half of it on the new one.
-        links.toServer(primary).silentAfter(FILLED * 3 / 2);
+        links.toServer(primary).silentAfter(FILLED / 2);
+        long mark = former.logMark();
         former.sql("select pg_replica.switchover('" + primary + "')");
         cluster.awaitPrimaryOtherThan(former);
+        // After its restart it streams the old timeline's segment again, and turns to the new one when that is cut.
+        former.awaitLog("started streaming WAL", mark, Cluster.PRIMARY_LIMIT);
+        links.toServer(primary).silentAfter(FILLED / 2);
         cluster.others(primary).forEach(standby -> awaitHalf(standby, primary));
         links.toServer(primary).silentAfter(0);
         return primary;

@@ -1,8 +1,12 @@
 package pgreplica.node.handover;
 
+import java.util.Optional;
+import pgreplica.base.NodeId;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.message.Action;
+import pgreplica.node.message.Format;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.state.Leaving.HandingOver;
 import pgreplica.node.state.Leaving.ShuttingDown;
@@ -24,6 +28,14 @@ public final class Shutdown {
         turn.log("shutting Postgres down, so that its WAL ends where the next primary takes over");
         Stages.getOn(turn, turn.handover().get(), new ShuttingDown());
         turn.act(new Action.ShutDown(receiver));
+        var target = turn.handover().get().target();
+        if (!Stages.goesToOtherSite(turn) && turn.peer(target).format() >= Format.THIRD)
+            turn.send(target, new PeerMessage.ShutsDown());
+    }
+
+    /** On the target. The primary's clients are looking for the next one already. */
+    public static void heard(Turn turn, NodeId from) {
+        if (turn.leaderNode().equals(Optional.of(from))) turn.act(new Action.HoldLogins());
     }
 
     /** The target has the shutdown checkpoint, or will not get it. */

@@ -122,6 +122,9 @@ public sealed interface Action {
     /** Until then the standby stays in the read pools without a stream, and its lag counts from {@code end}. */
     record KeepReaders(long untilMillis, Lsn end) implements ForUsers {}
 
+    /** This node is about to be promoted, so the logins of clients wait a moment for its fence to open. */
+    record HoldLogins() implements ForUsers {}
+
     /** Kept in memory through a crash of the server, and given back as {@link Event.Recalled}. */
     record Remember(Timeline followed, Timeline timeline, Lsn commitsEnd) implements Plain {}
 

@@ -66,6 +66,9 @@ public sealed interface PeerMessage {
     /** The result of the receiver's last trial login to the sender may be out of date. */
     record LogInAgain() implements PeerMessage {}
 
+    /** The primary has begun the shutdown after which it hands over to the receiver. */
+    record ShutsDown() implements PeerMessage {}
+
     /** A primary was overloaded. For {@code forMillis} more, the sender bears so long a silence of the leader. */
     record Overloaded(long silenceMillis, long forMillis) implements PeerMessage {}
 
