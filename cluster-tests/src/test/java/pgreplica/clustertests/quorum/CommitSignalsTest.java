@@ -152,7 +152,7 @@ class CommitSignalsTest {
     private void prepare(Cluster cluster) {
         primary = cluster.awaitPrimary();
         standbys = cluster.others(primary).toArray(Node[]::new);
-        Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
+        Quorums.awaitOneMind(cluster, cluster.voters().size() / 2, cluster.others(primary));
         // A primary hands over when its standbys confirm nothing for long.
         primary.sql("select pg_replica.pause()");
         primary.sql("app", "create table orders as select -1 as i; delete from orders; grant all on orders to app");
