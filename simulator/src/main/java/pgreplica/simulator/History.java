@@ -36,6 +36,7 @@ final class History {
     private long longestSilenceMillis;
     private long stalledMillis = NEVER;
     private long pausedMillis = NEVER;
+    private long restartMillis = NEVER;
 
     /** Those that no primary has opened without. */
     final List<Commit> commits = new ArrayList<>();
@@ -72,7 +73,8 @@ final class History {
     void asked(String verb, List<String> arguments) {
         if (arguments.contains("allow_loss")) lossAllowedMillis = world.nowMillis;
         switch (verb) {
-            case "failover", "restart", "resume", "can_take_over" -> {}
+            case "failover", "resume", "can_take_over" -> {}
+            case "restart" -> restartMillis = world.nowMillis;
             case "switchover" -> targetNamedMillis = world.nowMillis;
             case "pause" -> {
                 paused = true;
@@ -163,7 +165,7 @@ final class History {
         if (!world.sync.equals(sync) || world.other.isPresent()) reconfigure(RELOAD_MILLIS);
         sync = world.sync;
         if (world.network.isUnreliable()) unreliableMillis = world.nowMillis;
-        if (world.answers.awaitsHandover()) handoverMillis = world.nowMillis;
+        if (world.answers.awaitsHandover() || isTurnOfThePrimary()) handoverMillis = world.nowMillis;
         boolean powered = false;
         for (var host : world.hosts) {
             host.history.look();
@@ -178,6 +180,12 @@ final class History {
         var serving = primary.filter(host -> host.postgres.isPrimary() && host.postgres.isOpen() && !host.frozen);
         if (serving.isPresent()) serves(serving.get(), millis);
         else incompleteMillis = world.nowMillis;
+    }
+
+    /** {@code restart()} goes on when its caller's server has restarted, and ends with a handover. */
+    private boolean isTurnOfThePrimary() {
+        return world.isRecent(restartMillis, Run.RECOVERY_MILLIS) && world.hosts.stream()
+                .allMatch(host -> host.postgres.isPrimary() != (host.history.startedMillis > restartMillis));
     }
 
     private int goodStreams() {

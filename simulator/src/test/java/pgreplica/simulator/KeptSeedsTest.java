@@ -21,6 +21,12 @@ class KeptSeedsTest {
         assertThatNoException().isThrownBy(Story.Kind.STORM.of(seed)::go);
     }
 
+    @ParameterizedTest
+    @ValueSource(longs = {3021, 3029, 6013})
+    void aSiteKeepsThePromises(long seed) {
+        assertThatNoException().isThrownBy(Story.Kind.SITE.of(seed)::go);
+    }
+
     /** An operator who has added a node has yet to restart the others when the random faults end. */
     @ParameterizedTest
     @ValueSource(longs = {9100673, 9110039})
