@@ -57,7 +57,9 @@ stages_of_test() {
     PROGRESS_SECONDS=90
     stage translate
     stage compile-tests
-    JAVA_TOOL_OPTIONS="${JAVA_TOOL_OPTIONS:-} -Dseeds=3" beside "unit core codec entry simulator"
+    # Two JVMs, so that both processors have work. They cannot share jqwik's file of former failures.
+    JAVA_TOOL_OPTIONS="${JAVA_TOOL_OPTIONS:-} -Dseeds=3 -Draft.seeds=20 -DforkCount=2 -Djqwik.database=" \
+        beside "unit core codec entry simulator"
     stage build
     stage cluster-tests --basic -Dpgreplica.cheap=true
 }
