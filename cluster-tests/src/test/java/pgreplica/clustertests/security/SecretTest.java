@@ -132,6 +132,29 @@ class SecretTest {
         }
     }
 
+    /** The standbys refuse each other's trial logins, and only a promotion brings the password back. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aLostPasswordDoesNotPreventAFailover() throws IOException {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var standbys = cluster.others(primary);
+            Quorums.awaitOneMind(cluster, 1, standbys);
+            // The primary keeps the former password, so only the standbys' logins fail.
+            for (var node : standbys) Files.writeString(node.files().passfile(), lineWith(passwordOf(node)));
+            for (var node : standbys) {
+                long mark = node.logMark();
+                reload(node);
+                node.awaitLog("password authentication failed", mark, LIMIT);
+            }
+            primary.sql("alter role replicator password null");
+            primary.kill();
+
+            cluster.awaitPrimaryOtherThan(primary).sql("create table written ()");
+        }
+    }
+
     @Test
     @Guards(P12)
     @Tag("turn")
