@@ -18,6 +18,7 @@
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
+#include "utils/guc.h"
 
 #include "base/shared_text.h"
 #include "fence/fence.h"
@@ -203,7 +204,12 @@ authentication(Port *port, int status)
 		return;
 
 	if (ours && !is_admitted(name))
+	{
+		/* The other nodes' trial logins to a standby expect this refusal, and a real clone logs it on its own node. */
+		if (nodes_role && strcmp(name, CLONE_NAME) == 0 && RecoveryInProgress())
+			SetConfigOption("log_min_messages", "panic", PGC_SUSET, PGC_S_OVERRIDE);
 		refuse(name);
+	}
 	pgr_listed_files_begin(nodes_role && (strcmp(name, REWIND_NAME) == 0 || strcmp(name, CLONE_NAME) == 0));
 	/* anybody can choose a name */
 	if (nodes_role)

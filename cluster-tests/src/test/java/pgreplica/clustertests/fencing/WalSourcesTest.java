@@ -84,6 +84,26 @@ class WalSourcesTest {
         });
     }
 
+    @Test
+    @Guards(P6)
+    @Tag("turn")
+    void aStandbyDoesNotLogTheRefusalOfATrialLogin() throws Exception {
+        try (var cluster = Cluster.of(3).start()) {
+            var standby = cluster.others(cluster.awaitPrimary()).getFirst();
+            cluster.others(standby).forEach(Node::kill);
+            standby.stop();
+            standby.start();
+            var refusal = "does not admit replication connection \"%s\"";
+            for (var name : List.of("pg_replica_clone", "pg_replica_rewind")) {
+                var ofNode = name + " user=replicator passfile=" + standby.files().passfile();
+                Await.condition(name + " is refused", LIMIT,
+                        () -> connect(cluster, standby, ofNode).contains(refusal.formatted(name)), standby::describe);
+            }
+            assertThat(standby.log()).contains(refusal.formatted("pg_replica_rewind"))
+                    .doesNotContain(refusal.formatted("pg_replica_clone"));
+        }
+    }
+
     private static String connect(Cluster cluster, Node node, String name) {
         return connect(cluster, node, name, "true");
     }
