@@ -98,6 +98,11 @@ public final class Pool implements AutoCloseable {
         return read("roles").lines().toList();
     }
 
+    /** The last calls of the command, and the end of PgBouncer's log. */
+    public String describe() {
+        return Exec.run(List.of("tail", "-n", "30", directory + "/roles", directory + "/log"));
+    }
+
     private String read(String name) {
         try {
             return Files.readString(directory.resolve(name));

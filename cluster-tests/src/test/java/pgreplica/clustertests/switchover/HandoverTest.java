@@ -22,6 +22,7 @@ import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.SentStatement;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 import pgreplica.harness.Pool;
@@ -221,6 +222,8 @@ class HandoverTest {
                     assertThat(pgbench.isAlive()).as("pgbench runs").isTrue();
                     if (round < rounds) handOver(cluster, pool, primary, round);
                 }
+            } catch (HarnessException failure) {
+                throw new HarnessException(pool.describe(), failure);
             } finally {
                 pgbench.destroyForcibly().waitFor();
             }
