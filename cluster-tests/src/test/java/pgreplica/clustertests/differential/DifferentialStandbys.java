@@ -3,6 +3,7 @@ package pgreplica.clustertests.differential;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.FutureTask;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -12,6 +13,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.wire.Session;
 
 /** The part "standbys" of ./dev differential: a second connection, pg_resetwal, and a stop during a promotion. */
 @Tag("cluster")
@@ -56,17 +58,30 @@ class DifferentialStandbys {
         }, standby::describe));
     }
 
-    private static void stopDuringPromotion(Side side) {
+    private static void stopDuringPromotion(Side side) throws Exception {
         var standby = side.standby();
         long mark = standby.logMark();
         standby.freezeTitled("startup");
         side.beginSwitchover();
         Await.condition("its promotion is requested", Side.LIMIT,
                 () -> Files.exists(standby.files().data().resolve("promote")), side.cluster()::describe);
+        side.note("a login during a promotion", loginWaits(standby) ? "waits" : "does not wait");
         standby.signalPostmaster("TERM");
         standby.awaitLog("shutdown request", mark, Side.LIMIT);
         side.note("a smart shutdown during a promotion",
                 standby.logSince(mark).contains("received smart shutdown request") ? "is smart" : "is fast");
         standby.kill();
+    }
+
+    private static boolean loginWaits(Node standby) throws Exception {
+        var login = new FutureTask<>(() -> Session.open(standby.application(), Side.LIMIT));
+        Thread.startVirtualThread(login);
+        var waiting = "select pid from pg_stat_activity where usename = 'app' and wait_event_type = 'Extension'";
+        boolean waits = Await.value("the login waits, or is over", Side.LIMIT, () -> {
+            if (login.isDone()) return Optional.of(false);
+            return standby.sql(waiting).values().isEmpty() ? Optional.empty() : Optional.of(true);
+        }, standby::describe);
+        login.get().close();
+        return waits;
     }
 }
