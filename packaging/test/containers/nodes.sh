@@ -98,14 +98,14 @@ add_image() {
     rm -r image
 }
 
-# The volume $2 on the node $1: an empty directory. With $3 and $4 it is reserved for that namespace and claim.
+# The volume $2 on the node $1: a directory in memory. With $3 and $4 it is reserved for that namespace and claim.
 add_volume() {
     local reserved=''
     [ $# = 2 ] || reserved="\"claimRef\": {\"namespace\": \"$3\", \"name\": \"$4\"},"
-    mkdir -p "$DISKS/$1/lib/volumes/$2"
+    mkdir -p "volumes/$2"
     api POST /api/v1/persistentvolumes @- >/dev/null <<END
 {"metadata": {"name": "$2"}, "spec": {$reserved "storageClassName": "local", "capacity": {"storage": "10Gi"},
- "accessModes": ["ReadWriteOnce"], "local": {"path": "/var/lib/volumes/$2"},
+ "accessModes": ["ReadWriteOnce"], "local": {"path": "$work/volumes/$2"},
  "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [
    {"key": "kubernetes.io/hostname", "operator": "In", "values": ["$1"]}]}]}}}}
 END
@@ -128,11 +128,11 @@ add_block_volume() {
     mount --mkdir -o loop "$DISKS/$volume.ext4" "$volume"
     device=$(mountpoint -d "$volume")
     on "$1" mknod "/dev/$volume" b "${device%:*}" "${device#*:}"
-    on "$1" mount "/dev/$volume" "/var/lib/volumes/$volume"
+    on "$1" mount "/dev/$volume" "volumes/$volume"
 }
 
 # The directory with the volume of the pod $1.
-volume_of() { echo "$DISKS"/*/lib/volumes/"$(kubectl get pvc "data-$1" -o 'jsonpath={.spec.volumeName}')"; }
+volume_of() { echo "volumes/$(kubectl get pvc "data-$1" -o 'jsonpath={.spec.volumeName}')"; }
 host_of() { kubectl get pod "$1" -o 'jsonpath={.spec.nodeName}'; }
 
 collect_logs() {

@@ -56,7 +56,7 @@ clean_up() {
     during kubectl delete configmap pg-stopped --ignore-not-found
     during kubectl delete pods --all --all-namespaces --now
     await "all pods are gone" is_empty
-    rm -rf ./*.log "$DISKS"/*/lib/volumes/db* "$DISKS"/*/upper/var/log/pods/*
+    rm -rf ./*.log volumes/db* "$DISKS"/*/upper/var/log/pods/*
 }
 
 # The pods that the service $1 leads to.
