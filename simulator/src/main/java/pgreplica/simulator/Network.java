@@ -32,6 +32,8 @@ final class Network {
     private final boolean[][] held;
     private final long[][] blockedMillis;
     private final long[][] dataCutMillis;
+    /** When the last message arrives that was sent while the network was not slow. */
+    private final long[][] arrivalMillis;
     private final boolean[] calledLate;
     private final List<Late> late = new ArrayList<>();
     double loss;
@@ -53,6 +55,7 @@ final class Network {
         held = new boolean[size][size];
         blockedMillis = new long[size][size];
         dataCutMillis = new long[size][size];
+        arrivalMillis = new long[size][size];
     }
 
     void start() {
@@ -147,6 +150,11 @@ final class Network {
         var target = world.host(to);
         if (!connected[from.index][target.index] || cut[from.index][target.index] || dice.chance(loss)) return;
         long delay = slow && dice.chance(0.3) ? dice.between(10, 700) : dice.between(0, 3);
+        // Messages overtake each other here, unlike in TCP. The news of a crash does not: no later one corrects it.
+        var arrivals = arrivalMillis[from.index];
+        if (from.history.crashedMillis == world.nowMillis)
+            delay = Math.max(delay, arrivals[target.index] - world.nowMillis);
+        else if (!slow) arrivals[target.index] = Math.max(arrivals[target.index], world.nowMillis + delay);
         int life = target.life;
         world.in(delay, () -> {
             if (cut[from.index][target.index] || target.life != life) return;
