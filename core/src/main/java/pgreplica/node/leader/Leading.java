@@ -81,14 +81,20 @@ public final class Leading {
 
     /** The other side of {@code LeaderView.passesOn}. */
     private static boolean onlyPassesOn(Turn turn, NodeId leader) {
-        return !Primary.isLatest(turn, leader) && !turn.peer(leader).runsBefore("1.5.0");
+        return !isLastPrimary(turn, leader) && !turn.peer(leader).runsBefore("1.5.0");
+    }
+
+    /** After its start, this node may not have heard yet that the later appointments in its log are committed. */
+    private static boolean isLastPrimary(Turn turn, NodeId node) {
+        return !FollowedCluster.isFollowed(turn)
+                && Consensus.everythingKnown(turn).latest().filter(last -> last.node().equals(node)).isPresent();
     }
 
     /** A running primary knows the loss best. A release before 1.5.0 does not say that an operator has accepted it. */
     private static boolean vouchesForLoss(Turn turn, NodeId leader) {
         var peer = turn.peer(leader);
         if (peer.runsBefore("1.5.0")) return !peer.isWitness();
-        return Primary.isLatest(turn, leader) && peer.status()
+        return isLastPrimary(turn, leader) && peer.status()
                 .filter(said -> said.phase() == Phase.STARTING || said.phase() == Phase.STANDBY).isEmpty();
     }
 
