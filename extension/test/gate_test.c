@@ -107,10 +107,22 @@ pg_re_throw(void)
 {
 	abort();
 }
+
+/* This standby has received and replayed WAL of timeline 1 up to here. */
+static XLogRecPtr received_end, replayed_end;
+int wal_segment_size = 0x1000000;
+
 XLogRecPtr
 GetXLogReplayRecPtr(TimeLineID *timeline)
 {
-	abort();
+	*timeline = 1;
+	return replayed_end;
+}
+XLogRecPtr
+GetWalRcvFlushRecPtr(XLogRecPtr *chunk, TimeLineID *timeline)
+{
+	*timeline = 1;
+	return received_end;
 }
 List *
 readTimeLineHistory(TimeLineID timeline)
@@ -207,6 +219,31 @@ answer_start(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 	return false;
 }
 
+static void
+test_start_of_stream(void)
+{
+	const struct
+	{
+		TimeLineID timeline;
+		XLogRecPtr received, replayed, fork, start;
+	} rows[] = {
+		{1, 0x1008010, 0x1008010, 0x1008010, 0x1008000}, /* only the last page */
+		{1, 0x1008010, 0x1004000, 0x1008010, 0x1002000}, /* replay lags */
+		{1, 0x1000000, 0x1008010, 0x1008010, 0x1000000}, /* replayed from elsewhere */
+		{1, 0x1008010, 0x1008010, 0, 0x1000000},		 /* the timeline has not ended */
+		{2, 0x1008010, 0x1008010, 0x1009000, 0x1000000}, /* another timeline's file */
+	};
+
+	for (size_t i = 0; i < lengthof(rows); i++)
+	{
+		my_timeline = rows[i].timeline;
+		my_fork = rows[i].fork;
+		received_end = rows[i].received;
+		replayed_end = rows[i].replayed;
+		CHECK_OR_SAY(first_needed(0x1000000) == rows[i].start, " in row %zu", i);
+	}
+}
+
 int
 main(void)
 {
@@ -235,5 +272,6 @@ main(void)
 	original.walrcv_connect = refuse_too_late;
 	CHECK_OR_SAY(gate_connect(PGR_WALRCV_CONNECT_VALUES("")) != NULL, " after %d attempts", attempts);
 	CHECK_OR_SAY(finding[0] == '\0', ": of its former upstream check() is told \"%s\"", finding);
+	test_start_of_stream();
 	return verdict("gate_test");
 }

@@ -112,6 +112,11 @@ on_shmem_exit(pg_on_exit_callback function, Datum argument)
 {
 }
 void
+pgr_opening_hold_logins(bool hold)
+{
+}
+
+void
 pgr_other_follow(bool follows)
 {
 }
