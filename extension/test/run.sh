@@ -82,6 +82,8 @@ build start_test start_test.c ../fuzz/host.c ../src/start_children.c ../src/base
 build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \
     ../src/wal/timeline_history.c ../src/base/files.c "$(through fsync)"
 "$work/promote_test" "$work"
+build role_test role_test.c ../fuzz/host.c ../src/base/text.c
+"$work/role_test"
 build gate_test gate_test.c ../fuzz/host.c ../src/base/text.c "$(through pfree)"
 "$work/gate_test"
 build addresses_test addresses_test.c ../fuzz/host.c ../src/peers/socket.c

@@ -210,7 +210,8 @@ pgr_role_tend(void)
 		before_shmem_exit(tell_end, 0);
 	command.tells_end = true;
 	look_after_command();
-	if (role == command.told)
+	/* A command that was killed for a change of the role runs again if the former role is back. */
+	if (role == PGR_ROLE_UNKNOWN || (role == command.told && !command.shell.killed))
 		return;
 	/* Else they could end in the wrong order. */
 	if (command.shell.pid != 0)
