@@ -106,7 +106,11 @@ ignore_notice(void *argument, const char *message)
 {
 }
 
-/* "... failed: FATAL:  28P01: text", as libpq says it in full; the severity is in the server's language. */
+/*
+ * "... failed: FATAL:  28P01: text", as libpq says it in full; the severity is in the server's language.  The last
+ * attempt counts.  But by default libpq repeats a refused login without TLS, and a "hostssl" rule then hides the reason
+ * behind 28000.  After 57P03 it goes to the next host instead.
+ */
 static const char *
 find_sqlstate(const char *message, char *sqlstate)
 {
@@ -115,6 +119,8 @@ find_sqlstate(const char *message, char *sqlstate)
 	for (const char *at = strstr(message, ":  "); at != NULL; at = strstr(at + 1, ":  "))
 		if (strspn(at + 3, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 5 && at[8] == ':')
 		{
+			if (text != NULL && strncmp(at + 3, "28000", 5) == 0 && strcmp(sqlstate, "57P03") != 0)
+				break;
 			strlcpy(sqlstate, at + 3, 6);
 			text = at + 10;
 		}
