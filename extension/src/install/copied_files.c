@@ -20,10 +20,10 @@
 #include "shared_settings/shared_settings.h"
 
 /* Each server has its own value of these, so a difference is not worth a word. */
-#define OF_ONE_SERVER                                                                                         \
-	"SELECT 'yes' WHERE $1 ~ '^(port|listen_addresses|cluster_name|data_directory|unix_socket_.*"             \
-	"|(config|hba|ident|external_pid)_file|synchronous_standby_names|primary_.*|recovery_target.*"            \
-	"|pg_replica[.](node_name|nodes|port|listen_addresses|state_dir|.*file|replication_user|conninfo_options" \
+#define OF_ONE_SERVER                                                                              \
+	"SELECT 'yes' WHERE $1 ~ '^(port|listen_addresses|cluster_name|data_directory|unix_socket_.*"  \
+	"|(config|hba|ident|external_pid)_file|synchronous_standby_names|primary_.*|recovery_target.*" \
+	"|pg_replica[.](node_name|nodes|port|listen_addresses|state_dir|.*file|replication_user"       \
 	"|witness|priority|zone|load_balance|sync_generation|share_settings))$'"
 
 /* $1 is "name=value", as initdb or join() has written it. */
@@ -162,6 +162,33 @@ new_rules_before(const char *rule, const char *rules, const char *own_rules)
 	return before.data;
 }
 
+/* "rule" is as rules_in() writes it. */
+static bool
+admits_nodes(const PgrInstallation *it, const char *rule)
+{
+	return strstr(rule, "\nhost") != NULL && strstr(rule, psprintf(" %s ", it->user)) != NULL &&
+		   strstr(rule, " reject\n") == NULL;
+}
+
+/* Whether their file has a rule for replication by the nodes that can match on this server, which may lack TLS. */
+static bool
+has_rule_for_nodes(const PgrInstallation *it, const char *theirs)
+{
+	const char *ssl = pgr_conf_value(pgr_conf_files_read(), "ssl");
+	bool has_tls = false;
+
+	(void) parse_bool(ssl != NULL ? ssl : GetConfigOption("ssl", false, false), &has_tls);
+	for (; *theirs != '\0'; theirs += pgr_hba_line_length(theirs))
+	{
+		char *rule = rules_in(pnstrdup(theirs, pgr_hba_line_length(theirs)));
+
+		if (admits_nodes(it, rule) && strstr(rule, "replication") != NULL &&
+			(has_tls || strstr(rule, "\nhostssl") == NULL))
+			return true;
+	}
+	return false;
+}
+
 /* Why the merged file could admit a client whom this server refuses on purpose, or NULL. */
 static const char *
 obstacle_to_merge(const PgrInstallation *it, const char *own, const char *merged)
@@ -169,10 +196,8 @@ obstacle_to_merge(const PgrInstallation *it, const char *own, const char *merged
 	for (const char *line = own; *line != '\0'; line += pgr_hba_line_length(line))
 	{
 		char *rule = rules_in(pnstrdup(line, pgr_hba_line_length(line)));
-		bool admits_nodes = strstr(rule, "\nhost") != NULL && strstr(rule, psprintf(" %s ", it->user)) != NULL &&
-							strstr(rule, " reject\n") == NULL;
 
-		if (strcmp(rule, "\n") == 0 || admits_nodes)
+		if (strcmp(rule, "\n") == 0 || admits_nodes(it, rule))
 			continue;
 		if (pgr_session_value(INITIAL_RULE, rule) == NULL)
 			return "this server has its own rules";
@@ -192,15 +217,12 @@ with_copy(List *copies, const PgrInstallation *it, const char *name, const char 
 	return lappend(copies, copy);
 }
 
-/* What differs and can be tried.  The rest of what differs is described in "left". */
+/* The settings that differ and can be tried.  The others that differ are described in "left". */
 static List *
 differences(const PgrInstallation *it, StringInfo left)
 {
 	ConfigVariable *here = pgr_conf_files_read();
 	char *rest = pstrdup(it->files);
-	char *own_hba = pgr_hba_read();
-	char *hba;
-	const char *obstacle;
 	List *copies = NIL;
 
 	for (char *value; *(value = strsep(&rest, "\n")) != '\0';)
@@ -214,32 +236,76 @@ differences(const PgrInstallation *it, StringInfo left)
 			continue;
 		if (own != NULL && pgr_session_value(NOBODY_CHOSE, psprintf("%s=%s", name, own)) == NULL)
 			appendStringInfo(left, "    %s: this server has its own value\n", name);
+		else if (strcmp(name, "pg_replica.conninfo_options") == 0 && value[0] != '\0')
+			appendStringInfo(left, "    %s: it can name certificates of another node\n", name);
 		else if (strcmp(name, "pg_replica.http_listen") == 0 && value[0] != '*' && value[0] != '\0')
 			appendStringInfo(left, "    %s: %s is the address of another node\n", name, value);
 		else
 			copies = with_copy(copies, it, name, value, belongs_in_auto_conf(fact));
 	}
+	return copies;
+}
+
+/* The same for pg_hba.conf.  The rule that join() has just written gives way to the cluster's, which may be narrower.
+ */
+static List *
+different_rules(const PgrInstallation *it, StringInfo left)
+{
+	const char *rest = strstr(it->files, "\n\n") + 2;
+	char *own_hba = pgr_hba_read();
+	char *written = it->hba_line != NULL ? strstr(own_hba, psprintf("%s\n", it->hba_line)) : NULL;
+	int length = written != NULL ? written + pgr_hba_line_length(written) - own_hba : 0;
+	char *hba;
+	const char *obstacle;
+
 	if (strstr(rules_in(rest), " map=") != NULL)
 		appendStringInfoString(left, "    pg_ident.conf: the rules use its maps, and it is never copied\n");
 	if (strstr(rules_in(own_hba), rules_in(rest)) != NULL)
-		return copies;
-	hba = merged_hba(it, own_hba, rest);
+		return NIL;
+	hba =
+		psprintf("%.*s%s", has_rule_for_nodes(it, rest) ? 0 : length, own_hba, merged_hba(it, own_hba + length, rest));
 	if ((obstacle = obstacle_to_merge(it, own_hba, hba)) == NULL)
-		return with_copy(copies, it, HBA, hba, false);
+		return with_copy(NIL, it, HBA, hba, false);
 	appendStringInfo(left, "    " HBA ": %s; add the rules of another node that your clients need\n", obstacle);
 	/* Left to itself, the node would put the shared rules before its own. */
 	if (*pgr_hba_block(rest) == '\0' || *pgr_hba_block(own_hba) != '\0')
-		return copies;
-	return with_copy(copies, it, HBA ": only the shared rules, at its end",
+		return NIL;
+	return with_copy(NIL, it, HBA ": only the shared rules, at its end",
 					 psprintf("%s\n%s", own_hba, pgr_hba_block(rest)), false);
+}
+
+static void
+take(List *copies, bool write, StringInfo copied, StringInfo left)
+{
+	ListCell *cell;
+
+	/* One setting may need another, as "ssl" needs its key.  So the refused ones are repeated while others succeed. */
+	for (int before = -1; write && copied->len > before;)
+	{
+		before = copied->len;
+		foreach (cell, copies)
+		{
+			Copy *copy = lfirst(cell);
+
+			CHECK_FOR_INTERRUPTS();
+			if (copy->obstacle != NULL && (copy->obstacle = pgr_setting_attempt(write_copy, copy)) == NULL &&
+				strcmp(copy->setting.name, PGR_SHARED_NAMES) != 0)
+				appendStringInfo(copied, "    %s\n", copy->setting.name);
+		}
+	}
+	foreach (cell, copies)
+	{
+		const Copy *copy = lfirst(cell);
+
+		if (copy->obstacle != NULL)
+			appendStringInfo(left, "    %s: %s\n", copy->setting.name, copy->obstacle);
+	}
 }
 
 char *
 pgr_copied_files_take(const PgrInstallation *it, bool write)
 {
 	StringInfoData copied, left;
-	List *copies;
-	ListCell *cell;
 
 	if (it->files == NULL || it->witness)
 		return "";
@@ -248,28 +314,9 @@ pgr_copied_files_take(const PgrInstallation *it, bool write)
 			   "node before the restart.\n\n";
 	initStringInfo(&copied);
 	initStringInfo(&left);
-	copies = differences(it, &left);
-	/* One setting may need another, as "ssl" needs its key.  So the refused ones are repeated while others succeed. */
-	for (int before = -1; write && copied.len > before;)
-	{
-		before = copied.len;
-		foreach (cell, copies)
-		{
-			Copy *copy = lfirst(cell);
-
-			CHECK_FOR_INTERRUPTS();
-			if (copy->obstacle != NULL && (copy->obstacle = pgr_setting_attempt(write_copy, copy)) == NULL &&
-				strcmp(copy->setting.name, PGR_SHARED_NAMES) != 0)
-				appendStringInfo(&copied, "    %s\n", copy->setting.name);
-		}
-	}
-	foreach (cell, copies)
-	{
-		const Copy *copy = lfirst(cell);
-
-		if (copy->obstacle != NULL)
-			appendStringInfo(&left, "    %s: %s\n", copy->setting.name, copy->obstacle);
-	}
+	take(differences(it, &left), write, &copied, &left);
+	/* The rules depend on whether "ssl" was copied. */
+	take(different_rules(it, &left), write, &copied, &left);
 	return psprintf("%s%s",
 					copied.len == 0 ? ""
 									: psprintf("Copied from the cluster, without the scripts and files that they "

@@ -80,6 +80,7 @@ class ReplacedHostTest {
                         TimeZone = 'Europe/Rome'
                         work_mem = 9MB
                         max_connections = 120
+                        pg_replica.conninfo_options = 'gssencmode=disable'
                         """, StandardOpenOption.APPEND);
             }
             Files.writeString(fresh.files().config(), "work_mem = 2MB\ntimezone = UTC", StandardOpenOption.APPEND);
@@ -101,7 +102,7 @@ class ReplacedHostTest {
             var answer = install(fresh, join.replace(list, asThird) + ")").split("Not copied");
             assertThat(answer).hasSize(2);
             assertThat(answer[0]).contains("    archive_mode\n", "    pg_hba.conf\n").doesNotContain("port");
-            assertThat(answer[1]).contains("work_mem: this server has its own value",
+            assertThat(answer[1]).contains("work_mem: this server has its own value", "pg_replica.conninfo_options: ",
                     "shared_preload_libraries: could not access file \"missing\"");
             var files = Files.readString(fresh.files().config()) + Files.readString(fresh.files().hba());
             assertThat(install(fresh, join.replace(list, asThird) + ")")).as("called again")

@@ -269,7 +269,7 @@ class SecretTest {
         return node.files().secret().resolveSibling("secret.former");
     }
 
-    private static void reload(Node node) {
+    static void reload(Node node) {
         long mark = node.logMark();
         node.sql("select pg_reload_conf()");
         node.awaitLog("received SIGHUP", mark, LIMIT);
