@@ -141,6 +141,18 @@ class LossLimitsTest {
         primaryAfter(4000, "n1");
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {LAG - 1, LAG})
+    void aCrashedPrimaryWithoutALimitDoesNotLiftThatOfItsSuccessor(int limit) {
+        start("n1", limit);
+        cluster.give("n1", new Event.FailoverConfigured(100, 0, -1, 0));
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = true;
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + LAG);
+        cluster.run(1000);
+        cluster.crashInPlace("n1");
+        primaryAfter(6000, limit < LAG ? "none" : "n2");
+    }
+
     @Test
     void anAllowedLossIsPassedOnWithLeadership() {
         start("n3", LAG - 1);

@@ -22,7 +22,7 @@ class KeptSeedsTest {
     }
 
     @ParameterizedTest
-    @ValueSource(longs = {3021, 3029, 6013, 6131, 6141})
+    @ValueSource(longs = {3021, 3029, 6013, 6131, 6141, 6439})
     void aSiteKeepsThePromises(long seed) {
         assertThatNoException().isThrownBy(Story.Kind.SITE.of(seed)::go);
     }

@@ -102,8 +102,7 @@ final class Candidates {
         // over only because it could not lead for a moment.
         boolean handedOver = report.primary() && turn.leadership.lossAccepted();
         // A primary that crashed chose among standbys that still received WAL, so it could not see a tie.
-        boolean unseenTie = progress == 0 && turn.leadership.lossAccepted()
-                && Predecessor.whyItLeft(turn) == ChangeCause.CRASH;
+        boolean unseenTie = progress == 0 && Predecessor.whyItLeft(turn) == ChangeCause.CRASH;
         if (turn.leadership.toldToLead() && !unseenTie) return progress > 0 && !handedOver;
         if (progress != 0) return progress > 0;
         if (turn.cluster.paused()) return false; // With equal WAL the primary keeps its place.

@@ -18,11 +18,13 @@ import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.WalComparison;
 import pgreplica.node.state.Leadership;
@@ -94,8 +96,11 @@ public final class Leading {
     private static boolean vouchesForLoss(Turn turn, NodeId leader) {
         var peer = turn.peer(leader);
         if (peer.runsBefore("1.5.0")) return !peer.isWitness();
-        return isLastPrimary(turn, leader) && peer.status()
-                .filter(said -> said.phase() == Phase.STARTING || said.phase() == Phase.STANDBY).isEmpty();
+        return isLastPrimary(turn, leader) && switch (peer.status().map(NodeStatus::phase).orElse(Phase.PRIMARY)) {
+            case STARTING, STANDBY -> false;
+            case CRASH_RECOVERY -> turn.cluster.sync().waits();
+            case PRIMARY, STOPPING, DOWN -> true;
+        };
     }
 
     public static void lossAccepted(Turn turn, Term term) {
@@ -166,6 +171,9 @@ public final class Leading {
                 || turn.leadership.toldToLead() && turn.leadership.lossAccepted();
         if (accepted && !turn.peer(target).runsBefore("1.5.0"))
             turn.send(target, new PeerMessage.LossAccepted(turn.term()));
+        // The target must know of a crash in this step, or it relies on this node's limit of data loss.
+        if (turn.observed.phase() == Phase.CRASH_RECOVERY && !turn.cluster.sync().waits())
+            turn.send(target, new PeerMessage.Status(OwnStatus.status(turn)));
         // A leader whose fence is closed gives its lease up, too, so that the next leader need not wait for its end.
         Consensus.feed(turn, new Input.Transfer(voter.get(), turn.fence.untilMillis() == 0));
     }
