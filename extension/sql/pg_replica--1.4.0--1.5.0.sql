@@ -118,6 +118,9 @@ BEGIN
     LOOP
         IF member.state = 'witness' THEN
             SELECT 'keeps its own settings', 'it is a witness' INTO outcome, cause;
+            IF name IN ('pg_replica.election_timeout', 'pg_replica.http_listen') THEN
+                cause := cause || '; it needs this setting too, so use ALTER SYSTEM there';
+            END IF;
         ELSE
             -- Whatever its state: members() can be a second old.
             SELECT * INTO outcome, cause FROM pg_replica.apply_setting(name, member.node);

@@ -184,9 +184,12 @@ report_replay(PgrReport *to)
 		pgr_check_report(to, "replay", "stopped", false, failure,
 						 "Fix what it names. The server goes on by itself, or when it is restarted.");
 	else
-		pgr_check_judge(to, "replay", well ? "not paused" : "paused", well,
-						"the server cannot follow another primary, and commits may wait for it",
-						"SELECT pg_wal_replay_resume() here.");
+		pgr_check_judge(
+			to, "replay", well ? "not paused" : "paused", well,
+			"the server cannot follow another primary, and commits may wait for it",
+			pgr_config.restored
+				? "Make this data the cluster's with pg_replica.adopt(), or discard it with pg_replica.reinit()."
+				: "SELECT pg_wal_replay_resume() here.");
 }
 
 /* Files that the server has loaded, and that a restart would not find. */

@@ -179,6 +179,15 @@ class AdoptionTest {
     }
 
     @Test
+    void aBackupOfANodeWithPriorityZeroIsAdoptedAfterTheNamedRemedy() {
+        restore();
+        cluster.give("n3", new Event.FailoverConfigured(0, 5000, -1, 0));
+        assertThat(dryRun().text()).contains("raise pg_replica.priority");
+        cluster.give("n3", new Event.FailoverConfigured(100, 5000, -1, 0));
+        assertThat(dryRun().ok()).isTrue();
+    }
+
+    @Test
     void aBackupThatIsTooOldToBePromotedIsRefused() {
         restore();
         assertThat(ask(consent(), 4003).text()).contains("is not adopted: it is more than 4000 timelines old");

@@ -126,4 +126,18 @@ class RedundancyTest {
         assertThat(attention("n2")).containsExactly("no standby can take over; failover is paused", "",
                 "pending restart: shared_buffers");
     }
+
+    @Test
+    void aFailoverSlotThatAHandoverLosesIsNamedBeforeAndInTheLog() {
+        cluster = new SmallCluster(3);
+        cluster.give("n3", new Event.FailoverConfigured(0, 5000, -1, 0));
+        cluster.run(8000);
+        cluster.give("n1", new Event.FailoverSlotsSeen(1));
+        cluster.run(2000);
+        var lacks = "n2 lacks 1 of the primary's 1 failover slots";
+        assertThat(attention("n1")).containsExactly("", lacks, "");
+        cluster.give("n1", Calls.request(1, "failover"));
+        cluster.run(4000);
+        assertThat(cluster.log).filteredOn(line -> line.contains(lacks)).hasSize(1);
+    }
 }

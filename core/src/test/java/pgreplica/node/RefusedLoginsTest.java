@@ -96,6 +96,8 @@ class RefusedLoginsTest {
         losePrimary();
         primaryAfter(8000, "none");
         assertThat(cluster.member("n2").state.leadership().ruleText()).contains("could not follow it");
+        cluster.give("n2", request(1, "failover", "allow_loss"));
+        primaryAfter(3000, "none");
         cluster.member("n3").refusesLogins = false;
         primaryAfter(3000, "n3");
     }
@@ -118,7 +120,8 @@ class RefusedLoginsTest {
         cluster.run(120_000);
         assertThat(Publisher.members(new Turn(cluster.member("n3").state, cluster.now)).rows().get(1))
                 .contains("n1 could not follow it, because it refuses");
-        assertThat(cluster.log).filteredOn(line -> line.contains("trial login")).as("once on each node").hasSize(2);
+        assertThat(cluster.log).filteredOn(line -> line.contains("trial login")).as("once on each node").hasSize(2)
+                .allMatch(line -> line.endsWith("n2 refuses"));
     }
 
     @ParameterizedTest

@@ -71,6 +71,8 @@ class AdoptTest {
             assertThatThrownBy(() -> Session.open(node.application(), Quorums.LIMIT).query("table orders",
                     Quorums.LIMIT)).hasMessageContaining("cannot read here");
             assertThatThrownBy(() -> node.sql("select pg_wal_replay_resume()")).hasMessageContaining("restored data");
+            assertThat(node.sql("select fix from pg_replica.check() where setting = 'replay'").single())
+                    .contains("adopt()", "reinit()");
             assertThatThrownBy(() -> node.sql("select pg_replica.adopt('yes')")).hasMessageContaining("consent");
             killDaemon(node);
             node.start();

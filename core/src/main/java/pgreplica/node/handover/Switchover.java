@@ -218,6 +218,8 @@ public final class Switchover {
             // A shutdown cannot be taken back, so it waits until nothing else keeps the target from leading.
             if (shutsDown && !turn.raft.hasWholeLog(voter.get())) return;
             tellOfHandover(turn, target, whole, !whole && allThereWillBe);
+            SwitchoverTarget.slotsAtStake(turn, target)
+                    .ifPresent(lacks -> turn.log(Action.Level.WARNING, "slots are lost by this handover: " + lacks));
             if (shutsDown) Shutdown.begin(turn, nameOf(turn, target));
             else Consensus.feed(turn, new Input.Transfer(voter.get(), true));
         } else if (turn.observedAnew() || since == 0) {

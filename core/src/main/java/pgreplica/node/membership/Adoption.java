@@ -113,7 +113,9 @@ public final class Adoption {
         }
         if (turn.isMember() && seen.systemIdentifier() != turn.cluster.founding().get().systemIdentifier())
             return Optional.of("it has another system identifier than this cluster");
-        if (turn.settings.priority() == 0) return Optional.of("its priority is 0: it is never primary");
+        if (turn.settings.priority() == 0)
+            return Optional.of("its priority is 0: it is never primary; raise pg_replica.priority there with ALTER "
+                    + "SYSTEM and reload, and switch over afterwards");
         if (seen.flags().fsyncOff()) return Optional.of("fsync is off");
         return seen.flags().ailment().or(() -> Collations.obstacle(turn));
     }

@@ -8,6 +8,8 @@ import pgreplica.base.NodeId;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Reported.Backlog;
@@ -34,6 +36,7 @@ final class Overview {
         boolean isCandidate = status.state() == State.STREAMING && status.priority() > 0;
         if (!reason.isEmpty()) notes.add(reason);
         else if (isCandidate && !obstacle.isEmpty()) notes.add("cannot take over: " + obstacle);
+        if (isCandidate && Primary.servesHere(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(notes::add);
         for (var backlog : turn.reported.backlogs()) {
             if (backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
                 notes.add("replay is paused or blocked");

@@ -92,7 +92,8 @@ public final class OwnServer {
     }
 
     public static void taskDone(Turn turn, Event.Task task, boolean ok, String detail) {
-        if (!ok) turn.log(Action.Level.WARNING, failure(task) + ": " + detail);
+        String who = turn.prepared.login().filter(_ -> task == Event.Task.LOGIN).map(it -> it.node() + " ").orElse("");
+        if (!ok) turn.log(Action.Level.WARNING, failure(task) + ": " + who + detail);
         switch (task) {
             case PROMOTE -> {} // Tried again when it is overdue, so that a lasting failure does not flood the log.
             case RESTART -> {
