@@ -376,11 +376,12 @@ final class Postgres {
     void promote(int timeline) {
         world.failovers.promotes(host, timeline);
         if (phase != Phase.STANDBY || promotion.isUnderWay() || dice.chance(0.02)) {
+            if (phase == Phase.STANDBY && !promotion.isUnderWay()) promotion.refuse(timeline);
             done(dice.between(1, 50), Task.PROMOTE, false);
             return;
         }
         world.invariants.promotes(host, timeline);
-        promotion.begin(dice.between(50, 200), start, () -> beginTimeline(timeline), this::becomePrimary);
+        promotion.begin(timeline, dice.between(50, 200), start, () -> beginTimeline(timeline), this::becomePrimary);
     }
 
     private void beginTimeline(int timeline) {

@@ -26,6 +26,8 @@ final class Promotion {
 
     private boolean underWay;
     private long movedMillis;
+    private int refusedTimeline;
+    private long refusedMillis;
     private long replayMillis;
     private boolean replayMoves;
 
@@ -121,9 +123,16 @@ final class Promotion {
         postgres.later(1, postgres::look);
     }
 
-    void begin(long usualMillis, int start, Runnable writeRecord, Runnable open) {
+    /** The server fails a request at once. The time until it is asked again is time without progress. */
+    void refuse(int timeline) {
+        if (refusedTimeline != timeline) refusedMillis = world.nowMillis;
+        refusedTimeline = timeline;
+    }
+
+    void begin(int timeline, long usualMillis, int start, Runnable writeRecord, Runnable open) {
         underWay = true;
-        movedMillis = world.nowMillis;
+        movedMillis = refusedTimeline == timeline ? refusedMillis : world.nowMillis;
+        refusedTimeline = 0;
         if (replayMoves) replay();
         long millis = dice.chance(world.slowPromotions) ? dice.between(200, SLOW_MILLIS) : usualMillis;
         postgres.after(slow ? SLOW_MILLIS : millis + replayMillis, start, () -> {

@@ -16,7 +16,7 @@ import pgreplica.node.message.SyncWish;
  */
 class KeptSeedsTest {
     @ParameterizedTest
-    @ValueSource(longs = {7000504, 9114114, 9100446, 9106808, 9109564, 7872013662158854L, 1251440911712262L})
+    @ValueSource(longs = {7145, 7000504, 9114114, 9100446, 9106808, 9109564, 7872013662158854L, 1251440911712262L})
     void keepsThePromises(long seed) {
         assertThatNoException().isThrownBy(Story.Kind.STORM.of(seed)::go);
     }
