@@ -11,6 +11,7 @@
 #include "base/compat.h"
 
 #include "miscadmin.h"
+#include "utils/builtins.h"
 
 #include "base/own_session.h"
 #include "install/installation.h"
