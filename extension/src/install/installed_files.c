@@ -317,7 +317,7 @@ pgr_install_access(const PgrInstallation *it)
 		line += strlen(HBA_COMMENT "\n");
 		appendStringInfo(&text,
 						 "The role %s can read all data. This line of %s admits it, whatever later lines say; you may "
-						 "narrow it to the addresses of the servers:\n\n    %.*s\n\n",
+						 "narrow it to the addresses of all servers, this one included:\n\n    %.*s\n\n",
 						 quote_identifier(it->user), HbaFileName, (int) strcspn(line, "\r\n"), line);
 	}
 	if (addresses != NULL && strcmp(addresses, "*") == 0 && strcmp(GetConfigOption(ADDRESSES, false, false), "*") != 0)

@@ -13,6 +13,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
+import pgreplica.clustertests.settings.SharedSettingsTest;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -264,7 +265,7 @@ class QuorumMembersTest {
     @Test
     @Guards({P3, P11})
     @Tag("turn")
-    void aWitnessVotesAndHoldsNoData() {
+    void aWitnessVotesAndHoldsNoData() throws Exception {
         try (var cluster = Quorums.of(3).create()) {
             var witness = cluster.node("n3");
             witness.reconfigure(Map.of("pg_replica.witness", "on"));
@@ -277,6 +278,8 @@ class QuorumMembersTest {
             Await.condition("the quorum is the standby", Quorums.LIMIT, () -> Quorums.named(Quorums.setting(primary))
                     .equals(new java.util.TreeSet<>(List.of(standby.name()))), cluster::describe);
             assertThat(witness.status().isStreamingStandby()).isFalse();
+            assertThat(SharedSettingsTest.set(primary, "pg_replica.election_timeout", "1000"))
+                    .anyMatch(notice -> notice.contains("n3: ") && notice.contains("use ALTER SYSTEM there"));
             var writer = cluster.startWriter().awaitRows(100);
             primary.kill();
             standby.awaitLog("rule 135", 0, Quorums.LIMIT);
