@@ -11,7 +11,8 @@ public final class Secrets {
     private static final String COMMAND_FAILED = "_command failed: ";
     /** The words after which messages quote a name and not a value. */
     private static final List<String> BEFORE_NAMES = List.of("node", "user", "role", "TO", "database", "slot", "file",
-            "directory", "library", "parameter", "host", "name", "at", "on", "in", "lacks", "request", "connection");
+            "directory", "library", "parameter", "host", "name", "at", "on", "in", "lacks", "request", "connection",
+            "increase");
     /** How guillemets, the quotes of some translations, begin: in the core, in UTF-8, and in Latin-1. */
     private static final String GUILLEMETS = "?\u00c2\u00ab\u00bb";
 
