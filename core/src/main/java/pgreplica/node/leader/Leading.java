@@ -98,7 +98,7 @@ public final class Leading {
         if (peer.runsBefore("1.5.0")) return !peer.isWitness();
         return isLastPrimary(turn, leader) && switch (peer.status().map(NodeStatus::phase).orElse(Phase.PRIMARY)) {
             case STARTING, STANDBY -> false;
-            case CRASH_RECOVERY -> turn.cluster.sync().waits();
+            case CRASH_RECOVERY -> turn.cluster.sync().waits() || turn.settings.maxFailoverLagBytes() < 0;
             case PRIMARY, STOPPING, DOWN -> true;
         };
     }
