@@ -86,6 +86,8 @@ final class Host {
     long wishedMillis;
     boolean witness;
     String givenUpSlot = "";
+    /** The release of pg_replica that the next worker reports. An unknown one counts as the newest. */
+    String release = "15.1";
     String collation = "libc 2.36";
     boolean mismatchAllowed;
     /** Chance that the machine was given other libraries while it was off. */
@@ -272,7 +274,7 @@ final class Host {
         knownMode = sync.mode();
         // Wall clocks may show anything: they are for people's eyes only.
         var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, limits.graceMillis(),
-                limits.lagBytes(), limits.waitMillis(), sync, witness, "15.1",
+                limits.lagBytes(), limits.waitMillis(), sync, witness, release,
                 collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
         postgres.observer.recall();
@@ -491,6 +493,7 @@ final class Host {
             case Action.ReadFiles() -> postgres.sync.readers.hangUp();
             case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
             case Action.HoldWrites hold -> planned.hold(hold);
+            case Action.AllowReads reads -> postgres.sync.allowsReads = reads.allowed();
             case Action.TryLogin login -> planned.tryLogin(world.host(login.node()));
             case Action.HurryReplay _ -> load.hurryReplay();
             case Action.GoOnStopping() -> planned.goOnStopping();

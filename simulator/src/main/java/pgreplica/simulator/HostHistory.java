@@ -4,6 +4,7 @@ import static pgreplica.simulator.History.NEVER;
 
 import java.util.Optional;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.SyncWish;
 
 /** What has happened to one machine and its server. Each time is the last moment at which something was so. */
 final class HostHistory {
@@ -72,6 +73,7 @@ final class HostHistory {
     }
 
     boolean isEligible() {
+        if (host.load.refusesLogins && world.sync.mode() == SyncWish.Mode.QUORUM) return false;
         return isHealthy() && host.knownPriority > 0 && world.history.sortsAsTheData(host);
     }
 
@@ -79,7 +81,7 @@ final class HostHistory {
     boolean canFetchFrom(Host source) {
         long lately = RETRIED_WITHIN_TIMEOUTS * world.history.timeoutMillis();
         return host.postgres.wal().branch() == source.postgres.wal().branch() && !world.isRecent(stalledMillis, lately)
-                && !world.isRecent(source.history.primaryMillis, lately)
+                && !world.isRecent(source.history.primaryMillis, lately) && !source.load.refusesLogins
                 && world.network.couldStream(host, source, lately);
     }
 

@@ -143,6 +143,27 @@ final class Incident {
         pass(6000); // The nodes try again every 5 s.
     }
 
+    /** The server reloads a pg_hba.conf without the other nodes. Open streams go on. */
+    void refuseLogins(Host host) {
+        world.say(host, "REFUSES LOGINS");
+        host.load.refusesLogins = true;
+        host.postgres.observer.tellStart();
+        repairs.add(() -> host.load.refusesLogins = false);
+    }
+
+    /** A former primary is back with WAL past the fork when its successor has been lost, too. */
+    void returnPastTheFork() {
+        standbys.forEach(host -> hinder(host, Hindrance.STALLED));
+        pass(100);
+        primary.losePower();
+        relieve();
+        awaitPromotion().ifPresent(successor -> {
+            pass(1500);
+            successor.losePower();
+        });
+        primary.boot();
+    }
+
     void ail() {
         if (dice.chance(0.5)) {
             primary.postgres.failDisk(true);

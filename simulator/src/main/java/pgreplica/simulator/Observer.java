@@ -98,10 +98,15 @@ final class Observer {
         host.give(writes);
     }
 
-    /** A new process of the core has started. */
-    void recall() {
+    /** A host repeats this event whenever its server has read the configuration files. */
+    void tellStart() {
         var start = new ServerStart(host.history.startedMillis + 1, List.of(), "");
         if (host.world.tellsStarts) host.give(new Event.ServerWaits(start, false));
+    }
+
+    /** A new process of the core has started. */
+    void recall() {
+        tellStart();
         if (!host.world.tellsWrites) return;
         lastWrites = Event.WritesSeen.NONE;
         memory.ifPresent(kept -> host.give(new Event.Recalled(kept.followed(), kept.timeline(), kept.commitsEnd())));

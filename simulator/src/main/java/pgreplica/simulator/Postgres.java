@@ -270,12 +270,17 @@ final class Postgres {
 
     /** @param away until the postmaster starts again; a primary's worker has said why it goes */
     void crash(long away) {
+        crash(away, true);
+    }
+
+    /** @param tells false if the process that crashed is the worker itself */
+    void crash(long away, boolean tells) {
         if (phase != Phase.PRIMARY && phase != Phase.STANDBY || host.frozen) return;
         world.say(host, "BACKEND CRASHES");
         host.history.crashed();
         if (phase == Phase.PRIMARY) {
             endIn(Phase.CRASH_RECOVERY);
-            observer.lookNow();
+            if (tells) observer.lookNow();
         }
         stop();
         later(away, () -> start(dice.chance(0.2) ? dice.between(3000, 9000) : dice.between(0, 1000)));

@@ -30,7 +30,7 @@ final class RareIncidents {
         else possible.add(this::campaignWhileAnEntryIsInMemory);
         if (standbys.size() == 1) possible.addAll(List.of(this::resumeAfterABlackout, this::decodeWithoutTheStandby));
         if (standbys.size() > 1 && standbys.stream().anyMatch(host -> host.priority == 0))
-            possible.add(this::returnPastTheFork);
+            possible.add(incident::returnPastTheFork);
         dice.oneOf(possible).run();
         incident.leaveAlone();
         incident.repair();
@@ -86,19 +86,6 @@ final class RareIncidents {
         incident.reboot(standbys);
         incident.relieve();
         incident.resumeAfter(3000);
-    }
-
-    /** A former primary is back with WAL past the fork when only a standby with priority 0 has the new timeline. */
-    private void returnPastTheFork() {
-        standbys.forEach(host -> incident.hinder(host, Hindrance.STALLED));
-        incident.pass(100);
-        primary.losePower();
-        incident.relieve();
-        incident.awaitPromotion().ifPresent(successor -> {
-            incident.pass(1500);
-            successor.losePower();
-        });
-        primary.boot();
     }
 
     private void decodeWithoutTheStandby() {

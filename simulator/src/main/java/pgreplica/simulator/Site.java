@@ -8,7 +8,7 @@ import pgreplica.node.message.SyncWish;
 
 /** A layout that the manual offers, with its settings, and the incidents that it goes through. */
 final class Site implements Story {
-    private static final int INCIDENTS = 7;
+    private static final int INCIDENTS = 8;
 
     private final World world;
     private final Dice dice;
@@ -67,9 +67,12 @@ final class Site implements Story {
             if (only.isPresent() && !only.get().contains(number)) continue;
             world.faults.add(number);
             world.say(null, "FAULT " + number);
-            if (number < INCIDENTS - 1) new Incidents(world, number).happen();
-            else if (number < INCIDENTS) new Incidents(world, number).failPlainly();
-            else new RareIncidents(world, number).happen();
+            switch (number) {
+                case 6 -> new Incidents(world, number).failPlainly();
+                case 7 -> new RareIncidents(world, number).happen();
+                case 8 -> new NodeIncidents(world, number).happen();
+                default -> new Incidents(world, number).happen();
+            }
             recover("after incident " + number);
         }
     }

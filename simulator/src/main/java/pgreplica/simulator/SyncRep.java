@@ -20,6 +20,8 @@ final class SyncRep {
     private long shown;
     private boolean demanded;
     private int changes;
+    /** Ordinary users may read. In a synchronous mode they have to wait for that after each start. */
+    boolean allowsReads;
 
     SyncRep(Postgres postgres, Host host) {
         this.postgres = postgres;
@@ -36,6 +38,7 @@ final class SyncRep {
         confirmed = 0;
         shown = 0;
         demanded = false;
+        allowsReads = false;
         changes++;
     }
 

@@ -1,0 +1,86 @@
+package pgreplica.simulator;
+
+import java.util.ArrayList;
+import java.util.List;
+import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
+import pgreplica.simulator.Incident.Hindrance;
+
+/**
+ * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, release or commits.
+ * The libraries and the release stay as they are afterwards, so this is the last incident of a {@link Site}.
+ */
+final class NodeIncidents {
+    private final World world;
+    private final Incident incident;
+    private final Dice dice;
+    private final Host primary;
+    private final List<Host> standbys;
+
+    NodeIncidents(World world, int number) {
+        this.world = world;
+        incident = new Incident(world, number);
+        dice = incident.dice;
+        primary = incident.primary;
+        standbys = incident.standbys;
+    }
+
+    void happen() {
+        var possible = new ArrayList<Runnable>();
+        if (world.sync.mode() == SyncWish.Mode.QUORUM)
+            possible.add(standbys.size() > 1 ? this::failOverBesideRefusedLogins : this::restartWithUnconfirmedCommits);
+        if (world.sync.mode() == SyncWish.Mode.OFF) {
+            possible.add(this::crashWithClosedPorts);
+            if (standbys.size() > 1) possible.add(this::returnBesideOtherLibraries);
+        }
+        if (possible.isEmpty()) return;
+        dice.oneOf(possible).run();
+        incident.leaveAlone();
+        incident.repair();
+    }
+
+    private void failOverBesideRefusedLogins() {
+        incident.refuseLogins(dice.oneOf(standbys));
+        if (dice.chance(0.5)) incident.idle();
+        incident.pass(dice.between(2000, 4000));
+        primary.losePower();
+    }
+
+    /** Crash recovery makes the commits visible that had waited for the only standby. */
+    private void restartWithUnconfirmedCommits() {
+        var standby = standbys.getFirst();
+        incident.hinder(standby, Hindrance.POWERED_OFF);
+        incident.pass(dice.between(200, 1000));
+        incident.reboot(List.of(primary));
+        if (world.runUntil(10_000,
+                () -> primary.postgres.sync.allowsReads && !primary.postgres.wal().isPrefixOf(standby.postgres.wal())))
+            throw new Promises.Broken("P3: " + primary.id + " shows commits that no standby has");
+    }
+
+    /** The primary reports release 1.1.0, and like that release refuses connections for a moment after a crash. */
+    private void crashWithClosedPorts() {
+        primary.release = "1.1.0";
+        primary.postgres.killWorker();
+        incident.pass(9000); // The restart of the worker is no excuse any more.
+        standbys.forEach(host -> incident.hinder(host, Hindrance.STALLED));
+        incident.pass(300);
+        long closedMillis = dice.between(100, 300);
+        primary.load.listensAgainSoon = true;
+        primary.postgres.crash(closedMillis, dice.chance(0.3));
+        incident.relieve();
+        for (long refused = 20; refused < closedMillis; refused += 20) {
+            incident.pass(20);
+            for (var host : incident.others) host.give(new Event.PeerLost(primary.id, refused));
+        }
+        primary.load.listensAgainSoon = false;
+    }
+
+    private void returnBesideOtherLibraries() {
+        var patched = dice.oneOf(standbys);
+        patched.losePower();
+        patched.upgrade();
+        patched.boot();
+        incident.pass(3000);
+        incident.returnPastTheFork();
+    }
+}
