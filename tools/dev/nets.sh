@@ -375,10 +375,11 @@ tests_that_remain() {
 }
 
 # What -Dtest is for each run of Maven, one a line, if no test is named. $1 is "none" if no test is left out.
+# $2, if not empty, is a class that runs elsewhere.
 runs_of_all_tests() {
     # Beside the servers of three other tests, its compiler gets too little processor time to end within its limit.
     local alone=InstallByHandTest remaining
-    remaining=$(tests_that_remain)
+    remaining=$(tests_that_remain)${2:+,!$2}
     [[ $1 != none || $remaining == *"!$alone"* ]] || echo "$alone"
     echo "$remaining,!$alone"
 }
@@ -398,7 +399,7 @@ need_companions() (
 # left out, and with --turn=N also those whose turn it is not.
 cluster_tests() {
     local version groups='' turn='' excluded=none failed=0 properties=() traces begun reports runs=('') tests
-    local basic='' layout=''
+    local basic='' layout='' without='' name
     for argument in "$@"; do
         case $argument in
             -D*) properties+=("$argument") ;;
@@ -409,13 +410,16 @@ cluster_tests() {
                 properties+=("-Dpgreplica.layout=$layout")
                 ;;
             --short) excluded=long ;;
+            --without=?*) without=${argument#*=} ;;
             --turn=[0-9] | --turn=1[0-7]) excluded=long turn=${argument#*=} ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "cluster-tests does not know \"$argument\"." \
                 "It takes: [--pg VERSION] [--essential] [--basic | --short | --turn=0..17] [-Dtest=NAME]" \
-                "[--layout=three|five|witness|priority-0]" ;;
+                "[--without=CLASS] [--layout=three|five|witness|priority-0]" ;;
         esac
     done
+    [[ -z $without || -z $basic$turn && ${properties[*]} != *-Dtest=* ]] ||
+        die "cluster-tests takes --without only if no other option names the tests"
     version=$(versions_in "$@")
     [ "${version%%[!0-9]*}" = "$version" ] || die "cluster-tests takes one version at a time, not ${version//$'\n'/ }"
     build_for ${version:+"$version"}
@@ -445,15 +449,16 @@ cluster_tests() {
         groups=''
     fi
     [ -z "${PGREPLICA_REPORTS:-}" ] || properties+=("-Dtests.reports=$PGREPLICA_REPORTS")
-    [[ ${properties[*]} == *-Dtest=* ]] || mapfile -t runs < <(runs_of_all_tests "$excluded$groups")
-    # Each version has its own directory: the traces of another one may be written at this moment.
-    traces=$BUILD/traces/${version:-$PGREPLICA_PG}
+    [[ ${properties[*]} == *-Dtest=* ]] || mapfile -t runs < <(runs_of_all_tests "$excluded$groups" "$without")
+    # Each stage or version has its own directory: the traces of another one may be written at this moment.
+    name=$(basename "${PGREPLICA_REPORTS:-${version:-$PGREPLICA_PG}}" .reports)
+    traces=$BUILD/traces/$name
     rm -rf "$traces"
     begun=$(mktemp)
     for tests in "${runs[@]}"; do
         PGREPLICA_PG=${version:-$PGREPLICA_PG} quiet_maven -pl harness,cluster-tests -Dcluster.skip=false \
             -DexcludedGroups="$excluded${layout:+,not-$layout}" ${tests:+"-Dtest=$tests"} \
-            -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version" -DtempDir="surefire-$version"} \
+            -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version" -DtempDir="surefire-$name"} \
             -Dpgreplica.traces="$traces" -Dsurefire.failIfNoSpecifiedTests=false "${properties[@]}" test || failed=1
     done
     # A name that fits no test runs none, and Maven is content with that.

@@ -3,8 +3,10 @@
 
 # The stages, one a line. $@: directories with more tests, each an executable file.
 release_stages() {
+    # RetractRoundsTest takes as long as all other classes together, so it is a stage of its own.
     printf '%s\n' test test-more former-releases \
-        "cluster-tests --pg "{15,17,18} "cluster-tests --pg "{16,19}" --essential" \
+        "cluster-tests --pg "{15,17,18}" "{--without,-Dtest}=RetractRoundsTest \
+        "cluster-tests --pg "{16,19}" --essential" \
         differential "differential --pg 17" clients major-upgrade "major-upgrade 17 18" "image "{compose,kubernetes}
     [ $# = 0 ] || find "$@" -type f -executable -printf 'script %p\n' | LC_ALL=C sort
 }
@@ -40,8 +42,21 @@ run_remaining() {
     release_table "$@"
 }
 
+# Runs those of the stages from $2 on whose command matches the regular expression $1.
+run_matching() {
+    local stages
+    mapfile -t stages < <(printf '%s\n' "${@:2}" | grep -E -- "$1")
+    [ ${#stages[@]} != 0 ] || die "no stage matches \"$1\". The stages are:$(printf '\n    %s' "${@:2}")"
+    run_remaining "${stages[@]}"
+    [ ${#stages[@]} = $(($# - 1)) ] || echo "That is ${#stages[@]} of the $(($# - 1)) stages that a release needs."
+}
+
 release_tests() {
-    local directory stages
+    local directory stages only=''
+    if [[ ${1:-} == --only=* ]]; then
+        only=${1#*=}
+        shift
+    fi
     for directory in "$@"; do
         [[ -d $directory && $directory != *[[:space:]]* ]] ||
             die "release-tests takes directories without a space in their path, and \"$directory\" is none"
@@ -50,5 +65,5 @@ release_tests() {
     LOGS=$BUILD/release-tests/$(git rev-parse --short 'HEAD^{tree}')
     name_former_releases
     mapfile -t stages < <(release_stages "$@")
-    run_remaining "${stages[@]}"
+    run_matching "$only" "${stages[@]}"
 }
