@@ -296,7 +296,7 @@ public final class Cluster implements AutoCloseable {
         Thread.interrupted();
         writers.forEach(Writer::close);
         for (var node : voters) {
-            node.kill();
+            node.close();
             SharedMemory.remove(node.files().sharedMemory());
         }
         keepLogs();

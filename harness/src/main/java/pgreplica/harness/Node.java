@@ -33,6 +33,7 @@ public final class Node {
     private Optional<Path> system = Optional.empty();
     /** The process that was started last; with a launch of its own it may be another than the server. */
     private Optional<Process> started = Optional.empty();
+    private boolean closed;
 
     Node(Blueprint blueprint, NodeSpec spec) {
         this.blueprint = blueprint;
@@ -114,7 +115,8 @@ public final class Node {
     }
 
     /** Starts the server in a session of its own and returns at once. */
-    public Node start() {
+    public synchronized Node start() {
+        if (closed) throw new HarnessException(name() + " belongs to a cluster that is closed");
         if (life() != NodeStatus.Life.DOWN) throw new HarnessException(name() + " still has processes: " + processes());
         var install = system.map(blueprint.install()::in).orElseGet(blueprint::install);
         var server = new ArrayList<>(List.of(install.program("postgres"),
@@ -135,6 +137,12 @@ public final class Node {
             throw new HarnessException("cannot start " + name() + ": " + failure.getMessage(), failure);
         }
         return this;
+    }
+
+    /** Kills the server for good. After a signal this runs in a shutdown hook, while other threads may start nodes. */
+    synchronized void close() {
+        closed = true;
+        kill();
     }
 
     /** A fast shutdown, as an operator asks for it, to its end. */

@@ -41,6 +41,7 @@ class PlainServersTest {
         var home = cluster.blueprint().home();
         cluster.close();
         assertThat(home).doesNotExist();
+        assertThatThrownBy(cluster.node("n1")::start).hasMessageContaining("closed");
         assertThat(cluster.node("n1").processes()).isEmpty();
     }
 
