@@ -67,6 +67,40 @@ class ReplacedHostTest {
     @Test
     @Guards(P11)
     @Tag("turn")
+    void aNewHostVotesInPlaceOfAWitness() {
+        try (var cluster = JoinTest.ordinaryServers(4)) {
+            var founding = cluster.nodes().subList(0, 3);
+            var servers = founding.subList(0, 2);
+            var fresh = cluster.nodes().getLast();
+            cluster.startAll();
+            cluster.awaitWhole();
+            var list = JoinTest.listOf(founding);
+            var join = JoinTest.joinIn(install(founding.getFirst(), "found('" + list + "')"));
+            install(founding.get(1), join + ")");
+            install(founding.get(2), join + ", witness => true)");
+            founding.reversed().forEach(node -> node.restart());
+            awaitStates(cluster, "n1 streaming, n2 streaming, n3 witness");
+            founding.getLast().kill();
+
+            var asThird = JoinTest.listOf(servers) + ", " + fresh.spec().listed().replace("n4=", "n3=");
+            install(fresh, join.replace(list, asThird) + ", witness => true)");
+            fresh.restart();
+            fresh.awaitAccepting(Cluster.WHOLE_LIMIT);
+            var voters = "select count(*) from pg_replica.members() where voter and state in ('witness', 'streaming')";
+            for (var node : List.of(fresh, servers.getFirst(), servers.getLast())) {
+                Await.condition(node + " counts the new witness", Cluster.WHOLE_LIMIT,
+                        () -> node.sql(voters).single().equals("2"), cluster::describe);
+            }
+            var byRole = servers.getFirst().isWritable() ? servers : servers.reversed();
+            byRole.getFirst().kill();
+            Await.condition("the standby is promoted", Cluster.PRIMARY_LIMIT, byRole.getLast()::isWritable,
+                    cluster::describe);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
     @Tag("essential")
     void aNewHostGetsTheSettingsAndRulesOfTheOthers() throws IOException, SqlFailure {
         try (var cluster = JoinTest.ordinaryServers(4)) {

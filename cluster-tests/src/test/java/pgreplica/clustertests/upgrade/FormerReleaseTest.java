@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -102,6 +103,10 @@ public class FormerReleaseTest {
             cluster.awaitWhole().prepareLedger();
             var primary = cluster.awaitPrimary();
             var release = release(primary, primary);
+            var uses = new ArrayList<>(List.of("create view nodes as select node from pg_replica.members()"));
+            boolean sharesSettings = variable.equals("PGREPLICA_FORMER");
+            if (sharesSettings) uses.add("call pg_replica.set('work_mem', '9MB')");
+            for (var sql : uses) primary.sql("postgres", sql, LIMIT);
             var writer = cluster.startWriter().awaitRows(100);
             var first = cluster.others(primary).getFirst();
             var second = cluster.others(primary).getLast();
@@ -119,7 +124,14 @@ public class FormerReleaseTest {
             writer.awaitRows(50).stop();
             assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
             for (var node : cluster.nodes()) assertThat(release(node, node)).isNotEqualTo(release);
-            Recipe.in("upgrades.md", "Downgrade pg_replica").getFirst().followOn(cluster, cluster.awaitPrimary());
+            var last = cluster.awaitPrimary();
+            var shared = "select value from pg_replica.settings";
+            if (sharesSettings) assertThat(last.sql(shared).single()).isEqualTo("9MB");
+            last.sql("drop view nodes");
+            Recipe.in("upgrades.md", "Downgrade pg_replica").getFirst().followOn(cluster, last);
+            for (var sql : uses) last.sql("postgres", sql, LIMIT);
+            assertThat(last.sql("table nodes").values()).hasSize(3);
+            if (sharesSettings) assertThat(last.sql(shared).single()).isEqualTo("9MB");
             assertThat(cluster.awaitPrimary().sql("select extversion from pg_extension where extname = 'pg_replica'")
                     .single()).isEqualTo(release(first, first));
             Checks.allNodesIdentical(cluster);
