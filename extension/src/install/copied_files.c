@@ -247,8 +247,7 @@ differences(const PgrInstallation *it, StringInfo left)
 	return copies;
 }
 
-/* The same for pg_hba.conf.  The rule that join() has just written gives way to the cluster's, which may be narrower.
- */
+/* What to copy of pg_hba.conf.  The cluster's rule for the nodes replaces the one of join(), which may be wider. */
 static List *
 different_rules(const PgrInstallation *it, StringInfo left)
 {
