@@ -24,6 +24,7 @@ PgrConfig pgr_config = {.restore_command = "./fetch.sh %f %p"};
 #define KILLED 99
 #define COLLECTED 98
 #define IN_SPACE "/" TABLESPACE_VERSION_DIRECTORY "/5/1"
+#define OTHER_DATABASE "/" TABLESPACE_VERSION_DIRECTORY "/6"
 #define COPY "/" PGR_CLONE_DIRECTORY ".n1"
 
 /* After this many more changes of files the process ends, as if it was killed; -1: never. */
@@ -246,6 +247,10 @@ begin(PgrWork work, bool wal_elsewhere)
 	make_link("pg_tblspc/3", "dropped");
 	put("pg_tblspc/1" IN_SPACE, "old");
 	put("pg_tblspc/3" IN_SPACE, "old");
+	put("pg_tblspc/3" OTHER_DATABASE "/1", "old");
+	put("pg_tblspc/3" OTHER_DATABASE "/1.1", "old");
+	put("pg_tblspc/3" OTHER_DATABASE "/1_fsm", "old");
+	put("pg_tblspc/3" OTHER_DATABASE "/1_vm", "old");
 	put("../kept/of another server", "own");
 	job.timeline = 1;
 	job.fork = 2 * SEGMENT_SIZE;
@@ -323,6 +328,7 @@ has_ended_well(const char *story)
 	HAS("../kept" IN_SPACE, "new");
 	HAS("../new" IN_SPACE, "new");
 	HAS("../dropped" IN_SPACE, "nothing");
+	CHECK_OR_SAY(!pgr_file_exists("../dropped" OTHER_DATABASE), " after %s", story);
 	HAS("../kept/of another server", "own");
 	CHECK_OR_SAY(!pgr_file_exists("pg_tblspc/3") && !pgr_file_exists("../kept" COPY) && !pgr_file_exists("../new" COPY),
 				 " after %s", story);
