@@ -77,7 +77,8 @@ class SpeedTest {
                         new FailoverBench(fault, theirs, " of the last release")::runOnce);
             }
             isNoWorse("private memory, MiB", 3, 0, idle(ours, Cost::privateMemory), idle(theirs, Cost::privateMemory));
-            isNoWorse("wake-ups a second", 3, 1, idle(ours, Cost::wakes), idle(theirs, Cost::wakes));
+            // Wake-ups come in bursts, so one span of 3 s can have twice as many as the next.
+            isNoWorse("wake-ups a second", 9, 1, idle(ours, Cost::wakes), idle(theirs, Cost::wakes));
             isNoWorse("% of a core", 3, 0.1, idle(ours, Cost::cpu), idle(theirs, Cost::cpu));
         }
     }
