@@ -301,9 +301,10 @@ class FailoverSlotsTest {
     private static void stopSlotSync(Node standby) {
         standby.sql("alter system set sync_replication_slots = off");
         standby.sql("select pg_reload_conf()");
-        Await.condition("the slot sync worker of " + standby + " has ended", Quorums.LIMIT, () -> standby.sql(
-                "select count(*) from pg_stat_activity where backend_type = 'slotsync worker'").single().equals("0"),
-                standby::describe);
+        // PostgreSQL's worker runs on if it reads the new setting in WaitForStandbyConfirmation().
+        Await.condition("the slot sync worker of " + standby + " has ended", Quorums.LIMIT, () -> standby
+                .sql("select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'slotsync worker'")
+                .values().isEmpty(), standby::describe);
     }
 
     private static ClusterBuilder publisher(String syncMode) {
