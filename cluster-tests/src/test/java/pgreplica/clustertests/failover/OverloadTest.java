@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 
 import java.time.Duration;
+import java.util.HashMap;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -39,8 +40,20 @@ class OverloadTest {
             assertThat(cluster.nodes()).allMatch(node -> node.log().contains("stalled for lack of CPU time"));
             Await.condition("check() names the throttling", Cluster.WHOLE_LIMIT,
                     () -> cluster.nodes().stream().anyMatch(OverloadTest::complains), cluster::describe);
-            assertThat(load.killPrimary()).isLessThan((double) Cluster.PRIMARY_LIMIT.toMillis());
+            expectStreamingAndFailover(load, cluster);
         }
+    }
+
+    /** A stall can cause an election, after which the standbys are outdated until they have logged in and caught up. */
+    private static void expectStreamingAndFailover(FollowingLoad load, Cluster cluster) {
+        var commitsAtStart = new HashMap<Long, Integer>();
+        Await.condition("a WAL sender has streamed during 50 commits", Cluster.WHOLE_LIMIT, () -> {
+            var primary = load.lastPromoted();
+            int commits = load.commits();
+            return primary.processesTitled("walsender").stream().filter(primary.processesTitled("streaming")::contains)
+                    .anyMatch(sender -> commits - commitsAtStart.computeIfAbsent(sender, _ -> commits) >= 50);
+        }, cluster::describe);
+        assertThat(load.killPrimary()).isLessThan((double) Cluster.PRIMARY_LIMIT.toMillis());
     }
 
     @Test
