@@ -29,6 +29,7 @@
 #include "receiver/failover_slots.h"
 #include "receiver/first_segment.h"
 #include "receiver/gate.h"
+#include "receiver/incomplete_record.h"
 #include "receiver/recovery_target.h"
 #include "receiver/replay.h"
 #include "receiver/stuck_replay.h"
@@ -156,6 +157,7 @@ _PG_init(void)
 	pgr_gate_init();
 	pgr_wal_receiver_wrap();
 	pgr_first_segment_init();
+	pgr_incomplete_record_init();
 	pgr_replay_init();
 	pgr_stuck_replay_init();
 	pgr_former_limits_init();

@@ -13,17 +13,17 @@ differential() {
     for argument in "$@"; do
         case $argument in
             server | suites | pg_ctl | promotion | commands | tools | pgbackrest | debian | extensions | slots | \
-                standbys | cassert)
+                standbys | failover | cassert)
                 parts+=("$argument")
                 ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "differential does not know \"$argument\". It takes: [--pg VERSIONS]" \
                 "[server|suites|pg_ctl|promotion|commands|tools|pgbackrest|debian|extensions|slots|" \
-                "standbys|cassert...]" ;;
+                "standbys|failover|cassert...]" ;;
         esac
     done
     [ ${#parts[@]} != 0 ] ||
-        parts=(server pg_ctl promotion standbys commands tools pgbackrest debian extensions slots suites)
+        parts=(server pg_ctl promotion standbys failover commands tools pgbackrest debian extensions slots suites)
     versions=$(versions_in "$@")
     for version in ${versions:-$OWN}; do
         for part in "${parts[@]}"; do
@@ -41,6 +41,7 @@ differential_part() {
         pg_ctl) test=DifferentialStops#pgCtlDoesWhatThePageSays ;;
         promotion) test=DifferentialStops#aSlowPromotionDoesWhatThePageSays ;;
         standbys) test=DifferentialStandbys ;;
+        failover) test=DifferentialFailover ;;
         commands) test=DifferentialCommands ;;
         slots)
             test=DifferentialSlots

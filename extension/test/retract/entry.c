@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 
 #include "base/files.h"
+#include "receiver/incomplete_record.h"
 #include "rejoin/retract.h"
 #include "settings/settings.h"
 #include "state/machine_crash.h"
@@ -139,6 +140,9 @@ _PG_init(void)
 		return;
 	pgr_settings_define();
 	lost_records_init();
+	/* As on a node: an incomplete record after the fork is not cut, but given up when streaming starts. */
+	load_file("libpqwalreceiver", false);
+	pgr_incomplete_record_init();
 	if (IsUnderPostmaster || !IsPostmasterEnvironment)
 		return;
 	order = pgr_file_read(ORDER, 256, &length);

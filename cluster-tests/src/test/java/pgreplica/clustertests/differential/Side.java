@@ -188,6 +188,19 @@ public final class Side implements AutoCloseable {
         (plain ? next : former).sql(plain ? "select pg_promote(false)" : "select pg_replica.failover()");
     }
 
+    /** A standby takes over from the dead primary, and the other one is told to follow it. Returns the new primary. */
+    Node replace(Node dead) {
+        if (plain) {
+            var next = cluster.others(dead).getFirst();
+            var other = cluster.others(dead).getLast();
+            next.sql("postgres", "select pg_promote()", LIMIT);
+            PlainReplication.follow(next, other);
+            other.signalPostmaster("HUP");
+            other.awaitLog("new target timeline", 0, LIMIT);
+        }
+        return cluster.awaitPrimaryOtherThan(dead);
+    }
+
     /** Another server becomes the primary, and the former one its standby. */
     public void switchOver() {
         var former = primary();

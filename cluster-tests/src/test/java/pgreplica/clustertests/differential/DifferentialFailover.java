@@ -1,0 +1,28 @@
+package pgreplica.clustertests.differential;
+
+import java.time.Duration;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.IncompleteRecord;
+import pgreplica.harness.Await;
+
+/** The part "failover" of ./dev differential: the primary crashes at the end of a segment, within a record. */
+@Tag("cluster")
+@Timeout(300)
+class DifferentialFailover {
+    @Test
+    void standbysFollowAsThePageSays() throws Exception {
+        Comparison.of("failover", builder -> builder.defaultSegments().set("autovacuum", "off"), side -> {
+            var former = side.primary();
+            var standbys = side.cluster().others(former);
+            IncompleteRecord.killWithin(former, standbys);
+            side.replace(former).sql("create table later ()");
+            boolean follows = Await.comesTrue(Duration.ofSeconds(15), () -> standbys.stream()
+                    .allMatch(node -> node.sql("select to_regclass('later') is not null").single().equals("t")));
+            side.note("a standby with an incomplete record at the end of a segment", follows ? "follows" : "waits");
+        }).isAsThePageSays();
+    }
+}
