@@ -11,17 +11,42 @@ attempt() {
     echo "$(now_ms) ${said//$'\n'/ }" >>"$1.log"
 }
 
-# Makes such attempts with $4 seconds between them. With "overlapping" as $5, one that hangs does not delay the next.
+# Makes such attempts with $4 seconds between them.
 declare -gA clients
 start_client() {
     : >"$1.log"
     while true; do
         attempt "$@" &
-        [[ ${5:-} = overlapping && $(jobs -r | wc -l) -lt 40 ]] || wait
+        wait
         sleep "$4"
     done &
     clients[$1]=$!
 }
+
+# Like start_client, for measurements: inserts a row on the host $2 in one new session after the other. Starting psql
+# that often keeps two cores busy, and delays what is measured. A connection to a service without endpoints can hang
+# until TCP tries again, so it counts as failed after 10 ms.
+start_probe() {
+    : >"$1.log"
+    # shellcheck disable=SC2016 # Perl's variables.
+    perl -MIO::Socket::INET -MTime::HiRes=time,sleep -e '
+        my $address = inet_ntoa(inet_aton($ARGV[0]) // die "$ARGV[0] has no address");
+        sub with_length { pack("N", 4 + length $_[0]) . $_[0] }
+        my $session = with_length("\0\3\0\0user\0postgres\0\0") . "Q" . with_length("insert into t values (0)\0");
+        my $ready = "Z" . with_length("I");
+        ($|, $SIG{PIPE}) = (1, "IGNORE");
+        while (1) {
+            my $answer = "";
+            if (my $server = IO::Socket::INET->new(PeerAddr => "$address:5432", Timeout => 0.01)) {
+                syswrite $server, $session;
+                1 while $answer !~ /$ready.*$ready/s && sysread $server, $answer, 4096, length $answer;
+            }
+            printf "%d %s\n", 1000 * time, $answer =~ /INSERT 0 1\0$ready/ ? "ok" : "failed";
+            sleep($answer ? 0.04 : 0.005);
+        }' "$2" >>"$1.log" &
+    clients[$1]=$!
+}
+
 stop_client() { kill "${clients[$1]}" && { wait "${clients[$1]}" || true; }; }
 # Whether the last $2 attempts of the client $1 have succeeded, after the time $3.
 succeeds() { [ "$(tail -n "$2" "$1.log" | awk -v since="$3" '$1 > since && $2 == "ok"' | wc -l)" = "$2" ]; }
@@ -106,15 +131,14 @@ survives_the_api_server() {
 
 follows_a_switchover() {
     local target delays=() client median
-    # Without a password an attempt takes a few milliseconds.
+    # The probes send no password.
     install_pg --set 'pgHba={host all all all trust}'
     await_rollout
     for _ in 1 2 3 4 5; do
         target=$(others_than "$primary" "${PODS[@]}" | sed -n 1p)
-        # A connection to a service without endpoints can hang until TCP tries again, a second later.
-        start_client service host=pg-write "insert into t values (0)" 0.04 overlapping
+        start_probe service pg-write
         await "writes before the switchover" succeeds service 30 0
-        start_client direct "host=$target" "insert into t values (0)" 0.04
+        start_probe direct "$target"
         switch_to "$target"
         for client in direct service; do
             await "the $client client writes" succeeds "$client" 15 "$(now_ms)"
