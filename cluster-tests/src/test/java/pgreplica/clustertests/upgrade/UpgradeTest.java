@@ -96,14 +96,19 @@ class UpgradeTest {
 
     /** Waits until the other nodes can hear which extensions this node has. */
     private static void awaitFacts(Node node, String password) {
+        // A node that has looked for extensions before CREATE EXTENSION looks again after a minute, or a reload.
+        if (!tellsOfExtension(node, password)) node.sql("select pg_reload_conf()");
+        Await.condition(node + " tells of its extensions", LIMIT, () -> tellsOfExtension(node, password),
+                node::describe);
+    }
+
+    private static boolean tellsOfExtension(Node node, String password) {
         var peer = new Target(node.spec().host(), node.spec().port(), "postgres", Blueprint.REPLICATION, password);
-        Await.condition(node + " tells of its extensions", LIMIT, () -> {
-            try (var session = Session.open(peer, LIMIT)) {
-                return session.query("show pg_replica.facts", LIMIT).single().contains("extension pg_replica\t");
-            } catch (IOException | SqlFailure failure) {
-                throw new AssertionError(failure);
-            }
-        }, node::describe);
+        try (var session = Session.open(peer, LIMIT)) {
+            return session.query("show pg_replica.facts", LIMIT).single().contains("extension pg_replica\t");
+        } catch (IOException | SqlFailure failure) {
+            throw new AssertionError(failure);
+        }
     }
 
     private static String release(Path build) throws IOException {
