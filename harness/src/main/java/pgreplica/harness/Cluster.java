@@ -304,7 +304,8 @@ public final class Cluster implements AutoCloseable {
         disks.values().forEach(LoopDisk::close);
         blueprint.network().remove();
         Ports.release(blueprint.home());
-        Trees.delete(blueprint.home());
+        // An archive_command that began while its server was killed may still add a file.
+        Trees.deleteWhileWritten(blueprint.home());
         OWNED.remove(this);
     }
 

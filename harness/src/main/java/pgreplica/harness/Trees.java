@@ -1,11 +1,13 @@
 package pgreplica.harness;
 
 import java.io.IOException;
+import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.time.Duration;
 
 /** Removing directories. Symbolic links are removed, not followed. */
 public final class Trees {
@@ -36,6 +38,19 @@ public final class Trees {
         } catch (IOException failure) {
             throw new HarnessException("cannot remove " + root + ": " + failure.getMessage(), failure);
         }
+    }
+
+    /** Tries again for as long as new files appear, up to ten seconds. */
+    static void deleteWhileWritten(Path root) {
+        Await.condition(root + " is removed", Duration.ofSeconds(10), () -> {
+            try {
+                delete(root);
+                return true;
+            } catch (HarnessException failure) {
+                if (failure.getCause() instanceof DirectoryNotEmptyException) return false;
+                throw failure;
+            }
+        }, () -> "a process keeps adding files there");
     }
 
     static void empty(Path directory) {
