@@ -144,7 +144,7 @@ follows_a_switchover() {
             await "the $client client writes" succeeds "$client" 15 "$(now_ms)"
             stop_client "$client"
         done
-        delays+=($(($(back_at service) - $(back_at direct))))
+        delays+=($(($(back_at service) - $(awk '$2 == "ok" { print $1; exit }' direct.log))))
         await_cluster
     done
     median=$(printf '%s\n' "${delays[@]}" | sort -n | sed -n 3p)
