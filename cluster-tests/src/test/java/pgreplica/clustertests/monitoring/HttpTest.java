@@ -114,7 +114,7 @@ class HttpTest {
     @Test
     @Tag("long")
     @Guards(P11)
-    void readersStayThroughAFailoverAndWithoutAPrimary() throws IOException {
+    void readersStayThroughAFailoverAndWithoutAPrimary(@TempDir Path pod, @TempDir Path newPod) throws IOException {
         var former = cluster.awaitPrimary();
         var reader = cluster.others(former).getFirst();
         var next = cluster.others(former).getLast();
@@ -126,15 +126,17 @@ class HttpTest {
         former.start();
         cluster.awaitWhole();
 
+        Await.condition(reader + " is ready", LIMIT, () -> isReadyAsAPod(reader, pod), cluster::describe);
         next.sql("select pg_replica.pause()");
         next.stop();
         expectReadersUntil(reader, () -> reader.sql("select max(last_heard_ms) > 8000 from pg_replica.members()")
                 .single().equals("t"));
         assertThat(status(reader, "/readiness")).isEqualTo(503);
-        assertThat(isReadyAsAPod(reader)).isTrue();
+        assertThat(isReadyAsAPod(reader, pod)).isTrue();
+        assertThat(isReadyAsAPod(reader, newPod)).as("a pod that has not streamed yet").isFalse();
         former.kill();
         expect(reader, 503, "/replica", "/read-only");
-        assertThat(isReadyAsAPod(reader)).isFalse();
+        assertThat(isReadyAsAPod(reader, pod)).isFalse();
 
         former.start();
         next.start();
@@ -152,16 +154,20 @@ class HttpTest {
         assertThat(answers).containsExactly(200);
     }
 
-    /** Runs the readiness probe of the chart against this node's port. */
-    private boolean isReadyAsAPod(Node node) throws IOException {
-        var probe = Files.readString(Path.of("../packaging/kubernetes/ready"));
-        return Exec.attempt(List.of("bash", "-c", probe.replace("/8008", "/" + port(node)))).ok();
+    /** Runs the readiness probe of the chart against this node's port, with {@code tmp} as the pod's /tmp. */
+    private boolean isReadyAsAPod(Node node, Path tmp) {
+        try {
+            var probe = Files.readString(Path.of("../packaging/kubernetes/ready")).replace("/8008", "/" + port(node));
+            return Exec.attempt(List.of("bash", "-c", probe.replace("/tmp/", tmp + "/"))).ok();
+        } catch (IOException failure) {
+            throw new AssertionError(failure);
+        }
     }
 
     @Test
     @Tag("turn")
     @Guards(P11)
-    void aSettingTakesAStandbyOutOfTheReadPools() throws IOException {
+    void aSettingTakesAStandbyOutOfTheReadPools(@TempDir Path pod) throws IOException {
         var primary = cluster.awaitPrimary();
         var standby = cluster.others(primary).getFirst();
         var calls = Recipe.blocksIn("monitoring.md", "Take a standby out of the read pool");
@@ -170,7 +176,7 @@ class HttpTest {
         expect(standby, 503, "/replica", "/read-only", "/sync");
         expect(standby, 200, "/readiness", "/health");
         expect(cluster.others(primary).getLast(), 200, "/replica");
-        assertThat(isReadyAsAPod(standby)).isTrue();
+        assertThat(isReadyAsAPod(standby, pod)).isTrue();
         primary.sql(calls.getLast().getFirst().replace("db2", standby.name()));
         expect(standby, 200, "/replica", "/read-only");
     }
