@@ -83,6 +83,12 @@ class LeftoversTest {
         try (var cluster = Cluster.of(3).set("wal_level", "logical").set("hot_standby_feedback", "on")
                 .set("wal_receiver_status_interval", "1s").start()) {
             var former = cluster.awaitWhole().awaitPrimary();
+            // A new slot begins at the standbys' xmin. If that is before CREATE EXTENSION, the next primary may prune
+            // catalog rows that the slot needs, and PostgreSQL 16 and later invalidate it.
+            var isPast = "select count(*) = %d from pg_replication_slots where xmin::text::bigint > %s"
+                    .formatted(cluster.others(former).size(), former.sql("select txid_current()").single());
+            Await.condition("the standbys' feedback is recent", LIMIT, () -> "t".equals(former.sql(isPast).single()),
+                    cluster::describe);
             former.sql("select pg_create_logical_replication_slot('orders', 'test_decoding')");
             former.sql("select pg_replica.failover()");
             var next = cluster.awaitPrimaryOtherThan(former);
