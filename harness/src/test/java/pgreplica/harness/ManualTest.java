@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -215,11 +216,15 @@ class ManualTest {
 
     /** Below a folder of the work tree, but for what is built. */
     private static List<Path> files(String folder, String ending) throws IOException {
-        try (var all = Files.walk(ROOT.resolve(folder))) {
-            return all.filter(file -> file.toString().endsWith(ending))
-                    .filter(file -> !ROOT.relativize(file).toString()
-                            .matches("(.*/)?(target|build|node_modules|\\.git)/.*"))
-                    .collect(Collectors.toCollection(ArrayList::new));
+        var found = new ArrayList<Path>();
+        try (var entries = Files.newDirectoryStream(ROOT.resolve(folder))) {
+            for (var entry : entries) {
+                // These are not entered: files vanish there while other stages run.
+                if (entry.getFileName().toString().matches("target|build|node_modules|\\.git")) continue;
+                if (Files.isDirectory(entry, LinkOption.NOFOLLOW_LINKS)) found.addAll(files(entry.toString(), ending));
+                else if (entry.toString().endsWith(ending)) found.add(entry);
+            }
         }
+        return found;
     }
 }
