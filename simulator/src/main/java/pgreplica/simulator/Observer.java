@@ -22,7 +22,7 @@ final class Observer {
     private SyncReading lastRead = SyncReading.NONE;
     private int lastReadIn;
     private boolean due;
-    private boolean sawPrimary;
+    private Observation lastTold = Observation.NOTHING;
     private int lookedIn;
     private long commitsToldMillis;
     /** The end of the frequent looks that the core asked for, by true time. */
@@ -79,10 +79,22 @@ final class Observer {
         var seen = server.get();
         if (read.isEmpty() && seen.equals(lastSeen)) return;
         lastSeen = seen;
-        sawPrimary = seen.isPrimary();
+        lastTold = seen;
         lookedIn = host.life;
         lastRead = read.orElse(lastRead);
         host.give(new Event.Observed(seen, read));
+    }
+
+    /** As pgr_loop_say_crashed(), which reads no shared memory: the last observation again, with another phase. */
+    void sayCrashed() {
+        if (!host.isRunning() || host.isStuck() || !hasLooked() || !lastSawPrimary()) return;
+        var last = lastTold;
+        lastTold = new Observation(Observation.Phase.CRASH_RECOVERY, last.systemIdentifier(), last.timeline(),
+                last.replayed(), last.flushed(), last.endOfWalProven(), last.streaming(), last.upstream(),
+                last.parentTimeline(), last.fork(), last.checkpointOnTimeline(), last.pristine(), last.flags(),
+                last.identity(), last.slots(), last.receivers(), last.oldest(), last.failure());
+        lastSeen = lastTold;
+        host.give(new Event.Observed(lastTold, Optional.empty()));
     }
 
     /** As node/loop_writes.c. */
@@ -118,7 +130,7 @@ final class Observer {
     }
 
     boolean lastSawPrimary() {
-        return sawPrimary;
+        return lastTold.isPrimary();
     }
 
     /** A client has committed. */
@@ -133,7 +145,7 @@ final class Observer {
     /** The present observation, for an event that carries one. */
     Observation seenNow() {
         lastSeen = server.get();
-        sawPrimary = lastSeen.isPrimary();
+        lastTold = lastSeen;
         lookedIn = host.life;
         return lastSeen;
     }

@@ -280,7 +280,7 @@ final class Postgres {
         host.history.crashed();
         if (phase == Phase.PRIMARY) {
             endIn(Phase.CRASH_RECOVERY);
-            if (tells) observer.lookNow();
+            if (tells) observer.sayCrashed();
         }
         stop();
         later(away, () -> start(dice.chance(0.2) ? dice.between(3000, 9000) : dice.between(0, 1000)));

@@ -22,7 +22,7 @@ class KeptSeedsTest {
     }
 
     @ParameterizedTest
-    @ValueSource(longs = {3021, 3029, 6013, 6131, 6141, 6439})
+    @ValueSource(longs = {3021, 3029, 6013, 6131, 6141, 6439, 8139780814536710L, 2551628745932801L})
     void aSiteKeepsThePromises(long seed) {
         assertThatNoException().isThrownBy(Story.Kind.SITE.of(seed)::go);
     }
@@ -79,6 +79,22 @@ class KeptSeedsTest {
         new Stalls(it.world, new Dice(1, "stalls"), it.primary).strike(Stalls.KINDS - 1);
         assertThat(it.world.nowMillis - it.world.history.servedMillis).isGreaterThan(20_000);
         assertThat(it.world.history.excused).containsKey(Excuse.OVERLOAD);
+    }
+
+    /** Seeds 8139780814536710 and 2551628745932801. NeedlessWaitTest plays this on real servers. */
+    @Test
+    void aCrashDoesNotOutdateStandbysThatHaveAllCommits() {
+        var it = new Played();
+        it.primary.load.isIdle = true;
+        it.pass(1000);
+        it.cutStreamsFor(10_000);
+        assertThat(it.standbys).allMatch(host -> host.postgres.wal().end() < it.primary.postgres.wal().end());
+        it.primary.postgres.crash(2500);
+        it.pass(100);
+        it.primary.losePower();
+        it.pass(15_000);
+        assertThat(it.trace).contains("rule 80");
+        assertThat(it.standbys).anyMatch(host -> host.postgres.isOpen());
     }
 
     /** Seed 1251440911712262: a primary that has noted its last commit loses its state directory. */

@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executors;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -57,6 +58,30 @@ class NeedlessWaitTest {
     @Tag("turn")
     @Guards(P11)
     void aStandbyThatHasMissedOnlyACheckpointTakesOver() {
+        missACheckpointAndTakeOver(Node::kill);
+    }
+
+    @Test
+    @Tag("turn")
+    @Guards(P11)
+    void aCrashOfThePrimaryDoesNotOutdateAStandbyThatHasAllCommits() {
+        missACheckpointAndTakeOver(primary -> {
+            long mark = primary.logMark();
+            // The postmaster restarts the server only when all its children have ended.
+            primary.freezeTitled("background writer");
+            ProcessTable.signal("KILL", primary.processesTitled("checkpointer"));
+            primary.awaitLog("rule 80", mark, LIMIT).kill();
+        });
+    }
+
+    @Test
+    @Tag("turn")
+    @Guards(P11)
+    void anImmediateStopDoesNotOutdateAStandbyThatHasAllCommits() {
+        missACheckpointAndTakeOver(Node::stopImmediately);
+    }
+
+    private static void missACheckpointAndTakeOver(Consumer<Node> losePrimary) {
         try (var cluster = Cluster.of(3).set("autovacuum", "off").create()) {
             var standby = cluster.node("n2");
             cluster.node("n3").reconfigure(Map.of("pg_replica.witness", "on"));
@@ -69,7 +94,7 @@ class NeedlessWaitTest {
             standby.stop();
             primary.sql("checkpoint");
             awaitMember(primary, standby, "last_heard_ms > 7000");
-            primary.kill();
+            losePrimary.accept(primary);
             standby.start();
 
             assertThat(cluster.awaitPrimaryOtherThan(primary).sql("table orders").single()).isEqualTo("1");
