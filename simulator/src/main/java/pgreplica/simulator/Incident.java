@@ -119,15 +119,20 @@ final class Incident {
 
     /** In a sound cluster {@code restart()} restarts every server, and one at a time. */
     void restartAll() {
-        if (!hasSuccessor()) return;
+        if (!hasSuccessor() || restartsAll()) return;
+        // The restart() of the incident before goes on after its caller's server has restarted.
+        if (world.answers.last.contains("being restarted already") && restartsAll()) return;
+        throw new Promises.Broken("P11: restart() has left a server out: " + world.answers.last);
+    }
+
+    private boolean restartsAll() {
         long began = world.nowMillis;
         ask(dice.oneOf(world.hosts), "restart", "all");
-        boolean done = world.runUntil(Run.RECOVERY_MILLIS, () -> {
+        return world.runUntil(Run.RECOVERY_MILLIS, () -> {
             var down = world.hosts.stream().filter(host -> host.postgres.isGone()).map(host -> host.id).toList();
             if (down.size() > 1) throw new Promises.Broken("P11: " + down + " restart at the same time");
             return world.hosts.stream().allMatch(host -> host.history.startedMillis > began);
         });
-        if (!done) throw new Promises.Broken("P11: restart() has left a server out: " + world.answers.last);
     }
 
     /** A switchover must not go to a standby that nobody could follow. */

@@ -5,6 +5,7 @@ import java.util.Arrays;
 import java.util.List;
 import pgreplica.base.NodeId;
 import pgreplica.codec.HostEvent;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Event;
 
 /** Simulates the network: connections that come and go, messages that are late, overtaken or lost. */
@@ -152,9 +153,9 @@ final class Network {
         long delay = slow && dice.chance(0.3) ? dice.between(10, 700) : dice.between(0, 3);
         // Messages overtake each other here, unlike in TCP. The news of a crash does not: no later one corrects it.
         var arrivals = arrivalMillis[from.index];
-        if (from.history.crashedMillis == world.nowMillis)
-            delay = Math.max(delay, arrivals[target.index] - world.nowMillis);
-        else if (!slow) arrivals[target.index] = Math.max(arrivals[target.index], world.nowMillis + delay);
+        boolean crashed = from.postgres.phase() == Phase.CRASH_RECOVERY;
+        if (crashed) delay = Math.max(delay, arrivals[target.index] - world.nowMillis);
+        if (crashed || !slow) arrivals[target.index] = Math.max(arrivals[target.index], world.nowMillis + delay);
         int life = target.life;
         world.in(delay, () -> {
             if (cut[from.index][target.index] || target.life != life) return;
