@@ -265,6 +265,28 @@ class LeaderRulesTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isPresent().isNotEqualTo(Optional.of(N1));
     }
 
+    /** B10: a leader that loses its majority before it is promoted is appointed again, although nothing has crashed. */
+    @Test
+    void repeatedAppointmentsDoNotCostTheGrace() {
+        var cluster = founded(3);
+        var next = cluster.member("n3");
+        Elections.letWin(cluster, "n3");
+        var elects = cluster.loses;
+        cluster.loses = elects.or((from, sent) -> sent.to().equals(N3) && next.state.leadership().appointing()
+                && sent.envelope().message() instanceof PeerMessage.Raft(Message.AppendReply _));
+        cluster.kill("n1");
+        cluster.run(12_000);
+        cluster.loses = elects;
+        cluster.run(4000);
+        assertThat(cluster.open()).contains(N3);
+        assertThat(next.state.cluster().appointments()).filteredOn(one -> one.node().equals(N3))
+                .hasSizeGreaterThan(2);
+
+        cluster.crashInPlace("n3");
+        cluster.run(4000);
+        assertThat(cluster.open()).as("it has five seconds").isEmpty();
+    }
+
     /** B13. */
     @Test
     void nodesWithDifferentListsFoundNothing() {

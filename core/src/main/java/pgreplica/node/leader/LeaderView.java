@@ -432,6 +432,8 @@ public final class LeaderView implements View {
         var last = appointments.get(appointments.size() - 1);
         var former = appointments.get(appointments.size() - 2);
         var first = appointments.get(appointments.size() - 3);
+        // An appointment without a fork took no writes. It may have been repeated only because of another election.
+        if (last.fork().isPresent() && (former.fork().isEmpty() || first.fork().isEmpty())) return false;
         // The time between two appointments includes a recovery, which may have taken the whole grace.
         return last.node().equals(former.node()) && last.node().equals(first.node())
                 && last.atMillis() - former.atMillis() < CRASHES_APART_MILLIS + turn.settings.crashRestartGraceMillis()
