@@ -176,6 +176,39 @@ class WalFetchTest {
         takesOverWithAllCommits("n2");
     }
 
+    @Test
+    void aFetchGoesOnWhenTheReplacedPrimaryIsHealthyAgain() {
+        start(3, Mode.OFF, "n2");
+        cluster.member("n2").stalled = true;
+        committed = new Lsn(cluster.member("n1").end.value() + 1000);
+        cluster.member("n1").end = committed;
+        cluster.member("n1").flags = new Flags(false, false, false, false, true, false);
+        awaitLog("fetching WAL");
+        cluster.member("n1").flags = Flags.NONE;
+        cluster.run(1000);
+        cluster.member("n2").stalled = false;
+        takesOverWithAllCommits("n2");
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {0, 4000, 7000})
+    void theWalIsFetchedWhenThePromotionOfANodeThatHasItHangs(long stallMillis) {
+        start(5, Mode.OFF, "n5");
+        cluster.member("n5").ignores = action -> action instanceof Action.Promote;
+        losePrimary(500, "n2", "n4");
+        cluster.member("n2").stalled = true;
+        awaitLog("rule 50");
+        cluster.run(stallMillis);
+        cluster.member("n2").stalled = false;
+        if (stallMillis < 5000) takesOverWithAllCommits("n2");
+        else primaryAfter(0, "n2");
+    }
+
+    private void awaitLog(String words) {
+        for (int i = 0; i < 400 && cluster.log.stream().noneMatch(line -> line.contains(words)); i++) cluster.run(100);
+        assertThat(cluster.log).anyMatch(line -> line.contains(words));
+    }
+
     private void stallTheFetch(Mode mode) {
         start(3, mode, "n2");
         losePrimary(500, "n2");

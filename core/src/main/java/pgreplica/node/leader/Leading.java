@@ -115,8 +115,11 @@ public final class Leading {
         long vacancy = turn.cluster.latest().map(Appointment::index).orElse(0L);
         // A target that did not take over may have been cut off; without another choice it must be asked again.
         boolean longAgo = turn.now - turn.vacancy.triedAtMillis() > turn.settings.electionTimeoutMillis() * 5L;
+        // A fetch of WAL, even one that is given up, must not end with a handover to the node whose promotion hangs.
+        boolean fetches = turn.leadership.hasBegunFetch()
+                && turn.now - turn.leadership.fetch().movedMillis() <= 2 * turn.settings.syncPatienceMillis();
         if (turn.vacancy.index() != vacancy) turn.vacancy = Vacancy.of(vacancy);
-        else if (longAgo) turn.vacancy = turn.vacancy.withTried(FrozenSet.empty(), 0);
+        else if (longAgo && !fetches) turn.vacancy = turn.vacancy.withTried(FrozenSet.empty(), 0);
     }
 
     /** Every decision is logged once, with its rule in plain words. */

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.Ancestry;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
@@ -16,6 +17,7 @@ import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
@@ -36,7 +38,7 @@ record WalSource(NodeId node, WalReport report) {
             if (isBarredStandby(turn, node)) {
                 if (best.isEmpty() || report.compareProgress(best.get().report) > 0)
                     best = Optional.of(new WalSource(node, report));
-            } else if (!Reports.isOutside(turn, node, report)) {
+            } else if (!Reports.isOutside(turn, node, report) && !hasGivenWay(turn, node, report)) {
                 candidates.add(report);
             }
         }
@@ -45,6 +47,13 @@ record WalSource(NodeId node, WalReport report) {
             if (report.compareProgress(best.get().report) >= 0) return Optional.empty();
         }
         return best;
+    }
+
+    /** Leadership does not return to a node that left it because of ill health, or because its promotion hangs. */
+    private static boolean hasGivenWay(Turn turn, NodeId node, WalReport report) {
+        if (turn.vacancy.tried().contains(node) && Primary.isPromotedInVain(turn, node)) return true;
+        return report.primary() && turn.leadership.lossAccepted() && !node.equals(turn.self())
+                && Predecessor.whyItLeft(turn) == ChangeCause.ILL_HEALTH;
     }
 
     /** A server that is being promoted is left out: it could begin a new timeline at any moment. */
