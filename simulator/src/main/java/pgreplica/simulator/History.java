@@ -182,6 +182,12 @@ final class History {
         else incompleteMillis = world.nowMillis;
     }
 
+    /** Whether a recent {@code restart()} has yet to restart a server. */
+    boolean restartGoesOn() {
+        return world.isRecent(restartMillis, Run.RECOVERY_MILLIS)
+                && world.hosts.stream().anyMatch(host -> host.history.startedMillis <= restartMillis);
+    }
+
     /** {@code restart()} goes on when its caller's server has restarted, and ends with a handover. */
     private boolean isTurnOfThePrimary() {
         return world.isRecent(restartMillis, Run.RECOVERY_MILLIS) && world.hosts.stream()

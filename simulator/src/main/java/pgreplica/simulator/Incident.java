@@ -119,9 +119,9 @@ final class Incident {
 
     /** In a sound cluster {@code restart()} restarts every server, and one at a time. */
     void restartAll() {
-        if (!hasSuccessor() || restartsAll()) return;
-        // The restart() of the incident before goes on after its caller's server has restarted.
-        if (world.answers.last.contains("being restarted already") && restartsAll()) return;
+        // A call is refused while the restart() of the incident before goes on. The operator then calls again.
+        boolean overlaps = world.history.restartGoesOn();
+        if (!hasSuccessor() || restartsAll() || overlaps && restartsAll()) return;
         throw new Promises.Broken("P11: restart() has left a server out: " + world.answers.last);
     }
 

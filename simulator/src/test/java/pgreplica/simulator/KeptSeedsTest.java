@@ -23,7 +23,8 @@ class KeptSeedsTest {
 
     @ParameterizedTest
     @ValueSource(
-            longs = {3021, 3029, 6013, 6131, 6141, 6439, 500197, 500259, 500319, 8139780814536710L, 2551628745932801L})
+            longs = {3021, 3029, 6013, 6131, 6141, 6439, 500197, 500259, 500319, 603907, 8139780814536710L,
+                    2551628745932801L})
     void aSiteKeepsThePromises(long seed) {
         assertThatNoException().isThrownBy(Story.Kind.SITE.of(seed)::go);
     }
