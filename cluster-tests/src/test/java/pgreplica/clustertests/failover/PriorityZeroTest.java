@@ -5,6 +5,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P4;
 
+import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -17,6 +18,7 @@ import pgreplica.clustertests.support.Quorums;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.ProcessTable;
 
 /** The primary fails while only n3, which has priority 0, has its last commits. */
 @Tag("cluster")
@@ -62,6 +64,23 @@ class PriorityZeroTest {
             assertThat(former.sql("select count(*) from orders").single()).isEqualTo("1000");
             former.sql("create table committed ()");
             assertThat(cluster.node("n3").log()).contains("promoted to timeline").doesNotContain("writes are accepted");
+        }
+    }
+
+    @Test
+    @Guards(P4)
+    void theCommitsAreFetchedIfThePrimaryRecoversWhileItIsReplaced() {
+        try (var cluster = Cluster.of(3).set("pg_replica.max_failover_lag", "1GB").start()) {
+            var primary = prepare(cluster);
+            var sender = primary.sql("select pid from pg_stat_replication where application_name like 'n2%'").single();
+            ProcessTable.signal("STOP", List.of(Long.parseLong(sender)));
+            primary.sql("create table orders as select 1");
+            Checks.awaitReceived(cluster.node("n3"), primary);
+            long mark = primary.logMark();
+            primary.signalPostmaster("STOP");
+            primary.awaitLog("handing over to", mark, Cluster.WHOLE_LIMIT).signalPostmaster("CONT");
+
+            assertThat(cluster.awaitPrimaryOtherThan(primary).sql("table orders").single()).isEqualTo("1");
         }
     }
 

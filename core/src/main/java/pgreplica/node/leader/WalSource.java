@@ -49,7 +49,7 @@ record WalSource(NodeId node, WalReport report) {
         return best;
     }
 
-    /** Leadership does not return to a node that left it because of ill health, or because its promotion hangs. */
+    /** Rule 100 does not hand leadership back to a node that left it for ill health, or whose promotion hangs. */
     private static boolean hasGivenWay(Turn turn, NodeId node, WalReport report) {
         if (turn.vacancy.tried().contains(node) && Primary.isPromotedInVain(turn, node)) return true;
         return report.primary() && turn.leadership.lossAccepted() && !node.equals(turn.self())
