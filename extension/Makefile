@@ -19,6 +19,8 @@ PG_CPPFLAGS = -I$(HERE)src -MMD -MP
 PG_CFLAGS = -Wall $(WERROR) -fno-plt -fno-jump-tables
 # The library's calls of its own functions need no detour, which a process that has slept pays for in memory it must reach.
 SHLIB_LINK = -lm -Wl,-Bsymbolic
+# check/certificates.c calls OpenSSL if the server was built with it.
+SHLIB_LINK += $(filter -lssl -lcrypto,$(LIBS))
 
 # Bitcode serves inlining into queries, and none of this is called from a query in a loop.
 override with_llvm = no
