@@ -248,7 +248,7 @@ report_unread_slots(PgrReport *to)
 						 psprintf("nobody has read from them since this server left timeline %u at %X/%X", parent,
 								  LSN_FORMAT_ARGS(fork)),
 						 "Start their readers, or drop the slots. A reader that has WAL of that timeline past this "
-						 "position cannot go on: see \"Slots of others\" in backup.md.");
+						 "position cannot go on: see \"Slots of backup tools\" in backup.md.");
 }
 
 static const PgrNode *
