@@ -9,11 +9,23 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** Waits for conditions. Every wait has a deadline and can explain itself when the deadline passes. */
 public final class Await {
+    /** The deadline for whatever has to happen at all. It ends a test that hangs, and says nothing about speed. */
+    public static final Duration LIMIT = scaled(Duration.ofSeconds(90));
+
     private static final long POLL_MILLIS = 20;
     private static final long PATIENT_POLL_MILLIS = 100;
     private static final long PATIENT_AFTER_NANOS = 1_000_000_000L;
 
     private Await() {}
+
+    /** A deadline, multiplied by PGREPLICA_TIMEOUT_SCALE for a slow machine. */
+    public static Duration scaled(Duration limit) {
+        var scale = System.getenv().getOrDefault("PGREPLICA_TIMEOUT_SCALE", "1");
+        if (!scale.matches("[1-9][0-9]?")) {
+            throw new HarnessException("PGREPLICA_TIMEOUT_SCALE must be a whole number from 1 to 99: " + scale);
+        }
+        return limit.multipliedBy(Integer.parseInt(scale));
+    }
 
     /** The first value that {@code probe} finds; on a time-out the message carries what {@code explain} says. */
     public static <T> T value(String what, Duration limit, Supplier<Optional<T>> probe, Supplier<String> explain) {

@@ -26,9 +26,12 @@ import pgreplica.harness.run.SharedMemory;
  * started; so does the end of this JVM, unless the cluster was released.
  */
 public final class Cluster implements AutoCloseable {
-    /** Generous: machines that run several clusters at once need seconds for what takes one alone. */
-    public static final Duration PRIMARY_LIMIT = Duration.ofSeconds(30);
-    public static final Duration WHOLE_LIMIT = Duration.ofSeconds(90);
+    /**
+     * The deadline of a failover. Unless it is scaled, a failover misses it that waits for wal_receiver_timeout, or for
+     * the 30 election timeouts after which a promotion is given up.
+     */
+    public static final Duration PRIMARY_LIMIT = Await.LIMIT.dividedBy(3);
+    public static final Duration WHOLE_LIMIT = Await.LIMIT;
 
     private static final Set<Cluster> OWNED = ConcurrentHashMap.newKeySet();
 

@@ -1,6 +1,5 @@
 package pgreplica.harness;
 
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -11,8 +10,6 @@ import java.util.Map;
  * password verifiers, privileges, extensions, settings of databases and roles.
  */
 public final class Fidelity {
-    private static final Duration CATCH_UP_LIMIT = Duration.ofSeconds(60);
-    private static final Duration QUERY_LIMIT = Duration.ofSeconds(60);
 
     private static final Map<String, String> CLUSTER_WIDE = Map.of(
             "roles", "select (rolname, rolpassword, rolsuper, rolcanlogin, rolreplication, rolcreaterole, rolcreatedb,"
@@ -46,7 +43,7 @@ public final class Fidelity {
     /** The differences between the primary and a standby that has replayed everything; empty if there are none. */
     public static List<String> differences(Node primary, Node standby) {
         var position = primary.sql("select pg_current_wal_flush_lsn()").single();
-        Await.condition(standby + " has replayed " + position, CATCH_UP_LIMIT,
+        Await.condition(standby + " has replayed " + position, Await.LIMIT,
                 () -> standby.sql("select pg_last_wal_replay_lsn() >= '" + position + "'::pg_lsn").single().equals("t"),
                 () -> primary.describe() + standby.describe());
         var expected = fingerprints(primary);
@@ -91,7 +88,7 @@ public final class Fidelity {
                 .map(name -> "(select count(*) || ' rows ' || coalesce(md5(string_agg(line, chr(10) order by line"
                         + " collate \"C\")), '') from (" + queries.get(name) + ") as lines (line))")
                 .toList();
-        var row = node.sql(database, "select " + String.join(", ", columns), QUERY_LIMIT).values().getFirst();
+        var row = node.sql(database, "select " + String.join(", ", columns), Await.LIMIT).values().getFirst();
         for (int i = 0; i < names.size(); i++) all.put(prefix + names.get(i), row.get(i));
     }
 

@@ -21,8 +21,9 @@ import pgreplica.harness.wire.Target;
 
 /** One ordinary server of a cluster, and the verbs that treat it well or badly. */
 public final class Node {
-    static final Duration STOP_LIMIT = Duration.ofSeconds(30);
-    private static final Duration QUERY_LIMIT = Duration.ofSeconds(10);
+    /** Unless it is scaled, a shutdown misses this deadline if it waits for wal_sender_timeout. */
+    static final Duration STOP_LIMIT = Await.LIMIT.dividedBy(3);
+    private static final Duration QUERY_LIMIT = Await.scaled(Duration.ofSeconds(10));
     private static final int TAIL_BYTES = 6000;
 
     private final Blueprint blueprint;
@@ -131,7 +132,7 @@ public final class Node {
                     .redirectInput(Path.of("/dev/null").toFile()).start();
             started = Optional.of(process);
             if (launch == Launch.PLAIN) Files.writeString(files.pid(), process.pid() + "\n");
-            Await.condition(name() + " executes postgres", Duration.ofSeconds(10), () -> postmaster().isPresent()
+            Await.condition(name() + " executes postgres", Await.LIMIT, () -> postmaster().isPresent()
                     || !process.isAlive() && (launch == Launch.PLAIN || process.exitValue() != 0), this::describe);
         } catch (IOException failure) {
             throw new HarnessException("cannot start " + name() + ": " + failure.getMessage(), failure);

@@ -3,15 +3,12 @@ package pgreplica.harness;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
-import java.time.Duration;
 
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
 /** Streaming replication as one sets it up by hand, for servers without the extension. */
 public final class PlainReplication {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
-
     private PlainReplication() {}
 
     /** The first node becomes the primary of all others, and waits for this many of them at each commit. */
@@ -19,12 +16,12 @@ public final class PlainReplication {
         var primary = cluster.nodes().getFirst();
         var others = cluster.others(primary);
         others.forEach(standby -> clone(primary, standby));
-        Await.condition("all standbys stream", LIMIT,
+        Await.condition("all standbys stream", Await.LIMIT,
                 () -> others.stream().allMatch(node -> node.status().isStreamingStandby()),
                 cluster::describe);
         primary.sql("alter system set synchronous_standby_names = 'ANY " + standbys + " (*)'");
         primary.sql("select pg_reload_conf()");
-        Await.condition("commits wait for standbys", LIMIT, () -> primary.sql(
+        Await.condition("commits wait for standbys", Await.LIMIT, () -> primary.sql(
                 "select count(*) from pg_stat_replication where sync_state = 'quorum'").single()
                 .equals("" + others.size()),
                 cluster::describe);

@@ -7,6 +7,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P16;
 import static pgreplica.clustertests.support.Guarantee.P5;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -19,7 +20,6 @@ import java.util.Optional;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -43,7 +43,6 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** "Point-in-time recovery" of docs/backup.md, as it is printed, and the other uses of {@code adopt()}. */
 @Tag("cluster")
-@Timeout(600)
 class AdoptTest {
     private static final String MOMENT = "2026-01-31 12:00:00+00";
     private static final String FUTURE = "2999-01-01 00:00:00+00";
@@ -68,8 +67,8 @@ class AdoptTest {
             new Recipe(List.of(start.getLast())).followOn(cluster, node.launchedBy(Launch.inside(same -> same)));
             awaitConsent(node);
             assertThat(node.sql("app", "select sum(i) from orders").single()).isEqualTo("3");
-            assertThatThrownBy(() -> Session.open(node.application(), Quorums.LIMIT).query("table orders",
-                    Quorums.LIMIT)).hasMessageContaining("cannot read here");
+            assertThatThrownBy(() -> Session.open(node.application(), LIMIT).query("table orders",
+                    LIMIT)).hasMessageContaining("cannot read here");
             assertThatThrownBy(() -> node.sql("select pg_wal_replay_resume()")).hasMessageContaining("restored data");
             assertThat(node.sql("select fix from pg_replica.check() where setting = 'replay'").single())
                     .contains("adopt()", "reinit()");
@@ -131,7 +130,7 @@ class AdoptTest {
 
             OldDataTest.awaitRule(node, 97);
             for (int retry = 0; retry < 2; retry++)
-                node.awaitLog("waiting for WAL to become available", node.logMark(), Quorums.LIMIT);
+                node.awaitLog("waiting for WAL to become available", node.logMark(), LIMIT);
             assertThat(cluster.primary()).isEmpty();
             assertThatThrownBy(() -> node.sql("select pg_replica.adopt()")).hasMessageContaining("not reached its");
 
@@ -156,7 +155,7 @@ class AdoptTest {
             BackupToolsTest.backUp(cluster);
             // pgBackRest knows the end of a backup to the second.
             var later = "select now() > '" + node.sql("select now() + '1 s'").single() + "'";
-            Await.condition("a second has passed", Quorums.LIMIT, () -> node.sql(later).single().equals("t"),
+            Await.condition("a second has passed", LIMIT, () -> node.sql(later).single().equals("t"),
                     node::describe);
             var moment = dropTheTable(cluster, node);
             var primary = cluster.awaitPrimary();
@@ -172,7 +171,7 @@ class AdoptTest {
             primary.awaitLog("the data here is discarded", mark, Cluster.PRIMARY_LIMIT).kill();
             mark = node.logMark();
             primary.start();
-            node.start().awaitLog("selected new timeline ID", mark, Cluster.WHOLE_LIMIT).kill();
+            node.start().awaitLog("selected new timeline ID", mark, LIMIT).kill();
             node.start();
             assertAdopted(cluster, node, 3);
         }
@@ -221,8 +220,8 @@ class AdoptTest {
             }
             cluster.startAll();
             // adopt() also consents while no other node answers, and refuses once only one of them does.
-            node.awaitAccepting(Cluster.WHOLE_LIMIT);
-            Await.condition("all nodes have been heard", Cluster.WHOLE_LIMIT,
+            node.awaitAccepting(LIMIT);
+            Await.condition("all nodes have been heard", LIMIT,
                     () -> node.sql("select count(version) from pg_replica.members()").single().equals("3"),
                     cluster::describe);
             var consent = awaitConsent(node);
@@ -254,7 +253,7 @@ class AdoptTest {
             staging.startAll();
             steps.getLast().followOn(staging, first);
             var join = JoinTest.joinIn(JoinTest.install(first, "found('" + JoinTest.listOf(staging.nodes()) + "')"));
-            for (var node : staging.others(first)) JoinTest.install(node.awaitAccepting(Quorums.LIMIT), join + ")");
+            for (var node : staging.others(first)) JoinTest.install(node.awaitAccepting(LIMIT), join + ")");
             staging.nodes().forEach(Node::restart);
             JoinTest.awaitStates(staging, "n1 streaming, n2 streaming, n3 streaming");
 
@@ -280,7 +279,7 @@ class AdoptTest {
             node.sql("alter system set pg_replica.clone_max_rate = '32kB'");
             long mark = node.logMark();
             primary.sql("select pg_replica.reinit('" + node + "')");
-            node.awaitLog("clones this node", mark, Cluster.WHOLE_LIMIT).kill();
+            node.awaitLog("clones this node", mark, LIMIT).kill();
             restorePlainly(cluster, node, moment);
             awaitConsent(node.start());
 
@@ -313,7 +312,7 @@ class AdoptTest {
     private static void killDaemon(Node node) {
         var process = Path.of("/proc/" + node.postmaster().orElseThrow());
         node.kill();
-        Await.condition("the postmaster is reaped", Quorums.LIMIT, () -> !Files.exists(process), node::describe);
+        Await.condition("the postmaster is reaped", LIMIT, () -> !Files.exists(process), node::describe);
     }
 
     private static List<Recipe> recipes() throws IOException {
@@ -358,7 +357,7 @@ class AdoptTest {
     }
 
     private static void awaitArchived(Cluster cluster, String segment) {
-        Await.condition(segment + " is archived", Quorums.LIMIT, () -> Files.exists(archive(cluster).resolve(segment)),
+        Await.condition(segment + " is archived", LIMIT, () -> Files.exists(archive(cluster).resolve(segment)),
                 cluster::describe);
     }
 
@@ -368,7 +367,7 @@ class AdoptTest {
     }
 
     static String awaitConsent(Node node) {
-        return Await.value("adopt() on " + node + " shows a consent", Cluster.WHOLE_LIMIT, () -> {
+        return Await.value("adopt() on " + node + " shows a consent", LIMIT, () -> {
             try {
                 return Optional.of(node.sql("select pg_replica.adopt()").single().replaceAll(".*\\('(.*)'\\)", "$1"));
             } catch (HarnessException notYet) {
@@ -378,7 +377,7 @@ class AdoptTest {
     }
 
     private static void assertAdopted(Cluster cluster, Node node, int usedTimeline) {
-        Await.condition(node + " takes writes", Cluster.WHOLE_LIMIT, node::isWritable, cluster::describe);
+        Await.condition(node + " takes writes", LIMIT, node::isWritable, cluster::describe);
         assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(node);
         assertThat(Checks.awaitStatus(node).server().orElseThrow().timeline()).isGreaterThan(usedTimeline);
         node.sql("app", "insert into orders values (4)");
@@ -393,7 +392,7 @@ class AdoptTest {
     private static void assertContent(Cluster cluster) {
         var problems = "select string_agg(setting || ': ' || problem, '; ') from pg_replica.check() where not ok";
         for (var node : cluster.nodes()) {
-            Await.condition("check() of " + node + " is content", Quorums.LIMIT,
+            Await.condition("check() of " + node + " is content", LIMIT,
                     () -> node.sql(problems).single() == null, () -> node.sql(problems).single() + node.describe());
         }
     }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P5;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.stream.IntStream;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -31,7 +31,6 @@ import pgreplica.harness.run.Account;
  * 34). With {@code archive_mode = on} no standby does it in its place.
  */
 @Tag("cluster")
-@Timeout(200)
 class ArchiveTest {
     private static final int SEGMENTS = 5;
 
@@ -47,7 +46,7 @@ class ArchiveTest {
                 .set("min_wal_size", "32MB").start()) {
             var former = cluster.awaitPrimary();
             var segments = fillSegments(former);
-            Await.condition("check() names the archive before a disk is full", Quorums.LIMIT,
+            Await.condition("check() names the archive before a disk is full", LIMIT,
                     () -> former.sql("select problem from pg_replica.check() where setting = 'archiving' and not ok")
                             .column(0)
                             .stream().anyMatch(problem -> problem.startsWith("archive_command fails: ")),
@@ -56,14 +55,14 @@ class ArchiveTest {
             former.sql("select pg_replica.failover()");
             var next = cluster.awaitPrimaryOtherThan(former);
             cluster.awaitWhole();
-            Await.condition("the WAL is kept", Quorums.LIMIT, () -> ownSlots(former).equals("1"), former::describe);
+            Await.condition("the WAL is kept", LIMIT, () -> ownSlots(former).equals("1"), former::describe);
             Checks.checkpoint(next);
             next.sql("create table later ()");
-            Await.condition("the checkpoint is replayed", Quorums.LIMIT,
+            Await.condition("the checkpoint is replayed", LIMIT,
                     () -> former.sql("select to_regclass('later') is not null").single().equals("t"), former::describe);
             Checks.checkpoint(former);
             awaitArchived(cluster, former, segments, openArchive(cluster, former));
-            Await.condition("no more WAL is kept than needed", Quorums.LIMIT, () -> ownSlots(former).equals("0"),
+            Await.condition("no more WAL is kept than needed", LIMIT, () -> ownSlots(former).equals("0"),
                     former::describe);
         }
     }
@@ -86,13 +85,13 @@ class ArchiveTest {
                     + "until test -e go; do sleep 0.1; done && cd - && cp %p ARCHIVE/%f")
                     .replace("ARCHIVE", archive.toString())));
             former.restart();
-            Await.condition("a file is begun", Quorums.LIMIT, () -> Files.exists(archive.resolve("begun")),
+            Await.condition("a file is begun", LIMIT, () -> Files.exists(archive.resolve("begun")),
                     former::describe);
             former.signalPostmaster("INT");
-            Await.condition("the workers leave", Quorums.LIMIT, () -> former.worker().isEmpty(), former::describe);
+            Await.condition("the workers leave", LIMIT, () -> former.worker().isEmpty(), former::describe);
             Files.createFile(archive.resolve("go"));
-            Await.condition("it has stopped", Quorums.LIMIT, () -> former.postmaster().isEmpty(), former::describe);
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            Await.condition("it has stopped", LIMIT, () -> former.postmaster().isEmpty(), former::describe);
+            former.start().awaitStreaming(LIMIT);
             awaitArchived(cluster, former, segments, archive);
         }
     }
@@ -114,7 +113,7 @@ class ArchiveTest {
             Checks.commitUnreplicated(former, 20);
             former.kill();
             cluster.awaitPrimaryOtherThan(former);
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             assertThat(former.log()).contains("rewinding to ");
             assertThat(unarchived(former)).as("check() tells it").startsWith("f: ").endsWith(" files");
             awaitArchived(cluster, former, segments, openArchive(cluster, former));
@@ -134,14 +133,14 @@ class ArchiveTest {
                 .set("min_wal_size", "32MB").start()) {
             var founder = cluster.awaitPrimary();
             openArchive(cluster, founder);
-            Await.condition("its archiver has done its work", Quorums.LIMIT, () -> !isLeft(founder), founder::describe);
+            Await.condition("its archiver has done its work", LIMIT, () -> !isLeft(founder), founder::describe);
             founder.sql("select pg_replica.failover()");
             cluster.awaitWhole();
             var cloned = cluster.awaitPrimary();
             var segments = fillSegments(cloned);
             cluster.awaitWhole();
             Checks.checkpoint(cloned);
-            Await.condition("the archiver comes to the last segment", Quorums.LIMIT,
+            Await.condition("the archiver comes to the last segment", LIMIT,
                     () -> cloned
                             .sql("select coalesce(last_archived_wal, '') >= '" + segments.getLast()
                                     + "' from pg_stat_archiver")
@@ -168,7 +167,7 @@ class ArchiveTest {
             assertThat(cluster.awaitPrimary()).isEqualTo(survivor);
             int latest = Checks.awaitStatus(survivor).server().orElseThrow().timeline();
             assertThat(latest).isGreaterThan(10);
-            Await.condition("each number up to " + latest + " has a history", Quorums.LIMIT, () -> {
+            Await.condition("each number up to " + latest + " has a history", LIMIT, () -> {
                 survivor.sql(
                         "create table if not exists filled (i int); insert into filled values (1); select "
                                 + "pg_switch_wal()");
@@ -196,12 +195,12 @@ class ArchiveTest {
             second.sql("select pg_replica.switchover('" + second + "', allow_loss => true)");
             var name = "%08X.history".formatted(Checks.awaitStatus(second).server().orElseThrow().timeline());
             var real = Files.readString(second.files().data().resolve("pg_wal").resolve(name));
-            Await.condition("its history is archived", Quorums.LIMIT, () -> Files.exists(archive.resolve(name)),
+            Await.condition("its history is archived", LIMIT, () -> Files.exists(archive.resolve(name)),
                     second::describe);
             second.kill();
             var third = cluster.awaitPrimaryOtherThan(second);
             assertThat(third.files().data().resolve("pg_wal").resolve(name)).content().contains("placeholder");
-            Await.condition("the number is handed in", Quorums.LIMIT,
+            Await.condition("the number is handed in", LIMIT,
                     () -> Files.exists(third.files().data().resolve("pg_wal/archive_status/" + name + ".done")),
                     third::describe);
             assertThat(archive.resolve(name)).content().isEqualTo(real);
@@ -226,7 +225,7 @@ class ArchiveTest {
             var third = cluster.awaitPrimaryOtherThan(second);
             var last = fillSegments(third).getLast();
             awaitArchiver(third, "last_failed_wal ~ 'partial'");
-            Await.condition("later WAL is archived", Quorums.LIMIT, () -> Files.exists(archive.resolve(last)),
+            Await.condition("later WAL is archived", LIMIT, () -> Files.exists(archive.resolve(last)),
                     third::describe);
         }
     }
@@ -256,7 +255,7 @@ class ArchiveTest {
     }
 
     private static void awaitArchiver(Node node, String condition) {
-        Await.condition(condition, Quorums.LIMIT,
+        Await.condition(condition, LIMIT,
                 () -> node.sql("select count(*) from pg_stat_archiver where " + condition).single().equals("1"),
                 node::describe);
     }
@@ -288,7 +287,7 @@ class ArchiveTest {
     }
 
     private static void awaitArchived(Cluster cluster, Node former, List<String> segments, Path archive) {
-        Await.condition("nothing is left, and nothing is tried again", Quorums.LIMIT,
+        Await.condition("nothing is left, and nothing is tried again", LIMIT,
                 () -> unarchived(former).equals("t: none") && !isLeft(former), former::describe);
         long bytes = Long.parseLong(former.sql("select bytes_per_wal_segment from pg_control_init()").single());
         for (var segment : segments) assertThat(archive.resolve(segment)).hasSize(bytes);

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -16,7 +17,6 @@ import java.util.concurrent.CompletableFuture;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.differential.DifferentialTools;
 import pgreplica.clustertests.support.Checks;
@@ -31,7 +31,6 @@ import pgreplica.harness.run.Exec;
  * docs/backup.md, followed: backups and the archive go on when the primary changes, and a server is cloned from them.
  */
 @Tag("cluster")
-@Timeout(600)
 class BackupToolsTest {
     private static final String PAGE = "backup.md";
     private static final String PROGRAM = "pgbackrest ";
@@ -67,7 +66,7 @@ class BackupToolsTest {
             cloned.sql("select pg_reload_conf()");
             long mark = cloned.logMark();
             second.sql("select pg_replica.reinit('" + cloned + "')");
-            cloned.awaitLog("has finished its work", mark, Cluster.WHOLE_LIMIT).awaitStreaming(Cluster.WHOLE_LIMIT);
+            cloned.awaitLog("has finished its work", mark, LIMIT).awaitStreaming(LIMIT);
             assertThat(cloned.logSince(mark)).contains("takes the copy from pg_replica.clone_command")
                     .doesNotContain("pg_basebackup");
 
@@ -81,7 +80,7 @@ class BackupToolsTest {
             Files.writeString(cloned.files().data().resolve("postgresql.auto.conf"),
                     "pg_replica.node_name = '" + second + "'\n", StandardOpenOption.APPEND);
             mark = cloned.logMark();
-            cloned.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            cloned.start().awaitStreaming(LIMIT);
             assertThat(cloned.logSince(mark)).contains("keeps its data and is not cloned")
                     .doesNotContain("takes the copy from", "clones this node");
             writer.awaitRows(20).stop();

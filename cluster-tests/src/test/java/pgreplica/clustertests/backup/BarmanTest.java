@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.stream.Collectors;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.differential.DifferentialTools;
 import pgreplica.clustertests.support.Checks;
@@ -29,7 +29,6 @@ import pgreplica.harness.run.Exec;
 
 /** docs/backup.md on Barman, followed: WAL and backups go on when the primary changes. */
 @Tag("cluster")
-@Timeout(600)
 class BarmanTest {
     private static final String PAGE = "backup.md";
     private static final String HEADING = "Barman";
@@ -52,7 +51,7 @@ class BarmanTest {
                 for (var command : commands) barman(home, command);
                 assertThat(backups(home)).isEqualTo(1);
 
-                Await.condition("every standby has a copy of the slot", Cluster.WHOLE_LIMIT,
+                Await.condition("every standby has a copy of the slot", LIMIT,
                         () -> cluster.nodes().stream().allMatch(node -> hasSlot(node)), cluster::describe);
                 var interrupted = CompletableFuture.runAsync(() -> attempt(home, commands.get(3)));
                 first.sql("select pg_replica.failover()");
@@ -71,7 +70,7 @@ class BarmanTest {
                 cluster.awaitWhole();
                 awaitReceiving(home, first);
                 writer.stop();
-                Await.condition("every standby has a copy of the slot", Cluster.WHOLE_LIMIT,
+                Await.condition("every standby has a copy of the slot", LIMIT,
                         () -> cluster.nodes().stream().allMatch(node -> hasSlot(node)), cluster::describe);
                 cluster.isolateCompletely(first);
                 awaitReceiving(home, cluster.awaitPrimaryOtherThan(first));
@@ -86,7 +85,7 @@ class BarmanTest {
     }
 
     private static void awaitReceiving(Path home, Node primary) {
-        Await.condition("Barman receives from " + primary, Cluster.WHOLE_LIMIT, () -> {
+        Await.condition("Barman receives from " + primary, LIMIT, () -> {
             barman(home, "barman cron");
             return primary.sql("select active from pg_replication_slots where slot_name = 'barman'").single()
                     .equals("t");

@@ -2,10 +2,11 @@ package pgreplica.clustertests.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
-import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P1;
+import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -17,7 +18,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -32,7 +32,6 @@ import pgreplica.harness.run.Exec;
 
 /** A copy of a node does no harm, and data that was moved goes on. */
 @Tag("cluster")
-@Timeout(300)
 class CopiesTest {
     private static final String PROBLEMS = "select coalesce(string_agg(problem, '; '), '') from pg_replica.check()"
             + " where not ok";
@@ -100,7 +99,7 @@ class CopiesTest {
                         "--config_file=" + node.files().config(), "--hba_file=" + leftBehind(node))).output())
                         .contains("FATAL:  could not load");
                 move(node);
-                node.start().awaitAccepting(Cluster.WHOLE_LIMIT);
+                node.start().awaitAccepting(LIMIT);
                 assertThat(node.log()).contains("moved after a clean stop");
                 cluster.awaitWhole();
             }
@@ -126,7 +125,7 @@ class CopiesTest {
             former.kill();
             cluster.awaitPrimaryOtherThan(former).sql("app", "insert into kept values (2)");
             move(former);
-            assertLeftAsItIs(cluster, former.start().awaitAccepting(Cluster.WHOLE_LIMIT));
+            assertLeftAsItIs(cluster, former.start().awaitAccepting(LIMIT));
         }
     }
 
@@ -153,7 +152,7 @@ class CopiesTest {
                 node.stop();
                 cluster.awaitPrimaryOtherThan(node);
                 long mark = node.logMark();
-                node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                node.start().awaitStreaming(LIMIT);
                 assertThat(node.logSince(mark)).doesNotContain(CLONES);
                 assertThat(copy.sql("app", "select sum(i), pg_is_in_recovery() from kept")).isEqualTo("1|t");
             }
@@ -171,7 +170,7 @@ class CopiesTest {
             Checks.awaitReceived(node, primary);
             node.stop();
             asServer("cp", "-a", node.files().data().toString(), leftBehind(node).toString());
-            node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            node.start().awaitStreaming(LIMIT);
             primary.sql("app", "insert into kept values (2)");
             var spare = node.files().home().resolve("spare").toString();
             asServer("cp", "-a", leftBehind(node).toString(), spare);
@@ -211,7 +210,7 @@ class CopiesTest {
                     "pg_replica.node_name = '" + primary + "'\n", StandardOpenOption.APPEND);
             putBack(node);
             long mark = node.logMark();
-            node.start().awaitStreaming(Cluster.WHOLE_LIMIT).restart();
+            node.start().awaitStreaming(LIMIT).restart();
             cluster.awaitWhole();
             Checks.switchOver(primary, node);
             assertThat(cluster.awaitPrimaryOtherThan(primary).sql("app", "select sum(i) from kept").single())
@@ -230,11 +229,11 @@ class CopiesTest {
             var other = cluster.others(primary).getLast();
             // Its data gets a later generation than the node's.
             other.restart();
-            other.awaitStreaming(Cluster.WHOLE_LIMIT).stop();
+            other.awaitStreaming(LIMIT).stop();
             node.stop();
             long mark = node.logMark();
             assertRefusesStateOf(other, node);
-            node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            node.start().awaitStreaming(LIMIT);
             assertThat(node.logSince(mark)).doesNotContain(CLONES);
 
             other.start();
@@ -288,7 +287,7 @@ class CopiesTest {
                 node.stop();
                 asServer("cp", "-a", node.files().data().toString(), node.files().state().toString(),
                         copy.home.toString());
-                node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                node.start().awaitStreaming(LIMIT);
                 // On a host of its own, the copy would not see the data directory of the original.
                 Files.delete(copy.home.resolve("state/data_directory"));
                 copy.start("-c pg_replica.state_dir=" + copy.home.resolve("state"));
@@ -306,7 +305,7 @@ class CopiesTest {
                                 && primary.sql(PROBLEMS).single().contains("is refused"),
                         cluster::describe);
                 assertThat(copy.log()).doesNotContain("following " + primary);
-                node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                node.start().awaitStreaming(LIMIT);
             }
             Await.condition("check() forgets the copy", Cluster.PRIMARY_LIMIT,
                     () -> !primary.sql(PROBLEMS).single().contains("is refused"), primary::describe);

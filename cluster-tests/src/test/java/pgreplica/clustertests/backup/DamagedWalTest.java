@@ -3,6 +3,7 @@ package pgreplica.clustertests.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -11,7 +12,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -24,7 +24,6 @@ import pgreplica.harness.run.Exec;
 
 /** What an administrator does to the WAL of one node costs no commit, and the node can be brought back. */
 @Tag("cluster")
-@Timeout(300)
 class DamagedWalTest {
     @Test
     @Guards(P3)
@@ -75,7 +74,7 @@ class DamagedWalTest {
             primary.sql("create table acknowledged ()");
             cluster.install(former);
             long mark = reset.logMark();
-            reset.start().awaitLog("pg_resetwal was run on its data", mark, Cluster.WHOLE_LIMIT);
+            reset.start().awaitLog("pg_resetwal was run on its data", mark, LIMIT);
             cluster.awaitWhole();
             assertThat(reset.sql("select to_regclass('acknowledged')").single()).isEqualTo("acknowledged");
         }

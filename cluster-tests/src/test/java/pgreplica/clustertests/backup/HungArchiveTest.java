@@ -2,6 +2,7 @@ package pgreplica.clustertests.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -9,7 +10,6 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -19,7 +19,6 @@ import pgreplica.harness.run.Exec;
 
 /** A node needs an archive that does not answer. */
 @Tag("cluster")
-@Timeout(400)
 class HungArchiveTest {
     @Test
     @Guards(P11)
@@ -39,7 +38,7 @@ class HungArchiveTest {
                 Checks.checkpoint(primary);
             }
             standby.start();
-            Await.condition("members() names the command", Cluster.WHOLE_LIMIT,
+            Await.condition("members() names the command", LIMIT,
                     () -> primary.sql("select reason from pg_replica.members()").column(0)
                             .contains("clone: running restore_command"),
                     cluster::describe);

@@ -2,12 +2,12 @@ package pgreplica.clustertests.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.differential.Side;
@@ -21,7 +21,6 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** An archive_cleanup_command hangs on the standbys, as it does when the archive is down. */
 @Tag("cluster")
-@Timeout(400)
 public class HungCleanupTest {
     private static final String KILLS = "pg_replica kills archive_cleanup_command";
 
@@ -37,7 +36,7 @@ public class HungCleanupTest {
             var promoted = cluster.awaitPrimaryOtherThan(former);
             var third = cluster.others(promoted).stream().filter(node -> node != former).findFirst().orElseThrow();
 
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
 
             assertThat(former.log()).contains("rewinding to " + promoted);
             assertThat(promoted.log()).contains(KILLS);
@@ -57,13 +56,13 @@ public class HungCleanupTest {
             for (var standby : cluster.others(former)) delay(former, standby, seconds);
             // Each round has enough WAL for another restartpoint, which runs the command again.
             for (int i = 0; i < 10; i++) {
-                former.sql("postgres", "create database dropped", Cluster.WHOLE_LIMIT);
-                former.sql("postgres", "drop database dropped", Cluster.WHOLE_LIMIT);
+                former.sql("postgres", "create database dropped", LIMIT);
+                former.sql("postgres", "drop database dropped", LIMIT);
                 former.sql("select pg_switch_wal()");
             }
             former.sql("create table afterwards as select 1 as i");
             for (var standby : cluster.others(former))
-                Await.condition("replay waits", Cluster.WHOLE_LIMIT, () -> waitsFor(standby, "ProcSignalBarrier"),
+                Await.condition("replay waits", LIMIT, () -> waitsFor(standby, "ProcSignalBarrier"),
                         standby::describe);
 
             former.kill();
@@ -108,7 +107,7 @@ public class HungCleanupTest {
 
             assertThat(Exec.attempt(Side.client(standby, "pg_basebackup", "--target=blackhole", "--wal-method=none",
                     "--checkpoint=fast")).ok()).isTrue();
-            next.sql("postgres", "checkpoint", Cluster.WHOLE_LIMIT);
+            next.sql("postgres", "checkpoint", LIMIT);
 
             for (var node : List.of(standby, next)) {
                 assertThat(node.log()).doesNotContain(KILLS);
@@ -130,8 +129,8 @@ public class HungCleanupTest {
         standby.sql("alter system set archive_cleanup_command = $$" + command + "$$");
         standby.sql("select pg_reload_conf()");
         try (var session = Side.session(standby)) {
-            session.query("set statement_timeout = 500", Side.LIMIT);
-            Await.condition("the command runs on " + standby, Cluster.WHOLE_LIMIT, () -> {
+            session.query("set statement_timeout = 500", LIMIT);
+            Await.condition("the command runs on " + standby, LIMIT, () -> {
                 Checks.checkpoint(primary);
                 Side.outcome(session, "checkpoint");
                 return waitsFor(standby, "ArchiveCleanupCommand");

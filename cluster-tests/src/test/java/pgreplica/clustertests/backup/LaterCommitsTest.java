@@ -9,7 +9,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Checks;
@@ -19,7 +18,6 @@ import pgreplica.harness.Node;
 
 /** A last primary that cannot be promoted searches its WAL for commits that the standbys lack. */
 @Tag("cluster")
-@Timeout(180)
 class LaterCommitsTest {
     /** The node cannot see the commit in the second case, and must not conclude that there is none. */
     @ParameterizedTest

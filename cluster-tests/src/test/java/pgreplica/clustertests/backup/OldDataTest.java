@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P16;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,7 +13,6 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -26,10 +26,7 @@ import pgreplica.harness.run.Exec;
 /** After a power failure or a stop, a standby with old data does not take the place of a primary that starts later. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(180)
 class OldDataTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     @Test
     @Guards({P4, P11})
     void aStandbyThatWasOffWaitsForThePrimaryUntilAnOperatorAcceptsTheLoss() {
@@ -41,12 +38,12 @@ class OldDataTest {
             cluster.startAll();
             cluster.awaitPrimary().sql("create extension pg_replica");
             primary.sql("create table orders(i int)");
-            Checks.awaitReceived(standby.awaitStreaming(Cluster.WHOLE_LIMIT), primary);
+            Checks.awaitReceived(standby.awaitStreaming(LIMIT), primary);
 
             losePowerWhileItIsOff(cluster, standby, 1);
             primary.start();
             assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("1");
-            Checks.awaitReceived(standby.awaitStreaming(Cluster.WHOLE_LIMIT), primary);
+            Checks.awaitReceived(standby.awaitStreaming(LIMIT), primary);
 
             losePowerWhileItIsOff(cluster, standby, 2);
             standby.sql("select pg_replica.failover(allow_loss => true)");

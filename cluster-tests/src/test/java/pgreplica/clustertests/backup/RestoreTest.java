@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P5;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -13,7 +14,6 @@ import java.util.Optional;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -30,7 +30,6 @@ import pgreplica.harness.run.Exec;
  * base backup and the archive, without {@code adopt()}.
  */
 @Tag("cluster")
-@Timeout(300)
 class RestoreTest {
     private static final String ARCHIVE = "../../archive";
 
@@ -104,7 +103,7 @@ class RestoreTest {
     /** Returns the number of the newest timeline as the archive names it. */
     private static String archiveAll(Cluster cluster, Node primary, Path archive) {
         var segment = primary.sql("select pg_walfile_name(pg_switch_wal())").single();
-        Await.condition(segment + " and all before it are archived", Quorums.LIMIT,
+        Await.condition(segment + " and all before it are archived", LIMIT,
                 () -> Files.exists(archive.resolve(segment))
                         && cluster.nodes().stream().allMatch(RestoreTest::hasArchivedAll),
                 cluster::describe);

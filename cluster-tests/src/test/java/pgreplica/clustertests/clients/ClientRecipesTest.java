@@ -3,6 +3,7 @@ package pgreplica.clustertests.clients;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
 import java.time.Instant;
@@ -37,7 +38,6 @@ import pgreplica.harness.wire.Session;
 @Tag("long")
 @Timeout(PrintedClients.SECONDS)
 class ClientRecipesTest {
-    private static final Duration LIMIT = Duration.ofSeconds(90);
     private static final Duration LONG_STATEMENT = Duration.ofMinutes(2);
     private static final int ROUNDS = Integer.getInteger("pgreplica.rounds", 1);
     private static final List<String> FAULTS = List.of("switchover", "crash", "network partition", "freeze",

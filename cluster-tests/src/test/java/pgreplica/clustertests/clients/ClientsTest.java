@@ -3,6 +3,7 @@ package pgreplica.clustertests.clients;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -10,7 +11,6 @@ import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
@@ -19,7 +19,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 import pgreplica.clustertests.support.Checks;
@@ -32,9 +31,7 @@ import pgreplica.harness.run.Exec;
 
 /** Ordinary clients with ordinary multi-host addresses follow a failover by doing nothing but connect again. */
 @Tag("cluster")
-@Timeout(180)
 class ClientsTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private Cluster cluster;
 
     @BeforeEach

@@ -3,18 +3,17 @@ package pgreplica.clustertests.clients;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -25,9 +24,7 @@ import pgreplica.harness.wire.Session;
 
 /** The manual, the demo and connection_string() print the strings that ClientRecipesTest takes through a lost host. */
 @Tag("cluster")
-@Timeout(180)
 class ConnectionStringTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final Path DOCS = Path.of(System.getProperty("user.dir")).resolveSibling("docs");
 
     private static String recipe(String heading, int block) throws IOException {

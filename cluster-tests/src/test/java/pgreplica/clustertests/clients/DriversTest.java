@@ -3,17 +3,16 @@ package pgreplica.clustertests.clients;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -23,9 +22,7 @@ import pgreplica.harness.run.Exec;
 /** The recipes of docs/clients.md, as the programs in clients/ use them. ./dev clients fetches what they need. */
 @Tag("cluster")
 @Tag("long")
-@Timeout(400)
 class DriversTest {
-    private static final Duration LIMIT = Duration.ofSeconds(90);
     private static final Path CLIENTS = Path.of(System.getProperty("user.dir")).resolveSibling("clients");
     private static final String NODE = System.getProperty("pgreplica.node");
 

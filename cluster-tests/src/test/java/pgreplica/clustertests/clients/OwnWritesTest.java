@@ -3,9 +3,9 @@ package pgreplica.clustertests.clients;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Future;
@@ -16,7 +16,6 @@ import java.util.stream.Collectors;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -31,9 +30,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** The functions for clients: url(), last_commit() and wait_for(). An ordinary role calls the last two. */
 @Tag("cluster")
-@Timeout(180)
 class OwnWritesTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final String SUCCESS = "00000";
     private static final String NOT_HERE = "55000";
     private static final String CANCELED = "57014";

@@ -1,5 +1,7 @@
 package pgreplica.clustertests.clients;
 
+import static pgreplica.harness.Await.LIMIT;
+
 import java.io.IOException;
 import java.io.StringReader;
 import java.nio.file.Files;
@@ -172,7 +174,7 @@ public final class PrintedClients implements AutoCloseable {
 
     /** Each idle connection of a pool can cost time after a fault. */
     void awaitFullPools() {
-        Await.condition("HikariCP has ten connections", Cluster.WHOLE_LIMIT,
+        Await.condition("HikariCP has ten connections", LIMIT,
                 () -> pools.stream().allMatch(pool -> pool.getHikariPoolMXBean().getTotalConnections() == 10),
                 cluster::describe);
     }

@@ -2,6 +2,7 @@ package pgreplica.clustertests.clients;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.URI;
@@ -10,7 +11,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SentStatement;
@@ -22,7 +22,6 @@ import pgreplica.harness.run.Ports;
 /** With two data nodes and a witness, the node that is promoted is the only one left for readers. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(180)
 class ReadPoolTest {
     @Test
     @Guards(P11)
@@ -34,7 +33,7 @@ class ReadPoolTest {
             cluster.node("n3").reconfigure(Map.of("pg_replica.witness", "on"));
             cluster.startAll();
             cluster.prepareLedger();
-            Await.condition("the standby is synchronous", Cluster.WHOLE_LIMIT, () -> says(address, "/sync?lag=0"),
+            Await.condition("the standby is synchronous", LIMIT, () -> says(address, "/sync?lag=0"),
                     cluster::describe);
 
             cluster.awaitPrimary().kill();

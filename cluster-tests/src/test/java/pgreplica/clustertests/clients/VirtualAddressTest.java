@@ -4,17 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.differential.DifferentialTools;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -27,10 +26,7 @@ import pgreplica.harness.run.Exec;
 
 /** docs/virtual-address.md, followed: the address is where the primary is, and nowhere else. */
 @Tag("cluster")
-@Timeout(180)
 class VirtualAddressTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     @Test
     @Guards({P11, P13})
     void theAddressMovesWithThePrimary() throws IOException {

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.differential;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.Tag;
@@ -43,10 +44,10 @@ class DifferentialCommands {
         var primary = side.primary();
         var standby = side.cluster().others(primary).getFirst();
         HungCleanupTest.hang(primary, standby);
-        primary.sql("postgres", "create database dropped", Side.LIMIT);
-        primary.sql("postgres", "drop database dropped", Side.LIMIT);
+        primary.sql("postgres", "create database dropped", LIMIT);
+        primary.sql("postgres", "drop database dropped", LIMIT);
         BooleanSupplier waits = () -> HungCleanupTest.waitsFor(standby, "ProcSignalBarrier");
-        Await.condition("replay waits", Side.LIMIT, waits, standby::describe);
+        Await.condition("replay waits", LIMIT, waits, standby::describe);
         side.cluster().others(standby).forEach(Node::kill);
         side.awaitOfNodes("replay goes on", () -> !waits.getAsBoolean());
         side.note("replay of DROP DATABASE without a primary, while archive_cleanup_command hangs",

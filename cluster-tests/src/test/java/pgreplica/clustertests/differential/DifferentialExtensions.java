@@ -1,6 +1,7 @@
 package pgreplica.clustertests.differential;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
@@ -72,7 +73,7 @@ class DifferentialExtensions {
         var primary = side.primary();
         primary.sql("create table t (i int); grant all on t to app;"
                 + " create function f() returns int language plpgsql as 'begin return 1; end'");
-        for (var extension : EXTENSIONS) primary.sql("postgres", "create extension " + extension.name(), Side.LIMIT);
+        for (var extension : EXTENSIONS) primary.sql("postgres", "create extension " + extension.name(), LIMIT);
         if (mode.equals("quorum")) side.makeSynchronous();
         for (var extension : EXTENSIONS) {
             useAndInterrupt(side, mode, extension, true);
@@ -82,7 +83,7 @@ class DifferentialExtensions {
         primary.sql("select cron.schedule('@reboot', 'insert into t values (-1)')");
         side.switchOver();
         var next = side.primary();
-        side.note("pg_cron runs its job on the next primary in " + mode, Await.comesTrue(Side.LIMIT,
+        side.note("pg_cron runs its job on the next primary in " + mode, Await.comesTrue(LIMIT,
                 () -> next.sql("select count(*) > 0 from t where i = -1").single().equals("t")));
         side.note("a process crashed in " + mode,
                 side.cluster().nodes().stream().anyMatch(node -> node.log().contains("was terminated by signal")));
@@ -94,7 +95,7 @@ class DifferentialExtensions {
         var name = extension.name() + (commitFirst ? " after a commit" : " before a commit") + " in " + mode;
         var primary = side.primary();
         try (var session = Side.session(primary)) {
-            if (commitFirst) session.query(COMMIT, Side.LIMIT);
+            if (commitFirst) session.query(COMMIT, LIMIT);
             side.note(name + ", use", Side.outcome(session, extension.use()));
             interrupt(side, name, primary, session);
             side.note(name + ", commit", Side.outcome(session, COMMIT));

@@ -4,14 +4,12 @@ import java.time.Duration;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.IncompleteRecord;
 import pgreplica.harness.Await;
 
 /** The part "failover" of ./dev differential: the primary crashes at the end of a segment, within a record. */
 @Tag("cluster")
-@Timeout(300)
 class DifferentialFailover {
     @Test
     void standbysFollowAsThePageSays() throws Exception {

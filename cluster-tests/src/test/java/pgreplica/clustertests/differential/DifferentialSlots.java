@@ -1,12 +1,12 @@
 package pgreplica.clustertests.differential;
 
 import static pgreplica.clustertests.support.Guarantee.P14;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -14,7 +14,6 @@ import pgreplica.harness.Node;
 
 /** The part "slots" of ./dev differential: failover slots of PostgreSQL 17 and later. */
 @Tag("cluster")
-@Timeout(300)
 class DifferentialSlots {
     private static final String SYNC = "select pg_sync_replication_slots()";
     private static final String POSITION = "select confirmed_flush_lsn from pg_replication_slots"
@@ -46,7 +45,7 @@ class DifferentialSlots {
 
     private static void advanceAndCopy(Side side, Node standby) {
         var primary = side.primary();
-        Await.condition(standby + " has the slot", Side.LIMIT, () -> {
+        Await.condition(standby + " has the slot", LIMIT, () -> {
             primary.sql("checkpoint");
             primary.sql("select pg_replication_slot_advance('cdc', pg_current_wal_flush_lsn())");
             side.awaitReplay(standby);

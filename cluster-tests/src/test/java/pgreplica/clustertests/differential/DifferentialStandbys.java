@@ -1,5 +1,7 @@
 package pgreplica.clustertests.differential;
 
+import static pgreplica.harness.Await.LIMIT;
+
 import java.nio.file.Files;
 import java.time.Duration;
 import java.util.Optional;
@@ -7,7 +9,6 @@ import java.util.concurrent.FutureTask;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
@@ -17,7 +18,6 @@ import pgreplica.harness.wire.Session;
 
 /** The part "standbys" of ./dev differential: a second connection, pg_resetwal, and a stop during a promotion. */
 @Tag("cluster")
-@Timeout(600)
 class DifferentialStandbys {
     @Test
     void standbysAreTreatedAsThePageSays() throws Exception {
@@ -50,7 +50,7 @@ class DifferentialStandbys {
         Exec.run(standby.command("pg_resetwal", "-f", "-D", standby.files().data().toString()));
         long mark = standby.logMark();
         standby.start();
-        side.note("a standby after pg_resetwal", Await.value(standby + " has started or failed", Side.LIMIT, () -> {
+        side.note("a standby after pg_resetwal", Await.value(standby + " has started or failed", LIMIT, () -> {
             var log = standby.logSince(mark);
             if (log.contains("cannot continue recovering")) return Optional.of("does not start");
             if (!log.contains("ready to accept read-only connections")) return Optional.empty();
@@ -63,21 +63,21 @@ class DifferentialStandbys {
         long mark = standby.logMark();
         standby.freezeTitled("startup");
         side.beginSwitchover();
-        Await.condition("its promotion is requested", Side.LIMIT,
+        Await.condition("its promotion is requested", LIMIT,
                 () -> Files.exists(standby.files().data().resolve("promote")), side.cluster()::describe);
         side.note("a login during a promotion", loginWaits(standby) ? "waits" : "does not wait");
         standby.signalPostmaster("TERM");
-        standby.awaitLog("shutdown request", mark, Side.LIMIT);
+        standby.awaitLog("shutdown request", mark, LIMIT);
         side.note("a smart shutdown during a promotion",
                 standby.logSince(mark).contains("received smart shutdown request") ? "is smart" : "is fast");
         standby.kill();
     }
 
     private static boolean loginWaits(Node standby) throws Exception {
-        var login = new FutureTask<>(() -> Session.open(standby.application(), Side.LIMIT));
+        var login = new FutureTask<>(() -> Session.open(standby.application(), LIMIT));
         Thread.startVirtualThread(login);
         var waiting = "select pid from pg_stat_activity where usename = 'app' and wait_event_type = 'Extension'";
-        boolean waits = Await.value("the login waits, or is over", Side.LIMIT, () -> {
+        boolean waits = Await.value("the login waits, or is over", LIMIT, () -> {
             if (login.isDone()) return Optional.of(false);
             return standby.sql(waiting).values().isEmpty() ? Optional.empty() : Optional.of(true);
         }, standby::describe);

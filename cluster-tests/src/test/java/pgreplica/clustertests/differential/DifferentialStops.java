@@ -1,5 +1,7 @@
 package pgreplica.clustertests.differential;
 
+import static pgreplica.harness.Await.LIMIT;
+
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -109,7 +111,7 @@ class DifferentialStops {
     }
 
     private static void noteStopped(Side side, String name, Node node) {
-        Await.condition(node + " has stopped", Side.LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
+        Await.condition(node + " has stopped", LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
         var data = node.files().data().toString();
         side.note(name + ", pg_controldata", Exec.run(node.command("pg_controldata", data))
                 .replaceAll("(?s).*cluster state: +([^\n]*).*", "$1"));
@@ -141,7 +143,7 @@ class DifferentialStops {
     private static void stopBesideASession(Side side, String name, Node primary) throws IOException, SqlFailure {
         CompletableFuture<?> stop;
         try (var session = Side.session(primary)) {
-            session.query("begin; insert into t values ('slow')", Side.LIMIT);
+            session.query("begin; insert into t values ('slow')", LIMIT);
             stop = CompletableFuture.runAsync(() -> side.noteSuccess(name, pgCtl(primary, "stop", "-m", "smart")));
             Await.comesTrue(SLOW_SESSION, stop::isDone);
             var outcome = Side.outcome(session, "commit");
@@ -189,7 +191,7 @@ class DifferentialStops {
         }
         primary.sql("insert into t values ('after " + name + "')");
         var standby = outside.nodes().getFirst();
-        side.note(name + ", then the outside standby follows", Await.comesTrue(Side.LIMIT, () -> standby
+        side.note(name + ", then the outside standby follows", Await.comesTrue(LIMIT, () -> standby
                 .sql("select count(*) from t where what = 'after " + name + "'").single().equals("1")));
         receiveWal(side, name, primary);
     }
@@ -236,7 +238,7 @@ class DifferentialStops {
                 "restore_command = false\nrecovery_target = immediate\nrecovery_target_action = promote\n");
         side.noteSuccess(name, pgCtl(node, "start"));
         var state = "select case when pg_is_in_recovery() then pg_get_wal_replay_pause_state() else 'promoted' end";
-        side.note(name + ", at its target it is", Await.value(node + " is at its target", Side.LIMIT,
+        side.note(name + ", at its target it is", Await.value(node + " is at its target", LIMIT,
                 () -> Optional.of(node.sql(state).single()).filter(List.of("paused", "promoted")::contains),
                 node::describe));
     }
@@ -245,8 +247,8 @@ class DifferentialStops {
         var standby = side.standby();
         long mark = standby.logMark();
         side.noteSuccess("promote of a standby", pgCtl(standby, "promote", "-W"));
-        standby.awaitLog("selected new timeline ID", mark, Side.LIMIT);
-        side.note("promote of a standby, then it", Await.value(standby + " has a role", Side.LIMIT, () -> {
+        standby.awaitLog("selected new timeline ID", mark, LIMIT);
+        side.note("promote of a standby, then it", Await.value(standby + " has a role", LIMIT, () -> {
             var status = standby.status();
             return status.isWritable() ? Optional.of("takes writes")
                     : status.isStreamingStandby() ? Optional.of("is a standby") : Optional.empty();

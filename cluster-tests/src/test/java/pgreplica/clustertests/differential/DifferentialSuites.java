@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Habits;
+import pgreplica.harness.Await;
 import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
@@ -31,7 +32,7 @@ import pgreplica.harness.run.PgInstall;
 @Tag("cluster")
 @Timeout(3600)
 class DifferentialSuites {
-    private static final Duration LIMIT = Duration.ofMinutes(25);
+    private static final Duration LIMIT = Await.scaled(Duration.ofMinutes(25));
     private static final PgInstall INSTALL = PgInstall.find(String.valueOf(Comparison.VERSION));
     private static final Path SOURCES = Path.of(System.getenv("PGREPLICA_SERVERS"), Comparison.VERSION + "-source");
     /** A test's result, as pg_regress prints it up to 15, and since 16. */

@@ -14,7 +14,6 @@ import java.util.TreeMap;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.ClusterBuilder;
@@ -24,7 +23,6 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** The part "server" of ./dev differential: settings, files, processes and statements of servers that run. */
 @Tag("cluster")
-@Timeout(300)
 class DifferentialTest {
     /** Values that a node does not leave as they are, and with which plain replication still works. */
     private static final Map<String, String> OVERRIDDEN = Map.of("restore_command", "false",

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.differential;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -59,7 +60,7 @@ public class DifferentialTools {
         node.sql("create database restored");
         side.noteRun("pg_dump, restored", Side.client(node, "psql", "-Xq", "restored"),
                 Exec.run(Side.client(node, "pg_dump", "postgres")));
-        node.sql("postgres", "drop database restored with (force)", Side.LIMIT);
+        node.sql("postgres", "drop database restored with (force)", LIMIT);
         side.awaitReplay(side.standby());
     }
 
@@ -70,7 +71,7 @@ public class DifferentialTools {
         Trees.delete(data);
         side.noteSuccess(name, Side.client(node, "pg_basebackup", "-c", "fast", "-N", "-D", data.toString()));
         side.noteSuccess(name + ", pg_verifybackup", node.command("pg_verifybackup", data.toString()));
-        spare.start().awaitAccepting(Side.LIMIT);
+        spare.start().awaitAccepting(LIMIT);
         side.note(name + ", restored", spare.sql("select count(*), pg_is_in_recovery() from t").values());
         side.note(name + ", restored, has standby.signal", Files.exists(data.resolve("standby.signal")));
         spare.stop();
@@ -78,7 +79,7 @@ public class DifferentialTools {
 
     private static void diverge(Side side, Node outside) {
         side.awaitReplay(outside);
-        outside.sql("postgres", "select pg_promote()", Side.LIMIT);
+        outside.sql("postgres", "select pg_promote()", LIMIT);
         outside.sql("insert into t values (-1)");
         Checks.checkpoint(outside);
         side.primary().sql("insert into t values (-2)");
@@ -99,14 +100,14 @@ public class DifferentialTools {
         var aside = data.resolveSibling("aside");
         Exec.run(List.of("cp", "-a", data.toString(), aside.toString()));
         if (side.noteSuccess("pg_rewind from the primary", rewind(outside, data, side.primary())).ok()) {
-            outside.start().awaitStreaming(Side.LIMIT);
+            outside.start().awaitStreaming(LIMIT);
             side.awaitReplay(outside);
             side.note("pg_rewind from the primary, then rows", outside.sql("select i from t where i < 0").values());
             outside.stop();
         }
         Trees.delete(data);
         Files.move(aside, data);
-        outside.start().awaitAccepting(Side.LIMIT);
+        outside.start().awaitAccepting(LIMIT);
     }
 
     private static void rewindPrimary(Side side, Node source) {
@@ -140,7 +141,7 @@ public class DifferentialTools {
                         side.noteSuccess("restore",
                                 pgBackRest(primary, "--pg1-path=" + restored.files().data() + " restore"));
                         restored.start();
-                        Await.condition("recovery ends", Side.LIMIT, restored::isWritable, restored::describe);
+                        Await.condition("recovery ends", LIMIT, restored::isWritable, restored::describe);
                         side.note("restore, then rows", restored.sql("select count(*) from t").single());
                     }
                 }).isAsThePageSays();
@@ -208,7 +209,7 @@ public class DifferentialTools {
                     "mount -t tmpfs tmpfs /var/backups && " + command.formatted(cluster)));
             if (command.endsWith("restart")) side.awaitWhole();
         }
-        Await.condition(node + " has stopped", Side.LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
+        Await.condition(node + " has stopped", LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
         side.noteSuccess("pg_ctlcluster start of " + whose,
                 Habits.debian(node, "pg_ctlcluster", node.version(), node.name(), "start"));
         side.awaitWhole();

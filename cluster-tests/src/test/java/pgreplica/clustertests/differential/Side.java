@@ -1,11 +1,11 @@
 package pgreplica.clustertests.differential;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -35,7 +35,6 @@ import pgreplica.harness.wire.Target;
  * there. Only this class knows which of the two it is, so that all acts are the same on both.
  */
 public final class Side implements AutoCloseable {
-    public static final Duration LIMIT = Cluster.WHOLE_LIMIT;
     private static final String WARNING = "(?i).*\\b(warn|warning|error|fatal|panic):.*";
 
     private final boolean plain;

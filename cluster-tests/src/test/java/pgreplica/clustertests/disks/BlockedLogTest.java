@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -11,7 +12,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.FaultyDisk;
 import pgreplica.clustertests.support.Guards;
@@ -23,7 +23,6 @@ import pgreplica.harness.run.Exec;
 
 /** Whatever takes a server's log stops taking it, and each process that logs hangs. */
 @Tag("cluster")
-@Timeout(180)
 class BlockedLogTest {
     private static final String AILMENT = "its server log takes no messages";
 
@@ -62,7 +61,7 @@ class BlockedLogTest {
             former.kill();
             Await.condition(other + " takes writes", Cluster.PRIMARY_LIMIT, other::isWritable, other::describe);
             blocked.thaw();
-            blocked.awaitStreaming(Cluster.WHOLE_LIMIT);
+            blocked.awaitStreaming(LIMIT);
             var search = List.of("grep", "-rq", "took this message", blocked.files().data().resolve("log").toString());
             Await.condition("what was kept is logged", Cluster.PRIMARY_LIMIT, () -> Exec.attempt(search).ok(),
                     blocked::describe);

@@ -13,7 +13,6 @@ import java.util.List;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.FaultyDisk;
@@ -26,7 +25,6 @@ import pgreplica.harness.run.Exec;
 
 /** A disk with tables fails, and that of pg_wal does not. */
 @Tag("cluster")
-@Timeout(180)
 class DataDiskTest {
     @BeforeAll
     static void mounting() {

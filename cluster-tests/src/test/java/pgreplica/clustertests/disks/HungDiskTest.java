@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -13,7 +14,6 @@ import java.time.Duration;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.FaultyDisk;
@@ -27,7 +27,6 @@ import pgreplica.harness.run.Account;
 
 /** A disk on which writes do not end, or that turned read-only. */
 @Tag("cluster")
-@Timeout(180)
 class HungDiskTest {
     private static final String AILMENT = "its disk does not take writes";
     /** The trial write has 5 s, what it finds must last for 2 s more; the rest is the handover, and a busy machine. */
@@ -73,7 +72,7 @@ class HungDiskTest {
                         .as("its worker does not hang with it").isNotEqualTo("unreachable");
 
                 disk.goOn();
-                former.awaitStreaming(Cluster.WHOLE_LIMIT);
+                former.awaitStreaming(LIMIT);
                 cluster.awaitWhole();
                 Checks.nothingAcknowledgedByBoth(writer, pinned.stop(), former, promoted);
                 assertThat(writer.acknowledgedButMissingFrom(promoted)).as("lost by a handover").isEmpty();
@@ -106,7 +105,7 @@ class HungDiskTest {
 
                 var promoted = awaitReplaced(cluster, writer, former, disk.hang());
                 disk.goOn();
-                former.awaitStreaming(Cluster.WHOLE_LIMIT);
+                former.awaitStreaming(LIMIT);
                 cluster.awaitWhole();
                 Checks.nothingAcknowledgedByBoth(writer, pinned.stop(), former, promoted);
                 assertThat(writer.acknowledgedButMissingFrom(promoted)).as("lost by a handover").isEmpty();
@@ -156,7 +155,7 @@ class HungDiskTest {
                 former.stop();
                 disk.repair();
                 former.start();
-                former.awaitStreaming(Cluster.WHOLE_LIMIT);
+                former.awaitStreaming(LIMIT);
                 assertThat(Checks.dataFileIdentity(former)).as("not cloned").isEqualTo(files);
                 finish(cluster, writer, promoted);
             }

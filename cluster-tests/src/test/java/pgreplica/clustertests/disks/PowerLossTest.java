@@ -15,7 +15,6 @@ import java.util.List;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.chaos.Chaos;
@@ -24,7 +23,6 @@ import pgreplica.harness.run.LoopDisk;
 /** Nodes under load lose all that their file systems have not written. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(400)
 class PowerLossTest {
     @BeforeAll
     static void needsLoopDevices() throws IOException {

@@ -25,7 +25,6 @@ class ColdStartTest {
     /** A power cut, and a shutdown that is asked for. */
     @Test
     @Guards({P2, P5, P11})
-    @Timeout(200)
     @Tag("turn")
     void nodesThatAreEqualAgreeOnOnePrimary() {
         startTogether(2);

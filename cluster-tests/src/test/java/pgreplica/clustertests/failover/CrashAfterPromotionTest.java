@@ -2,13 +2,13 @@ package pgreplica.clustertests.failover;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -25,7 +25,6 @@ class CrashAfterPromotionTest {
 
     @Test
     @Guards(P7)
-    @Timeout(300)
     void nobodyReadsFromACrashedNewPrimaryBeforeItIsConsistent() throws IOException {
         try (var cluster = Cluster.of(3).create()) {
             cluster.startAll();
@@ -44,7 +43,7 @@ class CrashAfterPromotionTest {
             promoted.kill();
             var second = cluster.awaitPrimaryOtherThan(promoted);
             long mark = promoted.logMark();
-            promoted.start().awaitAccepting(Cluster.WHOLE_LIMIT);
+            promoted.start().awaitAccepting(LIMIT);
             var consistent = CONSISTENT.matcher(promoted.logSince(mark));
             assertThat(consistent.find()).as(promoted::describe).isTrue();
             assertThat(second.sql("select '" + consistent.group(1) + "' >= '" + end + "'::pg_lsn").single())

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -114,7 +115,7 @@ class CrashInPromotionTest {
             Await.condition("strace runs", Cluster.PRIMARY_LIMIT, () -> read(output).contains("attached"),
                     () -> read(output));
             var switchover = CompletableFuture.runAsync(() -> Checks.switchOver(primary, target));
-            Await.condition("the promotion stops or ends", Cluster.WHOLE_LIMIT,
+            Await.condition("the promotion stops or ends", LIMIT,
                     () -> read(output).contains("stopped by SIGSTOP") || !strace.isAlive(), cluster::describe);
             boolean stopped = strace.isAlive();
             if (stopped) cluster.killAll();

@@ -3,15 +3,14 @@ package pgreplica.clustertests.failover;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
-import java.time.Duration;
 import java.util.List;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -26,11 +25,8 @@ import pgreplica.harness.wire.Session;
  */
 @Tag("cluster")
 class CrashedBackendTest {
-    private static final Duration LIMIT = Duration.ofSeconds(10);
-
     @Test
     @Guards({P4, P11})
-    @Timeout(180)
     @Tag("essential")
     void inAsyncModeThePrimaryComesBackWithEveryAcknowledgedCommit() throws Exception {
         // The primary is frozen for an election, which takes several rounds on a busy machine.
@@ -67,7 +63,6 @@ class CrashedBackendTest {
     /** It hands over. Only a new start can cut its WAL at the fork, and only a recovery keeps its settings. */
     @Test
     @Guards({P4, P11})
-    @Timeout(180)
     void inQuorumModeThePrimaryStartsAnewUnlessThatWouldChangeASetting() throws Exception {
         try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
             var writer = cluster.awaitWhole().startWriter().awaitRows(50);

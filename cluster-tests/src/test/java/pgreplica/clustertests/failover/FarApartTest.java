@@ -9,7 +9,6 @@ import java.time.Duration;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -22,7 +21,6 @@ import pgreplica.harness.Writer;
 
 /** Servers in several places: a message between two of them takes its time (lesson 18). */
 @Tag("cluster")
-@Timeout(300)
 class FarApartTest {
     /** A quarter of the election timeout from a question to its answer, between servers as between their workers. */
     @Test

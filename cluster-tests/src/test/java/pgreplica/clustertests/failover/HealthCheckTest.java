@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
 import java.util.List;
@@ -11,7 +12,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -21,7 +21,6 @@ import pgreplica.harness.Node;
 
 /** The operator's own question to the primary (lesson 32). */
 @Tag("cluster")
-@Timeout(180)
 class HealthCheckTest {
     private static final String COMMAND = "pg_replica.health_check_command";
     private static final int GRACE_SECONDS = 5;
@@ -52,7 +51,7 @@ class HealthCheckTest {
             assertThat(former.logSince(mark)).contains("the application is not served well")
                     .contains("does not pass: its exit status was 1").contains("asks for a failover")
                     .contains("handing over to " + promoted);
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             cluster.awaitWhole();
             assertThat(former.logSince(mark)).as("it had nothing that the new primary had not")
                     .doesNotContain("rewinding to ");

@@ -1,12 +1,12 @@
 package pgreplica.clustertests.failover;
 
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -14,7 +14,6 @@ import pgreplica.harness.Cluster;
 
 /** The node that is to take over is never promoted, because its startup process hangs (lesson 24). */
 @Tag("cluster")
-@Timeout(180)
 class HungPromotionTest {
     @Test
     @Guards(P11)
@@ -35,8 +34,8 @@ class HungPromotionTest {
             primary.kill();
             stuck.awaitLog(stuck + " is appointed primary", mark, Cluster.PRIMARY_LIMIT);
             // After thirty election timeouts, counted anew if there is an election meanwhile.
-            Await.condition(other + " takes over", Cluster.WHOLE_LIMIT, other::isWritable, cluster::describe);
-            stuck.awaitStreaming(Cluster.WHOLE_LIMIT);
+            Await.condition(other + " takes over", LIMIT, other::isWritable, cluster::describe);
+            stuck.awaitStreaming(LIMIT);
         }
     }
 }

@@ -7,13 +7,13 @@ import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -26,7 +26,6 @@ import pgreplica.harness.Writer;
 
 /** The primary dies, wholly or in part: a standby takes over, and the old primary comes back as a standby. */
 @Tag("cluster")
-@Timeout(180)
 class KilledPrimaryTest {
     /** Asynchronous standbys follow within this time, also on a machine that does other things. */
     private static final long LAST_MOMENTS_NANOS = Duration.ofSeconds(1).toNanos();
@@ -45,7 +44,7 @@ class KilledPrimaryTest {
             var promoted = cluster.awaitPrimaryOtherThan(primary);
             writer.awaitRowAfter(killed, node -> node.equals(promoted.name()), Cluster.PRIMARY_LIMIT);
 
-            primary.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            primary.start().awaitStreaming(LIMIT);
             writer.awaitRows(50).stop();
             assertThat(cluster.awaitPrimary().name()).as("the old primary disturbed nobody").isEqualTo(promoted.name());
             Checks.lossIsConfinedTo(writer.acknowledgedButMissingFrom(promoted), primary, killed - LAST_MOMENTS_NANOS);
@@ -65,7 +64,7 @@ class KilledPrimaryTest {
             var standbys = cluster.others(primary);
             standbys.forEach(KilledPrimaryTest::pauseReplay);
             primary.sql("app", "create table bulk as select i, repeat('x', 1000) from generate_series(1, 500000) i",
-                    Cluster.WHOLE_LIMIT);
+                    LIMIT);
             standbys.forEach(standby -> Checks.awaitReceived(standby, primary));
             for (var standby : standbys) {
                 assertThat(Long.parseLong(
@@ -74,10 +73,10 @@ class KilledPrimaryTest {
             }
             standbys.forEach(standby -> standby.sql("select pg_wal_replay_resume()"));
             primary.kill();
-            Await.condition("a standby has replayed it", Cluster.WHOLE_LIMIT, () -> cluster.primary().isPresent(),
+            Await.condition("a standby has replayed it", LIMIT, () -> cluster.primary().isPresent(),
                     cluster::describe);
             var promoted = cluster.awaitPrimaryOtherThan(primary);
-            assertThat(promoted.sql("app", "select count(*) from bulk", Cluster.WHOLE_LIMIT).single())
+            assertThat(promoted.sql("app", "select count(*) from bulk", LIMIT).single())
                     .isEqualTo("500000");
             primary.start();
             cluster.awaitWhole();
@@ -112,7 +111,7 @@ class KilledPrimaryTest {
             Checks.acknowledgedNothingAfterTheLease(pinned, primary, killed);
 
             primary.kill();
-            primary.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            primary.start().awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(primary)).as("not cloned").isEqualTo(files);
             writer.stop();
             cluster.awaitWhole();

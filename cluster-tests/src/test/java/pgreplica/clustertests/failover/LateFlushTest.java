@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.HashSet;
 import java.util.List;
@@ -12,7 +13,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.FaultyDisk;
@@ -31,7 +31,6 @@ import pgreplica.harness.wire.Session;
  */
 @Tag("cluster")
 @Tag("quorum")
-@Timeout(180)
 class LateFlushTest {
     /**
      * n2's WAL receiver waits for its disk, n3 takes over without those bytes, and n2 gets past the fork. Nobody has it
@@ -86,7 +85,7 @@ class LateFlushTest {
      * nobody writes: what some had and n2 was just about to write would be no more than the others hold.
      */
     private static void stopSending(Cluster cluster, Node primary) {
-        Await.condition("the standbys of " + primary + " hold the same", Quorums.LIMIT, () -> {
+        Await.condition("the standbys of " + primary + " hold the same", LIMIT, () -> {
             primary.freezeTitled("walsender");
             var positions = new HashSet<>(primary.sql("select sent_lsn from pg_stat_replication").column(0));
             for (var standby : cluster.others(primary)) {
@@ -101,16 +100,16 @@ class LateFlushTest {
     /** WAL that the primary sends to this standby alone, and that nobody waits for. */
     private static void writeFor(Node standby, Node primary) throws Exception {
         var sender = " from pg_stat_replication where application_name like '" + standby + "\\_%'";
-        try (var session = Session.open(primary.superuser("app"), Quorums.LIMIT)) {
-            session.query("begin; create table unconfirmed as select generate_series(1, 20000)", Quorums.LIMIT);
+        try (var session = Session.open(primary.superuser("app"), LIMIT)) {
+            session.query("begin; create table unconfirmed as select generate_series(1, 20000)", LIMIT);
             // The first message has whole records then: what ends within its first one leads nobody past the fork.
-            Await.condition(primary + " has flushed 256 kB that nobody was sent", Quorums.LIMIT,
+            Await.condition(primary + " has flushed 256 kB that nobody was sent", LIMIT,
                     () -> primary.sql("select pg_current_wal_flush_lsn() - sent_lsn > 256 * 1024" + sender).single()
                             .equals("t"),
                     primary::describe);
             var end = primary.sql("select pg_current_wal_flush_lsn()").single();
             ProcessTable.signal("CONT", List.of(Long.valueOf(primary.sql("select pid" + sender).single())));
-            Await.condition(primary + " has sent " + end + " to " + standby, Quorums.LIMIT,
+            Await.condition(primary + " has sent " + end + " to " + standby, LIMIT,
                     () -> primary.sql("select sent_lsn >= '" + end + "'" + sender).single().equals("t"),
                     primary::describe);
         }

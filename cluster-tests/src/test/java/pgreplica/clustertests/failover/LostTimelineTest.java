@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P5;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Links;
@@ -24,7 +24,6 @@ import pgreplica.harness.run.Account;
  * that standby wants to get there, and nobody can take it there any more.
  */
 @Tag("cluster")
-@Timeout(300)
 class LostTimelineTest {
     private static final int FILLED = 2_000_000;
     private static final int HISTORIES = 20_000;
@@ -69,7 +68,7 @@ class LostTimelineTest {
         cluster.nodes().forEach(node -> links.toServer(node).silentAfter(Long.MAX_VALUE));
 
         former.start();
-        Await.condition(former + " accepts writes again", Cluster.WHOLE_LIMIT, former::isWritable, cluster::describe);
+        Await.condition(former + " accepts writes again", LIMIT, former::isWritable, cluster::describe);
         lost.start();
         cluster.awaitWhole();
         Checks.allNodesIdentical(cluster);
@@ -115,7 +114,7 @@ class LostTimelineTest {
         lost.wipeData();
         lost.start();
         // While it restarts to be cloned, there may be no majority.
-        lost.awaitStreaming(Cluster.WHOLE_LIMIT);
+        lost.awaitStreaming(LIMIT);
         // A clone can take less time than the lease that a new leader waits out.
         assertThat(cluster.awaitPrimary()).isSameAs(behind);
         behind.sql("create table of_its_own as select generate_series(1, 100000)");
@@ -143,7 +142,7 @@ class LostTimelineTest {
         var history = standby.files().data().resolve("pg_wal/%08X.history".formatted(timeline + 1));
         Files.writeString(history, timeline + "\t" + passed + "\tno recovery target specified\n");
         Account.forServers().own(history);
-        standby.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+        standby.start().awaitStreaming(LIMIT);
         assertThat(history).doesNotExist();
         Checks.allNodesIdentical(cluster);
     }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -18,7 +19,6 @@ import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.FaultyDisk;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SentStatement;
@@ -34,10 +34,7 @@ import pgreplica.harness.wire.Session;
 
 /** Faults of an asynchronous cluster in which waiting, or a failover, would save nothing. */
 @Tag("cluster")
-@Timeout(180)
 class NeedlessWaitTest {
-    private static final Duration LIMIT = Duration.ofSeconds(40);
-
     @Test
     @Tag("turn")
     @Guards(P11)
@@ -88,7 +85,7 @@ class NeedlessWaitTest {
             cluster.startAll();
             var primary = cluster.awaitPrimary();
             primary.sql("create extension pg_replica");
-            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.awaitStreaming(LIMIT);
             primary.sql("create table orders as select 1");
             awaitMember(primary, standby, "received_lsn >= pg_current_wal_insert_lsn()");
             standby.stop();
@@ -112,7 +109,7 @@ class NeedlessWaitTest {
             cluster.startAll();
             var primary = cluster.awaitPrimary();
             primary.sql("create extension pg_replica");
-            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.awaitStreaming(LIMIT);
             primary.sql("create table orders as select 1");
             awaitMember(primary, standby, "received_lsn >= pg_current_wal_insert_lsn()");
             standby.stop();

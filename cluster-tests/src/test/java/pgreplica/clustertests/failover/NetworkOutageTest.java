@@ -7,7 +7,6 @@ import java.time.Duration;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -15,7 +14,6 @@ import pgreplica.harness.Cluster;
 
 /** A standby does not wait for TCP to notice that the network is back. */
 @Tag("cluster")
-@Timeout(180)
 class NetworkOutageTest {
     /** TCP repeats a packet after about 13 s, and then after 26 s. */
     private static final Duration OUTAGE = Duration.ofSeconds(16);

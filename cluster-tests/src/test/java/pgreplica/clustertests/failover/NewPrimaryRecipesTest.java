@@ -1,6 +1,7 @@
 package pgreplica.clustertests.failover;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -10,7 +11,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Recipe;
@@ -22,7 +22,6 @@ import pgreplica.harness.run.Exec;
 /** The recipes of docs/operations.md for what replication does not bring to a new primary: statistics and cache. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(180)
 class NewPrimaryRecipesTest {
     private static final String PAGE = "operations.md";
     private static final String DEAD_ROWS = "select n_dead_tup from pg_stat_user_tables where relname = 'orders'";
@@ -49,7 +48,7 @@ class NewPrimaryRecipesTest {
             third.reconfigure(Map.of("pg_replica.role_change_command", "PATH=" + programs + ":$PATH " + script));
             third.sql("select pg_reload_conf()");
             Checks.switchOver(second, third);
-            Await.condition("the dead rows are known", Cluster.WHOLE_LIMIT,
+            Await.condition("the dead rows are known", LIMIT,
                     () -> third.sql("app", DEAD_ROWS).single().equals("1000"), third::describe);
         }
     }
@@ -80,10 +79,10 @@ class NewPrimaryRecipesTest {
         primary.sql("checkpoint");
         var replayed = "select pg_last_wal_replay_lsn() >= '" + primary.sql("select pg_current_wal_lsn()").single()
                 + "'";
-        Await.condition("the checkpoint is replayed", Cluster.WHOLE_LIMIT,
+        Await.condition("the checkpoint is replayed", LIMIT,
                 () -> standby.sql(replayed).single().equals("t"), standby::describe);
         standby.sql("checkpoint");
         standby.restart();
-        standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+        standby.awaitStreaming(LIMIT);
     }
 }

@@ -3,6 +3,7 @@ package pgreplica.clustertests.failover;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
 import java.util.HashMap;
@@ -10,7 +11,6 @@ import java.util.HashMap;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -22,7 +22,6 @@ import pgreplica.harness.run.Cgroups;
 /** Every server has a limit that its clients exceed as soon as it is the primary. */
 @Tag("cluster")
 @Tag("long")
-@Timeout(300)
 class OverloadTest {
     private static final Duration LOADED = Duration.ofSeconds(40);
 
@@ -38,7 +37,7 @@ class OverloadTest {
             assertThat(load.failoversWithin(LOADED)).as(cluster::describe).isLessThanOrEqualTo(1);
             assertThat(load.commits()).isPositive();
             assertThat(cluster.nodes()).allMatch(node -> node.log().contains("stalled for lack of CPU time"));
-            Await.condition("check() names the throttling", Cluster.WHOLE_LIMIT,
+            Await.condition("check() names the throttling", LIMIT,
                     () -> cluster.nodes().stream().anyMatch(OverloadTest::complains), cluster::describe);
             expectStreamingAndFailover(load, cluster);
         }
@@ -47,7 +46,7 @@ class OverloadTest {
     /** A stall can cause an election, after which the standbys are outdated until they have logged in and caught up. */
     private static void expectStreamingAndFailover(FollowingLoad load, Cluster cluster) {
         var commitsAtStart = new HashMap<Long, Integer>();
-        Await.condition("a WAL sender has streamed during 50 commits", Cluster.WHOLE_LIMIT, () -> {
+        Await.condition("a WAL sender has streamed during 50 commits", LIMIT, () -> {
             var primary = load.lastPromoted();
             int commits = load.commits();
             return primary.processesTitled("walsender").stream().filter(primary.processesTitled("streaming")::contains)
@@ -97,11 +96,11 @@ class OverloadTest {
                 () -> standbys.stream().anyMatch(node -> node.log().contains("(" + primary + " had WAL up to")),
                 cluster::describe);
         long mark = primary.logMark();
-        primary.start().awaitLog("writes are accepted here", mark, Cluster.WHOLE_LIMIT);
+        primary.start().awaitLog("writes are accepted here", mark, LIMIT);
     }
 
     private static boolean complains(Node node) {
         return !node.sql("postgres", "select value from pg_replica.check() where setting = 'CPU limit' and not ok",
-                Cluster.WHOLE_LIMIT).values().isEmpty();
+                LIMIT).values().isEmpty();
     }
 }

@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -23,7 +23,6 @@ import pgreplica.harness.run.ProcessTable;
 /** The primary fails while only n3, which has priority 0, has its last commits. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(200)
 class PriorityZeroTest {
     @Test
     @Guards({P3, P11})
@@ -60,7 +59,7 @@ class PriorityZeroTest {
             next.kill();
             former.start();
 
-            Await.condition(former + " takes writes", Cluster.WHOLE_LIMIT, former::isWritable, cluster::describe);
+            Await.condition(former + " takes writes", LIMIT, former::isWritable, cluster::describe);
             assertThat(former.sql("select count(*) from orders").single()).isEqualTo("1000");
             former.sql("create table committed ()");
             assertThat(cluster.node("n3").log()).contains("promoted to timeline").doesNotContain("writes are accepted");
@@ -78,7 +77,7 @@ class PriorityZeroTest {
             Checks.awaitReceived(cluster.node("n3"), primary);
             long mark = primary.logMark();
             primary.signalPostmaster("STOP");
-            primary.awaitLog("handing over to", mark, Cluster.WHOLE_LIMIT).signalPostmaster("CONT");
+            primary.awaitLog("handing over to", mark, LIMIT).signalPostmaster("CONT");
 
             assertThat(cluster.awaitPrimaryOtherThan(primary).sql("table orders").single()).isEqualTo("1");
         }

@@ -31,7 +31,6 @@ class RandomFaultsTest {
     /** Lost commits had not reached the survivors, by the positions that history() shows; all other rules hold. */
     @Test
     @Guards({P2, P4, P5, P7, P11})
-    @Timeout(300)
     @Tag("long")
     void inAsyncModeTheLossIsWithinWhatHistoryShows(@TempDir Path directory) throws IOException {
         run(3, "off", Duration.ofSeconds(45), directory);
@@ -40,7 +39,6 @@ class RandomFaultsTest {
     @Test
     @Tag("quorum")
     @Guards({P2, P3, P5, P7, P11})
-    @Timeout(400)
     @Tag("long")
     void inQuorumModeNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
         run(3, "quorum", Duration.ofSeconds(100), directory);
@@ -49,7 +47,6 @@ class RandomFaultsTest {
     @Test
     @Tag("quorum")
     @Guards({P2, P3, P5, P7, P11})
-    @Timeout(400)
     @Tag("long")
     void inQuorumModeOnFiveNodesNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
         run(5, "quorum", Duration.ofSeconds(50), directory);
@@ -58,7 +55,6 @@ class RandomFaultsTest {
     @Test
     @Tag("quorum")
     @Guards({P2, P3, P8})
-    @Timeout(200)
     @Tag("turn")
     void aFewMistakesOfAnOperatorCostNothing(@TempDir Path directory) throws IOException {
         var mistakes = List.of("start_without_library", "call", "set_back");

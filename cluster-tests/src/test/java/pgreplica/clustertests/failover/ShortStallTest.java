@@ -3,12 +3,11 @@ package pgreplica.clustertests.failover;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P14;
 import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.harness.Await.LIMIT;
 
-import java.time.Duration;
 import java.util.concurrent.Executors;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -21,10 +20,7 @@ import pgreplica.harness.wire.Session;
  * The lease is short while clients commit. A stall that outlasts it, but not the election timeout, only delays them.
  */
 @Tag("cluster")
-@Timeout(180)
 class ShortStallTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
-
     /**
      * When the lease runs out, one client is before its commit, one in it, one behind it, and one connects. With this
      * election timeout the short lease lasts 1.8 s, and the test has 4.2 s more for a few statements.

@@ -8,7 +8,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -19,7 +18,6 @@ import pgreplica.harness.wire.Session;
 
 /** A standby that was told to stop does not become a primary that refuses everybody. */
 @Tag("cluster")
-@Timeout(180)
 class SmartShutdownTest {
     @Test
     @Guards(P11)

@@ -11,7 +11,6 @@ import java.util.function.DoubleSupplier;
 import java.util.function.ToDoubleFunction;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Guards;
@@ -25,7 +24,6 @@ import pgreplica.harness.bench.Statistics;
 
 /** Speed and idle cost cannot get lost unseen. The measurements are those of {@code ./dev bench}. */
 @Tag("cluster")
-@Timeout(600)
 class SpeedTest {
     /**
      * Other work on the machine only ever adds time, and a loss of speed shows in every try. So the best one counts.

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P5;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -16,7 +17,6 @@ import java.util.TreeMap;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -30,7 +30,6 @@ import pgreplica.harness.run.Account;
 class TimelineTest {
     @Test
     @Guards({P5, P7})
-    @Timeout(300)
     @Tag("long")
     void noTwoPromotionsShareATimeline() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
@@ -44,7 +43,7 @@ class TimelineTest {
                 timelines.add(timeline(promoted));
                 // In turns, the next round begins at once or when the former primary streams.
                 former.start();
-                if (round % 2 == 0) former.awaitStreaming(Cluster.WHOLE_LIMIT);
+                if (round % 2 == 0) former.awaitStreaming(LIMIT);
             }
             cluster.awaitWhole();
             assertThat(timelines).doesNotHaveDuplicates().isSorted();
@@ -58,7 +57,6 @@ class TimelineTest {
      */
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void aStandbyThatMissedTwoPromotionsComesBack() {
         // The reason is shown for three election timeouts, until the standby is cloned.
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "true").defaultSegments()
@@ -71,14 +69,14 @@ class TimelineTest {
             for (int round = 0; round < 2; round++) {
                 var primary = cluster.awaitPrimary();
                 var standby = cluster.others(primary).stream().filter(node -> !node.equals(away)).findFirst();
-                Checks.awaitReceived(standby.orElseThrow().awaitStreaming(Cluster.WHOLE_LIMIT), primary);
+                Checks.awaitReceived(standby.orElseThrow().awaitStreaming(LIMIT), primary);
                 primary.kill();
                 primary.start();
             }
             var last = cluster.awaitPrimary();
             last.sql("app", "create table later ()");
             away.start();
-            Await.condition("members() says why " + away + " does not stream", Cluster.WHOLE_LIMIT,
+            Await.condition("members() says why " + away + " does not stream", LIMIT,
                     () -> last.sql("select reason from pg_replica.members() where node = '" + away + "'").values()
                             .toString().contains("has already been removed"),
                     cluster::describe);
@@ -90,7 +88,6 @@ class TimelineTest {
     /** Every promotion takes longer than the 30 election timeouts after which another node is tried. */
     @Test
     @Guards(P11)
-    @Timeout(300)
     @Tag("long")
     void aPromotionThatIsSlowOnEveryNodeEnds() {
         try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "400ms").start()) {
@@ -110,7 +107,6 @@ class TimelineTest {
     /** The other standby lacks a commit, so only a restart of the server that hangs brings a primary back. */
     @Test
     @Guards(P11)
-    @Timeout(300)
     @Tag("long")
     void aHungPromotionOnTheOnlyNodeWithAllCommitsIsRestarted() {
         try (var cluster = Cluster.of(3).syncMode("quorum").set("pg_replica.election_timeout", "1s").start()) {
@@ -133,7 +129,6 @@ class TimelineTest {
     /** A copy from a standby has neither the history files of earlier timelines nor their part of its first segment. */
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     @Tag("turn")
     void aStandbyThatMissedTwoPromotionsComesBackToAPrimaryThatWasClonedSince() {
         try (var cluster = Cluster.of(5).defaultSegments().start()) {
@@ -146,18 +141,18 @@ class TimelineTest {
             for (var next : others.subList(0, 2)) {
                 Checks.switchOver(primary, next);
                 cluster.awaitPrimaryOtherThan(primary);
-                primary.awaitStreaming(Cluster.WHOLE_LIMIT);
+                primary.awaitStreaming(LIMIT);
                 primary = next;
             }
             Checks.checkpoint(primary);
             long mark = first.logMark();
             primary.sql("select pg_replica.reinit('" + first + "')");
-            first.awaitLog("has finished its work", mark, Cluster.WHOLE_LIMIT).awaitStreaming(Cluster.WHOLE_LIMIT);
+            first.awaitLog("has finished its work", mark, LIMIT).awaitStreaming(LIMIT);
             Checks.switchOver(primary, first);
             cluster.awaitPrimaryOtherThan(primary);
 
             mark = away.logMark();
-            away.start().awaitLog("has finished its work", mark, Cluster.WHOLE_LIMIT);
+            away.start().awaitLog("has finished its work", mark, LIMIT);
             Checks.allNodesIdentical(cluster.awaitWhole());
         }
     }
@@ -165,7 +160,6 @@ class TimelineTest {
     /** A primary that has shut down ends exactly at the fork. It goes on with the next timeline, without a clone. */
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void aPrimaryThatWasStoppedBeforeTwoPromotionsComesBack() {
         try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "true").defaultSegments()
                 .start()) {
@@ -173,7 +167,7 @@ class TimelineTest {
             away.stop();
             var second = cluster.awaitPrimaryOtherThan(away);
             var standby = cluster.others(second).stream().filter(node -> !node.equals(away)).findFirst();
-            Checks.awaitReceived(standby.orElseThrow().awaitStreaming(Cluster.WHOLE_LIMIT), second);
+            Checks.awaitReceived(standby.orElseThrow().awaitStreaming(LIMIT), second);
             second.kill();
             second.start();
             cluster.awaitPrimary().sql("app", "create table later ()");
@@ -191,7 +185,6 @@ class TimelineTest {
      */
     @Test
     @Guards({P5, P7})
-    @Timeout(300)
     @Tag("essential")
     @Tag("turn")
     void aPromotionNobodyHeardOfKeepsItsTimelineForItself() throws IOException {
@@ -221,7 +214,7 @@ class TimelineTest {
                     .as("who accepts writes").hasSize(1);
 
             cluster.heal();
-            first.awaitStreaming(Cluster.WHOLE_LIMIT);
+            first.awaitStreaming(LIMIT);
             cluster.awaitWhole();
             assertThat(Checks.dataFileIdentity(first)).as("rewound, not cloned").isEqualTo(files);
             assertThat(first.logSince(marks.get(first.name()))).as("it takes back what it wrote")

@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
 import static pgreplica.clustertests.support.Guarantee.P9;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -28,7 +28,6 @@ import pgreplica.harness.run.Account;
 
 /** A primary that runs, and cannot do what a primary is for, hands over while it still can. */
 @Tag("cluster")
-@Timeout(180)
 class UnhealthyPrimaryTest {
     private static final String RULE = "rule 27: ";
 
@@ -52,7 +51,7 @@ class UnhealthyPrimaryTest {
             assertThat(former.logSince(mark)).contains(RULE).contains("it lets no new session in");
 
             former.thaw();
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             cluster.awaitWhole();
             writer.awaitRows(20).stop();
             assertThat(writer.acknowledgedButMissingFrom(promoted)).as("lost by a handover").isEmpty();
@@ -77,7 +76,7 @@ class UnhealthyPrimaryTest {
             former.signalPostmaster("HUP");
             var promoted = cluster.awaitPrimaryOtherThan(former);
             assertThat(former.logSince(mark)).contains(RULE);
-            Await.condition("members() says why nobody gets in", Cluster.WHOLE_LIMIT, () -> promoted.sql(
+            Await.condition("members() says why nobody gets in", LIMIT, () -> promoted.sql(
                     "select coalesce(reason, '') from pg_replica.members() where node = '" + former + "'").single()
                     .startsWith("it lets no new session in: could not access file"), cluster::describe);
 
@@ -103,7 +102,7 @@ class UnhealthyPrimaryTest {
             long mark = mistaken.logMark();
             Checks.switchOver(former, mistaken);
             mistaken.awaitLog(mistaken + " is appointed primary", mark, Cluster.PRIMARY_LIMIT);
-            var next = Await.value("another node is the primary", Cluster.WHOLE_LIMIT,
+            var next = Await.value("another node is the primary", LIMIT,
                     () -> cluster.primary().filter(node -> !node.equals(mistaken)), cluster::describe);
             next.sql("create table written ()");
             assertThat(mistaken.logSince(mark).split("contains errors", -1)).as("attempts to read the files")
@@ -136,7 +135,7 @@ class UnhealthyPrimaryTest {
 
                 disk.free();
                 if (former.life() == NodeStatus.Life.DOWN) former.start();
-                former.awaitStreaming(Cluster.WHOLE_LIMIT);
+                former.awaitStreaming(LIMIT);
                 cluster.awaitWhole();
                 writer.awaitRows(20).stop();
                 Checks.allNodesIdentical(cluster);
@@ -165,7 +164,7 @@ class UnhealthyPrimaryTest {
                 var promoted = cluster.awaitPrimaryOtherThan(former);
                 promoted.sql("create table written ()");
                 for (var disk : disks) disk.free();
-                former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                former.start().awaitStreaming(LIMIT);
                 cluster.awaitWhole();
             } finally {
                 disks.forEach(SmallDisk::close);

@@ -5,12 +5,12 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P5;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.nio.file.Files;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -21,7 +21,6 @@ import pgreplica.harness.wire.Session;
 
 /** Everything that Postgres holds survives failover and rejoin on every node, not only rows. */
 @Tag("cluster")
-@Timeout(240)
 class WholeClusterTest {
     private static final String ROLES = """
             create role auditor login password 'correct horse';
@@ -121,7 +120,7 @@ class WholeClusterTest {
     }
 
     private static void assertOwnSettings(Node node) {
-        node.awaitStreaming(Cluster.WHOLE_LIMIT);
+        node.awaitStreaming(LIMIT);
         assertThat(
                 node.sql("select current_setting('pg_replica.node_name') || ' ' || current_setting('port')").single())
                 .isEqualTo(node.name() + " " + node.spec().port());

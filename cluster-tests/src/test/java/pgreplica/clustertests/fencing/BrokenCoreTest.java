@@ -6,20 +6,19 @@ import static pgreplica.clustertests.support.Guarantee.P13;
 import static pgreplica.clustertests.support.Guarantee.P14;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.HttpURLConnection;
 import java.net.Proxy;
 import java.net.URI;
 import java.nio.file.Files;
-import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -35,12 +34,9 @@ import pgreplica.harness.wire.Session;
 /** The core breaks, as compiled Java can: the worker leaves and starts anew, and nobody else notices. */
 @Tag("cluster")
 class BrokenCoreTest {
-    private static final Duration LIMIT = Duration.ofSeconds(15);
-
     /** A signal is the way of most deaths. */
     @Test
     @Guards({P14, P11})
-    @Timeout(180)
     @Tag("turn")
     void theServerAndItsClientsGoOnWhenTheCoreDiesOfASignal() throws Exception {
         die(Map.of("endless recursion", "SIGSEGV"));
@@ -48,7 +44,6 @@ class BrokenCoreTest {
 
     @Test
     @Guards({P14, P11})
-    @Timeout(300)
     @Tag("long")
     void theServerAndItsClientsSurviveEveryDeathOfTheCore() throws Exception {
         var ways = new LinkedHashMap<String, String>();
@@ -100,7 +95,6 @@ class BrokenCoreTest {
     /** A load balancer that got no answer would take a healthy primary away. */
     @Test
     @Guards({P14, P13})
-    @Timeout(120)
     void healthChecksGoOnWhenTheJavaOfTheHealthPortDies() throws Exception {
         try (var cluster = Cluster.of(1).breakable().create()) {
             var page = URI.create(HealthPorts.give(cluster).getFirst());
@@ -147,7 +141,6 @@ class BrokenCoreTest {
      */
     @Test
     @Guards({P7, P11})
-    @Timeout(180)
     @Tag("turn")
     void theNextWorkerCarriesOutAJobThatWasWrittenDown() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
@@ -157,7 +150,7 @@ class BrokenCoreTest {
             long mark = node.logMark();
             orderClone(node, primary);
             node.breakCore("broken invariant");
-            node.awaitLog("pg_replica has finished its work", mark, Cluster.WHOLE_LIMIT);
+            node.awaitLog("pg_replica has finished its work", mark, LIMIT);
             cluster.awaitWhole();
             assertThat(Checks.dataFileIdentity(node)).as("cloned").isNotEqualTo(files);
             assertThat(node.logSince(mark)).containsOnlyOnce("before the server starts");
@@ -185,7 +178,6 @@ class BrokenCoreTest {
     /** A core that hangs does not renew the lease, which then ends without anybody's help. */
     @Test
     @Guards({P14, P2})
-    @Timeout(180)
     @Tag("long")
     void aCoreThatNeverReturnsLosesItsLease() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
@@ -202,7 +194,7 @@ class BrokenCoreTest {
             Checks.acknowledgedNothingAfterTheLease(pinned, former, broken);
             former.thaw();
 
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             assertThat(former.logSince(mark)).doesNotContain("terminating any other active server processes");
             cluster.awaitWhole();
             Checks.nothingAcknowledgedByBoth(writer.stop(), pinned.stop(), former, promoted);
@@ -215,7 +207,6 @@ class BrokenCoreTest {
      */
     @Test
     @Guards({P14, P11})
-    @Timeout(180)
     void aCrashDoesNotWaitForACoreThatNeverReturns() throws Exception {
         try (var cluster = Cluster.of(3).breakable().start()) {
             var node = cluster.awaitPrimary();

@@ -5,12 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P5;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -22,7 +22,6 @@ import pgreplica.harness.run.Exec;
 
 /** A standby is promoted as if it were in no cluster. */
 @Tag("cluster")
-@Timeout(200)
 class ByHandTest {
     /** Safety rule A3: the timeline that it would take is the next primary's. */
     @Test
@@ -40,7 +39,7 @@ class ByHandTest {
             Exec.run(cluster.blueprint().install().inItsSystem(Account.forServers().command(
                     List.of(standby.program("pg_ctl"), "promote", "-W", "-D", standby.files().data().toString()))));
             standby.awaitLog("pg_replica refuses this promotion", mark, Cluster.PRIMARY_LIMIT);
-            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.awaitStreaming(LIMIT);
             writer.awaitRows(50);
             assertThat(standby.logSince(mark)).doesNotContain("archive recovery complete", "clones this node");
             assertThat(pinned.stop().acknowledged()).as("acknowledged by " + standby).isEmpty();

@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -15,7 +15,6 @@ import java.util.concurrent.CompletableFuture;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Libpq;
@@ -28,9 +27,7 @@ import pgreplica.harness.wire.SqlFailure;
 /** A fenced primary refuses what a standby refuses, also where no transaction id is needed for it. */
 @Tag("cluster")
 @Tag("essential")
-@Timeout(240)
 class FencedFunctionsTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final String SUCCESS = "00000";
     private static final String READ_ONLY = "25006";
 

@@ -7,6 +7,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
 import static pgreplica.clustertests.support.Guarantee.P14;
 import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,7 +19,6 @@ import java.util.concurrent.TimeUnit;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -35,9 +35,7 @@ import pgreplica.harness.wire.Session;
 
 /** A primary that has lost the others, its worker or its time stops acknowledging before anybody else begins. */
 @Tag("cluster")
-@Timeout(180)
 class FencingTest {
-    private static final Duration LIMIT = Duration.ofSeconds(10);
     /** Half an election timeout, and a busy machine. The watchdog also looks once a minute by itself. */
     private static final Duration CONTINUED_WITHIN = Duration.ofSeconds(20);
 
@@ -67,7 +65,7 @@ class FencingTest {
             Checks.nothingAcknowledgedByBoth(writer, pinned, former, promoted);
             // The next assistant has never seen the fence open.
             ProcessTable.signal("TERM", former.processesTitled("pg_replica assistant"));
-            Await.condition("the session that only listens has ended", Cluster.WHOLE_LIMIT, () -> former.sql(
+            Await.condition("the session that only listens has ended", LIMIT, () -> former.sql(
                     "select count(*) from pg_stat_activity where pid = " + listener.backendPid()).single().equals("0"),
                     former::describe);
             listener.abandon();
@@ -76,7 +74,7 @@ class FencingTest {
             subscriber.getOutputStream().close();
 
             cluster.heal();
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             Checks.nothingAcknowledgedByBoth(writer.stop(), pinned.stop(), former, promoted);
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
@@ -127,7 +125,7 @@ class FencingTest {
             assertThatThrownBy(() -> session.query("commit", LIMIT)).as("the open transaction's commit")
                     .isInstanceOf(Exception.class);
             session.abandon();
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             writer.awaitRows(50);
             assertThat(pinned.stop().acknowledgedBy(former, thawed)).as("acknowledged after the thaw").isEmpty();
             Checks.nothingAcknowledgedByBoth(writer.stop(), pinned, former, promoted);
@@ -171,7 +169,7 @@ class FencingTest {
             assertThat(told.output()).as("what the client was told").doesNotContain("COMMIT");
             assertThat(told.ok()).isFalse();
             former.thaw();
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
         }
@@ -229,7 +227,7 @@ class FencingTest {
             Checks.nothingAcknowledgedByBoth(writer, pinned, former, promoted);
 
             ProcessTable.signal("CONT", former.processesTitled("pg_replica watchdog"));
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             cluster.awaitWhole();
             Checks.nothingAcknowledgedByBoth(writer.stop(), pinned.stop(), former, promoted);
             Checks.allNodesIdentical(cluster);

@@ -5,6 +5,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P6;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -28,9 +28,7 @@ import pgreplica.harness.run.Exec;
 
 /** WAL comes from the primary that the cluster appointed, and from nowhere else. */
 @Tag("cluster")
-@Timeout(200)
 class WalSourcesTest {
-    private static final Duration LIMIT = Duration.ofSeconds(10);
     /** Later the node is started anew because it does not reach its new primary, and that would end the stream too. */
     private static final Duration SEALED = Duration.ofSeconds(2);
     private static final String SENDERS = "select application_name from pg_stat_replication";
@@ -129,7 +127,7 @@ class WalSourcesTest {
             var former = cluster.awaitWhole().awaitPrimary();
             former.kill();
             cluster.awaitPrimaryOtherThan(former);
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             assertThat(asked).as("what an archive was asked for").isEmptyDirectory();
         }
     }
@@ -145,7 +143,7 @@ class WalSourcesTest {
                     "# pg_replica placeholder: timeline 9 was never used; it only keeps the number.\n"
                             + "8\t0/1\tplaceholder of pg_replica\n");
             Account.forServers().own(left);
-            standby.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.start().awaitStreaming(LIMIT);
             assertThat(left).doesNotExist();
         }
     }

@@ -3,6 +3,7 @@ package pgreplica.clustertests.install;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.ServerSocket;
@@ -34,7 +35,7 @@ class AddedServerTest {
             others.forEach(Node::start);
             var primary = cluster.awaitPrimary();
             for (var node : cluster.others(primary))
-                if (node != added) node.awaitStreaming(Cluster.WHOLE_LIMIT);
+                if (node != added) node.awaitStreaming(LIMIT);
             cluster.prepareLedger();
             var writer = cluster.startWriter().awaitRows(50);
             var processes = others.stream().map(Node::postmaster).toList();
@@ -46,7 +47,7 @@ class AddedServerTest {
             Await.condition("the new one is reached", Duration.ofSeconds(15),
                     () -> primary.sql(NAMES + " where state <> 'unreachable'").single().contains(added.name()),
                     cluster::describe);
-            Await.condition("the new one votes", Cluster.WHOLE_LIMIT,
+            Await.condition("the new one votes", LIMIT,
                     () -> primary.sql(NAMES + " where voter").single().contains(added.name()),
                     cluster::describe);
             // The one that has just come may be needed for a majority, and the others must know where it is.

@@ -1,5 +1,7 @@
 package pgreplica.clustertests.install;
 
+import static pgreplica.harness.Await.LIMIT;
+
 import java.util.List;
 
 import pgreplica.clustertests.support.Machine;
@@ -53,7 +55,7 @@ final class BehindHaproxy {
     /** Waits for so many rounds in a row without an error, from now on. */
     void awaitServed() {
         int before = said().size();
-        Await.condition("the clients behind HAProxy are served", OnMachines.LIMIT, () -> {
+        Await.condition("the clients behind HAProxy are served", LIMIT, () -> {
             var said = said();
             return said.size() >= before + ROUNDS && said.reversed().stream().limit(ROUNDS).allMatch("served"::equals);
         }, () -> said() + site.logs());

@@ -3,6 +3,7 @@ package pgreplica.clustertests.install;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -27,7 +27,6 @@ import pgreplica.harness.run.Exec;
 /** The recipes of production-checklist.md. */
 @Tag("cluster")
 @Tag("long")
-@Timeout(300)
 class ChecklistRecipesTest {
     private static final String PAGE = "production-checklist.md";
 
@@ -64,7 +63,7 @@ class ChecklistRecipesTest {
             first.start();
             cluster.awaitWhole();
             Await.condition(
-                    first + " confirms commits", Cluster.WHOLE_LIMIT, () -> second
+                    first + " confirms commits", LIMIT, () -> second
                             .sql("select from pg_stat_replication where sync_state = 'quorum'").values().size() == 2,
                     cluster::describe);
             var back = Recipe.in(PAGE, "Return to a preferred node").getFirst();
@@ -93,7 +92,7 @@ class ChecklistRecipesTest {
 
     private static void awaitCommits(Node primary) {
         var since = primary.sql("select localtimestamp").single();
-        Await.condition("pgbench commits on " + primary, Cluster.WHOLE_LIMIT,
+        Await.condition("pgbench commits on " + primary, LIMIT,
                 () -> primary.sql("app", "select to_regclass('pgbench_history') is not null").single().equals("t")
                         && primary.sql("app", "select count(*) > 10 from pgbench_history where mtime > '" + since + "'")
                                 .single().equals("t"),

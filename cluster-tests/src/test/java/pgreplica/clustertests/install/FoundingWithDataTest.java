@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.ArrayList;
@@ -13,10 +14,8 @@ import java.util.TreeMap;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.support.Quorums;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -27,7 +26,6 @@ import pgreplica.harness.run.Exec;
 
 /** Servers that were in use before they are given pg_replica: nothing that somebody uses is replaced (decision 33). */
 @Tag("cluster")
-@Timeout(300)
 class FoundingWithDataTest {
     /** A primary with two standbys, of which one was stopped earlier. */
     @Test
@@ -44,7 +42,7 @@ class FoundingWithDataTest {
                 standby.reconfigure(Map.of("shared_preload_libraries", ""));
                 PlainReplication.clone(primary, standby);
             }
-            Await.condition("both stream", Quorums.LIMIT, () -> primary.sql(
+            Await.condition("both stream", LIMIT, () -> primary.sql(
                     "select count(*) from pg_stat_replication where state = 'streaming'").single().equals("2"),
                     cluster::describe);
             others.getLast().stop();
@@ -79,7 +77,7 @@ class FoundingWithDataTest {
             primary.sql("create table orders as select 1 as id");
             standby.reconfigure(Map.of("shared_preload_libraries", ""));
             PlainReplication.clone(primary, standby);
-            standby.awaitStreaming(Quorums.LIMIT);
+            standby.awaitStreaming(LIMIT);
             var segment = primary.sql("select pg_walfile_name(pg_current_wal_insert_lsn())").single();
             primary.stop();
             standby.stop();
@@ -128,7 +126,7 @@ class FoundingWithDataTest {
 
             cluster.nodes().forEach(node -> node.reconfigure(Map.of()));
             cluster.startAll();
-            Await.condition("the operator is asked", Quorums.LIMIT, () -> production.log().contains(
+            Await.condition("the operator is asked", LIMIT, () -> production.log().contains(
                     "not founded yet: more than one node holds data that was in use"), cluster::describe);
             assertThat(production.log()).contains("has other WAL between");
             assertThat(cluster.writableNodes()).isEmpty();

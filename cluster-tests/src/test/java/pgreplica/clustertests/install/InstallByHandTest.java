@@ -2,13 +2,13 @@ package pgreplica.clustertests.install;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.OnMachines;
@@ -20,7 +20,6 @@ import pgreplica.harness.Await;
 class InstallByHandTest extends OnMachines {
     @Test
     @Guards(P11)
-    @Timeout(500)
     @Tag("long")
     void asTheManualSays() throws IOException {
         assumeThisIsADebianWithItsServer();

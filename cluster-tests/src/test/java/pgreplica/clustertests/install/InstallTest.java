@@ -2,13 +2,13 @@ package pgreplica.clustertests.install;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
@@ -25,7 +25,6 @@ class InstallTest extends OnMachines {
      */
     @Test
     @Guards(P11)
-    @Timeout(400)
     @Tag("turn")
     void inThreeCommands() throws IOException {
         assumeThisIsADebianWithItsServer();
@@ -69,7 +68,6 @@ class InstallTest extends OnMachines {
     /** The smallest cluster: the server that is left goes on, because the witness votes for it. */
     @Test
     @Guards(P11)
-    @Timeout(400)
     @Tag("long")
     void twoServersAndAWitness() throws IOException {
         assumeThisIsADebianWithItsServer();
@@ -102,7 +100,6 @@ class InstallTest extends OnMachines {
     /** Commands for the witness do not hit the other cluster of its server. */
     @Test
     @Guards(P11)
-    @Timeout(400)
     @Tag("long")
     void aWitnessBesideAnotherCluster() throws IOException {
         assumeThisIsADebianWithItsServer();

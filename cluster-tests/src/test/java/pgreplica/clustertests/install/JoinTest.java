@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -22,7 +23,6 @@ import java.util.zip.CRC32C;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -36,7 +36,6 @@ import pgreplica.harness.run.Exec;
 
 /** found() and join() where a server is not as its package left it; {@link InstallTest} has the manual's own way. */
 @Tag("cluster")
-@Timeout(180)
 public class JoinTest {
     /**
      * The node that a new server asks about the cluster's data demands certificates, admits no backups, or is a
@@ -68,7 +67,7 @@ public class JoinTest {
                     .startsWith("this server has joined a cluster and waits for its restart");
             // The only server that runs as a node now does not have the nodes' role.
             founding.get(1).restart();
-            founding.get(1).awaitAccepting(Cluster.WHOLE_LIMIT);
+            founding.get(1).awaitAccepting(LIMIT);
             assertThat(install(founding.get(2), "join('" + list + asOne + ", witness => true)"))
                     .contains("When all servers of the list are this far");
             for (var node : founding) {
@@ -118,18 +117,18 @@ public class JoinTest {
             var production = cluster.nodes().getLast();
             production.sql("create extension pg_replica");
             PlainReplication.clone(production, copy);
-            copy.awaitAccepting(Cluster.WHOLE_LIMIT);
-            copy.sql("postgres", "select pg_promote()", Cluster.WHOLE_LIMIT);
+            copy.awaitAccepting(LIMIT);
+            copy.sql("postgres", "select pg_promote()", LIMIT);
             production.sql("create table orders as select 1");
             PlainReplication.clone(production, standby);
-            standby.awaitAccepting(Cluster.WHOLE_LIMIT);
+            standby.awaitAccepting(LIMIT);
 
             var join = joinIn(install(copy, "found('" + listOf(nodes) + "')"));
             for (var node : nodes.subList(1, 3)) install(node, join + ")");
             nodes.forEach(Node::restart);
             awaitStates(cluster, "n3 streaming");
             assertThat(install(standby, join + ")")).as("called again").contains("keeps its data");
-            Await.condition("the operator is asked", Cluster.WHOLE_LIMIT, () -> standby
+            Await.condition("the operator is asked", LIMIT, () -> standby
                     .sql("select reason from pg_replica.members() where node = 'n2'").values().toString()
                     .contains("discard => true"), cluster::describe);
             assertThat(standby.sql("table orders").single()).isEqualTo("1");
@@ -153,23 +152,23 @@ public class JoinTest {
             founder.sql("create extension pg_replica; create table orders as select 1");
             for (var node : cluster.others(founder)) {
                 PlainReplication.clone(founder, node);
-                node.awaitAccepting(Cluster.WHOLE_LIMIT);
+                node.awaitAccepting(LIMIT);
             }
             var join = joinIn(install(founder, "found('" + listOf(cluster.nodes()) + "')"));
             install(standby, join + ")");
             var mistaken = cluster.node("n3");
             install(mistaken, join + ", discard => true)");
             cluster.others(founder).forEach(Node::restart);
-            mistaken.awaitAccepting(Cluster.WHOLE_LIMIT);
+            mistaken.awaitAccepting(LIMIT);
             assertThat(install(mistaken, join + ")")).as("the discard is taken back").contains("keeps its data");
 
             founder.stop();
             reinitialize(founder);
             founder.start();
-            Await.condition("the cluster is founded", Cluster.WHOLE_LIMIT, founder::isWritable, cluster::describe);
+            Await.condition("the cluster is founded", LIMIT, founder::isWritable, cluster::describe);
             founder.sql("create extension if not exists pg_replica; create role node_replicator login replication");
             founder.sql("select pg_reload_conf()");
-            Await.condition("the operator is asked", Cluster.WHOLE_LIMIT, () -> founder
+            Await.condition("the operator is asked", LIMIT, () -> founder
                     .sql("select count(*) from pg_replica.members() where reason ~ 'holds data of system identifier'")
                     .single().equals("2"), cluster::describe);
 
@@ -195,7 +194,7 @@ public class JoinTest {
             founder.sql("create extension pg_replica; create table orders as select 1");
             for (var node : cluster.others(founder)) {
                 PlainReplication.clone(founder, node);
-                node.awaitAccepting(Cluster.WHOLE_LIMIT);
+                node.awaitAccepting(LIMIT);
             }
             var join = joinIn(install(founder, "found('" + listOf(cluster.nodes()) + "')"));
             for (var node : cluster.others(founder)) install(node, join + ", discard => true)");
@@ -208,7 +207,7 @@ public class JoinTest {
             // Releases up to 1.3.0 leave the file behind.
             chosen.stop();
             Files.createLink(consent, saved);
-            chosen.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            chosen.start().awaitStreaming(LIMIT);
             assertThat(consent).doesNotExist();
 
             var states = cluster.nodes().stream().map(node -> node.sql("show pg_replica.state_dir").single()).toList();
@@ -218,7 +217,7 @@ public class JoinTest {
             Files.deleteIfExists(consent);
             cluster.others(chosen).forEach(JoinTest::reinitialize);
             cluster.startAll();
-            Await.condition("a cluster is founded", Cluster.WHOLE_LIMIT,
+            Await.condition("a cluster is founded", LIMIT,
                     () -> cluster.nodes().stream().anyMatch(Node::isWritable), cluster::describe);
             assertThat(chosen.isWritable()).as("with the chosen data").isTrue();
             assertThat(chosen.sql("table orders").single()).isEqualTo("1");
@@ -265,14 +264,14 @@ public class JoinTest {
             var last = cluster.nodes().getLast();
             permittedDaysAgo(last);
             founder.restart();
-            founder.awaitAccepting(Cluster.WHOLE_LIMIT);
+            founder.awaitAccepting(LIMIT);
             refusesDataOfAFormerCluster(cluster.nodes().get(1), join + ")");
             for (var node : cluster.nodes()) {
                 assertThat(Files.readString(node.files().data().resolve("postgresql.auto.conf")))
                         .doesNotContain("pg_replica");
                 node.restart();
             }
-            last.awaitAccepting(Cluster.WHOLE_LIMIT);
+            last.awaitAccepting(LIMIT);
             assertThat(install(last, join + ")")).contains("Its data may be replaced until");
             last.restart();
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
@@ -413,7 +412,7 @@ public class JoinTest {
      */
     public static void awaitStates(Cluster cluster, String states) {
         var founder = cluster.node("n1");
-        Await.condition("the cluster has " + states, Cluster.WHOLE_LIMIT, () -> {
+        Await.condition("the cluster has " + states, LIMIT, () -> {
             try {
                 var told = founder
                         .sql("select string_agg(node || ' ' || state, ', ' order by node) from pg_replica.members()")

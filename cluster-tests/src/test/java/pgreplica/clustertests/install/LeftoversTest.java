@@ -3,6 +3,7 @@ package pgreplica.clustertests.install;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
@@ -10,7 +11,6 @@ import java.time.Duration;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -24,10 +24,7 @@ import pgreplica.harness.NodeStatus;
 
 /** Settings and slots that are left over: from before a server joined, from changes by hand, and from a switchover. */
 @Tag("cluster")
-@Timeout(200)
 class LeftoversTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     @Test
     @Guards(P3)
     @Tag("turn")
@@ -138,7 +135,7 @@ class LeftoversTest {
                 cluster.awaitWhole();
                 assertThat(standby.logSince(logged)).doesNotContain("Geheim4711");
                 primary.sql("select pg_replica.reinit('" + standby.name() + "')");
-                standby.awaitLog("has finished its work", logged, Cluster.WHOLE_LIMIT);
+                standby.awaitLog("has finished its work", logged, LIMIT);
                 cluster.awaitWhole();
                 assertThat(standby.logSince(logged)).as("writes out nothing that it throws away, and votes again soon")
                         .contains("restarts this server (immediate, then clones it)");

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.install.JoinTest.install;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.differential.Comparison;
 import pgreplica.clustertests.support.Guards;
@@ -29,7 +29,6 @@ import pgreplica.harness.wire.SqlFailure;
 /** What found() and join() carry over, refuse and name on servers that already replicate. */
 @Tag("cluster")
 @Tag("essential")
-@Timeout(240)
 class MigrationChecksTest {
     private static final String NAMES = "synchronous_standby_names";
 
@@ -83,7 +82,7 @@ class MigrationChecksTest {
             reload(primary, Map.of(NAMES, "n2"));
             var join = JoinTest.joinIn(install(primary, found(cluster)));
             assertThat(join).contains("node_replicator");
-            Await.condition("the role is replicated", Cluster.WHOLE_LIMIT,
+            Await.condition("the role is replicated", LIMIT,
                     () -> standby.sql("select to_regrole('node_replicator') is not null").single().equals("t"),
                     standby::describe);
             assertThat(install(standby, join.replaceAll(", replication_user => '\\w+'", "") + ")"))
@@ -175,14 +174,14 @@ class MigrationChecksTest {
             var archived = joiner.files().home().resolve("archived");
             var archiving = Map.of("archive_mode", "on", "archive_command", "cp %p " + archived);
             configure(joiner, archiving);
-            cluster.nodes().forEach(node -> node.start().awaitAccepting(Cluster.WHOLE_LIMIT));
+            cluster.nodes().forEach(node -> node.start().awaitAccepting(LIMIT));
             var join = "select pg_replica." + JoinTest.joinIn(install(founder, found(cluster))) + ")";
             joiner.sql("create extension pg_replica");
-            try (var session = Session.open(joiner.superuser("postgres"), Cluster.WHOLE_LIMIT)) {
-                session.query(join, Cluster.WHOLE_LIMIT);
+            try (var session = Session.open(joiner.superuser("postgres"), LIMIT)) {
+                session.query(join, LIMIT);
                 reload(joiner, Map.of("archive_mode", "on", "archive_command", ""));
                 Files.deleteIfExists(archived);
-                session.query(join, Cluster.WHOLE_LIMIT);
+                session.query(join, LIMIT);
                 assertThat(session.notices()).filteredOn(it -> it.contains("archives its own WAL")).hasSize(1);
             }
             cluster.nodes().reversed().forEach(Node::restart);
@@ -200,14 +199,14 @@ class MigrationChecksTest {
     @Tag("turn")
     void anAuditOfGrantsSeesNoPasswordAndASecretInUtf16IsNamed() throws IOException {
         try (var cluster = JoinTest.ordinaryServers(2)) {
-            var node = cluster.node("n1").start().awaitAccepting(Cluster.WHOLE_LIMIT);
+            var node = cluster.node("n1").start().awaitAccepting(LIMIT);
             var file = Files.writeString(node.files().home().resolve("saved"), "a secret from another editor", UTF_16);
             var join = "join('" + JoinTest.listOf(cluster.nodes()) + "', secret_file => '" + file + "')";
             assertThatThrownBy(() -> install(node, join)).hasMessageContaining("is in UTF-16");
 
             node.sql("create function audit() returns event_trigger language plpgsql as $$ begin raise log ''; end $$;"
                     + " create event trigger audit on ddl_command_end execute function audit()");
-            cluster.node("n2").start().awaitAccepting(Cluster.WHOLE_LIMIT);
+            cluster.node("n2").start().awaitAccepting(LIMIT);
             install(node, found(cluster));
             assertThat(node.log()).contains("GRANT EXECUTE").doesNotContain("SCRAM-SHA-256$");
         }
@@ -216,13 +215,13 @@ class MigrationChecksTest {
     /** Starts the first server with the others as its standbys, and returns it. */
     private static Node replicating(Cluster cluster) {
         cluster.nodes().forEach(node -> configure(node, Map.of()));
-        var primary = cluster.node("n1").start().awaitAccepting(Cluster.WHOLE_LIMIT);
+        var primary = cluster.node("n1").start().awaitAccepting(LIMIT);
         primary.sql("create extension pg_replica");
         for (var standby : cluster.others(primary)) {
             PlainReplication.clone(primary, standby);
-            standby.awaitAccepting(Cluster.WHOLE_LIMIT);
+            standby.awaitAccepting(LIMIT);
         }
-        Await.condition("the standbys stream", Cluster.WHOLE_LIMIT,
+        Await.condition("the standbys stream", LIMIT,
                 () -> primary.sql("select from pg_stat_replication where state = 'streaming'").values()
                         .size() == cluster.nodes().size() - 1,
                 cluster::describe);

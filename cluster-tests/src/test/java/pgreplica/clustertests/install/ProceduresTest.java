@@ -3,6 +3,7 @@ package pgreplica.clustertests.install;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -14,11 +15,9 @@ import java.util.stream.Collectors;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.harness.Await;
@@ -31,7 +30,6 @@ import pgreplica.harness.run.Exec;
 
 /** Procedures that the manual gives in words, carried out step by step. */
 @Tag("cluster")
-@Timeout(180)
 class ProceduresTest {
     /** install.md, "Undo before the restart". */
     @Test
@@ -53,7 +51,7 @@ class ProceduresTest {
             }
             first.sql("select pg_reload_conf()");
             first.restart();
-            first.awaitAccepting(Quorums.LIMIT);
+            first.awaitAccepting(LIMIT);
             assertThat(first.sql("show shared_preload_libraries").single()).isEmpty();
             first.sql("create table still_writable ()");
             assertThat(cluster.node("n2").sql("select pg_replica.found('" + list + "')").single()).contains("join(");
@@ -92,9 +90,9 @@ class ProceduresTest {
                     .replaceAll("(?s).*(pg_replica\\.join\\(.*?\\))\".*", "select $1");
             for (var node : nodes.subList(1, 3)) node.sql(join);
             nodes.reversed().forEach(Node::restart);
-            Await.condition(primary + " accepts writes", Cluster.WHOLE_LIMIT, primary::isWritable, cluster::describe);
+            Await.condition(primary + " accepts writes", LIMIT, primary::isWritable, cluster::describe);
             primary.sql("create table afterwards ()");
-            Await.condition(external + " has the table", Quorums.LIMIT,
+            Await.condition(external + " has the table", LIMIT,
                     () -> external.sql("select to_regclass('afterwards') is not null").single().equals("t"),
                     external::describe);
         }
@@ -111,16 +109,16 @@ class ProceduresTest {
             former.reconfigure(Map.of("pg_replica.role_change_command",
                     "echo $$ >" + told + "/$PGREPLICA_ROLE; [ $PGREPLICA_ROLE != primary ] || exec sleep 1002"));
             former.sql("select pg_reload_conf()");
-            Await.condition("the command runs", Quorums.LIMIT, () -> !former.processesTitled("sleep 1002").isEmpty(),
+            Await.condition("the command runs", LIMIT, () -> !former.processesTitled("sleep 1002").isEmpty(),
                     former::describe);
             long pid = former.processesTitled("sleep 1002").getFirst();
             Checks.switchOver(former, cluster.others(former).getFirst());
-            Await.condition("it is killed, and runs for the next role", Quorums.LIMIT,
+            Await.condition("it is killed, and runs for the next role", LIMIT,
                     () -> Files.exists(told.resolve("standby")) && ProcessHandle.of(pid).isEmpty(), former::describe);
             cluster.awaitWhole();
             Files.deleteIfExists(told.resolve("stopped"));
             former.stop();
-            Await.condition("it is told of the shutdown", Quorums.LIMIT, () -> Files.exists(told.resolve("stopped")),
+            Await.condition("it is told of the shutdown", LIMIT, () -> Files.exists(told.resolve("stopped")),
                     former::describe);
         }
     }
@@ -143,7 +141,7 @@ class ProceduresTest {
 
             Files.writeString(forgotten.files().passfile(), line);
             for (var node : cluster.nodes()) {
-                Await.condition(node + " logs in everywhere", Quorums.LIMIT, () -> node.sql(check).values().isEmpty(),
+                Await.condition(node + " logs in everywhere", LIMIT, () -> node.sql(check).values().isEmpty(),
                         () -> node.sql(check).values().toString());
             }
             assertThat(primary.sql(senders).column(0)).isEqualTo(before);
@@ -174,7 +172,7 @@ class ProceduresTest {
                         "cp %p " + archive + "/" + node + " && mv " + archive + "/" + node + " " + archive + "/%f"));
                 node.sql("select pg_reload_conf()");
             }
-            Await.condition("the archive has " + segments, Quorums.LIMIT,
+            Await.condition("the archive has " + segments, LIMIT,
                     () -> segments.stream().allMatch(name -> Files.exists(archive.resolve(name))), cluster::describe);
         }
     }
@@ -190,7 +188,7 @@ class ProceduresTest {
             var received = directory(former, "received");
             former.sql("select pg_create_physical_replication_slot('client', true)");
             for (var standby : cluster.others(former)) {
-                Await.condition(standby + " has the slot", Quorums.LIMIT, () -> standby
+                Await.condition(standby + " has the slot", LIMIT, () -> standby
                         .sql("select slot_name from pg_replication_slots").column(0).contains("client"),
                         standby::describe);
             }
@@ -225,7 +223,7 @@ class ProceduresTest {
             primary.sql("select pg_create_physical_replication_slot('follower_b1', true)");
             Recipe.in("second-site.md", "When the standby cluster is down").getFirst().followOn(cluster, primary);
             for (var node : cluster.nodes()) {
-                Await.condition(node + " has only the slots of nodes", Quorums.LIMIT,
+                Await.condition(node + " has only the slots of nodes", LIMIT,
                         () -> !node.sql(slots).column(0).contains("follower_b1"), node::describe);
             }
         });
@@ -242,7 +240,7 @@ class ProceduresTest {
             node.reconfigure(Map.of("pg_replica.trace_file", traces + "/t", "pg_replica.trace_size", "1MB"));
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
-            Await.condition("the trace is full", Quorums.LIMIT, () -> {
+            Await.condition("the trace is full", LIMIT, () -> {
                 node.sql("select pg_replica.resume() from generate_series(1, 200)");
                 return node.log().contains("stops recording");
             }, node::describe);

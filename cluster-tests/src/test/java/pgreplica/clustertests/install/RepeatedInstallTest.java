@@ -3,24 +3,22 @@ package pgreplica.clustertests.install;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
-import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 
 /** A playbook calls found() and join() at each run, with the hosts that its inventory has by then. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(180)
 class RepeatedInstallTest {
     @Test
     @Guards(P11)
@@ -38,13 +36,13 @@ class RepeatedInstallTest {
             var needsRestart = Recipe.blocksIn("ansible.md", "In your own tasks").getFirst().getFirst();
             for (var node : members) assertThat(node.sql(needsRestart).single()).isEqualTo("t");
             founder.restart();
-            founder.awaitAccepting(Cluster.WHOLE_LIMIT);
+            founder.awaitAccepting(LIMIT);
             assertThatThrownBy(() -> JoinTest.install(founder, "found('" + four + "')"))
                     .as("a cluster starts only if all have the same list").hasMessageContaining("other settings");
             members.subList(1, 3).forEach(Node::restart);
             JoinTest.awaitStates(cluster, "n1 streaming, n2 streaming, n3 witness");
             for (var node : members) {
-                Await.condition(node + " knows its cluster", Cluster.WHOLE_LIMIT,
+                Await.condition(node + " knows its cluster", LIMIT,
                         () -> node.sql("select cluster_id is not null from pg_replica.status()").single().equals("t"),
                         cluster::describe);
             }
@@ -72,7 +70,7 @@ class RepeatedInstallTest {
     void aSecretThatIsNotWrittenYetStaysTheSame() {
         try (var cluster = JoinTest.ordinaryServers(3)) {
             var founder = cluster.node("n1").start();
-            founder.awaitAccepting(Cluster.WHOLE_LIMIT);
+            founder.awaitAccepting(LIMIT);
             var found = "found('" + JoinTest.listOf(cluster.nodes()) + "'";
             var secret = JoinTest.install(founder, found + ", write => false)")
                     .replaceAll("(?s).* ([0-9]+-[0-9]+-[0-9a-f]+-[0-9a-f]+)\n.*", "$1");

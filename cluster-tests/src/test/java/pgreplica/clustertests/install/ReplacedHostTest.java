@@ -5,6 +5,7 @@ import static pgreplica.clustertests.install.JoinTest.awaitStates;
 import static pgreplica.clustertests.install.JoinTest.install;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -13,7 +14,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.settings.SharedSettingsTest;
 import pgreplica.clustertests.support.Guards;
@@ -24,7 +24,6 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** join() makes a new host like the others, and names what it cannot copy. */
 @Tag("cluster")
-@Timeout(240)
 class ReplacedHostTest {
     @Test
     @Guards(P12)
@@ -85,10 +84,10 @@ class ReplacedHostTest {
             var asThird = JoinTest.listOf(servers) + ", " + fresh.spec().listed().replace("n4=", "n3=");
             install(fresh, join.replace(list, asThird) + ", witness => true)");
             fresh.restart();
-            fresh.awaitAccepting(Cluster.WHOLE_LIMIT);
+            fresh.awaitAccepting(LIMIT);
             var voters = "select count(*) from pg_replica.members() where voter and state in ('witness', 'streaming')";
             for (var node : List.of(fresh, servers.getFirst(), servers.getLast())) {
-                Await.condition(node + " counts the new witness", Cluster.WHOLE_LIMIT,
+                Await.condition(node + " counts the new witness", LIMIT,
                         () -> node.sql(voters).single().equals("2"), cluster::describe);
             }
             var byRole = servers.getFirst().isWritable() ? servers : servers.reversed();
@@ -145,7 +144,7 @@ class ReplacedHostTest {
                     .isEqualTo(files);
 
             fresh.restart();
-            fresh.awaitStreaming(Cluster.WHOLE_LIMIT);
+            fresh.awaitStreaming(LIMIT);
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
             Session.open(fresh.application(), Cluster.PRIMARY_LIMIT).close();
             assertThat(fresh.sql("select current_setting(name) from unnest(array['archive_mode', 'archive_command',"
@@ -153,7 +152,7 @@ class ReplacedHostTest {
                     .containsExactly("on", "echo '%f' >/dev/null", "Europe/Rome", "7min", "120", "2MB", "n4");
             founding.subList(0, 2).forEach(node -> node.sql("select pg_reload_conf()"));
             var differences = "select value from pg_replica.check() where setting = 'differences between nodes'";
-            Await.condition("the nodes are alike", Cluster.WHOLE_LIMIT,
+            Await.condition("the nodes are alike", LIMIT,
                     () -> fresh.sql(differences).column(0).equals(List.of("none; compared: n1, n2, n3")),
                     () -> fresh.sql("select * from pg_replica.check() where not ok").values().toString());
         }

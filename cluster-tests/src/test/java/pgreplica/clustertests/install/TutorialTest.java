@@ -3,6 +3,7 @@ package pgreplica.clustertests.install;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
@@ -10,7 +11,6 @@ import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
@@ -27,7 +27,6 @@ class TutorialTest extends OnMachines {
 
     @Test
     @Guards({P3, P11})
-    @Timeout(300)
     @Tag("turn")
     void anApplicationSurvivesAFailover() throws IOException {
         assumeThisIsADebianWithItsServer();

@@ -24,7 +24,7 @@ import pgreplica.harness.run.Exec;
 /** A program that reads a logical slot, and prints the rows that are inserted into the table "ledger". */
 final class ChangeReader implements AutoCloseable {
     /** pg_failover_slots starts its worker again a minute after an error. */
-    private static final Duration LIMIT = Duration.ofMinutes(3);
+    private static final Duration LIMIT = Await.scaled(Duration.ofMinutes(3));
 
     private final Cluster cluster;
     private final Path output;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -16,11 +17,9 @@ import java.util.stream.Collectors;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -32,7 +31,6 @@ import pgreplica.harness.run.ProcessTable;
 /** A subscriber outside the cluster goes on after a failover (lesson 37): 17 and later. */
 @Tag("cluster")
 @Tag("essential")
-@Timeout(200)
 class FailoverSlotsTest {
     private static final String DATABASE = "app";
     private static final String SLOT = "audit";
@@ -142,10 +140,10 @@ class FailoverSlotsTest {
             cluster.startAll();
             cluster.prepareLedger();
             var first = cluster.awaitPrimary();
-            var second = cluster.node("n2").awaitStreaming(Cluster.WHOLE_LIMIT);
+            var second = cluster.node("n2").awaitStreaming(LIMIT);
             first.sql(DATABASE,
                     "select pg_create_logical_replication_slot('" + SLOT + "', 'test_decoding', failover => true)");
-            Await.condition("the slot is copied", Quorums.LIMIT, () -> {
+            Await.condition("the slot is copied", LIMIT, () -> {
                 first.sql("select pg_log_standby_snapshot()");
                 read(first, SLOT);
                 return !second.sql("select from pg_replication_slots where synced and not temporary").values()
@@ -177,7 +175,7 @@ class FailoverSlotsTest {
             first.stop();
             var second = cluster.awaitPrimaryOtherThan(first);
             insert(second, 2);
-            first.start().awaitLog("which this node had as primary", mark, Quorums.LIMIT);
+            first.start().awaitLog("which this node had as primary", mark, LIMIT);
             cluster.awaitWhole();
             second.sql("select pg_replica.switchover('" + first + "')");
             assertThat(cluster.awaitPrimaryOtherThan(second).sql(DATABASE, changes + " where data like '%INSERT%'")
@@ -195,7 +193,7 @@ class FailoverSlotsTest {
             for (var slot : List.of("resting", SLOT))
                 first.sql(DATABASE,
                         "select pg_create_logical_replication_slot('" + slot + "', 'test_decoding', failover => true)");
-            Await.condition("both slots are copied", Quorums.LIMIT, () -> {
+            Await.condition("both slots are copied", LIMIT, () -> {
                 first.sql("select pg_log_standby_snapshot()");
                 read(first, "resting");
                 read(first, SLOT);
@@ -213,7 +211,7 @@ class FailoverSlotsTest {
             insert(second, 2);
             assertThat(read(second, SLOT)).isEqualTo("2");
             var position = "select confirmed_flush_lsn from pg_replication_slots where slot_name = '" + SLOT + "'";
-            Await.condition("the other slot is synchronized", Quorums.LIMIT,
+            Await.condition("the other slot is synchronized", LIMIT,
                     () -> first.sql(position).single().equals(second.sql(position).single()), first::describe);
             assertThat(first.log()).doesNotContain("cannot synchronize local slot");
             Checks.switchOver(second, first);
@@ -244,7 +242,7 @@ class FailoverSlotsTest {
             first.sql(DATABASE,
                     "select pg_create_logical_replication_slot('" + SLOT + "', 'test_decoding', failover => true)");
             var lacks = lacking + " lacks 1 of the primary's 1 failover slots";
-            Await.condition("only " + lacking + " lacks the slot", Quorums.LIMIT, () -> {
+            Await.condition("only " + lacking + " lacks the slot", LIMIT, () -> {
                 first.sql(DATABASE, "select pg_log_standby_snapshot()");
                 first.sql(DATABASE, "select count(*) from pg_logical_slot_get_changes('" + SLOT + "', null, null)");
                 return first.sql("select problem from pg_replica.check() where setting = 'failover slots'").column(0)
@@ -271,7 +269,7 @@ class FailoverSlotsTest {
                     former.sql("select pid from pg_stat_activity where " + SYNCS_SLOTS).column(0).stream()
                             .map(Long::valueOf).toList());
             for (var standby : cluster.others(former)) {
-                Await.condition(standby + " waits for an answer", Quorums.LIMIT,
+                Await.condition(standby + " waits for an answer", LIMIT,
                         () -> standby.sql("select coalesce(max(wait_event), '') from "
                                 + "pg_stat_activity where backend_type = 'slotsync worker'").single()
                                 .startsWith("Libpqwalreceiver"),
@@ -283,7 +281,7 @@ class FailoverSlotsTest {
             writer.awaitRows(50).stop();
             // Not a session of its there: where its copy is ahead of the new primary's, it ends and comes back.
             var other = cluster.others(next).stream().filter(node -> !node.equals(former)).findFirst().orElseThrow();
-            other.awaitLog("slot sync worker started", logged.get(other), Quorums.LIMIT);
+            other.awaitLog("slot sync worker started", logged.get(other), LIMIT);
             // The subscriber knows no limit for a server that accepts its connection and does not answer.
             former.thaw();
             cluster.awaitWhole();
@@ -302,7 +300,7 @@ class FailoverSlotsTest {
         standby.sql("alter system set sync_replication_slots = off");
         standby.sql("select pg_reload_conf()");
         // PostgreSQL's worker runs on if it reads the new setting in WaitForStandbyConfirmation().
-        Await.condition("the slot sync worker of " + standby + " has ended", Quorums.LIMIT, () -> standby
+        Await.condition("the slot sync worker of " + standby + " has ended", LIMIT, () -> standby
                 .sql("select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'slotsync worker'")
                 .values().isEmpty(), standby::describe);
     }
@@ -334,7 +332,7 @@ class FailoverSlotsTest {
     private static void awaitCopied(Cluster cluster, Runnable reader) {
         var primary = cluster.awaitPrimary();
         for (var standby : cluster.others(primary)) {
-            Await.condition(SLOT + " is copied to " + standby, Quorums.LIMIT, () -> {
+            Await.condition(SLOT + " is copied to " + standby, LIMIT, () -> {
                 primary.sql("select pg_log_standby_snapshot()");
                 reader.run();
                 return standby.sql("select count(*) from pg_replication_slots where slot_name = '" + SLOT
@@ -357,7 +355,7 @@ class FailoverSlotsTest {
     /** Waits until the subscriber has the rows that the primary has now, and no others. */
     private static void awaitSame(Node replica, Node primary) {
         var before = rows(primary);
-        Await.condition("the subscriber has " + before.size() + " rows of " + primary, Quorums.LIMIT,
+        Await.condition("the subscriber has " + before.size() + " rows of " + primary, LIMIT,
                 () -> rows(replica).containsAll(before), () -> primary.describe() + replica.log());
         var extra = rows(replica);
         extra.removeAll(rows(primary));

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -77,13 +78,13 @@ class SlotExtensionTest {
 
     /** From now on the standbys get nothing. Keepalives tell the reader of WAL that has no change for it. */
     private static void sendPositionThatIsLost(Node primary, ChangeReader reader) throws Exception {
-        try (var session = Session.open(primary.superuser("app"), Cluster.WHOLE_LIMIT)) {
-            session.query("begin; lock ledger in share mode", Cluster.WHOLE_LIMIT);
+        try (var session = Session.open(primary.superuser("app"), LIMIT)) {
+            session.query("begin; lock ledger in share mode", LIMIT);
             reader.awaitSameAs(primary);
             primary.freezeTitled("walsender replicator");
             var lost = primary.sql("select pg_logical_emit_message(false, '', repeat('x', 1000000))").single();
             primary.sql("select pg_switch_wal()");
-            Await.condition("the reader has heard of " + lost, Cluster.WHOLE_LIMIT, () -> !primary
+            Await.condition("the reader has heard of " + lost, LIMIT, () -> !primary
                     .sql("select from pg_stat_replication where flush_lsn >= '" + lost + "'").values().isEmpty(),
                     reader::describe);
         }

@@ -5,13 +5,13 @@ import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -23,7 +23,6 @@ import pgreplica.harness.NodeStatus;
 /** The cluster subscribes to a server outside: what its worker has reported as flushed is not sent again. */
 @Tag("cluster")
 @Tag("quorum")
-@Timeout(200)
 class SubscriptionTest {
     private static final String DATABASE = "app";
     private static final String WORKER = " from pg_stat_activity where backend_type ~ 'logical replication.*worker'";
@@ -44,7 +43,7 @@ class SubscriptionTest {
 
             prepare(publisher, fenced, 1);
             cluster.others(fenced).forEach(Node::kill);
-            fenced.awaitRole(NodeStatus.Role.FENCED, Quorums.LIMIT);
+            fenced.awaitRole(NodeStatus.Role.FENCED, LIMIT);
             var position = commit(publisher, 1);
             Await.staysTrue("a fenced primary commits nothing", WATCH, () -> rows(fenced).equals("0"),
                     cluster::describe);
@@ -88,8 +87,8 @@ class SubscriptionTest {
             publisher.sql(DATABASE, "insert into t values (1)");
             awaitRows(primary, 1);
             cluster.others(primary).forEach(Node::kill);
-            primary.awaitRole(NodeStatus.Role.FENCED, Quorums.LIMIT);
-            Await.condition("the publisher hangs up", Quorums.LIMIT,
+            primary.awaitRole(NodeStatus.Role.FENCED, LIMIT);
+            Await.condition("the publisher hangs up", LIMIT,
                     () -> publisher.sql("select count(*) from pg_stat_replication").single().equals("0"),
                     publisher::log);
             cluster.others(primary).forEach(Node::start);
@@ -109,7 +108,7 @@ class SubscriptionTest {
             subscribe(primary, publisher, outside.uri(), "enabled = true");
             primary.sql(DATABASE, "alter table t add check (i > 0)");
             publisher.sql(DATABASE, "insert into t values (0)");
-            Await.condition("it fails", Quorums.LIMIT, () -> !errors(primary).equals("0"), primary::describe);
+            Await.condition("it fails", LIMIT, () -> !errors(primary).equals("0"), primary::describe);
             Await.staysTrue("it is not tried again at once", WATCH, () -> Integer.parseInt(errors(primary)) <= 2,
                     primary::describe);
         }
@@ -125,7 +124,7 @@ class SubscriptionTest {
 
     private static void prepare(Node publisher, Node primary, int id) {
         publisher.sql(DATABASE, "begin; insert into t values (" + id + "); prepare transaction 'p" + id + "'");
-        Await.condition("the transaction is prepared on " + primary, Quorums.LIMIT,
+        Await.condition("the transaction is prepared on " + primary, LIMIT,
                 () -> primary.sql("select count(*) from pg_prepared_xacts").single().equals("1"), primary::describe);
     }
 
@@ -136,13 +135,13 @@ class SubscriptionTest {
     }
 
     private static void awaitWorker(Node primary, String what, String condition) {
-        Await.condition("the subscription's worker " + what, Quorums.LIMIT,
+        Await.condition("the subscription's worker " + what, LIMIT,
                 () -> primary.sql("select count(*)" + WORKER + " and " + condition).single().equals("1"),
                 () -> primary.sql("select *" + WORKER).values() + primary.describe());
     }
 
     private static void awaitReported(Node publisher, String position) {
-        Await.condition("the publisher hears that " + position + " is flushed", Quorums.LIMIT,
+        Await.condition("the publisher hears that " + position + " is flushed", LIMIT,
                 () -> isReported(publisher, position), publisher::log);
     }
 
@@ -152,7 +151,7 @@ class SubscriptionTest {
     }
 
     private static void awaitRows(Node primary, int count) {
-        Await.condition("the subscription brings " + count + " rows", Quorums.LIMIT,
+        Await.condition("the subscription brings " + count + " rows", LIMIT,
                 () -> rows(primary).equals("" + count),
                 primary::describe);
     }

@@ -13,7 +13,6 @@ import java.util.stream.IntStream;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
@@ -23,7 +22,6 @@ import pgreplica.harness.Node;
 
 /** check() is not content about what pg_replica passes over. */
 @Tag("cluster")
-@Timeout(180)
 class CheckLimitsTest {
     @Test
     @Guards(P11)

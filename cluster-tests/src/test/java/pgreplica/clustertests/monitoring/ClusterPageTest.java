@@ -4,13 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.harness.Await;
@@ -20,10 +19,7 @@ import pgreplica.harness.run.Ports;
 
 /** People see the cluster at /ui, as it is at this moment, and nothing that it says can do anything there. */
 @Tag("cluster")
-@Timeout(180)
 class ClusterPageTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     /**
      * Shows what the server says with hostile texts in place of all its own, in one go: the next answer is a true one.
      */

@@ -4,13 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P15;
+import static pgreplica.harness.Await.LIMIT;
 
-import java.time.Duration;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -20,10 +19,7 @@ import pgreplica.harness.run.PgInstall;
 
 /** One server of three runs with a later libc: two real ones, of two Debians. */
 @Tag("cluster")
-@Timeout(240)
 class CollationTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     /**
      * n3 would be preferred for its priority, and is passed over; members() and check() say why. After a reload that
      * allows the mismatch n3 is promoted, and says what is to be done. Then it is the other two that sort differently.

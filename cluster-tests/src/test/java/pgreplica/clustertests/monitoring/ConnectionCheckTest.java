@@ -11,7 +11,6 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.harness.Await;
@@ -22,7 +21,6 @@ import pgreplica.harness.run.Exec;
 
 /** check() names the mistakes that would keep a standby from following the next primary, before a failover. */
 @Tag("cluster")
-@Timeout(180)
 class ConnectionCheckTest {
     @Test
     @Guards(P11)

@@ -2,16 +2,15 @@ package pgreplica.clustertests.monitoring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
-import java.time.Duration;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -22,9 +21,7 @@ import pgreplica.harness.Node;
 
 /** Every node knows before a failover which settings would differ with another primary. */
 @Tag("cluster")
-@Timeout(180)
 class DifferencesTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final String NONE = "none; compared: n1, n2, n3";
 
     @Test

@@ -3,6 +3,7 @@ package pgreplica.clustertests.monitoring;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.URI;
@@ -13,7 +14,6 @@ import java.util.Optional;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -26,7 +26,6 @@ import pgreplica.harness.run.Ports;
 /** What docs/monitoring.md says of postgres_exporter on a standby. ./dev clients fetches both versions. */
 @Tag("cluster")
 @Tag("long")
-@Timeout(180)
 class ExporterTest {
     private static final String EXPORTERS = System.getProperty("pgreplica.exporters");
     private static final String ERROR = "\npg_exporter_last_scrape_error ";
@@ -39,7 +38,7 @@ class ExporterTest {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standby = cluster.others(primary).getFirst();
             primary.sql("grant pg_monitor to app");
-            Await.condition("the standby has slots and the grant", Cluster.WHOLE_LIMIT, () -> !standby
+            Await.condition("the standby has slots and the grant", LIMIT, () -> !standby
                     .sql("select from pg_replication_slots where pg_has_role('app', 'pg_monitor', 'member')").values()
                     .isEmpty(), standby::describe);
 

@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
 import static pgreplica.clustertests.support.Guarantee.P13;
 import static pgreplica.clustertests.support.Guarantee.P14;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.InetAddress;
@@ -34,7 +35,6 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 import pgreplica.clustertests.support.Guards;
@@ -50,10 +50,8 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** Load balancers and monitoring hear over HTTP who can commit at this moment, and nobody can do harm there. */
 @Tag("cluster")
-@Timeout(180)
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class HttpTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final Duration PATIENCE = Duration.ofSeconds(10);
     /** Less than the 5 s for which a slow client keeps its place. */
     private static final Duration AT_ONCE = Duration.ofSeconds(2);
@@ -229,7 +227,7 @@ class HttpTest {
                 + " grant select on report to app");
         // This query and the launcher of logical replication take all workers that Postgres has by default.
         var report = SentStatement.send(node, "set max_parallel_workers_per_gather = 7; set parallel_setup_cost = 0;"
-                + " select from report where pg_sleep(60) is null");
+                + " select from report where pg_sleep(3600) is null");
         Await.condition("the report has its workers", LIMIT, () -> node
                 .sql("select count(*) from pg_stat_activity where backend_type = 'parallel worker'").single()
                 .equals("7"), node::describe);
@@ -278,7 +276,7 @@ class HttpTest {
         Await.condition(former + " tells of its worker", LIMIT, () -> status(former, "/liveness") == 503,
                 cluster::describe);
         ProcessTable.signal("CONT", former.processesTitled("pg_replica watchdog"));
-        Await.condition(former + " is well again", Cluster.WHOLE_LIMIT,
+        Await.condition(former + " is well again", LIMIT,
                 () -> status(former, "/liveness") == 200 && status(former, "/replica") == 200, cluster::describe);
     }
 

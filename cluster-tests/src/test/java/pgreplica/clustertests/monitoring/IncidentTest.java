@@ -4,12 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
-import java.time.Duration;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -20,9 +19,7 @@ import pgreplica.harness.wire.Session;
 /** Afterwards history() and the server log tell why the primary has changed, and who has called what. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(300)
 class IncidentTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final String NO_LOSS = "no data loss detected";
     private static final String LOSS = "(the data loss is not known|data loss: at least).*";
 

@@ -2,6 +2,7 @@ package pgreplica.clustertests.monitoring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
@@ -9,7 +10,6 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.PrintedOutput;
@@ -21,7 +21,6 @@ import pgreplica.harness.Node;
 /** The common outages of troubleshooting.md look as they are printed, and the printed commands end them. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(300)
 class OutageRecipesTest {
     private static final String PAGE = "troubleshooting.md";
     private static final String FIRST = "First look";
@@ -101,7 +100,7 @@ class OutageRecipesTest {
         n1.sql("alter role replicator nologin");
         n1.sql("select pg_terminate_backend(pid, 10000) from pg_stat_replication");
         var commit = CompletableFuture.runAsync(
-                () -> n1.sql("postgres", "create table " + table + " ()", Cluster.WHOLE_LIMIT),
+                () -> n1.sql("postgres", "create table " + table + " ()", LIMIT),
                 task -> Thread.ofVirtual().start(task));
         awaitAnswer(n1, "select count(*) from pg_stat_activity where wait_event = 'SyncRep' and query ~ '^create'",
                 "1");

@@ -4,15 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
@@ -25,9 +24,7 @@ import pgreplica.harness.run.ServerCopy;
 /** The view overview: what psql prints of it, who may read it, and what an update makes of users' views. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(180)
 class OverviewTest {
-    private static final Duration LIMIT = Duration.ofSeconds(40);
     private static final String OVERVIEW = "table pg_replica.overview";
 
     @Test
@@ -100,7 +97,7 @@ class OverviewTest {
             witness.reconfigure(Map.of("pg_replica.witness", "on"));
             cluster.startAll();
             cluster.awaitPrimary();
-            cluster.node("n2").awaitStreaming(Cluster.WHOLE_LIMIT);
+            cluster.node("n2").awaitStreaming(LIMIT);
             cluster.nodes().reversed().forEach(Node::stop);
             cluster.install(ServerCopy.builtFor(witness.version()).orElseThrow());
             cluster.startAll();

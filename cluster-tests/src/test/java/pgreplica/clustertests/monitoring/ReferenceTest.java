@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.HttpURLConnection;
@@ -12,14 +13,12 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -34,9 +33,7 @@ import pgreplica.harness.wire.Target;
 
 /** The tables of settings.md, monitoring.md, security.md and virtual-address.md, compared with a running cluster. */
 @Tag("cluster")
-@Timeout(120)
 class ReferenceTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final Map<String, String> CONTEXTS = Map.of("restart", "postmaster", "reload", "sighup", "at",
             "superuser");
     private static final Map<String, Integer> UNITS = Map.of("ms", 1, "s", 1000, "min", 60_000, "minutes", 60_000,

@@ -10,7 +10,6 @@ import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -18,7 +17,6 @@ import pgreplica.clustertests.support.SharedCluster;
 
 /** The signatures, columns and examples of sql-functions.md, compared with the catalog. */
 @Tag("cluster")
-@Timeout(120)
 class SqlReferenceTest {
     private static final String PAGE = "sql-functions.md";
     /** All but the helpers of set(). */

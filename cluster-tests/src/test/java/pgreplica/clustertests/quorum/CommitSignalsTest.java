@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
-import static pgreplica.clustertests.support.Quorums.LIMIT;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -17,7 +17,6 @@ import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 import pgreplica.clustertests.support.Guards;
@@ -36,7 +35,6 @@ import pgreplica.harness.wire.SqlFailure;
 /** Whenever a cancel or a termination arrives, it ends at most its own session, and shows no unconfirmed commit. */
 @Tag("cluster")
 @Tag("quorum")
-@Timeout(400)
 class CommitSignalsTest {
     private static final Pattern CALL = Pattern.compile("^(\\w+)\\(", Pattern.MULTILINE);
 

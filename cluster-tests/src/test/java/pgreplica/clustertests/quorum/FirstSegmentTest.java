@@ -7,7 +7,6 @@ import static pgreplica.clustertests.support.Guarantee.P3;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Cluster;
@@ -16,7 +15,6 @@ import pgreplica.harness.run.Exec;
 
 /** In quorum mode a new primary waits for a standby's first segment of its timeline, so that gets no zeros first. */
 @Tag("cluster")
-@Timeout(180)
 class FirstSegmentTest {
     private static final long SEGMENT_KIB = 16 * 1024;
 

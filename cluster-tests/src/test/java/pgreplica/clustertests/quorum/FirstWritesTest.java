@@ -3,13 +3,12 @@ package pgreplica.clustertests.quorum;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
-import static pgreplica.clustertests.support.Quorums.LIMIT;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Links;
@@ -24,7 +23,6 @@ import pgreplica.harness.Node;
 /** A write waits between the promotion and the opening of the fence. ./dev differential installs the extensions. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(300)
 @Guards(P11)
 class FirstWritesTest {
     @Test

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.concurrent.CompletableFuture;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Libpq;
@@ -31,9 +31,7 @@ import pgreplica.harness.wire.Target;
 
 /** With sync_mode = quorum a client is told of a commit when a standby has it, and in no other case. */
 @Tag("cluster")
-@Timeout(240)
 class QuorumCommitTest {
-    private static final Duration LIMIT = Duration.ofSeconds(10);
     private static final Duration SOON = Duration.ofSeconds(5);
     private static final String CANCEL = "select pg_cancel_backend(%d)";
     private static final String TERMINATE = "select pg_terminate_backend(%d)";
@@ -127,7 +125,7 @@ class QuorumCommitTest {
             Await.condition("the table is there", LIMIT, () -> canRead(alone), cluster::describe);
             cluster.others(primary).forEach(Node::stop);
             primary.stop();
-            alone.start().awaitAccepting(Cluster.WHOLE_LIMIT);
+            alone.start().awaitAccepting(LIMIT);
 
             try (var client = new Libpq(alone.application())) {
                 assertThat(client.run("select count(*) from t")).containsExactly("57P03");
@@ -139,7 +137,7 @@ class QuorumCommitTest {
             assertThat(read(alone.superuser("app"), "select count(*) from t")).as("a superuser").isEqualTo("0");
 
             cluster.others(alone).forEach(Node::start);
-            Await.condition("ordinary users read on " + alone, Cluster.WHOLE_LIMIT,
+            Await.condition("ordinary users read on " + alone, LIMIT,
                     () -> canRead(alone), cluster::describe);
             cluster.awaitWhole();
         }
@@ -377,7 +375,7 @@ class QuorumCommitTest {
     }
 
     private static void awaitNames(Cluster cluster, Node primary, String beginning) {
-        Await.condition("synchronous_standby_names begins with \"" + beginning + "\"", Cluster.WHOLE_LIMIT, () -> {
+        Await.condition("synchronous_standby_names begins with \"" + beginning + "\"", LIMIT, () -> {
             try {
                 var names = primary.sql("show synchronous_standby_names").single();
                 var state = primary.sql("select coalesce(sync_state, '') from pg_replica.status()").single();

@@ -5,12 +5,12 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.SentStatement.Outcome.ACKNOWLEDGED;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -28,7 +28,6 @@ import pgreplica.harness.run.ProcessTable;
 /** A standby that confirmed a commit has it, and an election finds it there. */
 @Tag("cluster")
 @Tag("quorum")
-@Timeout(300)
 class QuorumElectionTest {
 
     /** One standby alone confirmed: it is promoted, also as the slowest, the lowest in priority, or after a restart. */
@@ -137,7 +136,7 @@ class QuorumElectionTest {
             var unconfirmed = SentStatement.send(n1, "insert into ledger values (1, 1, 'unconfirmed')").awaitWaiting();
             n1.freeze();
             Quorums.thaw(n2);
-            n2.awaitRole(NodeStatus.Role.FENCED, Quorums.LIMIT);
+            n2.awaitRole(NodeStatus.Role.FENCED, LIMIT);
             n2.kill();
             Quorums.endReceiving(n3);
             Quorums.thaw(n1);
@@ -176,13 +175,13 @@ class QuorumElectionTest {
             n1.start();
 
             // Two of three vote, and one valid report is not enough: nobody is promoted, and it says why.
-            Await.condition("a rule says who is missing", Quorums.LIMIT, () -> decisions(n2).contains("report"),
+            Await.condition("a rule says who is missing", LIMIT, () -> decisions(n2).contains("report"),
                     cluster::describe);
             assertThat(cluster.writableNodes()).isEmpty();
             n2.sql("select pg_replica.failover(allow_loss => true)");
             var promoted = cluster.awaitPrimaryOtherThan(n3);
             assertThat(promoted.name()).isEqualTo(n2.name());
-            n1.awaitStreaming(Cluster.WHOLE_LIMIT);
+            n1.awaitStreaming(LIMIT);
 
             Quorums.stopReceiving(n1);
             var commit = SentStatement.send(n2, "insert into ledger values (2, 2, 'after the loss')").awaitWaiting();

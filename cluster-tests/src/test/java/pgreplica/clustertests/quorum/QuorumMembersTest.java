@@ -5,13 +5,13 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.settings.SharedSettingsTest;
 import pgreplica.clustertests.support.Checks;
@@ -28,7 +28,6 @@ import pgreplica.harness.run.Account;
 /** The nodes that commits wait for and the nodes that elections ask are the same after every step. */
 @Tag("cluster")
 @Tag("quorum")
-@Timeout(300)
 class QuorumMembersTest {
 
     @Test
@@ -95,9 +94,9 @@ class QuorumMembersTest {
             forgetful.kill();
             forgetful.wipeState();
             forgetful.start();
-            n1.awaitLog("removing voter " + forgetful, mark, Quorums.LIMIT);
-            n1.awaitLog(forgetful + " has the log and becomes a voter", mark, Quorums.LIMIT);
-            writer.awaitRowAfter(System.nanoTime(), node -> true, Cluster.WHOLE_LIMIT);
+            n1.awaitLog("removing voter " + forgetful, mark, LIMIT);
+            n1.awaitLog(forgetful + " has the log and becomes a voter", mark, LIMIT);
+            writer.awaitRowAfter(System.nanoTime(), node -> true, LIMIT);
             writer.awaitRows(20);
             assertThat(n1.logSince(mark)).doesNotContain("commits wait for no standby");
             n1.sql("select pg_replica.resume()");
@@ -121,12 +120,12 @@ class QuorumMembersTest {
                 Quorums.reconfigure(cluster, Map.of("pg_replica.sync_mode", mode));
                 var primary = cluster.awaitPrimary();
                 if (mode.equals("off")) {
-                    Await.condition("commits wait for nobody", Quorums.LIMIT, () -> Quorums.setting(primary).isEmpty(),
+                    Await.condition("commits wait for nobody", LIMIT, () -> Quorums.setting(primary).isEmpty(),
                             cluster::describe);
                 } else {
                     Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
                 }
-                Await.condition("status() says " + mode, Quorums.LIMIT, () -> primary
+                Await.condition("status() says " + mode, LIMIT, () -> primary
                         .sql("select sync_mode from pg_replica.status()").single().equals(mode), cluster::describe);
                 writer.awaitRows(50);
             }
@@ -187,9 +186,9 @@ class QuorumMembersTest {
             cluster.cutControl(streams);
             cluster.cutData(votes);
             writer.awaitRows(100);
-            Await.condition("n1 says who is not heard", Quorums.LIMIT, () -> state(n1, streams).equals("unreachable"),
+            Await.condition("n1 says who is not heard", LIMIT, () -> state(n1, streams).equals("unreachable"),
                     cluster::describe);
-            Await.condition(votes + " says that it cannot stream", Quorums.LIMIT,
+            Await.condition(votes + " says that it cannot stream", LIMIT,
                     () -> !state(votes, votes).equals("streaming"),
                     cluster::describe);
             cluster.heal();
@@ -214,12 +213,12 @@ class QuorumMembersTest {
             Quorums.awaitOneMind(cluster, 1, cluster.others(n1));
             var writer = cluster.startWriter().awaitRows(50);
             long cut = cluster.cutData(n1);
-            Await.condition("status() says that commits wait", Quorums.LIMIT,
+            Await.condition("status() says that commits wait", LIMIT,
                     () -> Quorums.syncState(n1).contains("commits wait")
                             || n1.status().role() != NodeStatus.Role.PRIMARY,
                     cluster::describe);
             var promoted = cluster.awaitPrimaryOtherThan(n1);
-            writer.awaitRowAfter(cut, node -> node.equals(promoted.name()), Quorums.LIMIT);
+            writer.awaitRowAfter(cut, node -> node.equals(promoted.name()), LIMIT);
             cluster.heal();
             cluster.awaitWhole();
             writer.awaitRows(20).stop();
@@ -245,9 +244,9 @@ class QuorumMembersTest {
             cluster.cutData(cluster.others(n1).getFirst());
             long cut = cluster.cutData(n1);
             var waiting = SentStatement.send(n1, "create table waited (i int)").awaitWaiting();
-            writer.awaitRowAfter(cut, node -> node.equals(n1.name()), Quorums.LIMIT);
+            writer.awaitRowAfter(cut, node -> node.equals(n1.name()), LIMIT);
             assertThat(waiting.await()).as("what waited goes on").isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
-            Await.condition("status() says that commits wait for nobody", Quorums.LIMIT,
+            Await.condition("status() says that commits wait for nobody", LIMIT,
                     () -> Quorums.syncState(n1).equals("commits wait for no standby"), cluster::describe);
             writer.awaitRows(50);
             cluster.heal();
@@ -273,17 +272,17 @@ class QuorumMembersTest {
             var primary = cluster.awaitPrimary();
             var standby = cluster.nodes().stream().filter(node -> node != primary && node != witness).findFirst()
                     .orElseThrow();
-            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.awaitStreaming(LIMIT);
             cluster.prepareLedger();
-            Await.condition("the quorum is the standby", Quorums.LIMIT, () -> Quorums.named(Quorums.setting(primary))
+            Await.condition("the quorum is the standby", LIMIT, () -> Quorums.named(Quorums.setting(primary))
                     .equals(new java.util.TreeSet<>(List.of(standby.name()))), cluster::describe);
             assertThat(witness.status().isStreamingStandby()).isFalse();
             assertThat(SharedSettingsTest.set(primary, "pg_replica.election_timeout", "1000"))
                     .anyMatch(notice -> notice.contains("n3: ") && notice.contains("use ALTER SYSTEM there"));
             var writer = cluster.startWriter().awaitRows(100);
             primary.kill();
-            standby.awaitLog("rule 135", 0, Quorums.LIMIT);
-            Await.condition("the standby shows all commits", Quorums.LIMIT,
+            standby.awaitLog("rule 135", 0, LIMIT);
+            Await.condition("the standby shows all commits", LIMIT,
                     () -> writer.acknowledgedButMissingFrom(standby).isEmpty(), standby::describe);
             standby.sql("app", "set session authorization app; select count(*) from ledger");
             primary.start();

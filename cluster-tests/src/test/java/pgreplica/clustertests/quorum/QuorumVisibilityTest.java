@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -12,14 +13,12 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.SentStatement;
 import pgreplica.harness.Await;
-import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 import pgreplica.harness.run.Account;
@@ -29,9 +28,7 @@ import pgreplica.harness.wire.SqlFailure;
 /** A commit that no quorum has may still be lost, so nobody may see it. */
 @Tag("cluster")
 @Tag("quorum")
-@Timeout(240)
 class QuorumVisibilityTest {
-    private static final Duration LIMIT = Duration.ofSeconds(5);
     private static final Duration WATCH = Duration.ofSeconds(4);
 
     /**
@@ -53,12 +50,12 @@ class QuorumVisibilityTest {
             var n2 = cluster.others(n1).get(0);
             n1.start();
             n2.start();
-            n1.awaitRole(NodeStatus.Role.FENCED, Quorums.LIMIT);
+            n1.awaitRole(NodeStatus.Role.FENCED, LIMIT);
             Await.staysTrue("no ordinary user sees what no standby has", WATCH, () -> !sees(n1), cluster::describe);
             assertThat(n1.sql("app", "select count(*) from doubted").single()).as("a superuser sees it").isEqualTo("1");
 
             cluster.heal();
-            Await.condition("the commit is visible", Quorums.LIMIT, () -> sees(n1), cluster::describe);
+            Await.condition("the commit is visible", LIMIT, () -> sees(n1), cluster::describe);
             Checks.awaitReceived(n2, n1);
             assertThat(n2.sql("app", "select count(*) from doubted").single()).isEqualTo("1");
             cluster.others(n1).get(1).start();
@@ -84,7 +81,7 @@ class QuorumVisibilityTest {
                         cluster::describe);
                 cluster.others(n1).forEach(Quorums::thaw);
                 commit.await();
-                Await.condition("the commit is visible when it is confirmed", Quorums.LIMIT, () -> sees(n1),
+                Await.condition("the commit is visible when it is confirmed", LIMIT, () -> sees(n1),
                         cluster::describe);
                 n1.sql("app", "delete from doubted");
             }
@@ -111,7 +108,7 @@ class QuorumVisibilityTest {
             Await.staysTrue("nobody sees what no standby has", Duration.ofSeconds(2), () -> !sees(n1),
                     cluster::describe);
             cluster.others(n1).forEach(Quorums::thaw);
-            Await.condition("the commit is visible when it is confirmed", Quorums.LIMIT, () -> sees(n1),
+            Await.condition("the commit is visible when it is confirmed", LIMIT, () -> sees(n1),
                     cluster::describe);
         }
     }
@@ -152,7 +149,7 @@ class QuorumVisibilityTest {
             var promoted = cluster.awaitPrimaryOtherThan(n1);
             assertThat(sees(n1)).as("seen on the old primary").isFalse();
             cluster.heal();
-            n1.awaitStreaming(Cluster.WHOLE_LIMIT);
+            n1.awaitStreaming(LIMIT);
             assertThat(commit.await()).isNotEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
             assertThat(promoted.sql("app", "select count(*) from doubted").single()).isEqualTo("0");
             cluster.awaitWhole();

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P6;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.settings.SharedSettingsTest;
 import pgreplica.clustertests.support.Checks;
@@ -32,7 +32,6 @@ import pgreplica.harness.wire.SqlFailure;
 /** What spares a large database a clone, or the disk space for one; and a cluster that is spread over zones. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(300)
 class BigDatabaseTest {
     @Test
     @Guards({P6, P11})
@@ -57,10 +56,10 @@ class BigDatabaseTest {
             loseWal(first);
             Checks.switchOver(first, next);
             cluster.awaitPrimaryOtherThan(first);
-            first.awaitStreaming(Cluster.WHOLE_LIMIT);
+            first.awaitStreaming(LIMIT);
             loseWal(next);
             long mark = node.logMark();
-            node.start().awaitLog("keeps its data and is not cloned", mark, Cluster.WHOLE_LIMIT);
+            node.start().awaitLog("keeps its data and is not cloned", mark, LIMIT);
             Checks.allNodesIdentical(cluster.awaitWhole());
             assertThat(Checks.dataFileIdentity(node)).as("not cloned").isEqualTo(files);
             assertThat(node.logSince(mark)).contains("fetches missing WAL").doesNotContain("clones this node");
@@ -68,7 +67,7 @@ class BigDatabaseTest {
             node.stop();
             damage(archive.resolve(loseWal(next)));
             mark = node.logMark();
-            node.start().awaitLog("the WAL that it fetched before did not help", mark, Cluster.WHOLE_LIMIT);
+            node.start().awaitLog("the WAL that it fetched before did not help", mark, LIMIT);
             Checks.allNodesIdentical(cluster.awaitWhole());
             assertThat(Checks.dataFileIdentity(node)).as("cloned").isNotEqualTo(files);
         }
@@ -80,7 +79,7 @@ class BigDatabaseTest {
         primary.sql("select pg_switch_wal()");
         primary.sql("app", "insert into passing values (1)");
         var segment = primary.sql("select pg_walfile_name(pg_switch_wal())").single();
-        Await.condition(segment + " is gone", Cluster.WHOLE_LIMIT, () -> {
+        Await.condition(segment + " is gone", LIMIT, () -> {
             primary.sql("app", "insert into passing values (2)");
             primary.sql("select pg_switch_wal()");
             primary.sql("checkpoint");
@@ -116,7 +115,7 @@ class BigDatabaseTest {
                 long mark = node.logMark();
                 primary.sql(Recipe.blocksIn("operations.md", "Clone in place").getFirst().getFirst().replace("db3",
                         node.name()));
-                node.awaitLog("removes the old data before it takes the copy", mark, Cluster.WHOLE_LIMIT).kill();
+                node.awaitLog("removes the old data before it takes the copy", mark, LIMIT).kill();
                 node.start();
                 Checks.allNodesIdentical(cluster.awaitWhole());
                 assertThat(node.logSince(mark)).doesNotContain("No space left");

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -14,7 +15,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -30,7 +30,6 @@ import pgreplica.harness.run.Exec;
  * between. A backup that cannot follow the cluster is refused while the old data is there.
  */
 @Tag("cluster")
-@Timeout(300)
 class CloneCommandTest {
     private static final String COMMAND = "pg_replica.clone_command";
 
@@ -62,7 +61,7 @@ class CloneCommandTest {
                     .contains("clone_command failed: the repository is away");
 
             restoreByHand(backup, cloned);
-            cloned.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            cloned.start().awaitStreaming(LIMIT);
             Checks.allNodesIdentical(cluster);
             restoreByHand(backup, cloned);
             cloned.wipeState();
@@ -87,9 +86,9 @@ class CloneCommandTest {
             var begun = cloned.files().home().resolve("begun");
             configure(cloned, "timeout 120 sh -c \"mkdir " + begun + " && sleep 120\"; exit 1");
             primary.sql("select pg_replica.reinit('" + cloned + "')");
-            Await.condition("the command runs", Cluster.WHOLE_LIMIT, () -> Files.exists(begun), cloned::describe);
+            Await.condition("the command runs", LIMIT, () -> Files.exists(begun), cloned::describe);
             cloned.stop();
-            cloned.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            cloned.start().awaitStreaming(LIMIT);
         }
     }
 
@@ -122,7 +121,7 @@ class CloneCommandTest {
     private static void removeItsWal(Cluster cluster, Node primary) {
         var first = primary.sql("select pg_walfile_name(pg_current_wal_lsn())").single();
         for (int i = 0; i < 4; i++) primary.sql("app", "create table later" + i + " (i int); select pg_switch_wal()");
-        Await.condition(first + " is removed on the primary", Quorums.LIMIT, () -> {
+        Await.condition(first + " is removed on the primary", LIMIT, () -> {
             primary.sql("checkpoint");
             return primary.sql("select count(*) from pg_ls_waldir() where name = '" + first + "'").single().equals("0");
         }, cluster::describe);

@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -19,7 +20,6 @@ import java.util.stream.IntStream;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -34,7 +34,6 @@ import pgreplica.harness.run.Exec;
 
 /** A node takes a new copy of the data: when it has to, and what happens if the copy fails. */
 @Tag("cluster")
-@Timeout(300)
 class CloneTest {
     private static final int LINES_OF_AN_ATTEMPT = 10;
 
@@ -55,7 +54,7 @@ class CloneTest {
             SlowWork.letCloneGoOn(source);
             var work = cloning.files().state().resolve("work");
             Files.writeString(work, Files.readString(work).replace("source " + source, "source former"));
-            cloning.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            cloning.start().awaitStreaming(LIMIT);
         }
     }
 
@@ -69,11 +68,11 @@ class CloneTest {
             var standby = cluster.others(cluster.awaitPrimary()).getFirst();
             standby.stop();
             standby.wipeData();
-            standby.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.start().awaitStreaming(LIMIT);
             standby.stop();
             standby.wipeState();
             standby.wipeData();
-            standby.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.start().awaitStreaming(LIMIT);
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
         });
@@ -92,7 +91,7 @@ class CloneTest {
             node.stop();
             awaitInactive(slot, primary);
             primary.sql("select pg_drop_replication_slot('" + slot + "')");
-            node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            node.start().awaitStreaming(LIMIT);
             assertThat(primary.sql("select active from pg_replication_slots where slot_name = '" + slot + "'").single())
                     .isEqualTo("t");
 
@@ -105,18 +104,18 @@ class CloneTest {
                 primary.sql("app", "insert into passing values (" + segment + ")");
                 primary.sql("select pg_switch_wal()");
             }
-            Await.condition("the WAL that " + node + " needs is gone", Cluster.WHOLE_LIMIT, () -> {
+            Await.condition("the WAL that " + node + " needs is gone", LIMIT, () -> {
                 primary.sql("checkpoint");
                 return primary
                         .sql("select min(name) > '" + needed + "' from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$'")
                         .single().equals("t");
             }, primary::describe);
-            primary.awaitLog("makes slot \"" + slot + "\" anew", mark, Cluster.WHOLE_LIMIT);
+            primary.awaitLog("makes slot \"" + slot + "\" anew", mark, LIMIT);
             assertThat(Checks.dataFileIdentity(node)).as("not cloned").isEqualTo(files);
 
             mark = node.logMark();
-            node.start().awaitLog("cloning from " + primary + ": the WAL it needs next", mark, Cluster.WHOLE_LIMIT);
-            node.awaitStreaming(Cluster.WHOLE_LIMIT);
+            node.start().awaitLog("cloning from " + primary + ": the WAL it needs next", mark, LIMIT);
+            node.awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(node)).as("cloned").isNotEqualTo(files);
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
@@ -198,10 +197,10 @@ class CloneTest {
                 disk.fillBut(20);
                 var files = Checks.dataFileIdentity(node);
                 cluster.startAll();
-                cluster.others(cluster.nodes().getFirst()).getFirst().awaitStreaming(Cluster.WHOLE_LIMIT);
+                cluster.others(cluster.nodes().getFirst()).getFirst().awaitStreaming(LIMIT);
                 cluster.prepareLedger();
                 var primary = cluster.awaitPrimary();
-                Await.condition("three attempts", Cluster.WHOLE_LIMIT, () -> failures(node).size() >= 3,
+                Await.condition("three attempts", LIMIT, () -> failures(node).size() >= 3,
                         cluster::describe);
                 SlowWork.awaitReason(primary, node,
                         "clone: waiting for the next attempt: pg_basebackup from node \"n1\" failed: ",
@@ -211,7 +210,7 @@ class CloneTest {
 
                 assertAttemptsLogLittle(node);
                 disk.free();
-                node.awaitStreaming(Cluster.WHOLE_LIMIT);
+                node.awaitStreaming(LIMIT);
                 assertPausesGrow(node);
                 cluster.awaitWhole();
                 Checks.allNodesIdentical(cluster);
@@ -259,7 +258,7 @@ class CloneTest {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").start()) {
             var former = cluster.awaitPrimary();
             former.sql("app", "create table bulk as select i, repeat('x', 200) from generate_series(1, 600000) i",
-                    Cluster.WHOLE_LIMIT);
+                    LIMIT);
             cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
             Checks.divergeTooFarForARewind(former);
             cluster.awaitPrimaryOtherThan(former);
@@ -275,7 +274,7 @@ class CloneTest {
                 assertThat(completeDataDirectories(cluster, former)).as("complete data directories, seed " + seed)
                         .isNotEmpty();
             }
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
         }

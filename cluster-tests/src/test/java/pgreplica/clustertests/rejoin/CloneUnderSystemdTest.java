@@ -3,13 +3,13 @@ package pgreplica.clustertests.rejoin;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -26,7 +26,6 @@ import pgreplica.harness.run.Exec;
  */
 @Tag("cluster")
 @Tag("long")
-@Timeout(400)
 class CloneUnderSystemdTest extends OnMachines {
     /** An empty server's 22 MB then take longer than the 30 s for which pg_ctlcluster waits. */
     private static final String SLOW_CLONE = "pg_replica.clone_max_rate = '512kB'";

@@ -10,7 +10,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -20,7 +19,6 @@ import pgreplica.harness.run.Account;
 
 /** A node takes a new copy of the data from a standby, and from the primary when the standby does not give one. */
 @Tag("cluster")
-@Timeout(300)
 class CopyOfStandbyTest {
     /** A directory of an extension's in the data directory: no WAL tells what happens there. */
     private static final String NOT_REPLICATED = "extension";

@@ -2,11 +2,11 @@ package pgreplica.clustertests.rejoin;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -26,7 +26,6 @@ import pgreplica.harness.wire.Session;
  * loaded cuts the crashed one's WAL at its next start, as a node does it, but is told the fork by a file.
  */
 public final class CrashedPair implements AutoCloseable {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final String DONE = "the server starts without a rewind";
     private static final Pattern REFUSED = Pattern.compile("the server does not start: (.*)");
     private static final String INTERRUPTED = "the server ends in the middle of its work";

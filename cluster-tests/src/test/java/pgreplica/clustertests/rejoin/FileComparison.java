@@ -1,7 +1,8 @@
 package pgreplica.clustertests.rejoin;
 
+import static pgreplica.harness.Await.LIMIT;
+
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BiConsumer;
@@ -16,7 +17,6 @@ import pgreplica.harness.run.Exec;
  * transaction. extension/test/retract/comparison.c says what may differ in a page.
  */
 final class FileComparison {
-    private static final Duration LIMIT = Duration.ofMinutes(2);
     static final List<String> DATABASES = List.of("postgres", "template1", "app");
 
     /** The numbers of the resource managers are those of access/rmgrlist.h. */

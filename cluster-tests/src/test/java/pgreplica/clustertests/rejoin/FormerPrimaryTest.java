@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatNoException;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
 import java.util.Random;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -22,7 +22,6 @@ import pgreplica.harness.bench.RejoinBench;
 
 /** A former primary learns where the cluster went on without it before its server replays anything. */
 @Tag("cluster")
-@Timeout(300)
 class FormerPrimaryTest {
     private static final String SERVER_STARTS = "starting PostgreSQL";
 
@@ -46,7 +45,7 @@ class FormerPrimaryTest {
             var files = Checks.dataFileIdentity(former);
             long mark = depose(cluster, former, () -> former.freeze());
             former.thaw();
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             assertThat(starts(former, mark)).as("starts of its server\n" + former.logSince(mark)).isEqualTo(1);
             assertThat(former.logSince(mark)).contains("where the cluster left timeline 2");
             assertThat(Checks.dataFileIdentity(former)).as("not cloned").isEqualTo(files);
@@ -55,7 +54,7 @@ class FormerPrimaryTest {
             var next = cluster.awaitPrimary();
             depose(cluster, next, () -> next.kill());
             killOnItsWay(next, 4);
-            next.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            next.start().awaitStreaming(LIMIT);
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
         }

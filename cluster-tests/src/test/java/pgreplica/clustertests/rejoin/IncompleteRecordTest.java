@@ -3,14 +3,13 @@ package pgreplica.clustertests.rejoin;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.IncompleteRecord;
@@ -19,9 +18,7 @@ import pgreplica.harness.Cluster;
 
 /** The primary dies when all WAL ends at the end of a segment, in the middle of a record. */
 @Tag("cluster")
-@Timeout(180)
 class IncompleteRecordTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final String GIVEN_UP = "ends with an incomplete record";
 
     @Test

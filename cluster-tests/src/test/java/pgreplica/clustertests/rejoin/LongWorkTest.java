@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -13,7 +14,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -25,7 +25,6 @@ import pgreplica.harness.NodeStatus.Life;
 
 /** While its Postgres is down for a clone or a rewind, a node votes, tells how far it is, and obeys its operator. */
 @Tag("cluster")
-@Timeout(300)
 class LongWorkTest {
     /** A killed primary is replaced in about a second; this machine has other things to do. */
     private static final Duration USUAL_FAILOVER = Duration.ofSeconds(15);
@@ -38,7 +37,7 @@ class LongWorkTest {
         try (var cluster = Cluster.of(3).set("pg_replica.clone_max_rate", "900MB").start()) {
             var source = cluster.awaitPrimary();
             source.sql("app", "create table bulk as select i, repeat('x', 200) from generate_series(1, 200000) i",
-                    Cluster.WHOLE_LIMIT);
+                    LIMIT);
             cluster.others(source).forEach(standby -> Checks.awaitReceived(standby, source));
             SlowWork.makeCopiesLong(source);
             var cloning = cluster.others(source).getFirst();
@@ -79,7 +78,7 @@ class LongWorkTest {
             rewinding.kill();
             var source = cluster.awaitPrimaryOtherThan(rewinding);
             var other = cluster.others(source).stream().filter(node -> node != rewinding).findFirst().orElseThrow();
-            other.awaitStreaming(Cluster.WHOLE_LIMIT);
+            other.awaitStreaming(LIMIT);
 
             try (var held = new SlowWork.HeldRewind(source)) {
                 rewinding.start();
@@ -127,7 +126,7 @@ class LongWorkTest {
             var next = cluster.awaitPrimaryOtherThan(former);
             long mark = former.logMark();
             former.start();
-            Await.condition("more attempts than before a clone", SlowWork.LIMIT,
+            Await.condition("more attempts than before a clone", LIMIT,
                     () -> former.logSince(mark).split("pg_hba.conf rejects", -1).length > 4, former::describe);
             SlowWork.awaitReason(next, former, "pg_hba.conf rejects", cluster);
 
@@ -135,7 +134,7 @@ class LongWorkTest {
                 node.reconfigure(Map.of());
                 node.sql("select pg_reload_conf()");
             }
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
         }
     }
@@ -156,7 +155,7 @@ class LongWorkTest {
         assertThat(working.logSince(mark)).as("the voter's job ran through the election")
                 .doesNotContain("has finished its work");
         working.thaw();
-        working.awaitStreaming(Cluster.WHOLE_LIMIT);
+        working.awaitStreaming(LIMIT);
         source.start();
         cluster.awaitWhole();
         writer.awaitRows(20).stop();
@@ -166,7 +165,7 @@ class LongWorkTest {
 
     /** Settings are read when the server starts; until then there is nothing to reload. */
     private static void assertReloadChangesNothing(Node node, String program) {
-        Await.condition(node + " runs " + program, SlowWork.LIMIT, () -> !node.processesTitled(program).isEmpty(),
+        Await.condition(node + " runs " + program, LIMIT, () -> !node.processesTitled(program).isEmpty(),
                 node::describe);
         var before = node.processesTitled(program);
         node.signalPostmaster("HUP");
@@ -176,7 +175,7 @@ class LongWorkTest {
 
     private static void assertStaysDownAfter(String signal, Node node) {
         node.signalPostmaster(signal);
-        Await.condition(node + " has ended", SlowWork.LIMIT, () -> node.life() == Life.DOWN, node::describe);
+        Await.condition(node + " has ended", LIMIT, () -> node.life() == Life.DOWN, node::describe);
         Await.staysTrue(node + " stays down", LOOK, () -> node.life() == Life.DOWN, node::describe);
     }
 }

@@ -1,9 +1,10 @@
 package pgreplica.clustertests.rejoin;
 
+import static pgreplica.harness.Await.LIMIT;
+
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -129,8 +130,6 @@ final class MixedLoad implements AutoCloseable {
               execute format('create table if not exists d%s as select generate_series(1, 500) i', (random() * 5)::int);
               execute format('drop table if exists d%s', (random() * 5)::int);
             end $$;""";
-
-    private static final Duration LIMIT = Duration.ofSeconds(60);
 
     private final Node node;
     private final Process process;

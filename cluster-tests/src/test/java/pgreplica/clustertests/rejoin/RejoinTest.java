@@ -7,6 +7,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -19,7 +20,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -36,7 +36,6 @@ import pgreplica.harness.run.Exec;
  * first.
  */
 @Tag("cluster")
-@Timeout(300)
 class RejoinTest {
     private static final int KEPT_SETS = 3;
     private static final long PAGE = 8192;
@@ -64,7 +63,7 @@ class RejoinTest {
             for (int handover = 0; handover < 2; handover++) promoted = handOver(cluster, former, promoted);
             var older = keepOlderSets(former);
 
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             assertThat(former.sql("app", "select to_regclass('unreplicated')").single())
                     .as("what nobody else had").isNull();
             assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
@@ -77,9 +76,9 @@ class RejoinTest {
 
     private static Node handOver(Cluster cluster, Node absent, Node primary) {
         cluster.others(primary).stream().filter(node -> node != absent)
-                .forEach(node -> node.awaitStreaming(Cluster.WHOLE_LIMIT));
+                .forEach(node -> node.awaitStreaming(LIMIT));
         // A standby knows that it streams up to a fifth of a second before the primary has looked.
-        Await.condition(primary + " takes a failover", Cluster.WHOLE_LIMIT, () -> accepts(primary), cluster::describe);
+        Await.condition(primary + " takes a failover", LIMIT, () -> accepts(primary), cluster::describe);
         return cluster.awaitPrimaryOtherThan(primary);
     }
 
@@ -146,7 +145,7 @@ class RejoinTest {
             Checks.divergeTooFarForARewind(former);
             cluster.awaitPrimaryOtherThan(former);
 
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(former)).as("cloned").isNotEqualTo(files);
             assertLastCommitsAreKept(cluster, former);
             cluster.awaitWhole();
@@ -169,7 +168,7 @@ class RejoinTest {
             Files.writeString(former.files().data().resolve("pg_logical/replorigin_checkpoint"), "damaged");
             cluster.awaitPrimaryOtherThan(former);
 
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             assertThat(former.log()).contains("the recovery before a rewind failed");
             assertThat(Checks.dataFileIdentity(former)).as("cloned").isNotEqualTo(files);
             assertLastCommitsAreKept(cluster, former);
@@ -208,7 +207,7 @@ class RejoinTest {
                 Checks.commitUnreplicated(former, 10);
                 former.kill();
                 cluster.awaitPrimaryOtherThan(former);
-                former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                former.start().awaitStreaming(LIMIT);
                 assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
 
                 former.stop();
@@ -216,7 +215,7 @@ class RejoinTest {
                 var statistics = former.files().data().resolve("pg_stat_tmp");
                 Files.move(statistics, former.files().home().resolve("statistics"));
                 Files.createSymbolicLink(statistics, former.files().home().resolve("statistics"));
-                former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                former.start().awaitStreaming(LIMIT);
                 assertThat(Checks.dataFileIdentity(former)).as("cloned").isNotEqualTo(files);
                 assertThat(disk.mount().resolve("archive_status")).as("WAL is where it was").exists();
                 assertThat(disk.mount().resolve("pg_replica.clone")).doesNotExist();
@@ -245,7 +244,7 @@ class RejoinTest {
                 }
                 former.kill();
                 cluster.awaitPrimaryOtherThan(former);
-                former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+                former.start().awaitStreaming(LIMIT);
                 assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
                 try (var kept = Files.walk(rewoundWal(former))) {
                     assertThat(kept.filter(file -> file.getFileName().toString().matches("[0-9A-F]{24}")))
@@ -268,7 +267,7 @@ class RejoinTest {
             do {
                 endWalWithAPage(promoted);
             } while (Await.comesTrue(Duration.ofSeconds(2), () -> offsetInPage(promoted) != PAGE_HEADER));
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT).awaitAccepting(Cluster.PRIMARY_LIMIT);
+            former.start().awaitStreaming(LIMIT).awaitAccepting(Cluster.PRIMARY_LIMIT);
             assertThat(offsetInPage(promoted)).as("nothing was written meanwhile").isEqualTo(PAGE_HEADER);
         }
     }
@@ -323,8 +322,8 @@ class RejoinTest {
             long mark = former.logMark();
             others.forEach(Node::start);
 
-            former.awaitLog("kept the rewound WAL in", mark, Cluster.WHOLE_LIMIT);
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitLog("kept the rewound WAL in", mark, LIMIT);
+            former.awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
         }
     }

@@ -5,6 +5,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -33,7 +33,6 @@ import pgreplica.harness.run.Exec;
  * clone end as on a fresh server.
  */
 @Tag("cluster")
-@Timeout(300)
 class RejoinedDataTest {
     private static final String EXTENSION = "extension data";
     private static final String LINKED = "elsewhere";
@@ -70,7 +69,7 @@ class RejoinedDataTest {
             assertThat(source.sql("select fix from pg_replica.check() where setting = 'rejoin'").values().toString())
                     .contains("GRANT CONNECT ON DATABASE postgres TO replicator");
             source.sql("grant connect on database postgres to public");
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
             assertThat(former.files().state().resolve("rewound")).as("commits that it alone had").isNotEmptyDirectory();
             assertHoldsWhatTheSourceHolds(former);
@@ -81,8 +80,8 @@ class RejoinedDataTest {
             var database = "base/" + source.sql("select oid from pg_database where datname = 'template0'").single();
             moveToAnotherDisk(former, database); // it is asked for the copy first
             source.sql("select pg_replica.reinit('" + standby + "')");
-            standby.awaitLog("has finished its work", mark, Cluster.WHOLE_LIMIT);
-            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.awaitLog("has finished its work", mark, LIMIT);
+            standby.awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(standby)).as("cloned").isNotEqualTo(files);
             assertThat(standby.files().data().resolve(database)).isNotEmptyDirectory();
             assertThat(standby.logSince(mark)).contains(database + "\" is a symbolic link there");
@@ -106,7 +105,7 @@ class RejoinedDataTest {
             SlowWork.awaitReason(source, standby, "/keys/1", cluster);
             SlowWork.awaitReason(source, standby, "run chmod u+w", cluster);
             Exec.run(List.of("chmod", "u+w", directory));
-            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.awaitStreaming(LIMIT);
             assertThat(standby.files().data().resolve("keys/1")).hasContent("new");
         }
     }
@@ -134,7 +133,7 @@ class RejoinedDataTest {
             Files.delete(wal(source).resolve("archive_status/" + full.getFirst() + ".done"));
             long mark = former.logMark();
             former.start();
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
 
             assertThat(former.logSince(mark)).contains("pg_replica rewinds this node");
             assertThat(lastChanges(former, full)).as("as they were").isEqualTo(changed);
@@ -153,7 +152,7 @@ class RejoinedDataTest {
             var former = cluster.others(cluster.awaitPrimary()).getFirst();
             former.stop();
             Exec.run(former.command("pg_checksums", "--disable", "--no-sync", "-D", former.files().data().toString()));
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             Checks.switchOver(cluster.awaitPrimary(), former);
             cluster.awaitWhole();
             former.sql("app", "create table kept as select i from generate_series(1, 1000) i");
@@ -164,10 +163,10 @@ class RejoinedDataTest {
             Checks.commitUnreplicated(former, 10);
             former.kill();
             var source = cluster.awaitPrimaryOtherThan(former);
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
             assertThat(former.sql("app", "select count(*) from kept").single()).isEqualTo("1000");
-            Await.condition("the difference is named", Cluster.WHOLE_LIMIT, () -> source
+            Await.condition("the difference is named", LIMIT, () -> source
                     .sql("select value from pg_replica.check() where setting = 'data_checksums' and not ok").values()
                     .toString().contains(former + ": off"), cluster::describe);
         }

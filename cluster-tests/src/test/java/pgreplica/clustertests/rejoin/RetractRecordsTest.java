@@ -2,15 +2,14 @@ package pgreplica.clustertests.rejoin;
 
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -25,13 +24,11 @@ import pgreplica.harness.wire.Session;
  */
 @Tag("cluster")
 class RetractRecordsTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final Map<String, String> QUIET = Map.of("autovacuum", "off", "bgwriter_lru_maxpages", "0");
     private static final String FILES = "files were created, truncated or removed after the fork";
 
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void lostWalThatChangesFilesIsLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, """
                 create table shrinking as select i from generate_series(1, 5000) i;
@@ -174,7 +171,6 @@ class RetractRecordsTest {
     /** Each table of transactions loses its first file. */
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void forgottenTransactionsAreLeftToARewind() throws Exception {
         var reason = "the status of old transactions was removed after the fork";
         try (var pair = CrashedPair.start(true, "create table locked as select 1 as i")) {

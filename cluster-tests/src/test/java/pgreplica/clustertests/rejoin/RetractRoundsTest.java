@@ -3,12 +3,12 @@ package pgreplica.clustertests.rejoin;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -36,7 +36,6 @@ import pgreplica.harness.wire.Session;
  */
 @Tag("cluster")
 class RetractRoundsTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     /** After this many rounds the servers are replaced by new ones, so that they do not grow. */
     private static final int ROUNDS_OF_A_PAIR = 25;
     private static final Path REPORT = Path.of("target/retracted.txt");

@@ -4,16 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.nio.file.Files;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -30,7 +29,6 @@ import pgreplica.harness.wire.Session;
  */
 @Tag("cluster")
 class RetractStateTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final int SEGMENT = 16 << 20;
     /** The bytes that a message of logical decoding takes in the WAL besides its text. */
     private static final int MESSAGE_OVERHEAD = 54;
@@ -44,7 +42,6 @@ class RetractStateTest {
 
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void changesThatReplayCannotRestoreAreLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(false, SCHEMA)) {
             var former = pair.former;
@@ -129,7 +126,6 @@ class RetractStateTest {
     /** The fork is where a segment begins, so that the whole cut is to remove files. */
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void filesThatLostWalLeftBesideTheTablesAreRemoved() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
             var former = pair.former;
@@ -248,7 +244,6 @@ class RetractStateTest {
     /** Otherwise the server takes its new WAL for summarized, as far as it had summarized the lost WAL. */
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void anIncrementalBackupFollowsOneFromBeforeTheCrash() throws Exception {
         assumeTrue(Cluster.of(2).majorVersion() >= 17, "summaries of WAL came with 17");
         try (var pair = CrashedPair.start(true, SCHEMA)) {

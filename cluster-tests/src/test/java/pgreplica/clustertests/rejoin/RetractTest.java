@@ -3,6 +3,7 @@ package pgreplica.clustertests.rejoin;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -11,13 +12,11 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.run.Account;
@@ -31,8 +30,6 @@ import pgreplica.harness.wire.Session;
  */
 @Tag("cluster")
 class RetractTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     /** "kept" changes before the fork, "lost" behind it; reading all of "wide" drives both out of memory. */
     private static final String SCHEMA = """
             create table kept (i int primary key, t text);
@@ -45,7 +42,6 @@ class RetractTest {
 
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void changesThatReplayCannotRestoreAreLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
             pair.former.stop();
@@ -71,7 +67,6 @@ class RetractTest {
     /** Settings, a crash of the machine, files that no WAL tells of. */
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void changesThatAreNotInTheWalAreLeftToARewind() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA)) {
             pair.former.stop();
@@ -129,7 +124,6 @@ class RetractTest {
      */
     @Test
     @Guards({P7, P11})
-    @Timeout(300)
     void theEffectsOfLostTransactionsAreTakenBack() throws Exception {
         try (var pair = CrashedPair.start(true, SCHEMA);
                 var early = Session.open(pair.former.superuser("app"), LIMIT);

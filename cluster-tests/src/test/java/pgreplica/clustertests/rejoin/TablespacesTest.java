@@ -5,6 +5,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -18,7 +19,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -35,7 +35,6 @@ import pgreplica.harness.wire.Session;
  * are on one machine here, so that each needs another place for the tablespace.
  */
 @Tag("cluster")
-@Timeout(300)
 class TablespacesTest {
     private Cluster cluster;
     private Node founder;
@@ -77,7 +76,7 @@ class TablespacesTest {
     @Tag("long")
     void eachNodeKeepsItsPlacesThroughCloneAndRewind() throws IOException {
         cluster.startAll();
-        linked.awaitStreaming(Cluster.WHOLE_LIMIT);
+        linked.awaitStreaming(LIMIT);
         awaitReason(unlinked, "belongs to no tablespace of this node");
         assertThat(unlinked.files().data().resolve("base/1")).as("old data while the clone cannot be made").exists();
         link(unlinked, place(unlinked));
@@ -91,7 +90,7 @@ class TablespacesTest {
         rewound.kill();
         cluster.awaitPrimaryOtherThan(rewound).sql("app",
                 "insert into far select i, 'new' from generate_series(1, 100) i");
-        rewound.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+        rewound.start().awaitStreaming(LIMIT);
         assertThat(Checks.dataFileIdentity(rewound)).as("rewound, not cloned").isEqualTo(files);
         assertEverythingInItsPlace();
 
@@ -100,7 +99,7 @@ class TablespacesTest {
         cluster.others(cloned).forEach(standby -> Checks.awaitReceived(standby, cloned));
         Checks.divergeTooFarForARewind(cloned);
         cluster.awaitPrimaryOtherThan(cloned).sql("app", "delete from far where i % 3 = 0");
-        cloned.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+        cloned.start().awaitStreaming(LIMIT);
         assertThat(Checks.dataFileIdentity(cloned)).as("cloned").isNotEqualTo(files);
         assertEverythingInItsPlace();
     }
@@ -118,7 +117,7 @@ class TablespacesTest {
         former.kill();
         var source = cluster.awaitPrimaryOtherThan(former);
         var sessions = Habits.takeSessions(source, Habits.ordinaryUser(source));
-        former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+        former.start().awaitStreaming(LIMIT);
         assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
         sessions.forEach(Session::close);
 
@@ -140,9 +139,9 @@ class TablespacesTest {
         Files.delete(former.files().data().resolve("pg_tblspc/" + oid));
         cluster.awaitPrimaryOtherThan(former);
         long mark = former.logMark();
-        former.start().awaitLog("clones this node, because rewinding it failed repeatedly", mark, Cluster.WHOLE_LIMIT);
+        former.start().awaitLog("clones this node, because rewinding it failed repeatedly", mark, LIMIT);
         link(former, place(former));
-        former.awaitStreaming(Cluster.WHOLE_LIMIT);
+        former.awaitStreaming(LIMIT);
         assertThat(former.files().state().resolve("rewound")).as("commits that it alone had").isNotEmptyDirectory();
         assertEverythingInItsPlace();
     }
@@ -169,12 +168,12 @@ class TablespacesTest {
     void aPlaceThatIsAnotherServersIsNotTouched() throws IOException, InterruptedException {
         link(unlinked, place(founder));
         cluster.startAll();
-        linked.awaitStreaming(Cluster.WHOLE_LIMIT);
+        linked.awaitStreaming(LIMIT);
         awaitReason(unlinked, "is linked in this node's pg_tblspc, too");
         founder.stop();
         cluster.awaitPrimaryOtherThan(founder);
         awaitReason(unlinked, "belongs to no tablespace of this node");
-        founder.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+        founder.start().awaitStreaming(LIMIT);
         assertThat(founder.sql("app", "select count(*) from far").single()).isEqualTo("20000");
         exchangeLinkDuringAnAttempt(unlinked);
         cluster.awaitWhole();
@@ -190,7 +189,7 @@ class TablespacesTest {
         var place = Files.readSymbolicLink(link);
         try (var made = place.getFileSystem().newWatchService()) {
             place.register(made, StandardWatchEventKinds.ENTRY_CREATE);
-            assertThat(made.poll(Cluster.WHOLE_LIMIT.toSeconds(), TimeUnit.SECONDS)).as("an attempt to clone " + node)
+            assertThat(made.poll(LIMIT.toSeconds(), TimeUnit.SECONDS)).as("an attempt to clone " + node)
                     .isNotNull();
         }
         Files.delete(link);
@@ -199,7 +198,7 @@ class TablespacesTest {
 
     private void awaitReason(Node node, String reason) {
         cluster.awaitPrimary().sql("create extension if not exists pg_replica");
-        Await.condition("members() says of " + node + ": " + reason, Cluster.WHOLE_LIMIT, () -> cluster.primary()
+        Await.condition("members() says of " + node + ": " + reason, LIMIT, () -> cluster.primary()
                 .map(primary -> primary.sql("select * from pg_replica.members()"))
                 .filter(members -> members.values().toString().contains(reason)).isPresent(), cluster::describe);
     }

@@ -7,7 +7,6 @@ import static pgreplica.clustertests.support.Guarantee.P2;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -22,7 +21,6 @@ import pgreplica.harness.Node;
  * ends: with half of it there, a standby could neither start nor be promoted.
  */
 @Tag("cluster")
-@Timeout(200)
 class HalfASegmentTest {
     private static final int FILLED = 2_000_000;
 

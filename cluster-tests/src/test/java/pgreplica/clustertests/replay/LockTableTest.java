@@ -2,14 +2,13 @@ package pgreplica.clustertests.replay;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.time.Duration;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -22,9 +21,7 @@ import pgreplica.harness.wire.SqlFailure;
 /** Replay or a promotion needs more locks than a node has room for. */
 @Tag("cluster")
 @Tag("long")
-@Timeout(300)
 class LockTableTest {
-    private static final Duration LIMIT = Cluster.WHOLE_LIMIT;
     private static final Map<String, String> HIGHER_VALUES = Map.of("max_worker_processes", "32", "max_wal_senders",
             "50");
     private static final String CREATE = "create view %I as select";

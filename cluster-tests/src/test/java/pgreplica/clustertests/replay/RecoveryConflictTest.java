@@ -3,6 +3,7 @@ package pgreplica.clustertests.replay;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -11,7 +12,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -25,10 +25,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** A standby that serves long reports replays nothing that would disturb them, for as long as its operator wants. */
 @Tag("cluster")
-@Timeout(200)
 class RecoveryConflictTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     /** One of the standbys is promoted, the other one is needed by it, and both wait for reports that have no end. */
     @Test
     @Guards({P3, P11})

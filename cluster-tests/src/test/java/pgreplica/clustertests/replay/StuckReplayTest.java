@@ -2,6 +2,7 @@ package pgreplica.clustertests.replay;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,7 +13,6 @@ import java.util.stream.Stream;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -23,10 +23,7 @@ import pgreplica.harness.Node;
 /** When a standby whose replay, start or promotion has failed tries again. */
 @Tag("cluster")
 @Tag("long")
-@Timeout(300)
 class StuckReplayTest {
-    private static final Duration LIMIT = Duration.ofMinutes(1);
-
     @Test
     @Guards(P11)
     void itFollowsANewPrimary() throws IOException {

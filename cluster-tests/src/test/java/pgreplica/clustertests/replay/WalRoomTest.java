@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,7 +13,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -26,7 +26,6 @@ import pgreplica.harness.run.Exec;
 
 /** WAL that waits for somebody, for replay or for a standby, does not fill the disk. */
 @Tag("cluster")
-@Timeout(300)
 class WalRoomTest {
     private static final int MEGABYTE = 1024 * 1024;
 
@@ -53,7 +52,7 @@ class WalRoomTest {
 
                 // With room the standby receives again, although it still cannot replay.
                 disk.free();
-                Await.condition(node + " has received what was written", Cluster.WHOLE_LIMIT,
+                Await.condition(node + " has received what was written", LIMIT,
                         () -> primary
                                 .sql("select count(*) from pg_stat_replication where application_name like '%" + node
                                         + "%' and flush_lsn >= pg_current_wal_lsn() - 1024")
@@ -125,13 +124,13 @@ class WalRoomTest {
                 disk.fillBut(20);
                 Await.condition("old WAL is gone", Cluster.PRIMARY_LIMIT,
                         () -> node.sql("select count(*) < 6 from pg_ls_waldir()").single().equals("t"), node::describe);
-                node.awaitStreaming(Cluster.WHOLE_LIMIT);
+                node.awaitStreaming(LIMIT);
             }
         }
     }
 
     private static void awaitNothingWrong(Cluster cluster, Node primary) {
-        Await.condition("nothing is wrong any more", Cluster.WHOLE_LIMIT,
+        Await.condition("nothing is wrong any more", LIMIT,
                 () -> primary.sql("select count(*) from pg_replica.members() where reason <> ''").single().equals("0"),
                 cluster::describe);
     }

@@ -5,6 +5,7 @@ import static pgreplica.clustertests.install.JoinTest.install;
 import static pgreplica.clustertests.install.JoinTest.listOf;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.install.JoinTest;
 import pgreplica.clustertests.support.Guards;
@@ -31,7 +31,6 @@ import pgreplica.harness.run.Exec;
  */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(240)
 class DefaultTlsTest {
     private static final String RULE = "hostssl replication,postgres node_replicator ";
 
@@ -48,11 +47,11 @@ class DefaultTlsTest {
             var marks = standbys.stream().map(Node::logMark).toList();
             standbys.forEach(Node::start);
             for (int i = 0; i < marks.size(); i++)
-                standbys.get(i).awaitLog("no encryption", marks.get(i), Cluster.WHOLE_LIMIT);
-            Await.condition("a leader is elected", Cluster.WHOLE_LIMIT, () -> standbys.getFirst()
+                standbys.get(i).awaitLog("no encryption", marks.get(i), LIMIT);
+            Await.condition("a leader is elected", LIMIT, () -> standbys.getFirst()
                     .sql("select coalesce(leader, '') <> '' from pg_replica.status()").single().equals("t"),
                     cluster::describe);
-            standbys.getFirst().sql("postgres", "select pg_replica.resume()", Cluster.WHOLE_LIMIT);
+            standbys.getFirst().sql("postgres", "select pg_replica.resume()", LIMIT);
 
             cluster.awaitPrimaryOtherThan(primary).sql("create table written ()");
         }
@@ -74,7 +73,7 @@ class DefaultTlsTest {
                 Files.delete(secret(node, ".former"));
                 SecretTest.reload(node);
             }
-            Await.condition("all nodes have the new password", Cluster.WHOLE_LIMIT,
+            Await.condition("all nodes have the new password", LIMIT,
                     () -> cluster.nodes().stream().noneMatch(node -> node.sql(verifier).single().equals(before)),
                     cluster::describe);
             primary.kill();
@@ -141,7 +140,7 @@ class DefaultTlsTest {
         founding.reversed().forEach(Node::restart);
         JoinTest.awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
         var primary = founding.getFirst();
-        Await.condition("commits wait for one of two standbys", Cluster.WHOLE_LIMIT,
+        Await.condition("commits wait for one of two standbys", LIMIT,
                 () -> primary.isWritable() && primary.sql("select count(*) from pg_stat_replication"
                         + " where sync_state = 'quorum'").single().equals("2"),
                 cluster::describe);

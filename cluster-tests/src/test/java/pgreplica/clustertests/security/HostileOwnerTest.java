@@ -3,13 +3,12 @@ package pgreplica.clustertests.security;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.time.Duration;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Cluster;
@@ -19,9 +18,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** A superuser who uses the extension in somebody else's database runs none of that owner's code. */
 @Tag("cluster")
-@Timeout(180)
 class HostileOwnerTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     static final String CAUGHT = "THE OWNER'S CODE RUNS";
 
     /**

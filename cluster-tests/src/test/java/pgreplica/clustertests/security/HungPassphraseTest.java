@@ -3,6 +3,7 @@ package pgreplica.clustertests.security;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,7 +13,6 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.differential.Side;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -25,7 +25,6 @@ import pgreplica.harness.run.Exec;
 
 /** The service behind ssl_passphrase_command is down, and PostgreSQL runs that command at each reload. */
 @Tag("cluster")
-@Timeout(400)
 public class HungPassphraseTest {
     public static final String HANG = "sleep 3600";
     private static final String TIME_LIMIT = "timeout -k 1 2";
@@ -53,7 +52,7 @@ public class HungPassphraseTest {
             Await.condition("a standby takes writes", Duration.ofMinutes(1),
                     () -> standbys.stream().anyMatch(node -> node.log().contains("writes are accepted here")),
                     cluster::describe);
-            cluster.awaitPrimaryOtherThan(former).sql("postgres", "create table afterwards ()", Cluster.WHOLE_LIMIT);
+            cluster.awaitPrimaryOtherThan(former).sql("postgres", "create table afterwards ()", LIMIT);
         }
     }
 
@@ -75,10 +74,10 @@ public class HungPassphraseTest {
 
             standby.sql("select pg_reload_conf()");
 
-            Await.condition("members() names the command", Cluster.WHOLE_LIMIT, () -> !primary
+            Await.condition("members() names the command", LIMIT, () -> !primary
                     .sql("select from pg_replica.members() where reason ~ 'waits for ssl_passphrase_command'").values()
                     .isEmpty(), primary::describe);
-            standby.awaitAccepting(Cluster.WHOLE_LIMIT);
+            standby.awaitAccepting(LIMIT);
             assertThat(standby.log()).doesNotContain("SSL configuration was not reloaded");
         }
     }
@@ -126,7 +125,7 @@ public class HungPassphraseTest {
             // The reload is over by now. A trial of the next start follows it, and runs the command again.
             Files.writeString(usePassphrase(node), HANG + " | cat; " + HANG);
 
-            node.awaitLog("a trial of the start did not end", mark, Cluster.WHOLE_LIMIT);
+            node.awaitLog("a trial of the start did not end", mark, LIMIT);
             cluster.awaitPrimary().sql("create table afterwards ()");
             assertThat(node.log()).as("a trial that is killed alone leaves its command to the postmaster")
                     .doesNotContain("pg_replica kills process")
@@ -143,7 +142,7 @@ public class HungPassphraseTest {
             var begun = node.files().data().resolve("trial_has_begun");
             // Only the trial, which follows the reload, waits.
             Files.writeString(usePassphrase(node), "mkdir " + begun + " && " + HANG + "; echo phrase");
-            Await.condition("the trial runs", Cluster.WHOLE_LIMIT, () -> Files.exists(begun), node::describe);
+            Await.condition("the trial runs", LIMIT, () -> Files.exists(begun), node::describe);
             node.stop();
             assertThat(node.log()).doesNotContain("would not come back");
         }

@@ -4,12 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
-
-import java.time.Duration;
+import static pgreplica.harness.Await.LIMIT;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -21,15 +19,12 @@ import pgreplica.harness.wire.Session;
 @Tag("cluster")
 @Tag("essential")
 class LoginTriggerTest {
-    private static final Duration LIMIT = Duration.ofSeconds(20);
-
     /**
      * A fenced primary is no standby, so the trigger would write. Clients have to get in to learn that they must move
      * on.
      */
     @Test
     @Guards({P2, P11})
-    @Timeout(180)
     void keepsNobodyOutOfAPrimaryThatIsCutOff() throws Exception {
         var builder = Cluster.of(3).namespaces();
         assumeTrue(builder.majorVersion() >= 17, "login triggers came with 17");

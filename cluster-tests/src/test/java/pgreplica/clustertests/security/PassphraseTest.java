@@ -2,6 +2,7 @@ package pgreplica.clustertests.security;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -9,7 +10,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SlowWork;
@@ -17,7 +17,6 @@ import pgreplica.harness.Cluster;
 
 /** Passwords in the settings do not reach other users of the machine. */
 @Tag("cluster")
-@Timeout(180)
 class PassphraseTest {
     /** The password file is of no use here, so the clone succeeds only if pg_basebackup has got the password. */
     @Test
@@ -40,7 +39,7 @@ class PassphraseTest {
             SlowWork.letCloneGoOn(source);
             assertThat(String.join("\n", commands)).contains("pg_basebackup", "--dbname=").doesNotContain("Phrase",
                     password);
-            node.awaitStreaming(Cluster.WHOLE_LIMIT);
+            node.awaitStreaming(LIMIT);
         }
     }
 }

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.install.JoinTest.install;
 import static pgreplica.clustertests.settings.SharedSettingsTest.set;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.URI;
@@ -20,7 +21,6 @@ import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.install.JoinTest;
 import pgreplica.clustertests.support.Guards;
@@ -34,7 +34,6 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** Plants a marked secret wherever users keep one, and finds each only in the places that security.md names. */
 @Tag("cluster")
-@Timeout(400)
 class PlantedSecretsTest {
     private static final Pattern MARK = Pattern.compile("Planted[A-Z][a-z]+_");
     private static final String LDAP = " all 192.0.2.0/24 ldap ldapserver=localhost ldapbasedn=a ldapbindpasswd=";
@@ -67,7 +66,7 @@ class PlantedSecretsTest {
             mistyped.restart();
             SlowWork.awaitReason(primary, mistyped, "invalid sslmode value", cluster);
             // A trace has every message that the node has received on its Raft port.
-            Await.condition("the trace has the message", Cluster.WHOLE_LIMIT,
+            Await.condition("the trace has the message", LIMIT,
                     () -> text(primary.files().trace()).contains("invalid sslmode value"), primary::describe);
             var secret = text(Path.of(primary.sql("show pg_replica.secret_file").single())).strip();
             var password = text(Path.of(primary.sql("show pg_replica.passfile").single())).strip().replaceAll(".*:",
@@ -132,7 +131,7 @@ class PlantedSecretsTest {
         primary.sql("insert into orders values (1)");
         assertThat(primary.sql("select tablename from pg_publication_tables").column(0)).containsExactly("orders");
         var changes = "select data from pg_logical_slot_peek_changes('changes', null, null, 'include-rewrites', '1')";
-        Await.condition("the order is decoded", Cluster.WHOLE_LIMIT,
+        Await.condition("the order is decoded", LIMIT,
                 () -> primary.sql(changes).values().toString().contains("orders"), primary::describe);
         assertThat(primary.sql(changes).values().toString()).doesNotContainPattern(MARK);
     }

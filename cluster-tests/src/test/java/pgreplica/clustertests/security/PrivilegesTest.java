@@ -4,14 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
@@ -25,7 +24,6 @@ import pgreplica.harness.wire.Target;
 /** Which roles may call the functions that read, and which those that act. */
 @Tag("cluster")
 public class PrivilegesTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final List<String> READING = List.of("status()", "members()", "history()", "rules()", "check()",
             "url()", "connection_string()");
     private static final List<String> ACTING = List.of("failover()", "switchover('n1')", "pause()", "resume()",
@@ -34,7 +32,6 @@ public class PrivilegesTest {
 
     @Test
     @Guards(P12)
-    @Timeout(120)
     void monitorsReadAndNobodyActsWhoWasNotGrantedIt() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(1).start()) {
             cluster.prepareLedger();
@@ -57,7 +54,6 @@ public class PrivilegesTest {
     /** The update to 1.3.0 adds no column to a function that a view uses. That to 1.5.0 makes up for it. */
     @Test
     @Guards(P12)
-    @Timeout(120)
     void anUpdateKeepsGrantsAndViews() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

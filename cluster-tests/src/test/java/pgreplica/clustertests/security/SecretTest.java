@@ -5,13 +5,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.security.GeneralSecurityException;
-import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -21,7 +21,6 @@ import javax.crypto.spec.SecretKeySpec;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -35,10 +34,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** The cluster's secret is replaced as docs/operations.md says it. */
 @Tag("cluster")
-@Timeout(180)
 class SecretTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     /**
      * Each node is one that has both secrets at some time, while workers of the others start anew and have to prove
      * themselves.

@@ -9,7 +9,6 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.harness.Cluster;
@@ -18,7 +17,6 @@ import pgreplica.harness.run.Account;
 
 /** A postmaster with PID 1 inherits all orphans, and takes one that a signal has ended for a crashed backend. */
 @Tag("cluster")
-@Timeout(300)
 class FirstProcessTest {
     @BeforeEach
     void needsRoot() {

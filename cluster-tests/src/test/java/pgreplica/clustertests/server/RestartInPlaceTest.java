@@ -2,6 +2,7 @@ package pgreplica.clustertests.server;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P10;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.TreeMap;
 
@@ -57,7 +58,7 @@ class RestartInPlaceTest {
         former.freeze();
         cluster.awaitPrimaryOtherThan(former);
         former.thaw();
-        former.awaitStreaming(Cluster.WHOLE_LIMIT);
+        former.awaitStreaming(LIMIT);
         cluster.awaitWhole();
     }
 

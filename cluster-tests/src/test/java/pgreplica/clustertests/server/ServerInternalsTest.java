@@ -6,13 +6,13 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.rejoin.CrashedPair;
 import pgreplica.clustertests.support.Guards;
@@ -28,7 +28,6 @@ import pgreplica.harness.wire.Session;
 /** Parts of PostgreSQL that the host reaches into, and that a major version can change without a compiler's warning. */
 @Tag("cluster")
 @Tag("essential")
-@Timeout(120)
 class ServerInternalsTest {
     /** The wait goes on inside the warning that PostgreSQL raises before it gives the wait up. */
     @Test
@@ -48,12 +47,12 @@ class ServerInternalsTest {
                 assertThat(terminated.await()).isEqualTo(SentStatement.Outcome.UNKNOWN);
                 assertThat(List.of(cancelled, terminated)).allMatch(SentStatement::isWaiting);
                 Quorums.thaw(standbys);
-                Await.condition("both sessions have ended", Quorums.LIMIT,
+                Await.condition("both sessions have ended", LIMIT,
                         () -> primary.sql("select count(*) from pg_stat_activity where query like 'create table%'")
                                 .single().equals("0"),
                         primary::describe);
                 assertThat(primary.logSince(mark)).doesNotContain("terminated by signal");
-                bystander.query("select from cancelled, terminated", Quorums.LIMIT);
+                bystander.query("select from cancelled, terminated", LIMIT);
             }
         }
     }
@@ -65,12 +64,12 @@ class ServerInternalsTest {
         try (var cluster = Quorums.of(3).start()) {
             var primary = cluster.awaitPrimary();
             var standbys = cluster.others(primary).toArray(Node[]::new);
-            try (var session = Session.open(primary.superuser("postgres"), Quorums.LIMIT)) {
-                session.query("create table chained ()", Quorums.LIMIT);
+            try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
+                session.query("create table chained ()", LIMIT);
                 session.query("load '" + CrashedPair.library().resolveSibling("chained_handler.so") + "'",
-                        Quorums.LIMIT);
+                        LIMIT);
                 assertThatThrownBy(
-                        () -> session.query("set statement_timeout = 50; select pg_sleep(30)", Quorums.LIMIT))
+                        () -> session.query("set statement_timeout = 50; select pg_sleep(30)", LIMIT))
                         .hasMessageContaining("statement timeout");
 
                 Quorums.stopReceiving(standbys);
@@ -113,21 +112,21 @@ class ServerInternalsTest {
             var node = cluster.awaitWhole().awaitPrimary();
             cluster.prepareLedger();
             try (var older = SentStatement.open(node)) {
-                older.query("create table packed (id int primary key)", Quorums.LIMIT);
+                older.query("create table packed (id int primary key)", LIMIT);
                 // The slot of REPACK waits for this transaction.
-                older.query("begin; select pg_current_xact_id()", Quorums.LIMIT);
+                older.query("begin; select pg_current_xact_id()", LIMIT);
                 var repack = SentStatement.send(node, "repack (concurrently) packed");
-                Await.condition("REPACK keeps WAL", Quorums.LIMIT, () -> node.sql(
+                Await.condition("REPACK keeps WAL", LIMIT, () -> node.sql(
                         "select count(restart_lsn) from pg_replication_slots where slot_type = 'logical'").single()
                         .equals("1"), node::describe);
                 while (disk.mount().toFile().getUsableSpace() > 200L << 20)
                     node.sql("select pg_logical_emit_message(false, 'test', ''), pg_switch_wal()");
-                Await.condition("no other slot keeps that WAL", Quorums.LIMIT, () -> node.sql(
+                Await.condition("no other slot keeps that WAL", LIMIT, () -> node.sql(
                         "select count(*) from pg_replication_slots where pg_current_wal_lsn() - restart_lsn > 20e6")
                         .single().equals("1"), node::describe);
                 assertThat(node.sql("select problem from pg_replica.check() where setting = 'disk of pg_wal' "
                         + "and not ok").values()).isEmpty();
-                older.query("commit", Quorums.LIMIT);
+                older.query("commit", LIMIT);
                 assertThat(repack.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
             }
         }
@@ -135,7 +134,7 @@ class ServerInternalsTest {
 
     private static void reloadAndAwait(Node node, String walKeepSize) {
         node.sql("select pg_reload_conf()");
-        Await.condition("wal_keep_size is " + walKeepSize, Quorums.LIMIT,
+        Await.condition("wal_keep_size is " + walKeepSize, LIMIT,
                 () -> node.sql("show wal_keep_size").single().equals(walKeepSize), node::describe);
     }
 }

@@ -5,7 +5,6 @@ import static pgreplica.clustertests.support.Guarantee.P4;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import java.util.Map;
 
@@ -16,7 +15,6 @@ import pgreplica.harness.run.Exec;
 
 /** Work in single-user mode is kept, or its loss is announced. */
 @Tag("cluster")
-@Timeout(200)
 class SingleUserTest {
     private static final String WARNING = "pg_replica may undo what is changed in single-user mode";
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.StandardProtocolFamily;
@@ -14,12 +15,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.harness.Await;
@@ -30,10 +29,7 @@ import pgreplica.harness.run.Account;
 
 /** Another extension is installed by its instructions, or a tool replaces the settings, and the primary restarts. */
 @Tag("cluster")
-@Timeout(120)
 class StartWithoutPgReplicaTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     @Test
     @Guards(P2)
     @Tag("essential")
@@ -59,7 +55,7 @@ class StartWithoutPgReplicaTest {
             }
             former.reconfigure(Map.of());
             assertThat(cluster.awaitPrimary()).isEqualTo(primary);
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
         });
     }
 
@@ -162,6 +158,6 @@ class StartWithoutPgReplicaTest {
         node.stop();
         node.wipeData();
         node.reconfigure(Map.of());
-        node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+        node.start().awaitStreaming(LIMIT);
     }
 }

@@ -3,17 +3,16 @@ package pgreplica.clustertests.server;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -24,9 +23,7 @@ import pgreplica.harness.run.PgInstall;
 
 /** The notifications that a service manager (systemd, {@code Type=notify}) gets during a restart in place. */
 @Tag("cluster")
-@Timeout(120)
 class SupervisorTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final String READY = "READY=1";
     private static final String STOPPING = "STOPPING=1";
 
@@ -45,7 +42,7 @@ class SupervisorTest {
             former.freeze();
             cluster.awaitPrimaryOtherThan(former);
             former.thaw();
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             assertThat(former.postmaster()).as("restarted in place").isEqualTo(postmaster);
             assertThat(former.log()).contains("restarts this server");
             Await.condition("it is ready again", LIMIT, () -> manager.told().contains(READY), former::describe);

@@ -3,20 +3,19 @@ package pgreplica.clustertests.settings;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
@@ -33,8 +32,6 @@ import pgreplica.harness.wire.SqlFailure;
 /** Each mistake in a node's settings is named where people look: in the server's log and in pg_replica.check(). */
 @Tag("cluster")
 class ConfigurationTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     /** A setting, the value that is wrong, what is to be said about it, and whether the node serves nobody with it. */
     private record Mistake(String setting, String value, String said, boolean fenced) {
         Mistake(String setting, String value, String said) {
@@ -88,7 +85,6 @@ class ConfigurationTest {
 
     @Test
     @Guards(P12)
-    @Timeout(400)
     @Tag("turn")
     void everyMistakeIsNamedInTheLogAndInCheck() throws IOException {
         try (var cluster = Cluster.of(1).start()) {
@@ -136,7 +132,6 @@ class ConfigurationTest {
     /** The node's port is taken, or its address is none: it says so, goes on trying, and needs no other help. */
     @Test
     @Guards(P12)
-    @Timeout(180)
     void aPortThatCannotBeListenedOnIsNamed() throws IOException {
         try (var cluster = Cluster.of(1).start(); var taken = new ServerSocket(0)) {
             var node = cluster.nodes().getFirst();
@@ -158,7 +153,6 @@ class ConfigurationTest {
     /** Nothing else ails a standby that the primary does not let in, and it only stays behind. */
     @Test
     @Guards(P12)
-    @Timeout(180)
     @Tag("turn")
     void aPasswordThatThePrimaryRefusesIsNamed() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
@@ -183,7 +177,6 @@ class ConfigurationTest {
     /** Only a start reads the files in earnest, and no operator chooses when a node restarts itself. */
     @Test
     @Guards({P11, P12})
-    @Timeout(180)
     @Tag("essential")
     void aDeposedPrimaryVotesUntilItsFilesAreMended() throws IOException {
         try (var cluster = Cluster.of(3).set("work_mem", "5MB").configInside().create()) {
@@ -207,7 +200,7 @@ class ConfigurationTest {
                     whole + "pg_replica.state_dir = '" + node.files().home().resolve("another") + "'\n");
             node.awaitLog("pg_replica.state_dir has changed", mark, LIMIT);
             Files.writeString(node.files().config(), whole + "work_mem = '6MB'\n");
-            node.awaitStreaming(Cluster.WHOLE_LIMIT);
+            node.awaitStreaming(LIMIT);
             assertThat(node.sql("show work_mem").single()).isEqualTo("6MB");
             assertThat(problems(node)).doesNotContain("waits until");
         }
@@ -216,7 +209,6 @@ class ConfigurationTest {
     /** A reload only says that it cannot read a new key; a start fails. */
     @Test
     @Guards(P11)
-    @Timeout(180)
     void aServerThatFailsToRestartKeepsItsVote() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -232,13 +224,12 @@ class ConfigurationTest {
             primary.kill();
             assertThat(cluster.awaitPrimaryOtherThan(primary)).isEqualTo(cluster.others(primary).getLast());
             node.reconfigure(Map.of());
-            node.awaitStreaming(Cluster.WHOLE_LIMIT);
+            node.awaitStreaming(LIMIT);
         }
     }
 
     /** A server that has the library loaded and nothing set is an ordinary server, and says so once. */
     @Test
-    @Timeout(120)
     @Tag("essential")
     void loadedButUnconfiguredSaysSoOnceAndDoesNothing() {
         try (var cluster = Cluster.of(1).plain().set("shared_preload_libraries", "pg_replica").start()) {

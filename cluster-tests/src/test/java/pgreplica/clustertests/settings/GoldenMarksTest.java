@@ -2,6 +2,7 @@ package pgreplica.clustertests.settings;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -9,14 +10,12 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 
 /** set() knows its own lines in the configuration files by the marks that release 1.3.0 has left there. */
 @Tag("cluster")
-@Timeout(200)
 class GoldenMarksTest {
     private static final Path GOLDENS = Path.of("../extension/test/goldens/1.3.0");
 
@@ -34,8 +33,8 @@ class GoldenMarksTest {
             node.stop();
             Files.writeString(autoConf, golden("postgresql.auto.conf", table));
             Files.writeString(node.files().hba(), golden("pg_hba.conf", table), StandardOpenOption.APPEND);
-            node.start().awaitStreaming(Cluster.WHOLE_LIMIT);
-            Await.condition("the shared lines are gone", Cluster.WHOLE_LIMIT, () -> node.sql("""
+            node.start().awaitStreaming(LIMIT);
+            Await.condition("the shared lines are gone", LIMIT, () -> node.sql("""
                     select name from pg_file_settings where name = 'work_mem'
                     union all select address from pg_hba_file_rules where address = '192.0.2.0'""").values().isEmpty(),
                     node::describe);

@@ -2,12 +2,13 @@ package pgreplica.clustertests.settings;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static pgreplica.clustertests.support.Guarantee.P11;
-import static pgreplica.clustertests.support.Guarantee.P12;
 import static pgreplica.clustertests.settings.SharedSettingsTest.ask;
 import static pgreplica.clustertests.settings.SharedSettingsTest.autoConf;
 import static pgreplica.clustertests.settings.SharedSettingsTest.awaitValue;
 import static pgreplica.clustertests.settings.SharedSettingsTest.set;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -19,7 +20,6 @@ import java.util.stream.Stream;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -30,7 +30,6 @@ import pgreplica.harness.wire.SqlFailure;
 /** set() answers by what the server has afterwards, whatever else has changed its files or its catalogs. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(300)
 class InEffectTest {
     private static final String HBA = "pg_hba.conf";
     private static final String OWN = "host all own 192.0.2.1/32 reject";
@@ -237,7 +236,7 @@ class InEffectTest {
                 long mark = node.logMark();
                 rewrite(node, lines -> lines.map(it -> it.replace(GUEST, edited)));
                 node.sql("select pg_reload_conf()");
-                node.awaitLog("has undone that change", mark, Cluster.WHOLE_LIMIT);
+                node.awaitLog("has undone that change", mark, LIMIT);
                 node.sql("select pg_replica.apply_setting('')");
                 assertThat(problem(node, "shared rules")).contains("has undone that change");
                 set(node, HBA, GUEST);
@@ -258,7 +257,7 @@ class InEffectTest {
             assertThat(problem(node, "effect of set()")).contains("still applies", "# not shared");
             rewrite(node, lines -> lines.map(it -> it.replace(GUEST, GUEST + " # not shared")));
             node.sql("select pg_reload_conf()");
-            Await.condition("check() is content", Cluster.WHOLE_LIMIT,
+            Await.condition("check() is content", LIMIT,
                     () -> problem(node, "effect of set()").isEmpty(), node::describe);
             // A rule that had left the file is the node's own when it returns.
             rewrite(node, lines -> Stream.concat(lines, Stream.of(KEPT)));

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -13,7 +14,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -27,7 +27,6 @@ import pgreplica.harness.wire.SqlFailure;
 /** restart() lowers the settings that a standby needs enough of, while clients write. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(300)
 class LoweringTest {
     private static final double LONGEST_PAUSE_MILLIS = 3_000;
 
@@ -52,7 +51,7 @@ class LoweringTest {
                     .contains("to lower max_connections to 50, max_worker_processes to 4");
             assertThat(inControlFile(primary)).isEqualTo("100");
             var writer = cluster.startWriter().awaitRows(50);
-            primary.sql("postgres", calls.getLast(), Cluster.WHOLE_LIMIT);
+            primary.sql("postgres", calls.getLast(), LIMIT);
             var next = cluster.awaitPrimaryOtherThan(primary);
             cluster.awaitWhole();
             writer.awaitRows(50).stop();
@@ -87,16 +86,16 @@ class LoweringTest {
 
             Files.writeString(standby.files().config(), "shared_preload_libraries = ''\n", StandardOpenOption.APPEND);
             standby.sql("select pg_reload_conf()");
-            Await.condition("the primary knows", Cluster.WHOLE_LIMIT, () -> primary
+            Await.condition("the primary knows", LIMIT, () -> primary
                     .sql("select pending_restart from pg_replica.members()").values().toString().contains("preload"),
                     cluster::describe);
-            assertThatThrownBy(() -> primary.sql("postgres", "select pg_replica.restart()", Cluster.WHOLE_LIMIT))
+            assertThatThrownBy(() -> primary.sql("postgres", "select pg_replica.restart()", LIMIT))
                     .hasMessageContaining("lacks pg_replica");
             assertThat(inControlFile(primary)).as("taken back").isEqualTo("100");
 
             standby.reconfigure(Map.of("max_connections", "40"));
             standby.sql("select pg_reload_conf()");
-            primary.sql("postgres", "select pg_replica.restart()", Cluster.WHOLE_LIMIT);
+            primary.sql("postgres", "select pg_replica.restart()", LIMIT);
             cluster.awaitPrimaryOtherThan(primary);
             cluster.awaitWhole();
             for (var node : cluster.nodes())
@@ -122,7 +121,7 @@ class LoweringTest {
                     .containsPattern("max_worker_processes setting: +60");
 
             cluster.nodes().forEach(node -> node.sql("select pg_reload_conf()"));
-            next.sql("postgres", "select pg_replica.restart(all_servers => true)", Cluster.WHOLE_LIMIT);
+            next.sql("postgres", "select pg_replica.restart(all_servers => true)", LIMIT);
             cluster.awaitPrimaryOtherThan(next);
             cluster.awaitWhole();
             for (var node : cluster.nodes())
@@ -138,7 +137,7 @@ class LoweringTest {
             var standby = cluster.others(primary).getFirst();
             long mark = standby.logMark();
             ProcessHandle.of(standby.processesTitled("startup").getFirst()).orElseThrow().destroyForcibly();
-            standby.awaitLog("started streaming", mark, Cluster.WHOLE_LIMIT);
+            standby.awaitLog("started streaming", mark, LIMIT);
             cluster.awaitWhole();
             assertThat(standby.sql("show max_prepared_transactions").single()).as("after a crash").isEqualTo("1");
 
@@ -154,7 +153,7 @@ class LoweringTest {
             next.sql("commit prepared 'second'");
 
             String tryAgain = Recipe.blocksIn("operations.md", "Lower max_connections").getLast().getFirst();
-            next.sql("postgres", tryAgain, Cluster.WHOLE_LIMIT);
+            next.sql("postgres", tryAgain, LIMIT);
             cluster.awaitPrimaryOtherThan(next);
             cluster.awaitWhole();
             for (var node : cluster.nodes())
@@ -173,10 +172,10 @@ class LoweringTest {
             larger.restart();
             var primary = lowerOnStandbysOnly(cluster, "max_locks_per_transaction", "10");
             primary.sql("postgres", "do $$ begin for i in 1..12000 loop"
-                    + " execute format('create view many%s as select', i); end loop; end $$", Cluster.WHOLE_LIMIT);
+                    + " execute format('create view many%s as select', i); end loop; end $$", LIMIT);
             // A standby whose lock table is full refuses logins.
             for (var standby : cluster.others(primary))
-                standby.awaitLog("max_locks_per_transaction = '512' (was '10')", 0, Cluster.WHOLE_LIMIT);
+                standby.awaitLog("max_locks_per_transaction = '512' (was '10')", 0, LIMIT);
             awaitOnStandbys(cluster, primary, "select count(*) from pg_class where relname like 'many%'", "12000");
             awaitOnStandbys(cluster, primary, "show max_locks_per_transaction", "512");
         }
@@ -197,8 +196,8 @@ class LoweringTest {
             for (int attempt = 1; attempt <= 3; attempt++) {
                 var former = primary;
                 long mark = former.logMark();
-                former.sql("postgres", tryAgain, Cluster.WHOLE_LIMIT);
-                former.awaitLog("entering standby mode", mark, Cluster.WHOLE_LIMIT);
+                former.sql("postgres", tryAgain, LIMIT);
+                former.awaitLog("entering standby mode", mark, LIMIT);
                 Await.condition("a primary after attempt " + attempt, Duration.ofMinutes(1),
                         () -> cluster.nodes().stream().anyMatch(Node::isWritable), cluster::describe);
                 primary = cluster.awaitWhole().awaitPrimary();
@@ -223,7 +222,7 @@ class LoweringTest {
                     "max_connections 200000 99\nmax_locks_per_transaction 100000000 99\n");
             long mark = standby.logMark();
             prepareTwoTransactions(primary);
-            Await.condition("a start with the configured values", Cluster.WHOLE_LIMIT,
+            Await.condition("a start with the configured values", LIMIT,
                     () -> standby.logSince(mark).matches("(?s).*shared_memory_size.*entering standby mode.*"),
                     cluster::describe);
 
@@ -247,7 +246,7 @@ class LoweringTest {
         SharedSettingsTest.set(primary, setting, value);
         // Without a reload, this takes effect when restart() restarts them.
         for (var standby : cluster.others(primary)) standby.sql("alter system set pg_replica.priority = 0");
-        assertThatThrownBy(() -> primary.sql("postgres", "select pg_replica.restart()", Cluster.WHOLE_LIMIT))
+        assertThatThrownBy(() -> primary.sql("postgres", "select pg_replica.restart()", LIMIT))
                 .hasMessageContaining("restarted before");
         for (var standby : cluster.others(primary)) {
             standby.sql("alter system reset pg_replica.priority");
@@ -260,7 +259,7 @@ class LoweringTest {
 
     private static void awaitOnStandbys(Cluster cluster, Node primary, String query, String expected) {
         for (var standby : cluster.others(primary)) {
-            Await.condition(standby.name() + " answers " + expected + " to " + query, Cluster.WHOLE_LIMIT,
+            Await.condition(standby.name() + " answers " + expected + " to " + query, LIMIT,
                     () -> standby.sql(query).single().equals(expected), cluster::describe);
         }
     }

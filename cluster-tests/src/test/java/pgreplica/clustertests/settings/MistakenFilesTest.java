@@ -12,7 +12,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -23,7 +22,6 @@ import pgreplica.harness.Node;
 
 /** A template puts the same syntax error into the files of all servers. PostgreSQL goes on with what it has. */
 @Tag("cluster")
-@Timeout(180)
 class MistakenFilesTest {
     @Test
     @Guards(P11)

@@ -4,17 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.assertj.core.api.SoftAssertions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
@@ -26,9 +25,7 @@ import pgreplica.harness.run.Exec;
 
 /** Settings that need a restart come into force on all servers by one command. */
 @Tag("cluster")
-@Timeout(180)
 class PendingRestartTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final double LONGEST_HANDOVER_MILLIS = 3_000;
 
     @Test
@@ -69,7 +66,7 @@ class PendingRestartTest {
 
     /** Calls restart(), which answers when the standbys have restarted. */
     private static String restart(Node primary) {
-        return primary.sql("postgres", "select pg_replica.restart()", Cluster.WHOLE_LIMIT).single();
+        return primary.sql("postgres", "select pg_replica.restart()", LIMIT).single();
     }
 
     /** restart() refuses before anything is restarted, and names the server. */

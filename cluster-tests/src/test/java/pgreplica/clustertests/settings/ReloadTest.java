@@ -2,17 +2,16 @@ package pgreplica.clustertests.settings;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.HttpURLConnection;
 import java.net.URI;
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
@@ -22,9 +21,7 @@ import pgreplica.harness.run.Ports;
 
 /** A setting that docs/settings.md marks with "Reload" is in force after a reload, and asks for no restart. */
 @Tag("cluster")
-@Timeout(120)
 class ReloadTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final Map<String, String> OTHERS = Map.of("pg_replica.max_failover_lag", "16MB",
             "pg_replica.clone_max_rate", "100MB", "pg_replica.crash_restart_grace", "4s",
             "pg_replica.health_check_grace",

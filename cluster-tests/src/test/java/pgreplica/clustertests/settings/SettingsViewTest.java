@@ -8,6 +8,7 @@ import static pgreplica.clustertests.settings.SharedSettingsTest.awaitValue;
 import static pgreplica.clustertests.settings.SharedSettingsTest.set;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -24,7 +24,6 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** What gets into pg_replica.settings, and from whom. One node is enough for that. */
 @Tag("cluster")
-@Timeout(300)
 class SettingsViewTest {
     private static final String KIND = "select relkind from pg_class where oid = 'pg_replica.settings'::regclass";
     private static final String FORMER = "drop extension pg_replica; create extension pg_replica version '1.3.0'";
@@ -250,7 +249,7 @@ class SettingsViewTest {
             assertThat(node.sql("select fix from pg_replica.check()").column(0)).contains("Write 300s or 300ms.");
             set(node, "pg_replica.zone", " EU-Süd ");
             var zones = "select value from pg_replica.check() where setting = 'pg_replica.zone'";
-            Await.condition("the zone is known", Cluster.WHOLE_LIMIT,
+            Await.condition("the zone is known", LIMIT,
                     () -> node.sql(zones).column(0).contains("eu-s\\xc3\\xbcd: n1"), node::describe);
         }
     }

@@ -5,16 +5,15 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
@@ -32,10 +31,7 @@ import pgreplica.harness.wire.Target;
 
 /** pg_replica.set() reaches every node, and none takes what would stop it or lock somebody out. */
 @Tag("cluster")
-@Timeout(300)
 public class SharedSettingsTest {
-    private static final Duration LIMIT = Duration.ofSeconds(90);
-
     @Test
     @Guards(P11)
     @Tag("turn")

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,7 +13,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -22,7 +22,6 @@ import pgreplica.harness.run.Account;
 
 /** What large installations have does not hold up a promotion or the return of a former primary. */
 @Tag("cluster")
-@Timeout(180)
 class LargeSiteTest {
     private static final String SYNC_METHOD = "show recovery_init_sync_method";
 
@@ -60,14 +59,14 @@ class LargeSiteTest {
             former.kill();
             var promoted = cluster.awaitPrimaryOtherThan(former);
             long mark = former.logMark();
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
             assertThat(former.logSince(mark)).contains("pg_rewind: Done");
             assertThat(former.sql(SYNC_METHOD).single()).isEqualTo("syncfs");
 
             var standby = cluster.others(promoted).getLast();
             standby.reconfigure(Map.of("recovery_init_sync_method", "fsync"));
             standby.restart();
-            assertThat(standby.awaitAccepting(Cluster.WHOLE_LIMIT).sql(SYNC_METHOD).single())
+            assertThat(standby.awaitAccepting(LIMIT).sql(SYNC_METHOD).single())
                     .as("the operator's choice").isEqualTo("fsync");
         }
     }

@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P13;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -20,7 +21,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -41,9 +41,7 @@ import pgreplica.harness.wire.Session;
  * over, restarts in place and streams again.
  */
 @Tag("cluster")
-@Timeout(240)
 class LayoutsTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     /** More than two of the trial connections that a primary makes to itself. */
     private static final Duration SEVERAL_TRIALS = Duration.ofSeconds(7);
 
@@ -203,7 +201,7 @@ class LayoutsTest {
             assertThat(primary.sql("select bool_and(ssl) from pg_stat_ssl natural join pg_stat_replication").single())
                     .isEqualTo("t");
             // check() tries a standby only when that one has told the primary that it streams.
-            Await.condition("check() reaches both standbys over TLS", Cluster.WHOLE_LIMIT,
+            Await.condition("check() reaches both standbys over TLS", LIMIT,
                     () -> primary.sql("select count(*) from pg_replica.check() where setting like 'connection to %'"
                             + " and value like 'TLS%'").single().equals("2"),
                     cluster::describe);

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.Closeable;
 import java.io.IOException;
@@ -11,14 +12,12 @@ import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -33,10 +32,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** Nodes are listed by name. Names are looked up, and decide nothing (lessons 13 and 20). */
 @Tag("cluster")
-@Timeout(300)
 class NameServerTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
-
     /** While the name server is silent, the known addresses stay valid, also for a node that restarts. */
     @Test
     @Guards({P2, P11})
@@ -55,7 +51,7 @@ class NameServerTest {
             long killed = former.kill();
             var promoted = cluster.awaitPrimaryOtherThan(former);
             writer.awaitRowAfter(killed, node -> node.equals(promoted.name()), Cluster.PRIMARY_LIMIT);
-            former.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.start().awaitStreaming(LIMIT);
 
             writer.stop();
             var told = "host \"" + former + ".test\" of node \"" + former + "\" cannot be looked up: ";
@@ -65,7 +61,7 @@ class NameServerTest {
             SentStatement.send(promoted, "create table waiting ()").awaitWaiting();
             promoted.kill();
             var next = cluster.awaitPrimaryOtherThan(promoted);
-            promoted.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            promoted.start().awaitStreaming(LIMIT);
             assertThat(promoted.log()).contains("rewinding to " + next);
             names.remember();
             Await.condition("check() names it no more", LIMIT, () -> problems(next).isEmpty(),
@@ -91,7 +87,7 @@ class NameServerTest {
             var moved = cluster.others(primary).getFirst();
             moved.stop();
             names.move(moved, "127.0.0.3");
-            moved.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            moved.start().awaitStreaming(LIMIT);
             primary.sql("select pg_replica.failover()");
             assertThat(cluster.awaitPrimaryOtherThan(primary)).as("it has the highest priority").isEqualTo(moved);
             cluster.awaitWhole();

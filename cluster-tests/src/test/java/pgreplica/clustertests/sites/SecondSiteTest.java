@@ -8,6 +8,7 @@ import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.URI;
@@ -71,14 +72,14 @@ class SecondSiteTest {
             primary.sql("select pg_replica.follow_cluster()");
             follow("Planned switchover between sites", 1, second);
             awaitFollowing(first, second);
-            Await.condition("no slot counts as synchronized", Cluster.WHOLE_LIMIT, () -> count(first.nodes(),
+            Await.condition("no slot counts as synchronized", LIMIT, () -> count(first.nodes(),
                     "select count(*) from pg_replication_slots where failover and not synced") == 2, first::describe);
             var marks = first.nodes().stream().collect(Collectors.toMap(node -> node, Node::logMark));
             for (var node : first.nodes()) {
                 assertThat(node.sql("select value from pg_replica.check() where not ok").column(0)).contains("cdc");
                 node.sql("select pg_drop_replication_slot('cdc')");
             }
-            Await.condition("the slot sync workers wait", Cluster.WHOLE_LIMIT, () -> count(first.nodes(),
+            Await.condition("the slot sync workers wait", LIMIT, () -> count(first.nodes(),
                     "select count(*) from pg_stat_activity where backend_type = 'slotsync worker'"
                             + " and wait_event = 'Extension'") == 2,
                     first::describe);
@@ -93,7 +94,7 @@ class SecondSiteTest {
     private static void copyLogicalSlot(Cluster site) {
         var primary = site.awaitWhole().awaitPrimary();
         primary.sql("select pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)");
-        Await.condition("the standby has the slot", Cluster.WHOLE_LIMIT, () -> {
+        Await.condition("the standby has the slot", LIMIT, () -> {
             primary.sql("select pg_replication_slot_advance('cdc', pg_log_standby_snapshot())");
             return count(site.nodes(), "select count(*) from pg_replication_slots where synced and not temporary") == 1;
         }, site::describe);
@@ -124,7 +125,7 @@ class SecondSiteTest {
                 awaitOrder(remote, next);
 
                 first.others(lost).forEach(first::isolateCompletely);
-                remote.sql("postgres", "select pg_replica.promote_cluster(allow_loss => true)", Cluster.WHOLE_LIMIT);
+                remote.sql("postgres", "select pg_replica.promote_cluster(allow_loss => true)", LIMIT);
                 awaitOrder(remote, remote);
             } finally {
                 client.destroy();
@@ -144,7 +145,7 @@ class SecondSiteTest {
 
     private static void awaitOrder(Node reader, Node primary) {
         var query = "select from orders where server = '" + primary.spec().host() + "' limit 1";
-        Await.condition("an order was committed on " + primary.spec().host(), Cluster.WHOLE_LIMIT,
+        Await.condition("an order was committed on " + primary.spec().host(), LIMIT,
                 () -> !reader.sql("app", query).values().isEmpty(), reader::describe);
     }
 
@@ -264,7 +265,7 @@ class SecondSiteTest {
     }
 
     private static void awaitRefusal(Cluster cluster) {
-        Await.condition("members() says why it does not follow", Cluster.WHOLE_LIMIT, () -> count(cluster.nodes(),
+        Await.condition("members() says why it does not follow", LIMIT, () -> count(cluster.nodes(),
                 "select count(*) from pg_replica.members() where reason like '%has another timeline%'") == 1,
                 cluster::describe);
     }
@@ -380,14 +381,14 @@ class SecondSiteTest {
     }
 
     private static void awaitReplaced(Cluster cluster) {
-        Await.condition("they know that they were replaced", Cluster.WHOLE_LIMIT, () -> count(cluster.nodes(),
+        Await.condition("they know that they were replaced", LIMIT, () -> count(cluster.nodes(),
                 "select count(*) from pg_replica.rules() where current and id = 23") > 0, cluster::describe);
     }
 
     private static void awaitFollowing(Cluster cluster, Cluster other) {
         var following = "select count(*) from pg_replica.members() where state = 'following' and lag_bytes = 0";
         int size = cluster.nodes().size();
-        Await.condition("all see all nodes follow", Cluster.WHOLE_LIMIT,
+        Await.condition("all see all nodes follow", LIMIT,
                 () -> count(cluster.nodes(), following) == size * size,
                 () -> cluster.describe() + other.describe());
     }

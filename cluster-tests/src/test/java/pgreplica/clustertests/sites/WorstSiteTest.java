@@ -6,6 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -18,7 +19,6 @@ import java.util.TreeMap;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -37,7 +37,6 @@ import pgreplica.harness.wire.SqlFailure;
  * back. Each habit alone is tested with the part that it concerns.
  */
 @Tag("cluster")
-@Timeout(300)
 class WorstSiteTest {
     private static final String GERMAN = "de_DE.UTF-8";
 
@@ -93,7 +92,7 @@ class WorstSiteTest {
             var next = cluster.awaitPrimaryOtherThan(founder);
             next.sql("app", "insert into orders select generate_series(1001, 2000)");
             makePipe(next.files().data());
-            founder.start().awaitStreaming(Cluster.WHOLE_LIMIT);
+            founder.start().awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(founder)).as("rewound, not cloned").isEqualTo(files);
 
             Checks.switchOver(next, founder);

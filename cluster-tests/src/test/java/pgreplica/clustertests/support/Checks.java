@@ -1,6 +1,7 @@
 package pgreplica.clustertests.support;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -84,7 +85,7 @@ public final class Checks {
         var files = dataFileIdentity(cloned);
         long mark = cloned.logMark();
         primary.sql("select pg_replica.reinit('" + cloned + "')");
-        cloned.awaitLog("has finished its work", mark, Cluster.WHOLE_LIMIT).awaitStreaming(Cluster.WHOLE_LIMIT);
+        cloned.awaitLog("has finished its work", mark, LIMIT).awaitStreaming(LIMIT);
         cluster.awaitWhole();
         assertThat(dataFileIdentity(cloned)).as("cloned").isNotEqualTo(files);
         return cloned.logSince(mark);

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.support;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Path;
@@ -120,7 +121,7 @@ public final class Habits {
             former.freeze();
             cluster.awaitPrimaryOtherThan(former).sql("app", "insert into turns values (" + turn + ", 'after')");
             former.thaw();
-            former.awaitStreaming(Cluster.WHOLE_LIMIT);
+            former.awaitStreaming(LIMIT);
             assertThat(former.postmaster()).as(former + " restarted in place").isEqualTo(postmaster);
             waiting.remove(former.name());
             cluster.awaitWhole();

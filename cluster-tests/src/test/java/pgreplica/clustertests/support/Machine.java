@@ -1,6 +1,7 @@
 package pgreplica.clustertests.support;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -22,7 +23,6 @@ import pgreplica.harness.run.Network;
  */
 public record Machine(String name, Process holder, long first) {
     private static final Path TOOLS = Path.of(System.getProperty("user.dir")).resolveSibling("tools");
-    private static final Duration LIMIT = Duration.ofSeconds(20);
     /** Long enough to compile the extension on a busy machine. */
     private static final Duration COMMAND_LIMIT = Duration.ofMinutes(5);
 

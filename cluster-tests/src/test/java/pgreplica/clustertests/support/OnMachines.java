@@ -1,11 +1,11 @@
 package pgreplica.clustertests.support;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -27,7 +27,6 @@ import pgreplica.harness.run.Ports;
  * password, the network's addresses, a server's own name and the version of PostgreSQL are replaced in them.
  */
 public abstract class OnMachines {
-    public static final Duration LIMIT = Duration.ofSeconds(60);
     private static final String DOCUMENTED_VERSION = "15";
     private static final String PASSWORD = "se-cret";
 

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.support;
 
-import java.time.Duration;
+import static pgreplica.harness.Await.LIMIT;
+
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
@@ -14,7 +15,6 @@ import pgreplica.harness.run.ProcessTable;
 
 /** Helpers that the tests of synchronous modes share. */
 public final class Quorums {
-    public static final Duration LIMIT = Duration.ofSeconds(60);
     private static final Pattern NAME = Pattern.compile("(n\\d+)_i\\d+_t(\\d+)");
 
     private Quorums() {}

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.support;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -96,7 +97,7 @@ public record Recipe(List<Step> steps) {
                 assertThat(run(cluster, node, step.command())).as(() -> step.command() + "\n" + node.describe())
                         .matches(Exec.Result::ok, "succeeds");
             } else {
-                Await.condition(step.command() + " says " + step.until().get() + " on " + node, Cluster.WHOLE_LIMIT,
+                Await.condition(step.command() + " says " + step.until().get() + " on " + node, LIMIT,
                         () -> run(cluster, node, step.command()).output().strip().equals(step.until().get()),
                         node::describe);
             }

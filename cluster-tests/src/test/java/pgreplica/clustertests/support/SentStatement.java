@@ -1,5 +1,7 @@
 package pgreplica.clustertests.support;
 
+import static pgreplica.harness.Await.LIMIT;
+
 import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -12,7 +14,6 @@ import pgreplica.harness.wire.SqlFailure;
 /** A statement on its way: it was sent, and its answer is waited for elsewhere. */
 public final class SentStatement {
     private static final Duration PATIENCE = Duration.ofMinutes(3);
-    private static final Duration LIMIT = Duration.ofSeconds(20);
 
     /** The outcome of the statement, as its client sees it. */
     public enum Outcome { ACKNOWLEDGED, REFUSED, UNKNOWN }

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.support;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -21,7 +22,6 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** A clone or rewind that gets no further than the test lets it, because its source does not. */
 public final class SlowWork {
-    public static final Duration LIMIT = Duration.ofSeconds(60);
     /** pg_basebackup and pg_rewind tell their progress once a second. */
     private static final Duration BETWEEN_PULSES = Duration.ofMillis(1100);
     private static final String BASE_BACKUP = "sending backup";

@@ -3,6 +3,7 @@ package pgreplica.clustertests.switchover;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.SentStatement.Outcome.ACKNOWLEDGED;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -14,7 +15,6 @@ import java.util.concurrent.CompletableFuture;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SentStatement;
@@ -26,9 +26,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** A planned handover lets a client's unit of work end, also if that is more than one transaction. */
 @Tag("cluster")
-@Timeout(180)
 class DrainTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     /** Less than half of the patience, when all held sessions would go on. */
     private static final Duration SOON = Duration.ofSeconds(10);
     private static final String OBJECTS = """

@@ -7,7 +7,6 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.harness.Await;
@@ -15,7 +14,6 @@ import pgreplica.harness.Cluster;
 
 /** Operators see which nodes could be primary now, also with the SQL functions of the first release. */
 @Tag("cluster")
-@Timeout(180)
 class DryRunTest {
     @Test
     @Guards(P11)

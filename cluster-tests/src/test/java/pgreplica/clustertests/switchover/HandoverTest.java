@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -32,9 +33,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /** Planned handovers, as clients see them: on request, and when the primary is told to stop. */
 @Tag("cluster")
-@Timeout(240)
 class HandoverTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
     /** Shorter than the patience of these clusters, so what ends within it has not waited for the patience. */
     private static final Duration SOON = Duration.ofSeconds(20);
     private static final String TABLES = """
@@ -238,7 +237,7 @@ class HandoverTest {
     private static void handOver(Cluster cluster, Pool pool, Node primary, int round) {
         var standby = cluster.others(primary).getLast();
         if (round % 10 == 9) {
-            primary.sql("postgres", "select pg_replica.restart(all_servers => true)", Cluster.WHOLE_LIMIT);
+            primary.sql("postgres", "select pg_replica.restart(all_servers => true)", LIMIT);
         } else if (round % 3 == 0) {
             int told = pool.roles().size();
             primary.stop();

@@ -8,6 +8,7 @@ import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P8;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.ServerSocket;
@@ -18,7 +19,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -32,7 +32,6 @@ import pgreplica.harness.run.Exec;
 
 /** Operators' requests beside failover(): a primary of their choice, a pause for their work, a new copy of the data. */
 @Tag("cluster")
-@Timeout(240)
 class OperatorsTest {
     /** Asked on a node that is neither the old nor the new primary, while clients write. */
     @Test
@@ -122,7 +121,7 @@ class OperatorsTest {
                     .getFirst();
             assertThat(answer).as("its server restarts for it")
                     .startsWith(standby.name() + " takes a new copy of the data");
-            standby.awaitLog("] following " + primary.name(), asked, Cluster.WHOLE_LIMIT);
+            standby.awaitLog("] following " + primary.name(), asked, LIMIT);
             cluster.awaitWhole();
             assertThat(Checks.dataFileIdentity(standby)).as("its files are others").isNotEqualTo(files);
             Checks.allNodesIdentical(cluster);
@@ -186,9 +185,9 @@ class OperatorsTest {
             for (var node : cluster.nodes()) node.reconfigure(Map.of("pg_replica.nodes", list));
 
             restarted.restart();
-            restarted.awaitStreaming(Cluster.WHOLE_LIMIT);
+            restarted.awaitStreaming(LIMIT);
             ask(primary, "switchover('" + restarted.name() + "')");
-            primary.awaitStreaming(Cluster.WHOLE_LIMIT);
+            primary.awaitStreaming(LIMIT);
             moving.restart();
             cluster.awaitWhole();
             writer.awaitRows(50).stop();
@@ -302,7 +301,7 @@ class OperatorsTest {
                 Map.of("pg_replica.nodes", String.join(",", listed.stream().map(one -> one.spec().listed()).toList())));
         node.restart();
         cluster.awaitPrimary();
-        Await.condition(node + " is in its place", Cluster.WHOLE_LIMIT, () -> node.status().extension()
+        Await.condition(node + " is in its place", LIMIT, () -> node.status().extension()
                 .filter(told -> List.of("primary", "streaming").contains(told.state())).isPresent(), cluster::describe);
     }
 

@@ -6,11 +6,11 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P16;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -18,7 +18,6 @@ import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -37,10 +36,7 @@ import pgreplica.harness.run.ProcessTable;
 
 /** A primary that hands over in order ends with PostgreSQL's own shutdown, and its timeline ends there, too. */
 @Tag("cluster")
-@Timeout(240)
 class OrderlyStopTest {
-    private static final Duration LIMIT = Duration.ofSeconds(60);
-
     /** The successor does not wait for the archiver, and the stop does. */
     @Test
     @Guards({P4, P11})
@@ -254,7 +250,7 @@ class OrderlyStopTest {
     /** The start after a crash syncs every file of the data directory. */
     private static void assertComesBackWithoutRecovery(Cluster cluster, Node former, long mark, Runnable start) {
         start.run();
-        former.awaitStreaming(Cluster.WHOLE_LIMIT);
+        former.awaitStreaming(LIMIT);
         cluster.awaitWhole();
         assertThat(former.logSince(mark)).contains("database system was shut down at").doesNotContain("rewinding to ");
     }

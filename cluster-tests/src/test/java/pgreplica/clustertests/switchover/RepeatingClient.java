@@ -1,7 +1,8 @@
 package pgreplica.clustertests.switchover;
 
+import static pgreplica.harness.Await.LIMIT;
+
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -18,8 +19,6 @@ import pgreplica.harness.wire.SqlFailure;
  * failure, and any failure after the first write, is an error that its users would see.
  */
 final class RepeatingClient implements AutoCloseable {
-    private static final Duration LIMIT = Duration.ofSeconds(90);
-
     final AtomicLong committed = new AtomicLong();
     final AtomicLong refused = new AtomicLong();
     final AtomicLong foundClosed = new AtomicLong();

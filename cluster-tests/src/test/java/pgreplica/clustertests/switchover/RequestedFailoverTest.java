@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.concurrent.CompletableFuture;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -30,7 +30,6 @@ import pgreplica.harness.wire.Session;
 
 /** An operator wants another primary. */
 @Tag("cluster")
-@Timeout(200)
 class RequestedFailoverTest {
     /** A record's length is that of its text and 56 bytes, or up to 7 less. */
     private static final String FILL_A_PAGE = """
@@ -97,12 +96,12 @@ class RequestedFailoverTest {
 
     /** That checkpoint flushes all WAL before it. */
     private static void commitAfterTheCheckpointOfAFailover(Node primary) throws Exception {
-        try (var session = Session.open(primary.superuser("postgres"), Quorums.LIMIT)) {
-            session.query("set synchronous_commit = off; begin; insert into unwaited values (0)", Quorums.LIMIT);
+        try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
+            session.query("set synchronous_commit = off; begin; insert into unwaited values (0)", LIMIT);
             long logged = primary.logMark();
             var failover = CompletableFuture.runAsync(() -> primary.sql("select pg_replica.failover()"));
-            primary.awaitLog("checkpoint complete", logged, Quorums.LIMIT);
-            session.query("commit", Quorums.LIMIT);
+            primary.awaitLog("checkpoint complete", logged, LIMIT);
+            session.query("commit", LIMIT);
             failover.get();
         }
     }

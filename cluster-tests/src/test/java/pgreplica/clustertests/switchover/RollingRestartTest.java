@@ -3,6 +3,7 @@ package pgreplica.clustertests.switchover;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -13,7 +14,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -35,7 +35,6 @@ class RollingRestartTest {
     /** Each comes back with a setting that all others get later. */
     @Test
     @Guards({P4, P11})
-    @Timeout(300)
     @Tag("turn")
     void everyNodeRestartedUnderLoadLosesNothing() {
         try (var cluster = Cluster.of(3).start()) {
@@ -46,7 +45,7 @@ class RollingRestartTest {
             for (var node : order) {
                 node.reconfigure(Map.of("pg_replica.election_timeout", "2500ms"));
                 node.restart();
-                node.awaitAccepting(Cluster.WHOLE_LIMIT);
+                node.awaitAccepting(LIMIT);
                 cluster.awaitWhole();
                 writer.awaitRows(50);
             }
@@ -64,7 +63,6 @@ class RollingRestartTest {
      */
     @Test
     @Guards(P11)
-    @Timeout(200)
     void standbysWithLessRoomThanTheirPrimaryGoOnReplaying() {
         try (var cluster = Cluster.of(3).start()) {
             var raised = cluster.others(cluster.awaitPrimary()).getFirst();
@@ -86,7 +84,6 @@ class RollingRestartTest {
     /** Follows docs/operations.md: only a server that starts as a primary notes the lower value in the WAL. */
     @Test
     @Guards(P11)
-    @Timeout(200)
     @Tag("long")
     void aSettingThatStandbysNeedCanBeLowered() {
         try (var cluster = Cluster.of(3).set("max_connections", "150").start()) {
@@ -97,7 +94,7 @@ class RollingRestartTest {
             var single = List.of(primary.program("postgres"), "--single", "-D", primary.files().data().toString(),
                     "-c", "config_file=" + primary.files().config(), "postgres");
             Exec.run(cluster.blueprint().install().inItsSystem(Account.forServers().command(single)));
-            primary.start().awaitAccepting(Cluster.WHOLE_LIMIT);
+            primary.start().awaitAccepting(LIMIT);
             cluster.others(primary).forEach(Node::start);
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(primary);
             for (var standby : cluster.others(primary)) {
@@ -124,7 +121,6 @@ class RollingRestartTest {
      */
     @Test
     @Guards({P4, P11})
-    @Timeout(300)
     @Tag("long")
     void aMinorUpgradeUnderLoadLosesNothing() throws IOException {
         try (var cluster = Cluster.of(3).configInside().create()) {

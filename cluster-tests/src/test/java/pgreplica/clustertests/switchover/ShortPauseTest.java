@@ -2,14 +2,13 @@ package pgreplica.clustertests.switchover;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
-import static pgreplica.clustertests.support.Quorums.LIMIT;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -20,7 +19,6 @@ import pgreplica.harness.wire.Session;
 /** What keeps the pause of a switchover short. ./dev bench pause measures it. */
 @Tag("cluster")
 @Tag("turn")
-@Timeout(300)
 @Guards(P11)
 class ShortPauseTest {
     private static final int ATTEMPTS = 5;

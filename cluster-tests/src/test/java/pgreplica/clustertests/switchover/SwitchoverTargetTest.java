@@ -3,6 +3,7 @@ package pgreplica.clustertests.switchover;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,7 +13,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -23,7 +23,6 @@ import pgreplica.harness.Node;
 
 /** The primary goes on rather than hand over to a standby that could not serve. */
 @Tag("cluster")
-@Timeout(180)
 class SwitchoverTargetTest {
     @Test
     @Guards(P11)
@@ -70,7 +69,7 @@ class SwitchoverTargetTest {
             awaitShown(primary, late, "replay_lag_bytes > 20000000");
             long mark = primary.logMark();
             assertThatThrownBy(
-                    () -> primary.sql("postgres", "select pg_replica.switchover('" + late + "')", Quorums.LIMIT))
+                    () -> primary.sql("postgres", "select pg_replica.switchover('" + late + "')", LIMIT))
                     .hasMessageContainingAll("does not catch up", "the primary goes on");
             assertThat(primary.logSince(mark)).doesNotContain("the primary is handing over");
 

@@ -3,7 +3,7 @@ package pgreplica.clustertests.upgrade;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P12;
-import static pgreplica.clustertests.support.Quorums.LIMIT;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.util.List;
 
@@ -12,7 +12,6 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Cluster;
@@ -23,7 +22,6 @@ import pgreplica.harness.wire.Session;
 /** What CREATE EXTENSION and ALTER EXTENSION UPDATE make of privileges, and what a dump then has. */
 @Tag("cluster")
 @Tag("essential")
-@Timeout(240)
 class ExtensionUpdateTest {
     private static final String UPDATE = "alter extension pg_replica update";
     private static final String DEFAULTS = """

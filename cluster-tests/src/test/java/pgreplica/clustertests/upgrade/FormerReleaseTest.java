@@ -4,16 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.differential.Comparison;
@@ -35,13 +34,10 @@ import pgreplica.harness.run.ServerCopy;
 @Tag("cluster")
 @Tag("long")
 public class FormerReleaseTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
-
     @ParameterizedTest
     @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_4_0", "PGREPLICA_1_3_0", "PGREPLICA_1_2_0",
             "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
     @Guards({P3, P11})
-    @Timeout(300)
     void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile(String variable) throws IOException {
         var former = buildNamedBy(variable);
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").untraced().create()) {
@@ -93,7 +89,6 @@ public class FormerReleaseTest {
     @ParameterizedTest
     @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_4_0", "PGREPLICA_1_3_0", "PGREPLICA_1_2_0"})
     @Guards({P3, P11})
-    @Timeout(300)
     void aClusterGoesBackToTheFormerReleaseNodeByNode(String variable) throws IOException {
         var former = buildNamedBy(variable);
         try (var cluster = Cluster.of(3).configInside().untraced().create()) {
@@ -141,7 +136,6 @@ public class FormerReleaseTest {
     /** Release 1.1.0 restarts a server with copies of its files, and then executes this release with them. */
     @Test
     @Guards(P11)
-    @Timeout(300)
     void aServerThatItRestartedWithCopiesGoesOnWithoutThem() throws IOException {
         var former = buildNamedBy("PGREPLICA_1_1_0");
         try (var cluster = Cluster.of(1).configInside().untraced().create()) {

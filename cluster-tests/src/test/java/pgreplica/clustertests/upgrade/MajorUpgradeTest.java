@@ -3,6 +3,7 @@ package pgreplica.clustertests.upgrade;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P7;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,7 +13,6 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.security.PrivilegesTest;
 import pgreplica.clustertests.support.Checks;
@@ -27,7 +27,6 @@ import pgreplica.harness.run.Exec;
 
 /** pg_upgrade to the same version, because servers of two Debians do not see each other's programs. */
 @Tag("cluster")
-@Timeout(300)
 class MajorUpgradeTest {
     @Test
     @Guards({P7, P11})
@@ -83,7 +82,7 @@ class MajorUpgradeTest {
             cluster.startAll();
             cluster.prepareLedger();
             var primary = cluster.awaitPrimary();
-            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.awaitStreaming(LIMIT);
             var writer = cluster.startWriter().awaitRows(100).stop();
             List.of(standby, witness, primary).forEach(Node::stop);
 
@@ -101,7 +100,7 @@ class MajorUpgradeTest {
             cluster.startAll();
 
             assertThat(cluster.awaitPrimary()).isEqualTo(primary);
-            standby.awaitStreaming(Cluster.WHOLE_LIMIT);
+            standby.awaitStreaming(LIMIT);
             // The witness takes no shared setting, which is no difference between the nodes.
             primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum_available')");
             var problems = "select setting || ': ' || problem from pg_replica.check() where not ok";

@@ -4,18 +4,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -33,7 +32,6 @@ import pgreplica.harness.wire.Target;
 /** A later release of the extension, which ./dev makes from this one: extension/test/later says what differs. */
 @Tag("cluster")
 class UpgradeTest {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
     private static final double LONGEST_HANDOVER_MILLIS = 3_000;
 
     /**
@@ -42,7 +40,6 @@ class UpgradeTest {
      */
     @Test
     @Guards({P3, P11})
-    @Timeout(300)
     void aLaterReleaseComesNodeByNodeUnderLoad() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").set("log_min_messages", "debug1").create()) {
             cluster.nodes().forEach(node -> node.launchedBy(Habits.pgCtl(node)));

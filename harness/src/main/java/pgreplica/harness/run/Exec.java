@@ -9,11 +9,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
+import pgreplica.harness.Await;
 import pgreplica.harness.HarnessException;
 
 /** Runs commands of the machine to their end. */
 public final class Exec {
-    private static final Duration LIMIT = Duration.ofMinutes(2);
+    private static final Duration LIMIT = Await.scaled(Duration.ofMinutes(2));
 
     private Exec() {}
 
