@@ -10,6 +10,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
+import pgreplica.harness.run.Crashes;
 import pgreplica.harness.run.Json;
 import pgreplica.harness.run.Loopback;
 import pgreplica.harness.run.Namespaces;
@@ -50,6 +51,10 @@ public record Blueprint(String name, Path home, String version, Network network,
 
     ServerCopy serverCopy() {
         return new ServerCopy(home.resolve("server"));
+    }
+
+    public Crashes crashes() {
+        return new Crashes(home);
     }
 
     boolean needsExtension() {

@@ -36,7 +36,7 @@ public final class Cluster implements AutoCloseable {
     private static final Set<Cluster> OWNED = ConcurrentHashMap.newKeySet();
 
     static {
-        Runtime.getRuntime().addShutdownHook(new Thread(() -> List.copyOf(OWNED).forEach(Cluster::close)));
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> List.copyOf(OWNED).forEach(Cluster::remove)));
     }
 
     private final Blueprint blueprint;
@@ -290,9 +290,16 @@ public final class Cluster implements AutoCloseable {
         return voters.parallelStream().map(Node::describe).collect(Collectors.joining("\n"));
     }
 
-    /** A JVM that is told to end closes as well, perhaps at the same moment: one does it all, the other waits. */
+    /** With -Dpgreplica.crashes=true, as in all cluster tests, this fails if a process of a server has crashed. */
     @Override
-    public synchronized void close() {
+    public void close() {
+        var crashes = blueprint.crashes().reports();
+        remove();
+        if (!crashes.isEmpty()) throw new HarnessException("a process of a server has crashed:\n" + crashes);
+    }
+
+    /** A JVM that is told to end does this as well, perhaps at the same moment: one does it all, the other waits. */
+    private synchronized void remove() {
         if (closed) return;
         closed = true;
         // A test that has timed out is interrupted, which would end the first wait here and leave servers running.

@@ -192,6 +192,7 @@ public final class ClusterBuilder {
         try {
             if (lender != null) blueprint.serverCopy().shareWith(lender.blueprint().serverCopy());
             if (blueprint.needsExtension()) provideExtension(blueprint);
+            if (Boolean.getBoolean("pgreplica.crashes")) blueprint.crashes().install();
             network.create(count);
             if (ownDisks) cluster.mountDisks();
             var secret = random();
@@ -209,8 +210,9 @@ public final class ClusterBuilder {
             cluster.syncDisks();
             return cluster;
         } catch (RuntimeException failure) {
-            cluster.close();
-            throw failure;
+            try (cluster) {
+                throw failure;
+            }
         }
     }
 
@@ -235,8 +237,9 @@ public final class ClusterBuilder {
             if (production) ProductionSetup.afterStart(cluster);
             return cluster;
         } catch (RuntimeException failure) {
-            cluster.close();
-            throw failure;
+            try (cluster) {
+                throw failure;
+            }
         }
     }
 

@@ -125,7 +125,8 @@ public final class Node {
         if (!files.configInside()) server.addAll(List.of("-c", "config_file=" + files.config()));
         var command = new ArrayList<>(blueprint.network().prefix(spec.number()));
         command.add("setsid");
-        command.addAll(launch.outside().apply(install.inItsSystem(account.command(launch.inside().apply(server)))));
+        var watched = blueprint.crashes().watch(launch.inside().apply(server));
+        command.addAll(launch.outside().apply(install.inItsSystem(account.command(watched))));
         try {
             var log = ProcessBuilder.Redirect.appendTo(files.log().toFile());
             var process = Exec.builder(command, Map.of()).redirectOutput(log).redirectErrorStream(true)
@@ -329,7 +330,7 @@ public final class Node {
     public List<String> command(String program, String... arguments) {
         var command = new ArrayList<>(List.of(program(program)));
         command.addAll(List.of(arguments));
-        return blueprint.install().inItsSystem(Account.forServers().command(command));
+        return blueprint.install().inItsSystem(account.command(blueprint.crashes().watch(command)));
     }
 
     /** An application over TCP. */

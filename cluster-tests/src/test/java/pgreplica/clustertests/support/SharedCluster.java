@@ -22,11 +22,13 @@ public final class SharedCluster {
         try {
             story.tell(cluster.awaitWhole());
             cluster.awaitWhole();
-            whole = true;
+            // Closing the cluster reports a crash.
+            whole = cluster.blueprint().crashes().reports().isEmpty();
         } finally {
             if (!whole) {
-                cluster.close();
+                var spoiled = cluster;
                 cluster = null;
+                spoiled.close();
             }
         }
     }
