@@ -77,7 +77,7 @@ for target in "${targets[@]}"; do
     mkdir -p "$work/$target"
     log=$work/$target.log
     if PGR_FUZZ_LIVES=$inputs/lives nice "$work/$target.fuzz" -max_total_time="$seconds" -timeout=10 \
-        -rss_limit_mb=1024 \
+        -rss_limit_mb=1024 -seed="${PGREPLICA_SEED:-1}" \
         -max_len=65536 -print_final_stats=1 -artifact_prefix="$work/$target-found-" \
         "${directories[@]}" >"$log" 2>&1; then
         awk -v target="$target" '/number_of_executed_units/ {runs = $2}

@@ -19,6 +19,7 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.FaultyDisk;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -27,12 +28,13 @@ import pgreplica.harness.run.Account;
 
 /** A disk on which writes do not end, or that turned read-only. */
 @Tag("cluster")
+@Tag("speed")
 class HungDiskTest {
     private static final String AILMENT = "its disk does not take writes";
     /** The trial write has 5 s, what it finds must last for 2 s more; the rest is the handover, and a busy machine. */
-    private static final Duration REPLACED_WITHIN = Duration.ofSeconds(20);
+    private static final Duration REPLACED_WITHIN = Speed.limit(Duration.ofSeconds(20));
 
-    private static final Duration COMMITS_GO_ON_WITHIN = Duration.ofSeconds(4);
+    private static final Duration COMMITS_GO_ON_WITHIN = Speed.limit(Duration.ofSeconds(4));
 
     @BeforeAll
     static void mounting() {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P5;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
 import java.util.HashSet;
@@ -14,6 +15,7 @@ import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Loops;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -35,7 +37,7 @@ class ColdStartTest {
     @Timeout(900)
     @Tag("long")
     void nodesThatAreEqualAgreeOnOnePrimaryEachTime() {
-        startTogether(20);
+        startTogether(Loops.rounds(5, 20));
     }
 
     private static void startTogether(int rounds) {
@@ -66,7 +68,7 @@ class ColdStartTest {
             return;
         }
         cluster.nodes().forEach(node -> node.signalPostmaster("INT"));
-        cluster.nodes().forEach(node -> Await.condition(node + " is down", Duration.ofSeconds(60),
+        cluster.nodes().forEach(node -> Await.condition(node + " is down", LIMIT,
                 () -> node.life() == NodeStatus.Life.DOWN, cluster::describe));
     }
 

@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.FaultyDisk;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SentStatement;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -126,6 +127,7 @@ class NeedlessWaitTest {
     @Test
     @Tag("turn")
     @Guards(P13)
+    @Tag("speed")
     void theLongestSilenceOfTheLeaderIsAMetric() {
         try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "3000").create()) {
             int port = Ports.reserve(1, cluster.blueprint().home()).getFirst();
@@ -136,7 +138,7 @@ class NeedlessWaitTest {
             assertThat(silence(port)).as("a heartbeat comes each second").isGreaterThan(0.5);
             primary.freeze();
             cluster.awaitPrimaryOtherThan(primary);
-            assertThat(silence(port)).isBetween(2.5, 7.0);
+            assertThat(silence(port)).isBetween(2.5, (double) Speed.limit(Duration.ofSeconds(7)).toSeconds());
         }
     }
 
@@ -251,6 +253,7 @@ class NeedlessWaitTest {
     @Test
     @Tag("long")
     @Guards(P11)
+    @Tag("speed")
     void aShortNetworkBreakIsBorneAndALostHostIsReplaced() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = Cluster.of(3).namespaces().start()) {
@@ -267,7 +270,7 @@ class NeedlessWaitTest {
             var writer = cluster.startWriter(Writer.Options.following(cluster.others(primary)));
             long lost = cluster.isolateCompletely(primary);
             assertThat(Duration.ofNanos(writer.awaitRowAfter(lost, node -> true, LIMIT).nanos() - lost))
-                    .isLessThan(Duration.ofSeconds(2));
+                    .isLessThan(Speed.limit(Duration.ofSeconds(2)));
 
             // The negative control: a longer break of the same kind is noticed.
             var next = cluster.others(primary).stream()

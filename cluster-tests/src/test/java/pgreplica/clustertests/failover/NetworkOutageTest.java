@@ -9,6 +9,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 
@@ -21,6 +22,7 @@ class NetworkOutageTest {
     @Test
     @Guards(P11)
     @Tag("turn")
+    @Tag("speed")
     void aStandbyStreamsWithinThreeSeconds() {
         try (var cluster = Cluster.of(3).namespaces().set("wal_receiver_status_interval", "1s").start()) {
             var primary = cluster.awaitPrimary();
@@ -33,7 +35,8 @@ class NetworkOutageTest {
             Await.staysTrue("it is cut off", OUTAGE, () -> standby.sql(moved).single().equals("f"), standby::describe);
 
             cluster.heal();
-            Await.condition("it streams", Duration.ofSeconds(3), () -> standby.sql(moved).single().equals("t"),
+            Await.condition("it streams", Speed.limit(Duration.ofSeconds(3)),
+                    () -> standby.sql(moved).single().equals("t"),
                     cluster::describe);
             assertThat(primary.sql("select count(*) from pg_stat_replication").single()).isEqualTo("2");
         }

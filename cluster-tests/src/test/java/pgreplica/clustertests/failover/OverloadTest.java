@@ -22,6 +22,7 @@ import pgreplica.harness.run.Cgroups;
 /** Every server has a limit that its clients exceed as soon as it is the primary. */
 @Tag("cluster")
 @Tag("long")
+@Tag("speed")
 class OverloadTest {
     private static final Duration LOADED = Duration.ofSeconds(40);
 

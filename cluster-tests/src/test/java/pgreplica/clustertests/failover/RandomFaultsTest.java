@@ -20,13 +20,15 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Loops;
 import pgreplica.harness.chaos.Chaos;
 import pgreplica.harness.run.Account;
 
-/** Random faults under load, as many as the time allows (lesson 1); {@code ./dev chaos} does the same for longer. */
+/** Random faults under load, within a limit of time; {@code ./dev chaos} does the same for longer. */
 @Tag("cluster")
 class RandomFaultsTest {
     private static final String VERSION = System.getenv().getOrDefault("PGREPLICA_PG", "15");
+    private static final int FAULTS = Loops.rounds(10, Integer.MAX_VALUE);
 
     /** Lost commits had not reached the survivors, by the positions that history() shows; all other rules hold. */
     @Test
@@ -68,12 +70,12 @@ class RandomFaultsTest {
     @Timeout(900)
     @Tag("long")
     void aClumsyOperatorLosesOnlyWhatHeGivesUp(@TempDir Path directory) throws IOException {
-        run(new Chaos.Options(3, "quorum", Integer.MAX_VALUE, Duration.ofMinutes(10), System.currentTimeMillis(), false,
+        run(new Chaos.Options(3, "quorum", FAULTS, Duration.ofMinutes(10), Loops.SEED, false,
                 VERSION, directory, List.of("operator"), false));
     }
 
     private static void run(int nodes, String syncMode, Duration span, Path directory) throws IOException {
-        run(new Chaos.Options(nodes, syncMode, Integer.MAX_VALUE, span, System.currentTimeMillis(), Account.isRoot(),
+        run(new Chaos.Options(nodes, syncMode, FAULTS, span, Loops.SEED, Account.isRoot(),
                 VERSION, directory, List.of("machine"), false));
     }
 

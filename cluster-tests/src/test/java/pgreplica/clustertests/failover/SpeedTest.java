@@ -24,6 +24,8 @@ import pgreplica.harness.bench.Statistics;
 
 /** Speed and idle cost cannot get lost unseen. The measurements are those of {@code ./dev bench}. */
 @Tag("cluster")
+@Tag("long")
+@Tag("speed")
 class SpeedTest {
     /**
      * Other work on the machine only ever adds time, and a loss of speed shows in every try. So the best one counts.
@@ -63,7 +65,6 @@ class SpeedTest {
     @ParameterizedTest
     @ValueSource(strings = {"off", "quorum"})
     @Guards({P10, P11})
-    @Tag("long")
     void itIsNoWorseThanTheLastRelease(String mode) {
         var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
         try (var ours = Cluster.of(3).syncMode(mode).untraced().start();

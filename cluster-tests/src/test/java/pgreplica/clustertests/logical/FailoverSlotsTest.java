@@ -21,6 +21,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
@@ -76,6 +77,7 @@ class FailoverSlotsTest {
     @Guards(P11)
     @Tag("long")
     @Tag("not-witness")
+    @Tag("speed")
     void thePrintedSubscriptionGetsPastALostHost() throws IOException {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var cluster = publisher("off").namespaces().start(); var subscriber = Cluster.of(1).plain().start()) {
@@ -98,7 +100,8 @@ class FailoverSlotsTest {
             var next = cluster.awaitPrimaryOtherThan(lost);
             insert(next, 2);
             awaitSame(replica, next);
-            assertThat(Duration.ofNanos(System.nanoTime() - begun)).as(replica::log).isLessThan(Duration.ofSeconds(10));
+            assertThat(Duration.ofNanos(System.nanoTime() - begun)).as(replica::log)
+                    .isLessThan(Speed.limit(Duration.ofSeconds(10)));
         }
     }
 

@@ -40,6 +40,7 @@ import org.junit.jupiter.api.io.TempDir;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.clustertests.support.SentStatement;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -52,9 +53,9 @@ import pgreplica.harness.wire.SqlFailure;
 @Tag("cluster")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class HttpTest {
-    private static final Duration PATIENCE = Duration.ofSeconds(10);
+    private static final Duration PATIENCE = Await.scaled(Duration.ofSeconds(10));
     /** Less than the 5 s for which a slow client keeps its place. */
-    private static final Duration AT_ONCE = Duration.ofSeconds(2);
+    private static final Duration AT_ONCE = Speed.limit(Duration.ofSeconds(2));
     private static final Pattern SAMPLE = Pattern
             .compile("(pg_replica_[a-z_]+)(\\{[a-z_]+=\"[^\"]*\"(,[a-z_]+=\"[^\"]*\")*})? [0-9.e+]+");
 
@@ -282,6 +283,7 @@ class HttpTest {
 
     @Test
     @Guards({P12, P14})
+    @Tag("speed")
     void noiseAndSlowClientsStopNobody() throws IOException {
         var primary = cluster.awaitPrimary();
         var processes = primary.processesTitled("pg_replica http");

@@ -52,8 +52,11 @@ class QuorumElectionTest {
             var confirming = cluster.nodes().get(1 + which);
             if (how.equals("lowest")) confirming.reconfigure(Map.of("pg_replica.priority", "1"));
             start(cluster);
+            if (confirming.isWritable()) {
+                Checks.switchOver(confirming, cluster.node("n1"));
+                Quorums.awaitOneMind(cluster.awaitWhole(), 1, cluster.others(cluster.node("n1")));
+            }
             var primary = cluster.awaitPrimary();
-            assumeTrue(!primary.name().equals(confirming.name()), "the standby was made primary");
             var other = cluster.others(primary).stream().filter(node -> node != confirming).findFirst().orElseThrow();
 
             // Cut the link: a frozen WAL receiver would still write what its socket holds when it goes on.

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Loops;
 import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.clustertests.support.SlowWork;
 import pgreplica.clustertests.support.SmallDisk;
@@ -263,7 +264,7 @@ class CloneTest {
             Checks.divergeTooFarForARewind(former);
             cluster.awaitPrimaryOtherThan(former);
 
-            long seed = System.currentTimeMillis();
+            long seed = Loops.SEED;
             var random = new Random(seed);
             for (int attempt = 0; attempt < 8; attempt++) {
                 long until = System.nanoTime() + random.nextLong(100, 2500) * 1_000_000;

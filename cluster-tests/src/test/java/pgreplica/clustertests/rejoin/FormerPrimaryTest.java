@@ -14,6 +14,7 @@ import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Loops;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -99,7 +100,7 @@ class FormerPrimaryTest {
     }
 
     private static void killOnItsWay(Node node, int times) {
-        long seed = System.currentTimeMillis();
+        long seed = Loops.SEED;
         var random = new Random(seed);
         for (int i = 0; i < times; i++) {
             long until = System.nanoTime() + random.nextLong(20, 1500) * 1_000_000;

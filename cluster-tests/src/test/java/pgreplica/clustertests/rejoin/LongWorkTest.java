@@ -27,7 +27,7 @@ import pgreplica.harness.NodeStatus.Life;
 @Tag("cluster")
 class LongWorkTest {
     /** A killed primary is replaced in about a second; this machine has other things to do. */
-    private static final Duration USUAL_FAILOVER = Duration.ofSeconds(15);
+    private static final Duration USUAL_FAILOVER = Await.scaled(Duration.ofSeconds(15));
     private static final Duration LOOK = Duration.ofMillis(500);
 
     /** A node that lost its state directory does not know its data any more, and is cloned. */

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Loops;
 import pgreplica.harness.Node;
 import pgreplica.harness.wire.Session;
 
@@ -51,8 +52,8 @@ class RetractRoundsTest {
     @Timeout(36000)
     @Tag("long")
     void aServerThatCutsItsWalEqualsTheNewPrimary() throws Exception {
-        int rounds = Integer.getInteger("pgreplica.rounds", 1000);
-        long seed = Long.getLong("pgreplica.seed", System.currentTimeMillis() % 1_000_000 * 1000);
+        int rounds = Integer.getInteger("pgreplica.rounds", Loops.rounds(25, 1000));
+        long seed = Loops.SEED;
         for (int done = 0; done < rounds;) {
             try (var pair = CrashedPair.start(true, MixedLoad.SCHEMA)) {
                 boolean same = true;

@@ -13,7 +13,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.ThreadLocalRandom;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -22,6 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Loops;
 import pgreplica.clustertests.support.Quorums;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -144,7 +144,7 @@ class OrdinaryRoleTest {
     @Tag("long")
     void randomQueriesDoNoHarmThroughSwitchovers(@TempDir Path directory) throws Exception {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v sqlsmith")).ok(), "no sqlsmith");
-        int seed = Integer.getInteger("pgreplica.seed", ThreadLocalRandom.current().nextInt(1 << 30));
+        long seed = Loops.SEED;
         System.out.println("sqlsmith runs with -Dpgreplica.seed=" + seed);
         var smiths = new ArrayList<Process>();
         try (var cluster = Quorums.of(3).set("log_min_error_statement", "panic").start()) {
@@ -157,7 +157,7 @@ class OrdinaryRoleTest {
                                 node.spec().port()))
                         .redirectErrorStream(true).redirectOutput(directory.resolve(node.name()).toFile()).start());
             }
-            for (int round = 0; round < Integer.getInteger("pgreplica.switchovers", 9); round++) {
+            for (int round = 0; round < Integer.getInteger("pgreplica.switchovers", Loops.rounds(3, 9)); round++) {
                 var primary = cluster.awaitWhole().awaitPrimary();
                 awaitQueries(cluster.nodes().stream().map(node -> directory.resolve(node.name())).toList());
                 Checks.switchOver(primary, cluster.nodes().get((cluster.nodes().indexOf(primary) + 1) % 3));

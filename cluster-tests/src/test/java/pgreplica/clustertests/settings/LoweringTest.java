@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -28,11 +29,12 @@ import pgreplica.harness.wire.SqlFailure;
 @Tag("cluster")
 @Tag("turn")
 class LoweringTest {
-    private static final double LONGEST_PAUSE_MILLIS = 3_000;
+    private static final double LONGEST_PAUSE_MILLIS = Speed.limit(Duration.ofSeconds(3)).toMillis();
 
     @Test
     @Guards({P4, P11})
     @Tag("essential")
+    @Tag("speed")
     void theManualsCallsLowerItOnAllNodes() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(3).syncMode("quorum").set("max_prepared_transactions", "5")
                 .set("max_worker_processes", "30").start()) {

@@ -9,6 +9,7 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.assertj.core.api.SoftAssertions;
@@ -17,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
@@ -26,10 +28,11 @@ import pgreplica.harness.run.Exec;
 /** Settings that need a restart come into force on all servers by one command. */
 @Tag("cluster")
 class PendingRestartTest {
-    private static final double LONGEST_HANDOVER_MILLIS = 3_000;
+    private static final double LONGEST_HANDOVER_MILLIS = Speed.limit(Duration.ofSeconds(3)).toMillis();
 
     @Test
     @Guards({P4, P11})
+    @Tag("speed")
     void oneCommandRestartsAllServersWhileClientsWrite() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

@@ -16,6 +16,7 @@ import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.run.Account;
@@ -29,6 +30,7 @@ class LargeSiteTest {
     @Test
     @Guards(P11)
     @Tag("long")
+    @Tag("speed")
     void aPromotionDoesNotWaitForTheWalSummarizerToWakeUp() {
         var builder = Cluster.of(3);
         assumeTrue(builder.majorVersion() >= 17, "incremental backups came with PostgreSQL 17");
@@ -37,7 +39,8 @@ class LargeSiteTest {
             var former = cluster.awaitWhole().awaitPrimary();
             Await.staysTrue("the cluster is idle", Duration.ofSeconds(32), former::isWritable, cluster::describe);
             former.kill();
-            Await.condition("another node takes writes", Duration.ofSeconds(8), () -> cluster.primary().isPresent(),
+            Await.condition("another node takes writes", Speed.limit(Duration.ofSeconds(8)),
+                    () -> cluster.primary().isPresent(),
                     cluster::describe);
         }
     }

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.differential.Comparison;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
@@ -104,6 +105,7 @@ class SecondSiteTest {
     @Test
     @Guards(P11)
     @Tag("long")
+    @Tag("speed")
     void thePrintedStringsGetPastALostHostAndALostSite() throws IOException {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         try (var first = Cluster.of(3).namespaces().start(); var second = found(1)) {
@@ -121,7 +123,7 @@ class SecondSiteTest {
                 long begun = first.isolateCompletely(lost);
                 var next = first.awaitPrimaryOtherThan(lost);
                 awaitOrder(next, next);
-                assertThat(Duration.ofNanos(System.nanoTime() - begun)).isLessThan(Duration.ofSeconds(10));
+                assertThat(Duration.ofNanos(System.nanoTime() - begun)).isLessThan(Speed.limit(Duration.ofSeconds(10)));
                 awaitOrder(remote, next);
 
                 first.others(lost).forEach(first::isolateCompletely);

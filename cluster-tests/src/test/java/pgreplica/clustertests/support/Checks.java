@@ -93,7 +93,7 @@ public final class Checks {
 
     public static void awaitReceived(Node standby, Node primary) {
         var position = primary.sql("select pg_current_wal_flush_lsn()").single();
-        Await.condition(standby + " has received " + position, Duration.ofSeconds(30),
+        Await.condition(standby + " has received " + position, LIMIT,
                 () -> standby.sql("select coalesce(pg_last_wal_receive_lsn() >= '" + position + "'::pg_lsn, false)")
                         .single().equals("t"),
                 () -> primary.describe() + standby.describe());
@@ -136,12 +136,12 @@ public final class Checks {
     /** Kills one backend, so that the whole server restarts in place. */
     public static void crash(Node node) throws IOException {
         long mark = node.logMark();
-        try (var session = Session.open(node.superuser("postgres"), Duration.ofSeconds(30))) {
+        try (var session = Session.open(node.superuser("postgres"), LIMIT)) {
             ProcessTable.signal("KILL", List.of((long) session.backendPid()));
         } catch (SqlFailure failure) {
             throw new HarnessException(node + ": " + failure.getMessage(), failure);
         }
-        node.awaitLog("starts the server again after a crash", mark, Duration.ofSeconds(30));
+        node.awaitLog("starts the server again after a crash", mark, LIMIT);
     }
 
     /**

@@ -72,7 +72,7 @@ public final class SentStatement {
     }
 
     public Outcome await() {
-        Await.condition("the statement is answered", Duration.ofSeconds(60), outcome::isDone, node::describe);
+        Await.condition("the statement is answered", LIMIT, outcome::isDone, node::describe);
         return outcome.join();
     }
 

@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Loops;
 import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.SentStatement;
 import pgreplica.harness.Await;
@@ -197,8 +198,8 @@ class HandoverTest {
     @Guards({P4, P11})
     @Tag("long")
     @Timeout(1200)
-    void clientsSeeNoErrorInAHundredHandovers() throws Exception {
-        handOverUnderLoad("off", 100);
+    void clientsSeeNoErrorInManyHandovers() throws Exception {
+        handOverUnderLoad("off", Loops.rounds(10, 100));
     }
 
     private static void handOverUnderLoad(String mode, int rounds) throws Exception {

@@ -8,6 +8,7 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -19,6 +20,7 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
@@ -29,13 +31,14 @@ import pgreplica.harness.run.Exec;
 /** An operator restarts every node in turn, the primary last, while clients write. */
 @Tag("cluster")
 class RollingRestartTest {
-    private static final double LONGEST_SILENCE_MILLIS = 10_000;
-    private static final double LONGEST_HANDOVER_MILLIS = 3_000;
+    private static final double LONGEST_SILENCE_MILLIS = Speed.limit(Duration.ofSeconds(10)).toMillis();
+    private static final double LONGEST_HANDOVER_MILLIS = Speed.limit(Duration.ofSeconds(3)).toMillis();
 
     /** Each comes back with a setting that all others get later. */
     @Test
     @Guards({P4, P11})
     @Tag("turn")
+    @Tag("speed")
     void everyNodeRestartedUnderLoadLosesNothing() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
@@ -122,6 +125,7 @@ class RollingRestartTest {
     @Test
     @Guards({P4, P11})
     @Tag("long")
+    @Tag("speed")
     void aMinorUpgradeUnderLoadLosesNothing() throws IOException {
         try (var cluster = Cluster.of(3).configInside().create()) {
             cluster.nodes().forEach(node -> node.launchedBy(Habits.pgCtl(node)));

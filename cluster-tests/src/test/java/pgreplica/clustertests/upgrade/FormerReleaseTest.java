@@ -163,7 +163,7 @@ public class FormerReleaseTest {
         var build = Path.of(directory);
         if (PgInstall.find(String.valueOf(Comparison.VERSION)).system().isEmpty()) return build;
         build = build.resolve(String.valueOf(Comparison.VERSION));
-        assumeTrue(Files.isDirectory(build), "there is no " + build);
+        assumeTrue(Files.isDirectory(build), variable + " is not built for this version");
         return build;
     }
 

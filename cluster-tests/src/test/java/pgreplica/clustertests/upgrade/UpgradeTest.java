@@ -9,6 +9,7 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -20,6 +21,7 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
@@ -32,7 +34,7 @@ import pgreplica.harness.wire.Target;
 /** A later release of the extension, which ./dev makes from this one: extension/test/later says what differs. */
 @Tag("cluster")
 class UpgradeTest {
-    private static final double LONGEST_HANDOVER_MILLIS = 3_000;
+    private static final double LONGEST_HANDOVER_MILLIS = Speed.limit(Duration.ofSeconds(3)).toMillis();
 
     /**
      * The recipe of docs/upgrades.md. Nodes of both releases agree at every moment on a version of the protocol that
@@ -40,6 +42,7 @@ class UpgradeTest {
      */
     @Test
     @Guards({P3, P11})
+    @Tag("speed")
     void aLaterReleaseComesNodeByNodeUnderLoad() throws IOException {
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").set("log_min_messages", "debug1").create()) {
             cluster.nodes().forEach(node -> node.launchedBy(Habits.pgCtl(node)));
