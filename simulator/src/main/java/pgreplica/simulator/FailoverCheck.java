@@ -17,6 +17,8 @@ final class FailoverCheck {
     private static final long OUTDATED_TIMEOUTS = 6;
     /** Clocks drift, and the nodes learn of a fault a little before or after a client does. */
     private static final long SLACK_MILLIS = 500;
+    /** The nodes repeat a failed trial login after this time. */
+    private static final long LOGIN_RETRY_MILLIS = 5000;
 
     private record Verdict(Host host, Optional<String> loss, Optional<String> priority) {}
 
@@ -198,6 +200,10 @@ final class FailoverCheck {
         for (var other : world.hosts) {
             if (other == primary || !other.present) continue;
             if (other.history.hasFollowed()) return Optional.empty();
+            if (other.history.wasCutOffBeforeItStreamed()) return excused(Excuse.RESTARTED_STANDBYS);
+            // A primary that is back without its state is waited for only if no standby has its commits.
+            if (primary.history.rebuilt && !other.history.isEligible() && history.hasAllCommits(other))
+                return excused(Excuse.INELIGIBLE_NODE);
             if (other.history.outlivedPrimary && history.blackoutMillis < history.servedMillis)
                 heard = Math.min(heard, other.history.heardPrimaryMillis);
         }
@@ -239,6 +245,8 @@ final class FailoverCheck {
         if (history.reconfigures) return Optional.of(Excuse.RECONFIGURATION);
         if (history.paused || history.stillCounts(history.targetNamedMillis))
             return Optional.of(Excuse.OPERATOR_REQUEST);
+        if (world.isRecent(other.history.refusedLoginsMillis, LOGIN_RETRY_MILLIS + SLACK_MILLIS))
+            return Optional.of(Excuse.INELIGIBLE_NODE);
         // A primary that still runs chooses among the standbys that stream, and does not choose itself.
         boolean chosen = world.hosts.stream()
                 .anyMatch(host -> world.isRecent(host.history.primaryMillis, SLACK_MILLIS) && host.isRunning());

@@ -12,6 +12,7 @@ final class HostHistory {
     private static final long HEARD_WITHIN_MILLIS = 400;
     /** A handover that a fault has spoilt is tried again after five election timeouts. */
     private static final long RETRIED_WITHIN_TIMEOUTS = 8;
+    private static final long LONGEST_CLONE_PAUSE_MILLIS = 60_000;
 
     private final Host host;
     private final World world;
@@ -24,6 +25,7 @@ final class HostHistory {
     private long slowDiskMillis = NEVER;
     private long stalledMillis = NEVER;
     private long latencyMillis;
+    private long noFailingCloneMillis;
 
     long poweredMillis = NEVER;
     long upMillis = NEVER;
@@ -31,6 +33,7 @@ final class HostHistory {
     long awayMillis = NEVER;
     long cutOffMillis = NEVER;
     long unhealthyMillis = NEVER;
+    long refusedLoginsMillis = NEVER;
     long badPromotionMillis = NEVER;
     long badStreamMillis = NEVER;
     long toldToFollowMillis = NEVER;
@@ -46,6 +49,8 @@ final class HostHistory {
     long crashedMillis = NEVER;
     /** The first start since a primary served, if nothing has happened to the server since. */
     long returnedMillis = NEVER;
+    /** When a clone that fails on this disk is tried again at the latest. Its pause doubles with each attempt. */
+    long cloneRetryMillis = NEVER;
     /** A directory was lost or replaced since the cluster was last complete. */
     boolean rebuilt;
     /** For how long a primary has served while this standby lacked a commit and received nothing. */
@@ -150,6 +155,9 @@ final class HostHistory {
         if (away && (!was || world.network.isUnreliable())) leftMillis = now;
         if (away && !world.history.reachesMajority(host)) cutOffMillis = now;
         if (!isHealthy()) unhealthyMillis = now;
+        if (host.load.refusesLogins) refusedLoginsMillis = now;
+        if (!postgres.hasUnfinishedWork() || !postgres.diskFails()) noFailingCloneMillis = now;
+        else cloneRetryMillis = now + Math.min(now - noFailingCloneMillis, LONGEST_CLONE_PAUSE_MILLIS);
         if (postgres.receiver.isStalled() || postgres.replayStopsAt != Long.MAX_VALUE) stalledMillis = now;
         if (postgres.promotion.isFaulty()) badPromotionMillis = now;
         if (postgres.phase() == Phase.PRIMARY || postgres.promotion.isUnderWay()) primaryMillis = now;
@@ -200,14 +208,21 @@ final class HostHistory {
         return streamedMillis > startedMillis;
     }
 
+    /** Whether the last primary took this server as its standby after its start, and went on without being heard. */
+    boolean wasCutOffBeforeItStreamed() {
+        return !hasFollowed() && Math.min(toldToFollowMillis, heardPrimaryMillis) > startedMillis
+                && Math.max(toldToFollowMillis, heardPrimaryMillis) < world.history.servedMillis;
+    }
+
     /** Whether this node's disk may have failed to store that a standby is outdated, given so much time for it. */
     boolean mayHaveForgotten(History.Commit since, long millis) {
         if (erraticDiskMillis > since.atMillis()) return true;
         if (Math.min(slowDiskMillis, disturbedMillis) < since.atMillis() || millis >= 12 * latencyMillis) return false;
         // If all have forgotten it, none counts as a recent standby, and they wait for the last primary.
+        // Among five nodes, a majority that has forgotten it can also replace the log of one that has stored it.
         return !world.failovers.awaitsLastPrimary() || world.hosts.stream()
                 .anyMatch(other -> other != since.by() && other.history.hasFollowed()
-                        && (other.history.disturbedMillis < world.history.servedMillis
+                        && (world.present() >= 5 || other.history.disturbedMillis < world.history.servedMillis
                                 || other.history.heardPrimaryMillis < world.history.servedMillis));
     }
 }

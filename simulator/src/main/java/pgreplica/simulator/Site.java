@@ -62,7 +62,7 @@ final class Site implements Story {
             host.boot();
         }
         world.start();
-        recover("after the start");
+        recover(world, "after the start");
         for (int number = 1; number <= INCIDENTS; number++) {
             if (only.isPresent() && !only.get().contains(number)) continue;
             world.faults.add(number);
@@ -73,13 +73,15 @@ final class Site implements Story {
                 case 8 -> new NodeIncidents(world, number).happen();
                 default -> new Incidents(world, number).happen();
             }
-            recover("after incident " + number);
+            recover(world, "after incident " + number);
         }
     }
 
-    private void recover(String when) {
+    static void recover(World world, String when) {
         long began = world.nowMillis;
-        long limit = Run.RECOVERY_MILLIS + world.history.silenceBorneMillis();
+        long clonePause = world.hosts.stream().mapToLong(host -> host.history.cloneRetryMillis - began).reduce(0,
+                Math::max);
+        long limit = clonePause + Run.RECOVERY_MILLIS + world.history.silenceBorneMillis();
         if (!world.runUntil(limit, () -> world.history.completeMillis > began + 1000
                 && world.promises.unwell().isEmpty() && !world.answers.awaitsHandover()))
             throw new Promises.Broken("P11: " + limit / 1000 + " s " + when + ": " + world.promises.unwell());

@@ -92,8 +92,9 @@ final class WritesCheck {
         long streams = healthy.stream().filter(host -> !host.postgres.receiver.isHindered()
                 && healthy.stream().allMatch(other -> world.network.dataFlows(host, other))).count();
         // While all standbys receive WAL, quorum_available waits for the slow ones, too.
-        boolean waits = quorum || healthy.size() == copies && healthy.stream()
-                .allMatch(host -> host.postgres.isPrimary() || world.isRecent(host.history.receivedMillis, 1000));
+        boolean waits = quorum || copies == majority.stream()
+                .filter(host -> healthy.contains(host) || host.storage.fsyncOff && host.postgres.receiver.isHindered())
+                .filter(host -> host.postgres.isPrimary() || world.isRecent(host.history.receivedMillis, 1000)).count();
         return known && (!waits || streams > history.standbysNeeded) ? Optional.empty()
                 : Optional.of(Excuse.TOO_FEW_STANDBYS);
     }

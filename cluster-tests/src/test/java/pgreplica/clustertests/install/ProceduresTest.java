@@ -177,7 +177,7 @@ class ProceduresTest {
         }
     }
 
-    /** backup.md, "Slots of others". */
+    /** backup.md, "Slots of backup tools". */
     @Test
     @Guards(P11)
     @Tag("turn")
