@@ -294,16 +294,49 @@ deb() {
     done
 }
 
+# Packages are tried on a machine of tools/boot. Root in an ordinary container cannot start one.
+can_boot() {
+    [[ $EUID = 0 && -x /lib/systemd/systemd ]] && findmnt -t cgroup2 >/dev/null && unshare --mount true 2>/dev/null
+}
+
 deb_here() {
-    local packages
+    build_debs
+    if can_boot; then
+        try_debs / "$(cat "$BUILD/debs")"
+    else
+        say "NOT TESTED: the packages' installation, which needs root, namespaces, cgroup2 and systemd"
+    fi
+}
+
+# A hash of all that decides the packages: the source archive without the manual and deployments, and the servers.
+debs_key() {
+    {
+        tar -xzOf "$BUILD/pg_replica-$VERSION.tar.gz" --exclude={docs,ansible,docker,helm,kubernetes,containers}
+        cat "$BUILD/SERVER" "$BUILD/extension/generated.o" /usr/include/postgresql/*/server/pg_config.h
+    } | sha256sum
+}
+
+# Builds the packages for the servers here from the source archive, unless they are up to date, and lists them in
+# build/debs. Only the object that comes from Java is taken from the build. Two commands at a time take turns.
+build_debs() (
+    flock 9
+    cd "$BUILD" || exit
+    key=$(debs_key)
+    [ "$(cat debs.key 2>/dev/null)" != "$key" ] || ! xargs -a debs ls >/dev/null 2>&1 || return 0
     command -v dh >/dev/null || install_packages build-essential fakeroot debhelper
     command -v pg_buildext >/dev/null || install_packages postgresql-server-dev-all
-    packages=$(packaging/test/test-deb "$BUILD/pg_replica-$VERSION.tar.gz" "$BUILD")
-    if [ "$(id -u)" != 0 ]; then
-        say "NOT TESTED: the packages' installation, which needs root for its namespaces"
-        return
-    fi
-    try_debs / "$packages"
+    say "building the Debian package"
+    rm -f debs.key
+    nice "$ROOT/packaging/test/test-deb" "pg_replica-$VERSION.tar.gz" "$BUILD" '' "$BUILD/extension/generated.o" \
+        >debs && echo "$key" >debs.key
+) 9>"$BUILD/debs.lock"
+
+# Builds the packages if a cluster test that installs one may run. $1 is Maven's -Dtest=..., or has none for all tests.
+build_debs_for_tests() {
+    local classes
+    classes=$(grep -rlE 'offerPackage\(|extends OnAnsibleHosts' cluster-tests/src | sed 's,.*/,,; s,\.java,,')
+    [[ $EUID = 0 && -d /usr/include/postgresql/$OWN ]] || return 0
+    if [[ $1 != *-Dtest=* || $1 == *'*Test'* ]] || grep -qwF "$classes" <<<"$1"; then build_debs; fi
 }
 
 deb_in_its_debian() {

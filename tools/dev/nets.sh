@@ -429,6 +429,7 @@ cluster_tests() {
         build_variants "${version:-$PGREPLICA_PG}" "$groups"
         need_companions
         pack
+        [[ -n $groups || ${version:-$OWN} != "$OWN" ]] || build_debs_for_tests "${properties[*]}"
     fi
     # All copies of conda-forge's server load the library from one directory, and tests install different builds there.
     [ ! -d "$SERVERS/${version:-$PGREPLICA_PG}/conda-meta" ] || properties+=(-Dcluster.forks=1)

@@ -111,10 +111,10 @@ rpm_package() {
         tail -30 "$work.log" >&2
         die "rpmbuild fails"
     }
-    if [ "$(id -u)" = 0 ]; then
+    if can_boot; then
         packaging/test/try-rpm "$work"/RPMS/*/*.rpm "$("$PG_CONFIG" --bindir)"
     else
-        say "NOT TESTED: the package's installation, which needs root for its namespaces"
+        say "NOT TESTED: the package's installation, which needs root, namespaces, cgroup2 and systemd"
     fi
 }
 
