@@ -204,14 +204,13 @@ final class StateCodec {
     private static void writeLeadership(ByteWriter out, Leadership leadership) {
         Words.writeTerm(out, leadership.term());
         out.i64(leadership.sinceMillis());
-        out.bool(leadership.toldToLead());
+        out.u8(leadership.mandate().origin().ordinal());
+        out.bool(leadership.mandate().allowsAnyLoss());
         out.u32(leadership.rule());
         out.str(leadership.ruleText());
         out.bool(leadership.appointing());
         out.i64(leadership.appointedMillis());
         out.bool(leadership.recordingFork());
-        out.bool(leadership.lossAllowed());
-        out.bool(leadership.lossAccepted());
         out.i64(leadership.fetch().flushed().value());
         out.i64(leadership.fetch().replayed().value());
         out.i64(leadership.fetch().movedMillis());

@@ -4,7 +4,9 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Why a primary was appointed: the column {@code cause} of {@code history()}. No decision depends on it.
+ * Why a primary was appointed: the column {@code cause} of {@code history()}. The choice of the next primary uses it,
+ * too: after a crash, candidates with equal WAL are compared again, and the further WAL of a primary that left for ill
+ * health is not counted on.
  *
  * <p>It is stored as a clause of the appointment's reason. Appointments stay in the Raft log for good, so a field of a
  * new format would keep every node from going back to an older release.

@@ -15,6 +15,7 @@ import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
 import pgreplica.node.report.Publisher;
 import pgreplica.node.server.OwnServer;
+import pgreplica.node.state.Mandate;
 import pgreplica.node.state.PendingOperation;
 import pgreplica.node.state.Turn;
 
@@ -78,13 +79,13 @@ class FactsTest {
         var follower = later.member(later.open().orElseThrow().name().equals("n2") ? "n3" : "n2").state;
         change(turn -> {
             Leading.allowLoss(turn, true);
-            turn.leadership = turn.leadership.proposing(true, false).leading(turn.leadership.sinceMillis(), true);
+            turn.leadership = turn.leadership.proposing(true, false).with(turn.mandate().from(Mandate.Origin.HANDOVER));
             turn.raft = follower.raft();
             Leading.lead(turn);
             assertThat(turn.leadership.term()).isEqualTo(follower.raft().term());
-            assertThat(turn.leadership.lossAllowed()).isFalse();
+            assertThat(turn.mandate().allowsAnyLoss()).isFalse();
             assertThat(turn.leadership.appointing()).isFalse();
-            assertThat(turn.leadership.toldToLead()).isFalse();
+            assertThat(turn.mandate().isHandover()).isFalse();
             assertThat(turn.leadership.rule()).isZero();
         });
     }

@@ -14,6 +14,7 @@ import pgreplica.node.leader.LeaderView;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.Settings;
+import pgreplica.node.state.Mandate;
 import pgreplica.node.state.PendingOperation;
 import pgreplica.node.state.Turn;
 
@@ -202,7 +203,9 @@ class LeaderViewTest {
         leaveBehind("n2");
         leaveBehind("n3");
         assertThat(outlook("n2",
-                turn -> turn.leadership = turn.leadership.leading(cluster.now, true).accepting(true)).successor())
+                turn -> turn.leadership = turn.leadership.leading(cluster.now)
+                        .with(Mandate.of(Mandate.Origin.APPROVED_HANDOVER)))
+                .successor())
                 .contains(new NodeId("n3"));
     }
 

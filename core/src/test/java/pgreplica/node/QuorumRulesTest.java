@@ -320,7 +320,7 @@ class QuorumRulesTest {
                 .contains(new Action.Reply(2, true, "node n2 is primary; acknowledged commits may be lost"));
         assertThat(cluster.log)
                 .anyMatch(line -> line.contains("an operator allows that acknowledged commits are lost; rule 90"));
-        assertThat(cluster.member("n2").state.leadership().lossAllowed()).isFalse();
+        assertThat(cluster.member("n2").state.leadership().mandate().allowsAnyLoss()).isFalse();
     }
 
     /** The node that gets the request need not be the one that is promoted in the end. */

@@ -34,7 +34,7 @@ public final class Logins {
     public static boolean barsPromotion(Turn turn, NodeId node) {
         boolean here = node.equals(turn.self());
         // The primary that handed over has made its own trial, or an operator insists.
-        if (here && turn.leadership.lossAccepted() || obstacle(turn, node).isEmpty()) return false;
+        if (here && turn.mandate().isApproved() || obstacle(turn, node).isEmpty()) return false;
         boolean quorum = here ? turn.settings.sync().mode() == SyncWish.Mode.QUORUM
                 : turn.peer(node).status().filter(said -> said.quorumMode()).isPresent();
         return quorum && (turn.cluster.sync().waits() || Quorum.wanted(turn) > 0);

@@ -52,7 +52,7 @@ public final class NextQuorum {
 
     /** The last primary likely has the most WAL, so it is waited for until it has reported where that ends. */
     private static boolean isReturningPrimary(Turn turn, NodeId node) {
-        if (!Primary.isLatest(turn, node) || turn.leadership.lossAllowed()) return false;
+        if (!Primary.isLatest(turn, node) || turn.mandate().allowsAnyLoss()) return false;
         var status = turn.peer(node).status().get();
         if (status.data() != DataCondition.OURS && status.data() != DataCondition.UNKNOWN) return false;
         var report = Reports.of(turn).get(node);

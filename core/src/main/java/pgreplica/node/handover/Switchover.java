@@ -42,7 +42,7 @@ public final class Switchover {
         Drain.endIfDue(turn);
         leave(turn);
         Shutdown.advance(turn);
-        if (turn.leadership.lossAllowed() && !isLossAskedFor(turn)) Leading.allowLoss(turn, false);
+        if (turn.mandate().allowsAnyLoss() && !isLossAskedFor(turn)) Leading.allowLoss(turn, false);
     }
 
     /** Begins a handover. Returns why it cannot begin now; empty if it has begun. */
@@ -158,7 +158,7 @@ public final class Switchover {
      */
     private static void giveUpReports(Turn turn) {
         boolean settled = turn.raft.lastPosition().index() == turn.raft.commitIndex();
-        if (!turn.leadership.lossAllowed() || !turn.raft.isLeader() || turn.leadership.rule() != Rule.REPORTS_MISSING
+        if (!turn.mandate().allowsAnyLoss() || !turn.raft.isLeader() || turn.leadership.rule() != Rule.REPORTS_MISSING
                 || !settled)
             return;
         Consensus.propose(turn, new ClusterCommand.SetSync(SyncSet.NONE));

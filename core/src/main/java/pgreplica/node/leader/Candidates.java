@@ -13,11 +13,17 @@ import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
-import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.state.Turn;
 
-/** Answers which nodes may be promoted, and which of them is the best. */
+/**
+ * Chooses the next primary. This node leads, no primary serves, and the nodes have stopped receiving WAL and have
+ * reported where theirs ends ({@link Reports}).
+ *
+ * <p>First, nodes with an obstacle are left out. That may leave none, so an obstacle must protect data, be an
+ * operator's order, or mean that the node could not commit. Then {@link Candidate} orders the rest. The rules decide by
+ * this node's mandate whether the winner's loss of commits is acceptable.
+ */
 @OnlyReads
 final class Candidates {
     private Candidates() {}
@@ -70,25 +76,11 @@ final class Candidates {
             var node = entry.getKey();
             if (!mayLead(turn, node, entry.getValue())) continue;
             if (betterOnly && !isBetter(turn, node, entry.getValue(), own)) continue;
-            if (best.isEmpty() || goesBefore(turn, reports, node, best.get())) best = Optional.of(node);
+            var candidate = Candidate.of(turn, node, entry.getValue());
+            if (best.isEmpty() || candidate.goesBefore(Candidate.of(turn, best.get(), reports.get(best.get())), 0))
+                best = Optional.of(node);
         }
         return best;
-    }
-
-    /** Compares two other nodes in the order in which {@link #isBetter} compares one with this node. */
-    private static boolean goesBefore(Turn turn, SortedMap<NodeId, WalReport> reports, NodeId node, NodeId other) {
-        int further = reports.get(node).compareProgress(reports.get(other));
-        if (further != 0) return further > 0;
-        if (reports.get(node).primary() != reports.get(other).primary()) return reports.get(node).primary();
-        boolean otherHangs = Primary.isPromotedInVain(turn, other);
-        if (Primary.isPromotedInVain(turn, node) != otherHangs) return otherHangs;
-        boolean admits = Logins.obstacle(turn, node).isEmpty();
-        if (admits != Logins.obstacle(turn, other).isEmpty()) return admits;
-        var its = turn.peer(node).status();
-        var others = turn.peer(other).status();
-        if (its.isEmpty() || others.isEmpty()) return its.isPresent();
-        if (its.get().priority() != others.get().priority()) return its.get().priority() > others.get().priority();
-        return its.get().replayed().isAfter(others.get().replayed());
     }
 
     /**
@@ -100,22 +92,12 @@ final class Candidates {
         int progress = report.compareProgress(own);
         // A primary that handed over may have more, written behind its closed fence. A standby with more WAL was passed
         // over only because it could not lead for a moment.
-        boolean handedOver = report.primary() && turn.leadership.lossAccepted();
+        boolean handedOver = report.primary() && turn.mandate().isApproved();
         // A primary that crashed chose among standbys that still received WAL, so it could not see a tie.
         boolean unseenTie = progress == 0 && Predecessor.whyItLeft(turn) == ChangeCause.CRASH;
-        if (turn.leadership.toldToLead() && !unseenTie) return progress > 0 && !handedOver;
-        if (progress != 0) return progress > 0;
-        if (turn.cluster.paused()) return false; // With equal WAL the primary keeps its place.
-        if (report.primary() != own.primary()) return report.primary();
-        // A server whose promotion hangs would be asked again for its priority at each election.
-        if (Primary.isPromotedInVain(turn, node)) return false;
-        boolean admits = Logins.obstacle(turn, node).isEmpty();
-        if (admits != Logins.obstacle(turn, turn.self()).isEmpty()) return admits;
-        var status = turn.peer(node).status();
-        if (status.isEmpty()) return false;
-        int priority = status.get().priority();
-        if (priority != turn.settings.priority()) return priority > turn.settings.priority();
-        // A promotion waits for the replay of all WAL.
-        return status.get().replayed().bytesAfter(turn.observed.replayed()) > turn.settings.nearBytes();
+        if (turn.mandate().isHandover() && !unseenTie) return progress > 0 && !handedOver;
+        if (turn.cluster.paused()) return progress > 0; // With equal WAL the primary keeps its place.
+        return Candidate.of(turn, node, report).goesBefore(Candidate.of(turn, turn.self(), own),
+                turn.settings.nearBytes());
     }
 }

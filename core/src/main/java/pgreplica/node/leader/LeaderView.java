@@ -147,8 +147,8 @@ public final class LeaderView implements View {
     @Override
     public boolean standsIn() {
         var last = turn.cluster.latest();
-        if (!turn.cluster.paused() || turn.leadership.lossAllowed() || last.isEmpty()) return false;
-        if (!last.get().node().equals(turn.self())) return !turn.leadership.toldToLead();
+        if (!turn.cluster.paused() || turn.mandate().allowsAnyLoss() || last.isEmpty()) return false;
+        if (!last.get().node().equals(turn.self())) return !turn.mandate().isHandover();
         return selfObstacle().isPresent() || ahead();
     }
 
@@ -237,7 +237,7 @@ public final class LeaderView implements View {
 
     @Override
     public Optional<String> barredAhead() {
-        if (turn.leadership.lossAllowed()) return Optional.empty();
+        if (turn.mandate().allowsAnyLoss()) return Optional.empty();
         return WalSource.find(turn).map(source -> source.hindrance(turn)).or(() -> WalSource.unhealthy(turn))
                 .or(() -> Logins.obstacle(turn, turn.self()).filter(_ -> Logins.barsPromotion(turn, turn.self()))
                         .map(why -> turn.self() + ": " + why));
@@ -252,7 +252,7 @@ public final class LeaderView implements View {
     @Override
     public Optional<NodeId> awaitedPrimary() {
         boolean decided = turn.cluster.sync().waits() || turn.cluster.following() != Following.NO
-                || turn.leadership.toldToLead() || turn.leadership.lossAllowed() || passesOn();
+                || turn.mandate().isHandover() || turn.mandate().allowsAnyLoss() || passesOn();
         boolean waited = turn.now - turn.leadership.sinceMillis() >= turn.settings.lastPrimaryWaitMillis();
         return decided || waited ? Optional.empty() : OldData.unheardPrimary(turn);
     }
@@ -285,7 +285,7 @@ public final class LeaderView implements View {
     @Override
     public Optional<String> missingStandbys() {
         var missing = NextQuorum.missing(turn);
-        return missing.isEmpty() || turn.leadership.lossAccepted() ? Optional.empty()
+        return missing.isEmpty() || turn.mandate().isApproved() ? Optional.empty()
                 : Optional.of(Texts.list(missing));
     }
 
@@ -321,9 +321,9 @@ public final class LeaderView implements View {
     public boolean lossAllowed() {
         long most = turn.settings.maxFailoverLagBytes();
         if (most < 0 || turn.cluster.sync().waits() || passesOn()) return true;
-        boolean told = turn.leadership.toldToLead() && turn.vacancy.tried().isEmpty();
-        boolean judged = turn.cluster.following() == Following.ENDS || turn.leadership.lossAllowed()
-                || told && turn.leadership.lossAccepted();
+        boolean told = turn.mandate().isHandover() && turn.vacancy.tried().isEmpty();
+        boolean judged = turn.cluster.following() == Following.ENDS || turn.mandate().allowsAnyLoss()
+                || told && turn.mandate().isApproved();
         return judged || (told || isLossKnown()) && lossBytes() <= most;
     }
 
@@ -368,7 +368,7 @@ public final class LeaderView implements View {
     private static Optional<NodeId> recovering(Turn turn) {
         // With synchronous standbys no acknowledged commit is on the last primary alone. And if this node was told to
         // take over, the leader before it has waited already.
-        if (turn.cluster.sync().waits() || cameBackBefore(turn) || turn.leadership.toldToLead())
+        if (turn.cluster.sync().waits() || cameBackBefore(turn) || turn.mandate().isHandover())
             return Optional.empty();
         var appointments = turn.cluster.appointments();
         for (int i = appointments.size() - 1; i >= 0; i--) {

@@ -28,6 +28,8 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.WalComparison;
 import pgreplica.node.state.Leadership;
+import pgreplica.node.state.Mandate;
+import pgreplica.node.state.Mandate.Origin;
 import pgreplica.node.state.Syncing;
 import pgreplica.node.state.Turn;
 import pgreplica.node.state.Vacancy;
@@ -39,10 +41,10 @@ public final class Leading {
 
     /** Returns the node to which the primary here has to hand over because it is not healthy. */
     public static Optional<NodeId> lead(Turn turn) {
-        if (!turn.leadership.term().equals(turn.term())) begin(turn, turn.term(), false);
+        if (!turn.leadership.term().equals(turn.term())) begin(turn, turn.term(), Origin.ELECTION);
         boolean leads = turn.raft.isLeader() && turn.isMember();
         if (leads == (turn.leadership.sinceMillis() == 0)) {
-            turn.leadership = turn.leadership.leading(leads ? turn.now : 0, turn.leadership.toldToLead());
+            turn.leadership = turn.leadership.leading(leads ? turn.now : 0);
         }
         WalFetch.advance(turn);
         if (!leads) {
@@ -62,28 +64,27 @@ public final class Leading {
     }
 
     /** A new term begins. What is known of the vacancy stays. */
-    private static void begin(Turn turn, Term term, boolean toldToLead) {
-        turn.leadership = Leadership.of(term, toldToLead);
+    private static void begin(Turn turn, Term term, Origin origin) {
+        turn.leadership = Leadership.of(term, Mandate.of(origin));
         turn.syncing = Syncing.NONE;
     }
 
     /** The leader of the term before asks this node to take over. */
     public static void toldToLead(Turn turn, NodeId by, Term next) {
-        boolean accepted = turn.leadership.lossAccepted() || vouchesForLoss(turn, by);
-        // A leader hands over as soon as resume() is committed, before this node hears of that commit.
-        boolean paused = turn.cluster.paused() && Consensus.everythingKnown(turn).paused();
-        // After a leader that has applied no limits, this node decides as if it had won the election itself.
-        begin(turn, next, accepted || paused || !onlyPassesOn(turn, by));
-        turn.leadership = turn.leadership.accepting(accepted);
+        begin(turn, next, originOfHandover(turn, by));
         // A leader whose promotion did not end is not handed leadership again at once, whatever WAL it has.
         boolean inVain = Primary.isPromotedInVain(turn, by);
         forgetFormerVacancy(turn);
         if (inVain) noteTried(turn, by);
     }
 
-    /** The other side of {@code LeaderView.passesOn}. */
-    private static boolean onlyPassesOn(Turn turn, NodeId leader) {
-        return !isLastPrimary(turn, leader) && !turn.peer(leader).runsBefore("1.5.0");
+    private static Origin originOfHandover(Turn turn, NodeId by) {
+        if (turn.mandate().isApproved() || vouchesForLoss(turn, by)) return Origin.APPROVED_HANDOVER;
+        // A leader hands over as soon as resume() is committed, before this node hears of that commit.
+        boolean paused = turn.cluster.paused() && Consensus.everythingKnown(turn).paused();
+        // Any other leader passes leadership on at once, and leaves the waits and the limit on loss to its successor.
+        boolean hasChosen = paused || isLastPrimary(turn, by) || turn.peer(by).runsBefore("1.5.0");
+        return hasChosen ? Origin.HANDOVER : Origin.ELECTION;
     }
 
     /** After its start, this node may not have heard yet that the later appointments in its log are committed. */
@@ -103,8 +104,9 @@ public final class Leading {
         };
     }
 
+    /** The leader says this just before it hands over, and {@link #toldToLead} carries it into the next term. */
     public static void lossAccepted(Turn turn, Term term) {
-        if (term.equals(turn.term())) turn.leadership = turn.leadership.accepting(true);
+        if (term.equals(turn.term())) turn.leadership = turn.leadership.with(Mandate.of(Origin.APPROVED_HANDOVER));
     }
 
     public static void noteTried(Turn turn, NodeId node) {
@@ -139,7 +141,7 @@ public final class Leading {
                 if (rule.id() == Rule.LAST_PRIMARY) WalComparison.askForCommits(turn, view.awaitedPrimary().get());
             }
             case SERVE -> {
-                turn.leadership = turn.leadership.leading(turn.leadership.sinceMillis(), false); // It has taken over.
+                turn.leadership = turn.leadership.with(turn.mandate().from(Origin.ELECTION)); // It has taken over.
                 if (Quorum.reached(turn)) recordFork(turn, turn.cluster.latest().get());
             }
             case LEAVE -> {} // The caller of lead() begins the handover.
@@ -170,8 +172,7 @@ public final class Leading {
         if (voter.isEmpty() || turn.raft.handover().isPresent()) return;
         noteTried(turn, target);
         turn.log("handing leadership to " + target);
-        boolean accepted = turn.leadership.lossAllowed()
-                || turn.leadership.toldToLead() && turn.leadership.lossAccepted();
+        boolean accepted = turn.mandate().allowsAnyLoss() || turn.mandate().isApproved();
         if (accepted && !turn.peer(target).runsBefore("1.5.0"))
             turn.send(target, new PeerMessage.LossAccepted(turn.term()));
         // The target must know of a crash in this step, or it relies on this node's limit of data loss.
@@ -182,7 +183,7 @@ public final class Leading {
     }
 
     public static void allowLoss(Turn turn, boolean allowed) {
-        turn.leadership = turn.leadership.allowing(allowed);
+        turn.leadership = turn.leadership.with(new Mandate(turn.mandate().origin(), allowed));
     }
 
     private static void appoint(Turn turn, LeaderView view) {

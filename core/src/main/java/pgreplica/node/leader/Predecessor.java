@@ -26,7 +26,7 @@ final class Predecessor {
             wasSeen = wasSeen || said.timeline().equals(last.timeline());
         }
         // A primary with priority 0 that has never accepted writes notes no cause.
-        if (turn.leadership.lossAccepted() && Membership.answers(turn, last.node())
+        if (turn.mandate().isApproved() && Membership.answers(turn, last.node())
                 && turn.peer(last.node()).status().filter(said -> said.priority() == 0).isPresent())
             return ChangeCause.SWITCHOVER;
         if (OldData.endOfStopped(turn, last).isPresent()) return ChangeCause.STOP;
@@ -43,7 +43,7 @@ final class Predecessor {
         if (report == null || !report.endProven() || !report.timeline().equals(last.timeline())) return false;
         // A primary that handed over may have written more behind its closed fence, but acknowledged none of it.
         boolean handedOver = switch (whyItLeft(turn)) {
-            case SWITCHOVER, STOP, RESTART -> report.primary() && turn.leadership.toldToLead();
+            case SWITCHOVER, STOP, RESTART -> report.primary() && turn.mandate().isHandover();
             default -> false;
         };
         return handedOver || !report.end().isAfter(OwnData.end(turn));

@@ -170,7 +170,7 @@ public final class RequiredWalChange {
             return !lacksHere && allStandbysHave(turn, required.get());
         }
         if (turn.cluster.following() == Following.ENDS && isPromotedWithLoss(turn)) return true;
-        if (!Primary.servesHere(turn)) return turn.leadership.lossAllowed() && turn.leadership.rule() == Rule.OLD_DATA;
+        if (!Primary.servesHere(turn)) return turn.mandate().allowsAnyLoss() && turn.leadership.rule() == Rule.OLD_DATA;
         if (isLossAccepted(turn)) return true;
         if (hasOlderMember(turn)) return true;
         // Clients that wait for the next primary are not to wait for this entry as well.

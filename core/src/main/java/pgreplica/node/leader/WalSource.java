@@ -52,7 +52,7 @@ record WalSource(NodeId node, WalReport report) {
     /** Rule 100 does not hand leadership back to a node that left it for ill health, or whose promotion hangs. */
     private static boolean hasGivenWay(Turn turn, NodeId node, WalReport report) {
         if (turn.vacancy.tried().contains(node) && Primary.isPromotedInVain(turn, node)) return true;
-        return report.primary() && turn.leadership.lossAccepted() && !node.equals(turn.self())
+        return report.primary() && turn.mandate().isApproved() && !node.equals(turn.self())
                 && Predecessor.whyItLeft(turn) == ChangeCause.ILL_HEALTH;
     }
 

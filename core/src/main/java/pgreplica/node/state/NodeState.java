@@ -36,7 +36,8 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         return new NodeState(settings, random, raft, (ClusterState) base.snapshot(), base.last(), FrozenMap.empty(),
                 Gate.CLOSED, Fence.CLOSED, FrozenMap.empty(), 1, instance, Observation.NOTHING, PendingOperation.NONE,
                 Watch.NONE, SyncUse.NONE, SyncAsked.NONE, KeptSlots.NONE, FrozenMap.empty(),
-                Leadership.of(Term.ZERO, false), Vacancy.of(-1), Syncing.NONE, Instructed.NONE, Other.UNKNOWN,
+                Leadership.of(Term.ZERO, Mandate.of(Mandate.Origin.ELECTION)),
+                Vacancy.of(-1), Syncing.NONE, Instructed.NONE, Other.UNKNOWN,
                 new Leaving.Staying(), 0, Prepared.NONE, Health.UNKNOWN, Restarts.NONE, Reported.NONE, 0,
                 Overload.NONE);
     }

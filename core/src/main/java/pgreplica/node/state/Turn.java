@@ -229,6 +229,10 @@ public final class Turn {
         return settings.self();
     }
 
+    public Mandate mandate() {
+        return leadership.mandate();
+    }
+
     public Term term() {
         return raft.term();
     }
