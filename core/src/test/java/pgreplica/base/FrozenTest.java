@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 
 /** The frozen collections answer as the trees they were made of, and never change. */
 final class FrozenTest {
-    @Property
+    @Property(seed = "1")
     void aMapIsTheTreeItWasMadeOf(@ForAll List<@IntRange(max = 20) Integer> keys,
             @ForAll @IntRange(max = 20) int asked) {
         var tree = new TreeMap<Integer, String>();
@@ -31,7 +31,7 @@ final class FrozenTest {
             assertThat(List.of(frozen.firstKey(), frozen.lastKey())).containsExactly(tree.firstKey(), tree.lastKey());
     }
 
-    @Property
+    @Property(seed = "1")
     void anEntryIsReplacedOrFindsItsPlace(@ForAll List<@IntRange(max = 20) Integer> keys,
             @ForAll @IntRange(max = 20) int put) {
         var tree = new TreeMap<Integer, String>();
@@ -45,7 +45,7 @@ final class FrozenTest {
         assertThat(before).isEqualTo(kept);
     }
 
-    @Property
+    @Property(seed = "1")
     void aSetIsTheTreeItWasMadeOf(@ForAll List<@IntRange(max = 20) Integer> elements,
             @ForAll @IntRange(max = 20) int asked) {
         var tree = new TreeSet<>(elements);

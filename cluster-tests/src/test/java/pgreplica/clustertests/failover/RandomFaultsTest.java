@@ -24,7 +24,7 @@ import pgreplica.clustertests.support.Loops;
 import pgreplica.harness.chaos.Chaos;
 import pgreplica.harness.run.Account;
 
-/** Random faults under load, within a limit of time; {@code ./dev chaos} does the same for longer. */
+/** Random faults under load, within a limit of time (lesson 1); {@code ./dev chaos} does the same for longer. */
 @Tag("cluster")
 class RandomFaultsTest {
     private static final String VERSION = System.getenv().getOrDefault("PGREPLICA_PG", "15");
