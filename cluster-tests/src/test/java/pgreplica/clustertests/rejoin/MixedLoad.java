@@ -132,11 +132,13 @@ final class MixedLoad implements AutoCloseable {
             end $$;""";
 
     private final Node node;
-    private final Process process;
+    private final ProcessBuilder pgbench;
+    private Process process;
 
-    private MixedLoad(Node node, Process process) {
+    private MixedLoad(Node node, ProcessBuilder pgbench) throws IOException {
         this.node = node;
-        this.process = process;
+        this.pgbench = pgbench;
+        this.process = pgbench.start();
     }
 
     static MixedLoad start(Node node, int clients, boolean withDefinitions) throws IOException {
@@ -152,7 +154,7 @@ final class MixedLoad implements AutoCloseable {
         arguments.add("app");
         var command = node.command("pgbench", arguments.toArray(String[]::new));
         return new MixedLoad(node, Exec.builder(command, Map.of()).redirectErrorStream(true)
-                .redirectOutput(log(node).toFile()).start());
+                .redirectOutput(log(node).toFile()));
     }
 
     private static Path log(Node node) {
@@ -170,8 +172,17 @@ final class MixedLoad implements AutoCloseable {
         }
     }
 
+    /** Plain PostgreSQL can lack one page of pg_subtrans after a promotion. The clients begin anew past that page. */
+    private void passMissingSubtransPage(Session session) throws IOException, SqlFailure {
+        if (process.isAlive() || !Files.readString(log(node)).contains("pg_subtrans/")) return;
+        session.query("do $$ begin for i in 1..2048 loop perform pg_current_xact_id(); rollback; end loop; end $$",
+                LIMIT);
+        process = pgbench.start();
+    }
+
     private long written(Session session) {
         try {
+            passMissingSubtransPage(session);
             return Long.parseLong(session.query("select pg_current_wal_insert_lsn() - '0/0'", LIMIT).single());
         } catch (IOException | SqlFailure failure) {
             throw new AssertionError(node.describe(), failure);
