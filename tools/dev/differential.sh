@@ -66,7 +66,7 @@ differential_part() {
             [ "$1" = "$OWN" ] || local -x PGREPLICA_SERVERS=$SERVERS/extensions
             ;;
         cassert)
-            with_assertions "$1"
+            with_assertions "$1" --short
             return
             ;;
     esac
@@ -88,10 +88,15 @@ need_extensions() {
     [ ${#missing[@]} = 0 ] || install_packages --no-install-recommends "${missing[@]}"
 }
 
-# The short cluster tests on a server of the major version $1 that is built with --enable-cassert.
+# Builds a server of the major version $1 with --enable-cassert.
+need_assertions() {
+    [ -d "$SERVERS/$1-cassert/bin" ] || install_packages bison flex pkg-config libicu-dev libsystemd-dev zlib1g-dev
+    tools/servers "$SERVERS" "$1-cassert"
+}
+
+# The cluster tests that the option $2 chooses, on a server of the major version $1 with assertions.
 with_assertions() {
     local programs=$SERVERS/$1-cassert/bin
-    [ -d "$programs" ] || install_packages bison flex pkg-config libicu-dev libsystemd-dev zlib1g-dev
-    tools/servers "$SERVERS" "$1-cassert"
-    env PG_CONFIG="$programs/pg_config" "PGREPLICA_PG_BIN_$1=$programs" PGREPLICA_PG="$1" ./dev cluster-tests --short
+    need_assertions "$1"
+    env PG_CONFIG="$programs/pg_config" "PGREPLICA_PG_BIN_$1=$programs" PGREPLICA_PG="$1" ./dev cluster-tests "$2"
 }

@@ -1,69 +1,98 @@
 # shellcheck shell=bash
-# Part of ./dev: all that must pass on the code of a release, in a run that can be interrupted and continued.
+# Part of ./dev: all that must pass on the code of a release. Loops are short, seeds are fixed, nothing takes turns.
 
-# The stages, one a line. $@: directories with more tests, each an executable file.
-release_stages() {
-    # RetractRoundsTest takes as long as all other classes together, so it is a stage of its own.
-    printf '%s\n' test test-more former-releases \
-        "cluster-tests --pg "{15,17,18}" "{--without,-Dtest}=RetractRoundsTest \
-        "cluster-tests --pg "{16,19}" --essential" \
-        differential "differential --pg 17" clients major-upgrade "major-upgrade 17 18" "image "{compose,kubernetes}
-    [ $# = 0 ] || find "$@" -type f -executable -printf 'script %p\n' | LC_ALL=C sort
+# What -Dtest is for the tests that need the major version $1: the classes that skip a test on earlier ones, and what
+# planted bugs name for it.
+tests_that_need() {
+    {
+        grep -rlE --include='*Test.java' "assumeTrue\(.* >= $1," cluster-tests/src | sed 's,.*/,,; s,\.java$,,'
+        sed -n "s/^caught $1 //p" extension/test/mutants/*.txt
+    } | LC_ALL=C sort -u | awk -F'#' '!($1 in whole) { print; whole[$0] }' | paste -sd,
 }
 
-# One row for each of the stages $@. Fails unless all have passed.
-release_table() {
-    local command files failed=0
-    for command in "$@"; do
-        files=$(files_of "$command")
-        if [ -e "$files.passed" ]; then
-            printf 'passed   %s\n' "$(cat "$files.passed")"
-            [ ! -e "$files.failed" ] || echo "         after failing: see ${files#"$ROOT/"}.failures"
-        else
-            printf 'FAILED   %s\n         see %s.log\n' "$(tail -n 1 "$files.failed")" "${files#"$ROOT/"}"
-            failed=$((failed + 1))
-        fi
-        sed -n 's/^[= ]*\(NOT TESTED\)/         \1/p' "$files.log" | sort -u
-    done
-    echo "stages: $(($# - failed)) passed, $failed failed"
-    [ "$failed" = 0 ]
+# $@: directories with more tests, each an executable file.
+stages_of_release() {
+    local script
+    stage heap-fixes
+    NICE=0 beside "${SMALL_CHECKS[@]}" "lint java" "explore directed --short" "sim --from 1 --seeds 200"
+    stages_in_turn maven-verify "$SHORT_TWIN" "${CHECKS_IN_TURN[@]}"
+    join_stages
+
+    stage deb
+    stage cluster-tests --no-speed
+    stage hardened
+    on_arm64
+    stage cluster-tests --pg 17 --essential --layout=witness
+    stage cluster-tests --pg 17 --no-speed "-Dtest=FormerReleaseTest,CollationTest,$(tests_that_need 17)"
+    stage cluster-tests --pg 18 --essential --layout=five -Dcluster.forks=3
+    stage cluster-tests --pg 19 --essential --layout=priority-0
+    stage cluster-tests --pg 19 --no-speed "-Dtest=$(tests_that_need 19)"
+
+    # Each of these runs one cluster at a time, and so leaves a processor free.
+    NICE=0 beside "image compose" "image kubernetes" "deb --pg 17" rpm dist
+    stage cluster-tests --pg 16 --essential --layout=three
+    stage differential server pg_ctl promotion standbys failover commands tools pgbackrest debian extensions
+    stage differential --pg 17 slots
+    stage major-upgrade 15 17 refusals asked whole removals undone rhel
+    join_stages
+
+    # These have limits of speed, so nothing runs beside them.
+    stage cluster-tests --speed
+    stage cluster-tests --pg 17 --speed "-Dtest=$(tests_that_need 17)"
+    stage clients
+    stage image kubernetes follows_a_switchover_in_time
+
+    for script in $([ $# = 0 ] || find "$@" -type f -executable | LC_ALL=C sort); do stage script "$script"; done
+    # Last, since it leaves a library for another server in build/.
+    stage assertions
 }
 
-# Runs those of the stages $@ that have not passed yet, also after a failure.
-run_remaining() {
-    local command files
-    mkdir -p "$LOGS"
-    for command in "$@"; do
-        files=$(files_of "$command")
-        # shellcheck disable=SC2086 # A command and its arguments.
-        [ -e "$files.passed" ] || run_stage $command || cat "$files.log" >>"$files.failures"
-    done
-    echo
-    release_table "$@"
-}
-
-# Runs those of the stages from $2 on whose command matches the regular expression $1.
-run_matching() {
-    local stages
-    mapfile -t stages < <(printf '%s\n' "${@:2}" | grep -E -- "$1")
-    [ ${#stages[@]} != 0 ] || die "no stage matches \"$1\". The stages are:$(printf '\n    %s' "${@:2}")"
-    run_remaining "${stages[@]}"
-    [ ${#stages[@]} = $(($# - 1)) ] || echo "That is ${#stages[@]} of the $(($# - 1)) stages that a release needs."
+# Fetches and builds what many stages share. Unlike a stage it can simply be repeated, as after a failed download.
+prepare_release_tests() {
+    local version
+    needs test-more
+    need_ansible
+    mkdir -p "$BUILD"
+    for version in $SUPPORTED; do servers "$version" >/dev/null; done
+    whole_debian 17
+    need_extensions "$OWN"
+    need_assertions "$OWN"
+    build_former_releases 17
+    # shellcheck disable=SC2086 # One word for each version.
+    build_for $SUPPORTED
 }
 
 release_tests() {
-    local directory stages only=''
-    if [[ ${1:-} == --only=* ]]; then
-        only=${1#*=}
-        shift
-    fi
-    for directory in "$@"; do
-        [[ -d $directory && $directory != *[[:space:]]* ]] ||
-            die "release-tests takes directories without a space in their path, and \"$directory\" is none"
+    local argument directories=() only='' action=run
+    for argument in "$@"; do
+        case $argument in
+            --only=*) only=${argument#*=} ;;
+            --list | --prepare) action=$argument ;;
+            *)
+                [[ -d $argument && $argument != *[[:space:]]* ]] ||
+                    die "release-tests takes --list, --prepare, --only=PATTERN and directories without a space in" \
+                        "their path, and \"$argument\" is none of these"
+                directories+=("$argument")
+                ;;
+        esac
     done
-    [ -z "$(git status --porcelain)" ] || die "results are kept for a commit: commit your changes first"
-    LOGS=$BUILD/release-tests/$(git rev-parse --short 'HEAD^{tree}')
+    if [ "$action" = --list ]; then
+        LISTING=show stages_of_release "${directories[@]}"
+        return
+    fi
+    [[ $action != run || -z $(git status --porcelain) ]] ||
+        die "results are kept for a commit: commit your changes first"
+    need_java
+    need_c
+    homes_in_memory release-tests "$@"
+    [ -n "$only" ] || prepare_release_tests
+    [ "$action" = run ] || return 0
+    # From here on no Java is compiled that another stage runs.
+    translate
+    quiet_maven test-compile
+    say "the preparation took $SECONDS s"
+    SECONDS=0
+    export PGREPLICA_SEED=1 PGREPLICA_SKIPS=release
     name_former_releases
-    mapfile -t stages < <(release_stages "$@")
-    run_matching "$only" "${stages[@]}"
+    LOGS=$BUILD/release-tests run_remembered "$only" stages_of_release "${directories[@]}"
 }

@@ -5,8 +5,9 @@
 LOGS=$BUILD/logs
 PROGRESS_SECONDS=20
 BESIDE_PIDS=()
-# While this is set, stages are named and not run.
+# While this is set, stages are named and not run: "show" is for people, "plain" for scripts.
 LISTING=
+STAGE_RUNNER=run_unless_failed
 
 # The path of the files of the stage $@, without an ending.
 files_of() {
@@ -39,31 +40,71 @@ watch_stage() {
     done
 }
 
-# Runs ./dev $@, and leaves a line with its time in the file .passed or .failed. In a shell of its own, or the processor
-# time of a stage that ends beside it would be counted, too.
+has_failed_tests() { [[ $(tests_in "$1") == *failed* ]]; }
+
+# What the log $1 says was left out.
+skips_in() { sed -n 's/^[= ]*\(NOT TESTED\)/\1/p' "$1" | sort -u; }
+
+# What the stage $@ has left out although tools/allowed-skips does not list it for the run $PGREPLICA_SKIPS.
+unlisted_skips() {
+    [ -n "${PGREPLICA_SKIPS:-}" ] || return 0
+    skips_in "$(files_of "$@").log" | awk -v stage="$PGREPLICA_SKIPS $*" '{ print stage ": " $0 }' |
+        grep -vEf <(grep -vE '^(#|$)' tools/allowed-skips) || true
+}
+
+# A stage is the arguments of ./dev, which may follow words VARIABLE=VALUE. Prints the shell's command for the stage $@.
+command_of() { sed -E 's,^([A-Z_]+=[^ ]* )*,&./dev ,' <<<"$*"; }
+
+# Runs the stage $@, and leaves a line with its time in the file .passed or .failed, unless it is interrupted. In a
+# shell of its own, or the processor time of a stage that ends beside it would be counted, too.
 run_stage() (
-    local files outcome=passed tests
+    local stage=("$@") files outcome=passed tests unlisted
+    trap 'exit 130' INT TERM HUP
     files=$(files_of "$@")
-    [[ $1 != unit && $1 != cluster-tests ]] || export PGREPLICA_REPORTS=$files.reports
     tell_stage started "$*"
+    while [[ $1 == *=* ]]; do
+        export "${1?}"
+        shift
+    done
+    [[ $1 != unit && $1 != cluster-tests ]] || export PGREPLICA_REPORTS=$files.reports
+    : >"$files.log"
+    if has_failed_tests "$files.reports"; then
+        outcome=FAILED
+        echo "These tests have failed in an earlier run, and no commit has touched them since:" >"$files.log"
+        grep -HE '^ *<(failure|error)' "$files.reports"/TEST-*.xml >>"$files.log" || true
+    fi
     TIMEFORMAT='%0R s (processor: %0U + %0S s)'
-    { time ./dev "$@" >"$files.log" 2>&1 8>&-; } 8> >(watch_stage "$@") 2>"$files.time" || outcome=FAILED
+    { time ./dev "$@" >>"$files.log" 2>&1 8>&-; } 8> >(watch_stage "${stage[@]}") 2>"$files.time" || outcome=FAILED
+    unlisted=$(unlisted_skips "${stage[@]}")
+    if [ -n "$unlisted" ]; then
+        printf 'tools/allowed-skips does not list:\n%s\n' "$unlisted" >>"$files.log"
+        [ "$outcome" = FAILED ] || : >"$files.skipped"
+        outcome=FAILED
+    fi
     tests=$(tests_in "$files.reports")
-    echo "$*: ${tests:+$tests, }$(tail -n 1 "$files.time")" >>"$files.${outcome,,}"
+    echo "${stage[*]}: ${tests:+$tests, }$(tail -n 1 "$files.time")" >>"$files.${outcome,,}"
     tell_stage "$outcome" "$(tail -n 1 "$files.${outcome,,}")"
-    sed -n 's/^\(== \)\?\(NOT TESTED\)/                 \2/p' "$files.log" | sort -u
+    skips_in "$files.log" | sed 's/^/                 /'
     [ "$outcome" = passed ]
 )
 
 has_failed() { [ -e "$LOGS/failures" ]; }
 
-# Each stage is a command of this script, so that it can be repeated alone. None begins after a failure.
+# No stage begins after a failure. A skip fails the run, too, but is no reason to leave out more.
+run_unless_failed() {
+    local list=failures
+    if has_failed || run_stage "$@"; then return; fi
+    [ ! -e "$(files_of "$@").skipped" ] || list=incomplete
+    echo "$*" >>"$LOGS/$list"
+}
+
+# Each stage is a command of this script, so that it can be repeated alone.
 stage() {
-    if [ -n "$LISTING" ]; then
-        echo "    ./dev $*"
-    elif ! has_failed; then
-        run_stage "$@" || echo "$*" >>"$LOGS/failures"
-    fi
+    case $LISTING in
+        show) echo "    $(command_of "$@")" ;;
+        plain) echo "$*" ;;
+        *) "$STAGE_RUNNER" "$@" ;;
+    esac
 }
 
 # shellcheck disable=SC2086 # Each argument is a command with its own arguments.
@@ -75,19 +116,35 @@ stages_in_turn() {
 # Stages, each one argument, that run one after the other in the background. Each call begins another such line of
 # stages. They get the processor time that the foreground leaves; with NICE=0, which servers need, a share.
 beside() {
-    if [ -n "$LISTING" ]; then
-        stages_in_turn "$@"
-        return
-    fi
+    if [ -n "$LISTING" ]; then stages_in_turn "$@"; else in_background stages_in_turn "$@"; fi
+}
+
+in_background() {
     # A process group of its own, so that all of it ends if the run is interrupted.
     set -m
     (
         [ "${NICE:-}" = 0 ] || renice -n 19 -p "$BASHPID" >/dev/null
-        stages_in_turn "$@"
+        "$@"
     ) </dev/null &
     BESIDE_PIDS+=($!)
     set +m
-    trap 'kill -- "${BESIDE_PIDS[@]/#/-}" 2>/dev/null || true' EXIT
+    trap stop_stages EXIT
+}
+
+stop_stages() { kill -- "${BESIDE_PIDS[@]/#/-}" 2>/dev/null || true; }
+
+# Waits for the stages in the background.
+join_stages() {
+    local pid failed=0
+    for pid in "${BESIDE_PIDS[@]}"; do
+        wait "$pid" || {
+            tell_stage FAILED "a stage was killed"
+            failed=1
+        }
+    done
+    BESIDE_PIDS=()
+    trap - EXIT
+    return "$failed"
 }
 
 show_failure() {
@@ -98,24 +155,19 @@ show_failure() {
 
 # Lists the stages of the function $1, and then runs them. The last line counts the tests.
 run_stages() {
-    local pid command failed=0
+    local command failed=0
     rm -rf "$LOGS"
     mkdir -p "$LOGS"
     echo "These stages run, some side by side. What they print is kept in ${LOGS#"$ROOT/"}."
-    LISTING=1 "$@"
+    LISTING=show "$@"
     "$@"
-    for pid in "${BESIDE_PIDS[@]}"; do
-        wait "$pid" || {
-            tell_stage FAILED "a stage was killed"
-            failed=1
-        }
-    done
-    trap - EXIT
+    join_stages || failed=1
+    [ ! -e "$LOGS/incomplete" ] || cat "$LOGS/incomplete" >>"$LOGS/failures"
     if has_failed; then
         failed=1
         while read -r command; do show_failure "$command"; done <"$LOGS/failures"
     fi
     echo "All of it took $SECONDS s."
-    "$JAVA_HOME/bin/java" tools/TestReport.java "$LOGS" "$failed"
+    "$JAVA_HOME/bin/java" -XX:+UseSerialGC -XX:TieredStopAtLevel=1 tools/TestReport.java "$LOGS" "$failed"
     return "$failed"
 }

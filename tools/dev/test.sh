@@ -1,8 +1,6 @@
 # shellcheck shell=bash
 # Part of ./dev: all tests, in their short form, in their long form, and those that a change can break.
 
-SUPPORTED="15 16 17 18 19"
-
 # Servers sync their files all the time: with plenty of memory nobody has to wait for a disk. $@ is the command that
 # runs. Root starts it again with a /dev/shm of its own, which ends with it, and whose huge pages make a cluster a fifth
 # cheaper. Others get the machine's, unless no program may run from there: those of the servers lie in their homes.
@@ -18,9 +16,20 @@ homes_in_memory() {
         export PGREPLICA_HOMES=/dev/shm
 }
 
-# A number that differs from commit to commit, so that each simulates and searches other clusters. A failure with one is
-# an old bug, and comes again with the same number.
-seed_of_commit() { printf '%d' "0x$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)"; }
+# Which of the slower tests ./dev test-more runs: 0 to 17. It follows from the committed code alone, so a rebase or a
+# change of the manual keeps it.
+turn_of_code() {
+    local sum
+    sum=$(git ls-tree HEAD core codec entry extension 2>/dev/null | cksum) || true
+    echo $((${sum%% *} % 18))
+}
+
+SMALL_CHECKS=(alerts chart workflows ansible-lint first-command stages rebuild "arm64 --syntax" "lint c shell" wire)
+SHORT_TWIN="twin --promises 200000 1"
+SHORT_SEARCH="--short --deviations 1 --walks 50 --seed 1"
+# ./dev test-more runs one of these. The first three compile the generated C once more, which costs more than their run.
+CHECKS_IN_TURN=("verify 30000 1" "sanitized 15000 1" "fuzz 2" "explore split-brain $SHORT_SEARCH" containers
+    "explore durability $SHORT_SEARCH")
 
 # Runs the stages of the function $1 for the command $2... of ./dev.
 run_tests() {
@@ -66,16 +75,11 @@ stages_of_test() {
 
 # Without --pg: everything on the server that pg_config names, and what is essential on others.
 stages_of_test_more() {
-    local version versions seed turn search of_turn
+    local version versions turn
     versions=$(versions_in "$@")
-    seed=$(seed_of_commit)
     # PostgreSQL 17, 18 and 19 take turns, and so do the slower cluster tests that no planted bug names.
-    turn=$((seed % 18))
-    # So do these. The first three compile the generated C once more, which costs more than their run.
-    search="--short --deviations 1 --walks 50 --seed $seed"
-    of_turn=("verify 30000 $seed" "sanitized 15000 $seed" "fuzz 2" "explore split-brain $search" containers
-        "explore durability $search")
-    beside alerts chart workflows ansible-lint first-command stages rebuild "arm64 --syntax" "lint c shell" wire
+    turn=$(turn_of_code)
+    beside "${SMALL_CHECKS[@]}"
     stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
@@ -83,13 +87,17 @@ stages_of_test_more() {
     # Lines of about the same length, so that both processors have work until the end.
     beside "lint java"
     beside maven-verify
-    beside "twin --promises 200000 $seed" "${of_turn[turn % 6]}"
+    beside "$SHORT_TWIN" "${CHECKS_IN_TURN[turn % 6]}"
     beside "explore directed --short"
     stage build
-    for version in $versions; do stage cluster-tests --pg "$version"; done
+    stage deb
+    for version in $versions; do stage cluster-tests --pg "$version" --no-speed; done
     [ -n "$versions" ] || cluster_tests_of_turn "$turn"
     stage hardened
-    ! concerns_arm64 || on_arm64
+    for version in $versions; do
+        join_stages
+        stage cluster-tests --pg "$version" --speed
+    done
 }
 
 # The cluster tests of the turn $1 on this machine's server, and beside them a few on 17, 18 or 19, and on 16.
@@ -108,23 +116,17 @@ cluster_tests_of_turn() {
 }
 
 # Fetches the servers of the major versions $@, except this machine's own, and prints the versions that are there.
+# Where nothing may be skipped it prints the others, too, so that their stages fail.
 fetched() {
     local version
     for version in "$@"; do
         [ "$version" != "$OWN" ] || continue
-        if [ -n "$LISTING" ] || (servers "$version" >/dev/null); then
+        if [ -n "$LISTING" ] || (servers "$version" >/dev/null) || [ -n "${PGREPLICA_SKIPS:-}" ]; then
             echo "$version"
         else
             say "NOT TESTED on PostgreSQL $version, which cannot be fetched here"
         fi
     done
-}
-
-# Cluster tests on the major versions $1.
-on_others() {
-    local version
-    # shellcheck disable=SC2086 # One word for each version.
-    for version in $(fetched $1); do stage cluster-tests --pg "$version" "${@:2}"; done
 }
 
 # Whether a changed file says how the library is made or run for arm64, or has barriers or atomic operations.
@@ -140,7 +142,8 @@ concerns_arm64() {
 }
 
 on_arm64() {
-    if [ "$(uname -m)" = x86_64 ] && { [ -n "$LISTING" ] || tools/servers "$SERVERS" "$OWN-arm64"; }; then
+    if [ "$(uname -m)" = x86_64 ] &&
+        { [ -n "$LISTING${PGREPLICA_SKIPS:-}" ] || tools/servers "$SERVERS" "$OWN-arm64"; }; then
         stage arm64
     elif [ "$(uname -m)" != aarch64 ]; then
         say "NOT TESTED on arm64, whose server cannot be fetched here"
@@ -158,6 +161,7 @@ name_former_releases() {
     done
 }
 
+# The last release is built for the major versions $1, too.
 build_former_releases() {
     local commit
     for commit in "${RELEASES[@]#*=}"; do
@@ -165,86 +169,11 @@ build_former_releases() {
             mkdir -p "$BUILD/former/$commit"
             git archive "$commit" | tar -xC "$BUILD/former/$commit"
             "$BUILD/former/$commit/dev" build
+            [[ $commit != "$FORMER_RELEASE" || -z ${1:-} ]] || "$BUILD/former/$commit/dev" build --pg "$1"
         else
             say "NOT TESTED: an upgrade from $commit, which this clone does not have"
         fi
     done
-}
-
-deb_of_all() {
-    local version
-    for version in $SUPPORTED; do
-        if [[ $version = "$OWN" || -n $LISTING ]] || (whole_debian "$version"); then
-            stage deb --pg "$version"
-        else
-            say "NOT TESTED: the package for PostgreSQL $version, whose Debian cannot be fetched here"
-        fi
-    done
-}
-
-# All cluster tests have run on three equal nodes before.
-on_each_layout() {
-    local layout mode cuts=''
-    [ "$EUID" != 0 ] || cuts=--netns
-    for layout in three five witness priority-0; do
-        [ $layout = three ] || stage cluster-tests --essential --layout=$layout
-        for mode in off quorum; do
-            stage chaos --layout $layout --sync $mode --only machine --runs 40 $cuts
-        done
-    done
-}
-
-# Hours. Each stage is a command that can also be given alone.
-prove() {
-    need_java
-    need_c
-    name_former_releases
-    run_stages stages_of_prove
-}
-
-stages_of_prove() {
-    local seed version
-    stage former-releases
-    stage build
-    JAVA_TOOL_OPTIONS="-Djqwik.tries.default=1000" stage unit
-    stage wire
-    stage containers
-    stage image
-    stage clients
-    on_arm64
-    stage alerts
-    stage chart
-    stage first-command
-    stage stages
-    stage rebuild
-    stage hardened
-    stage maven-verify
-    stage dist
-    deb_of_all
-    stage major-upgrade
-    stage major-upgrade 17 18
-    stage rpm
-    stage heap-fixes
-    stage mutants
-    stage host-mutants
-    stage pit
-    stage fuzz 600
-    stage sim --from 1000 --seeds 20000
-    stage verify 30000000 2
-    stage twins 5000000 3
-    # Other events in each, so that the parts can be run on several days.
-    for seed in 11 12 13 14 15 16; do stage twin 125000000 "$seed"; done
-    stage explore split-brain durability directed
-    stage cluster-tests
-    stage differential
-    for version in $(fetched 17); do stage differential --pg "$version"; done
-    stage differential cassert
-    on_others "$SUPPORTED" --essential
-    stage cluster-tests --essential -Dpgreplica.production=true
-    on_others 17 --essential -Dpgreplica.production=true
-    on_each_layout
-    on_others 16 -Dtest=SlotExtensionTest
-    on_others "$SUPPORTED" -Dtest=RetractRoundsTest
 }
 
 # The files in which this branch differs from the one that it lands on; if there are none, those of the last commit.

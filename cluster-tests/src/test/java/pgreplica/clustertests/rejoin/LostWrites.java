@@ -45,7 +45,8 @@ final class LostWrites {
         Files.write(journal, new byte[0]);
         Account.forServers().own(journal);
         node.launchedBy(Launch.inside(server -> {
-            var command = new ArrayList<>(List.of("env", "LD_PRELOAD=" + library, "LOST_WRITES=" + journal));
+            var command = new ArrayList<>(
+                    List.of("env", "-S", "LD_PRELOAD=${LD_PRELOAD}:" + library, "LOST_WRITES=" + journal));
             command.addAll(server);
             return command;
         }));
