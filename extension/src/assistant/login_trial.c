@@ -4,13 +4,10 @@
  */
 #include "postgres.h"
 
-#include "access/xlog.h"
-
 #include "assistant/assistant.h"
 #include "base/process.h"
 #include "base/text.h"
 #include "peers/conninfo.h"
-#include "peers/password.h"
 #include "peers/query.h"
 #include "state/node_table.h"
 
@@ -56,9 +53,6 @@ pgr_login_trial_run(void)
 			   strlcat(conninfo, " dbname=replication replication=true", sizeof(conninfo)) < sizeof(conninfo) &&
 			   pgr_query_connect(&query, conninfo);
 	pgr_query_close(&query);
-	/* A new primary restores a password that is derived from the secret, so its loss must not prevent a failover. */
-	if (strcmp(query.sqlstate, "28P01") == 0 && RecoveryInProgress() && pgr_password_is_made())
-		accepted = true;
 	pgr_text_make_ascii(query.problem);
 	/* 55000 comes from fence/admission.c after the authentication, and will not come from a primary. */
 	pgr_assistant_answer(&pgr_assistant->login, request, accepted || strcmp(query.sqlstate, "55000") == 0,

@@ -61,25 +61,13 @@ class RefusedLoginsTest {
         primaryAfter(2000, "n3");
     }
 
+    /** Here the refusal ends with the promotion, as that of a standby which started during a long import does. */
     @ParameterizedTest
-    @ValueSource(strings = {"n2", "n3"})
-    void amongFiveItsFurtherWalIsNotNeeded(String elected) {
-        start(5, Mode.QUORUM, elected, "n2");
-        losePrimary("n3", "n4", "n5");
-        primaryAfter(2000, "n3");
-    }
-
-    @ParameterizedTest
-    @CsvSource({"n2, n1", "n3, n1", "n2, n2", "n3, n2"})
-    void commitsThatOnlyItHasAreWaitedFor(String elected, String repaired) {
-        start(3, Mode.QUORUM, elected, "n2");
-        losePrimary("n3");
-        primaryAfter(20_000, "none");
-        assertThat(cluster.member("n3").state.leadership().ruleText()).contains("n2: n3 could not follow it")
-                .doesNotContain("allow_loss");
-        if (repaired.equals("n1")) cluster.start("n1");
-        else cluster.member("n2").refusesLogins = false;
-        primaryAfter(3000, repaired);
+    @CsvSource({"3, n2", "3, n3", "5, n2", "5, n3"})
+    void commitsThatOnlyItMayHaveGetItPromoted(int nodes, String elected) {
+        start(nodes, Mode.QUORUM, elected, "n2");
+        losePrimary(nodes == 3 ? new String[] {"n3"} : new String[] {"n3", "n4", "n5"});
+        primaryAfter(2000, "n2");
     }
 
     @ParameterizedTest
@@ -90,16 +78,12 @@ class RefusedLoginsTest {
         primaryAfter(8000, "n2");
     }
 
-    @Test
-    void ifAllRefuseTheFirstThatIsFixedTakesOver() {
-        start(3, Mode.QUORUM, "n2", "n2", "n3");
+    @ParameterizedTest
+    @EnumSource
+    void ifAllRefuseOneIsPromotedAllTheSame(Mode mode) {
+        start(3, mode, "n3", "n2", "n3");
         losePrimary();
-        primaryAfter(8000, "none");
-        assertThat(cluster.member("n2").state.leadership().ruleText()).contains("could not follow it");
-        cluster.give("n2", request(1, "failover", "allow_loss"));
-        primaryAfter(3000, "none");
-        cluster.member("n3").refusesLogins = false;
-        primaryAfter(3000, "n3");
+        primaryAfter(2000, "n2");
     }
 
     @Test

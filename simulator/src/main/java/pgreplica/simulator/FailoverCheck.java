@@ -50,8 +50,6 @@ final class FailoverCheck {
                 .anyMatch(other -> world.isRecent(other.history.primaryMillis, history.timeoutMillis()));
         if (quorum && !relieves && standbys < history.standbysNeeded)
             throw new Promises.Broken("P11: " + host.id + " is promoted, although too few nodes can confirm a commit");
-        if (quorum && history.standbysNeeded > 0 && host.load.refusesLogins)
-            throw new Promises.Broken("P11: " + host.id + " is promoted, although no standby can log in to it");
         host.history.primaryMillis = world.nowMillis;
     }
 

@@ -4,7 +4,6 @@ import static pgreplica.simulator.History.NEVER;
 
 import java.util.Optional;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.message.SyncWish;
 
 /** What has happened to one machine and its server. Each time is the last moment at which something was so. */
 final class HostHistory {
@@ -78,7 +77,6 @@ final class HostHistory {
     }
 
     boolean isEligible() {
-        if (host.load.refusesLogins && world.sync.mode() == SyncWish.Mode.QUORUM) return false;
         return isHealthy() && host.knownPriority > 0 && world.history.sortsAsTheData(host);
     }
 

@@ -60,6 +60,9 @@ final class WritesCheck {
         if (majority.isEmpty() || !world.network.isClosedGroup(majority)) return Optional.of(Excuse.UNREACHABLE_NODE);
         if (world.isRecent(history.slowDiskMillis, SLOW_DISK_REMEMBERED_MILLIS)) return Optional.of(Excuse.SLOW_DISKS);
         if (world.isRecent(waitsSinceMillis, history.silenceBorneMillis())) return Optional.of(Excuse.OVERLOAD);
+        // A server that refuses the other nodes has no standbys. That does not excuse a cluster without a primary.
+        if (history.standbysNeeded > 0 && majority.stream().anyMatch(host -> host.load.refusesLogins && host.postgres.isPrimary()))
+            return Optional.of(Excuse.TOO_FEW_STANDBYS);
         var primary = history.primary.orElseThrow();
         for (var host : majority) {
             if (host.postgres.promotion.isUnderWay() || host.postgres.promotion.isFaulty())

@@ -3,10 +3,13 @@ package pgreplica.node.facts;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.instance.DataCondition;
-import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 
-/** Answers from the nodes' trial logins whether a standby would have standbys of its own after a promotion. */
+/**
+ * Answers from the nodes' trial logins whether a standby would have standbys of its own after a promotion. That is a
+ * guess: a login may only be slow, and some standbys refuse everybody until they are promoted. So it orders candidates,
+ * and never prevents a failover.
+ */
 @OnlyReads
 public final class Logins {
     private Logins() {}
@@ -28,16 +31,6 @@ public final class Logins {
             else if (failure.isEmpty()) failure = failure(turn, other, node);
         }
         return followers < Math.max(1, turn.cluster.sync().standbys()) ? failure : Optional.empty();
-    }
-
-    /** With {@code quorum} such a node could never commit. In the other modes it is better than a loss of commits. */
-    public static boolean barsPromotion(Turn turn, NodeId node) {
-        boolean here = node.equals(turn.self());
-        // The primary that handed over has made its own trial, or an operator insists.
-        if (here && turn.mandate().isApproved() || obstacle(turn, node).isEmpty()) return false;
-        boolean quorum = here ? turn.settings.sync().mode() == SyncWish.Mode.QUORUM
-                : turn.peer(node).status().filter(said -> said.quorumMode()).isPresent();
-        return quorum && (turn.cluster.sync().waits() || Quorum.wanted(turn) > 0);
     }
 
     private static Optional<String> result(Turn turn, NodeId from, NodeId to) {

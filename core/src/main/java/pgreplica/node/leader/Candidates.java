@@ -7,7 +7,6 @@ import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.LastResort;
-import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
@@ -37,7 +36,6 @@ final class Candidates {
         if (!own.isValid()) return Optional.of(own.voidReason());
         var collation = Collations.obstacle(turn);
         if (collation.isPresent()) return collation;
-        if (Logins.barsPromotion(turn, turn.self())) return Logins.obstacle(turn, turn.self());
         if (OldData.isOld(turn, own)) return Optional.of("it lacks WAL that the last primary is known to have had");
         return Reports.isOutside(turn, turn.self(), own)
                 ? Optional.of("its data is not in the sync set (" + turn.cluster.sync() + ")")
@@ -51,7 +49,6 @@ final class Candidates {
         if (turn.vacancy.tried().contains(node)) return false;
         if (Membership.voterOf(turn, node).isEmpty() || !turn.peer(node).connected()) return false;
         if (Collations.isHeldBack(turn, node) || isTooOld(turn, node, report)) return false;
-        if (Logins.barsPromotion(turn, node)) return false;
         var status = turn.peer(node).status();
         return status.isEmpty() || status.get().priority() > 0 || LastResort.isNeeded(turn, node);
     }

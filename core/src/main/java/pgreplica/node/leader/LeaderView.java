@@ -16,7 +16,6 @@ import pgreplica.node.facts.Attempt;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.LastResort;
-import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
@@ -238,9 +237,7 @@ public final class LeaderView implements View {
     @Override
     public Optional<String> barredAhead() {
         if (turn.mandate().allowsAnyLoss()) return Optional.empty();
-        return WalSource.find(turn).map(source -> source.hindrance(turn)).or(() -> WalSource.unhealthy(turn))
-                .or(() -> Logins.obstacle(turn, turn.self()).filter(_ -> Logins.barsPromotion(turn, turn.self()))
-                        .map(why -> turn.self() + ": " + why));
+        return WalSource.find(turn).map(source -> source.hindrance(turn)).or(() -> WalSource.unhealthy(turn));
     }
 
     @Override

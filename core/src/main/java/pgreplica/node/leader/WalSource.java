@@ -60,7 +60,7 @@ record WalSource(NodeId node, WalReport report) {
     static boolean isBarredStandby(Turn turn, NodeId node) {
         var status = OwnStatus.of(turn, node);
         return status.phase() == Phase.STANDBY && status.state() != State.PROMOTING
-                && (status.priority() == 0 && !LastResort.isNeeded(turn, node) || Logins.barsPromotion(turn, node)
+                && (status.priority() == 0 && !LastResort.isNeeded(turn, node)
                         || Collations.obstacle(turn, status.collation()).isPresent());
     }
 
