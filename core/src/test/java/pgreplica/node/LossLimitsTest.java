@@ -153,6 +153,22 @@ class LossLimitsTest {
         primaryAfter(6000, limit < LAG ? "none" : "n2");
     }
 
+    /** The crashed primary passes n2 over, which is not connected to it. n3 then hands over for the priority. */
+    @ParameterizedTest
+    @ValueSource(ints = {LAG - 1, LAG})
+    void aSuccessorWithoutALimitDoesNotLiftThatOfTheNextNode(int limit) {
+        start("n1", limit);
+        cluster.give("n1", new Event.FailoverConfigured(100, 0, -1, 0));
+        cluster.give("n2", new Event.FailoverConfigured(200, 0, limit, 0));
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = true;
+        cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + LAG);
+        cluster.run(1000);
+        cluster.loses = (from, sent) -> from.name().equals("n2") && sent.to().name().equals("n1");
+        cluster.crashInPlace("n1");
+        primaryAfter(4000, limit < LAG ? "none" : "n2");
+        assertThat(String.join("\n", cluster.log)).containsSubsequence("leadership to n3", "leadership to n2");
+    }
+
     @Test
     void anAllowedLossIsPassedOnWithLeadership() {
         start("n3", LAG - 1);

@@ -99,7 +99,7 @@ public final class Leading {
         if (peer.runsBefore("1.5.0")) return !peer.isWitness();
         return isLastPrimary(turn, leader) && switch (peer.status().map(NodeStatus::phase).orElse(Phase.PRIMARY)) {
             case STARTING, STANDBY -> false;
-            case CRASH_RECOVERY -> turn.cluster.sync().waits() || turn.settings.maxFailoverLagBytes() < 0;
+            case CRASH_RECOVERY -> turn.cluster.sync().waits();
             case PRIMARY, STOPPING, DOWN -> true;
         };
     }
@@ -172,14 +172,20 @@ public final class Leading {
         if (voter.isEmpty() || turn.raft.handover().isPresent()) return;
         noteTried(turn, target);
         turn.log("handing leadership to " + target);
-        boolean accepted = turn.mandate().allowsAnyLoss() || turn.mandate().isApproved();
-        if (accepted && !turn.peer(target).runsBefore("1.5.0"))
+        if (isLossAcceptedFor(turn, target) && !turn.peer(target).runsBefore("1.5.0"))
             turn.send(target, new PeerMessage.LossAccepted(turn.term()));
         // The target must know of a crash in this step, or it relies on this node's limit of data loss.
         if (turn.observed.phase() == Phase.CRASH_RECOVERY && !turn.cluster.sync().waits())
             turn.send(target, new PeerMessage.Status(OwnStatus.status(turn)));
         // A leader whose fence is closed gives its lease up, too, so that the next leader need not wait for its end.
         Consensus.feed(turn, new Input.Transfer(voter.get(), turn.fence.untilMillis() == 0));
+    }
+
+    /** An approved handover covers what this node lacks. A node that lacks more applies its own limit. */
+    private static boolean isLossAcceptedFor(Turn turn, NodeId target) {
+        boolean losesNoMore = turn.cluster.sync().waits()
+                || Reports.of(turn).get(target).compareProgress(OwnData.report(turn)) >= 0;
+        return turn.mandate().allowsAnyLoss() || turn.mandate().isApproved() && losesNoMore;
     }
 
     public static void allowLoss(Turn turn, boolean allowed) {
