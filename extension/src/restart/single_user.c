@@ -58,6 +58,8 @@ pgr_single_user_begin(void)
 	/* pg_rewind refuses for good data that has once run without these. */
 	SetConfigOption("wal_log_hints", "on", PGC_POSTMASTER, PGC_S_OVERRIDE);
 	SetConfigOption("full_page_writes", "on", PGC_POSTMASTER, PGC_S_OVERRIDE);
+	/* The synchronous modes write this on every node, and no standby can connect now. */
+	SetConfigOption("synchronous_standby_names", "", PGC_POSTMASTER, PGC_S_OVERRIDE);
 	if (!pgr_file_exists(PAUSED_FILE))
 		ereport(WARNING,
 				(errmsg("pg_replica may undo what is changed in single-user mode"),
