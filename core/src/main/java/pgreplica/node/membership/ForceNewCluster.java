@@ -17,7 +17,9 @@ import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Action;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Log;
 
@@ -40,12 +42,29 @@ public final class ForceNewCluster {
             return false;
         }
         String price = turn.self() + (carriesOut ? " goes on alone" : " would go on alone") + ", " + price(turn);
+        String steps = remainingSteps(turn);
         if (carriesOut) {
             turn.log(price);
             begin(turn);
         }
-        turn.act(new Action.Reply(requestId, true, price));
+        turn.act(new Action.Reply(requestId, true, price + steps));
         return carriesOut;
+    }
+
+    /** What the operator still has to do before this node accepts writes. */
+    private static String remainingSteps(Turn turn) {
+        String steps = turn.settings.priority() > 0 ? ""
+                : "; with priority 0 it does not become the primary until you run here: " + change("priority = 100");
+        if (turn.settings.sync().mode() == SyncWish.Mode.QUORUM && Quorum.wanted(turn) > 0)
+            steps += "; writes wait for standbys, unless you run here: " + change("sync_mode = quorum_available");
+        return steps.isEmpty() ? "" : steps + "; undo that when the other nodes are back";
+    }
+
+    /** The commands that change a setting without a primary, also if {@code set()} shares it. */
+    private static String change(String assignment) {
+        String alter = "psql -c 'ALTER SYSTEM SET pg_replica.";
+        String reload = "' -c 'SELECT pg_reload_conf()'";
+        return alter + "share_settings = off" + reload + " && " + alter + assignment + reload;
     }
 
     private static Optional<String> obstacle(Turn turn) {
