@@ -204,6 +204,8 @@ look_at_standby(PgrObservation *out)
 		out->end_of_wal_proven = true;
 	if (out->phase == PGR_POSTGRES_STANDBY)
 		out->streaming = pgr_gate_is_streaming();
+	if (out->streaming && !HotStandbyActive())
+		out->flags |= PGR_FLAG_AWAITS_SNAPSHOT;
 }
 
 static void

@@ -53,6 +53,8 @@ public final class SharedNumbers {
         int KEEPS_DATA = 1024;
         /** The recovery of restored or copied data has run out of WAL, has failed, or has stalled. */
         int ARCHIVE_ENDS = 2048;
+        /** The standby streams, and PostgreSQL accepts no connections yet. */
+        int AWAITS_SNAPSHOT = 4096;
     }
 
     /** What the event TaskDone is about. */

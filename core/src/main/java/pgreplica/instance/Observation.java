@@ -47,10 +47,12 @@ public record Observation(
      * @param upgraded       the server has started with data that {@code pg_replica_upgrade} has just made
      * @param keepsData      it is a standby whose data was in use, and {@code join()} was called without discard
      * @param archiveEnds    the recovery of restored or copied data has run out of WAL, has failed, or has stalled
+     * @param awaitsSnapshot it streams, and accepts no connections until it knows all of the primary's transactions
      */
     public record Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
-            boolean weakerCommits, boolean restored, boolean upgraded, boolean keepsData, boolean archiveEnds) {
+            boolean weakerCommits, boolean restored, boolean upgraded, boolean keepsData, boolean archiveEnds,
+            boolean awaitsSnapshot) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** With a server log that takes messages, and no weaker commits. */
@@ -65,7 +67,7 @@ public record Observation(
                 boolean probeFailed, boolean noNewSessions, boolean logBlocked, boolean weakerCommits,
                 boolean restored) {
             this(rebuiltStandby, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions,
-                    logBlocked, weakerCommits, restored, false, false, false);
+                    logBlocked, weakerCommits, restored, false, false, false, false);
         }
 
         public boolean ails() {

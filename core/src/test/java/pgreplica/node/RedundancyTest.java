@@ -55,6 +55,35 @@ class RedundancyTest {
         assertThat(problems("n1")).isEmpty();
     }
 
+    private void stall(String... nodes) {
+        var end = cluster.member("n1").end;
+        for (var node : nodes) cluster.member(node).confirms = _ -> end;
+        cluster.member("n1").end = new Lsn(0x3000000);
+    }
+
+    @Test
+    void commitsThatWaitForStalledStreamsShowOnAllNodes() {
+        found(3, new SyncWish(SyncWish.Mode.QUORUM, 1));
+        stall("n2", "n3");
+        cluster.run(3000);
+        assertThat(attention("n1")).containsExactly(
+                "no WAL is confirmed by n2, n3; too few standbys stream, so commits wait", "its stream has stalled",
+                "its stream has stalled");
+        assertThat(attention("n2").getFirst()).isEqualTo("no WAL is confirmed by n2, n3");
+        cluster.members.values().forEach(member -> member.confirms = flushed -> flushed);
+        cluster.run(3000);
+        for (var node : List.of("n1", "n2")) assertThat(attention(node)).containsOnly("");
+    }
+
+    @Test
+    void stalledAsynchronousStreamsShowOnThePrimary() {
+        found(3, SyncWish.OFF);
+        stall("n2", "n3");
+        cluster.run(20_000);
+        assertThat(attention("n1").getLast()).isEqualTo("its stream has stalled");
+        assertThat(problems("n1")).containsExactly("redundancy: without n2, n3, no standby can take over");
+    }
+
     @Test
     void fiveNodesBearASecondFailureAndNoThird() {
         found(5, SyncWish.OFF);

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
+import pgreplica.instance.Observation.Flags;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.ServerStart;
@@ -71,6 +72,26 @@ class RollingRestartsTest {
         cluster.run(3900);
         assertThat(restarted()).isEmpty();
         cluster.run(15_000);
+        assertThat(restarted()).containsExactly("n3", "n1");
+    }
+
+    @Test
+    void nothingElseRestartsWhileAStandbyAcceptsNoConnections() {
+        for (var name : List.of("n1", "n2", "n3")) cluster.change(name, "shared_buffers");
+        cluster.run(1000);
+        cluster.done.clear();
+        cluster.give("n1", request(7, "restart"));
+        cluster.member("n2").flags = new Flags(false, false, false, false, false, false, false, false, false, false,
+                false, false, true);
+        cluster.run(610_000);
+        assertThat(restarted()).containsExactly("n2");
+        assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).startsWith("n2 accepts no connections");
+        assertThat(ask("n1")).startsWith("n3 has to wait: n2 accepts no connections");
+
+        cluster.member("n2").flags = Flags.NONE;
+        cluster.run(1000);
+        ask("n1");
+        cluster.run(5000);
         assertThat(restarted()).containsExactly("n3", "n1");
     }
 

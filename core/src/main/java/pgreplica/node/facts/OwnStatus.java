@@ -58,6 +58,7 @@ public final class OwnStatus {
     private static State standbyState(Turn turn) {
         if (turn.cluster.removed().contains(turn.self())) return State.REMOVED;
         if (turn.settings.witness()) return State.WITNESS;
+        if (turn.observed.flags().awaitsSnapshot()) return State.STARTING;
         if (turn.observed.streaming()) return FollowedCluster.isFollowed(turn) ? State.FOLLOWING : State.STREAMING;
         return turn.gate.following().number() > 0 ? State.CONNECTING : State.WAITING;
     }
@@ -107,7 +108,7 @@ public final class OwnStatus {
         if (turn.observed.fails()) return turn.observed.failure() + UnhealthyPrimary.whyItStays(turn);
         if (turn.observed.flags().ails())
             return turn.observed.flags().ailment().get() + UnhealthyPrimary.whyItStays(turn);
-        if (Primary.takesWritesHere(turn)) return UnhealthyPrimary.failedCheck(turn);
+        if (Primary.takesWritesHere(turn)) return Quorum.stall(turn).orElse(UnhealthyPrimary.failedCheck(turn));
         if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
         if (FollowedCluster.isFollowed(turn) && !turn.settings.witness())
             return FollowedCluster.obstacle(turn).orElse("");
@@ -151,6 +152,13 @@ public final class OwnStatus {
                 ? turn.peer(founder).status().map(NodeStatus::reason).orElse("it was not heard yet")
                 : oneWay;
         return there.isEmpty() ? here : here + "; " + founder + ", which founds the cluster: " + there;
+    }
+
+    /** Why a standby that streams refuses clients; empty for all other nodes. A promotion ends that, too. */
+    public static Optional<String> awaitedSnapshot(Turn turn, NodeId node) {
+        if (!Membership.answers(turn, node)) return Optional.empty();
+        return Optional.of(of(turn, node)).filter(status -> status.streaming() && status.state() == State.STARTING)
+                .map(_ -> node + " accepts no connections until transactions with over 64 subtransactions end");
     }
 
     /** The status of this node, or the last one of another node that has been heard. */

@@ -1,5 +1,7 @@
 package pgreplica.node.facts;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
@@ -67,7 +69,32 @@ public final class Quorum {
         return setting + (starved ? ": only " + answering + " of them answer, commits wait" : "");
     }
 
-    static boolean isStarvedFor(Turn turn, long millis) {
+    /**
+     * For people: the standbys that report a stream, while the primary here gets no confirmation of its WAL. A standby
+     * notices dropped packets only after {@code wal_receiver_timeout}.
+     */
+    public static List<NodeId> stalled(Turn turn) {
+        var stalled = new ArrayList<NodeId>();
+        if (!Primary.servesHere(turn)) return stalled;
+        for (var node : Membership.standbys(turn)) {
+            var peer = turn.peer(node);
+            if (!Membership.answers(turn, node) || !peer.status().get().streaming()) continue;
+            var member = new Member(node, peer.status().get().incarnation());
+            // Unless commits wait, a short hitch does not count, nor does a stream that has just begun.
+            boolean lasts = turn.now - peer.confirmedAtMillis() > turn.settings.syncPatienceMillis()
+                    && confirmed(turn, member).isAfter(Lsn.ZERO);
+            if (!answers(turn, member) && (lasts || isStarvedFor(turn, 0))) stalled.add(node);
+        }
+        return stalled;
+    }
+
+    /** The primary's reason while commits wait for stalled streams. The other nodes cannot see those. */
+    static Optional<String> stall(Turn turn) {
+        if (!isStarvedFor(turn, 0) || stalled(turn).isEmpty()) return Optional.empty();
+        return Optional.of("no WAL is confirmed by " + Texts.list(stalled(turn)));
+    }
+
+    public static boolean isStarvedFor(Turn turn, long millis) {
         return hasLasted(turn, turn.syncing.starvedSinceMillis(), millis);
     }
 

@@ -7,6 +7,7 @@ import pgreplica.base.NodeId;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
@@ -106,6 +107,10 @@ public final class RollingRestart {
     private static Optional<String> obstacle(Turn turn, NodeId node) {
         var server = turn.restarts.server(node);
         if (!server.obstacle().isEmpty()) return Optional.of("would not come back as wanted: " + server.obstacle());
+        for (var standby : Membership.standbys(turn)) {
+            var awaited = OwnStatus.awaitedSnapshot(turn, standby);
+            if (awaited.isPresent()) return Optional.of("has to wait: " + awaited.get());
+        }
         if (node.equals(turn.self())) {
             return SwitchoverTarget.best(turn).isPresent() ? refusedLogin(turn)
                     : Optional.of("is the primary, and no standby can take over from it");
@@ -151,9 +156,9 @@ public final class RollingRestart {
         } else if (round.toldMillis() > 0 && isBack(turn, round)) {
             next(turn, round);
         } else if (isOverdue(turn, round)) {
-            end(turn, false,
+            end(turn, false, OwnStatus.awaitedSnapshot(turn, round.current()).orElse(
                     round.current() + (round.toldMillis() == 0 ? " " + obstacle(turn, round.current()).orElse("")
-                            : " was told to restart and has not come back; see its log"));
+                            : " was told to restart and has not come back; see its log")));
         } else if (turn.now - round.toldMillis() >= turn.settings.electionTimeoutMillis()) {
             instruct(turn, round);
         }
@@ -161,7 +166,7 @@ public final class RollingRestart {
 
     private static boolean isBack(Turn turn, Round round) {
         boolean another = turn.restarts.server(round.current()).startedMillis() != round.startedMillis();
-        return another && isWell(turn, round.current());
+        return another && isWell(turn, round.current()) && OwnStatus.awaitedSnapshot(turn, round.current()).isEmpty();
     }
 
     /** A server that has started and is heard gets more time: it may have much to replay, or is being cloned. */

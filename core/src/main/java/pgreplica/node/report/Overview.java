@@ -9,6 +9,7 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.message.PeerMessage.State;
@@ -37,6 +38,8 @@ final class Overview {
         if (!reason.isEmpty()) notes.add(reason);
         else if (isCandidate && !obstacle.isEmpty()) notes.add("cannot take over: " + obstacle);
         if (isCandidate && Primary.servesHere(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(notes::add);
+        OwnStatus.awaitedSnapshot(turn, node).ifPresent(notes::add);
+        if (Quorum.stalled(turn).contains(node)) notes.add("its stream has stalled");
         for (var backlog : turn.reported.backlogs()) {
             if (backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
                 notes.add("replay is paused or blocked");

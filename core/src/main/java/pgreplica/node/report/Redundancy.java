@@ -9,6 +9,7 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.message.PeerMessage.State;
@@ -36,7 +37,7 @@ record Redundancy(String risk, List<NodeId> missing) {
         for (var voter : turn.raft.configuration().voters()) {
             var node = voter.node();
             if (primary.equals(Optional.of(node))) continue;
-            if (!Membership.answers(turn, node)) {
+            if (!Membership.answers(turn, node) || Quorum.stalled(turn).contains(node)) {
                 missing.add(node);
                 continue;
             }
