@@ -364,7 +364,7 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			pgr_assistant_try_login(action->TryLogin.node);
 			break;
 		case PGR_ACTION_HurryReplay:
-			pgr_replay_hurry(action->HurryReplay.until_ms);
+			pgr_replay_hurry(action->HurryReplay.until_ms, pgr_gate_is_streaming());
 			break;
 		case PGR_ACTION_ForgetFailure:
 			pgr_restart_failure_forget();

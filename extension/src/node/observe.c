@@ -38,6 +38,7 @@
 #include "peers/other_cluster.h"
 #include "receiver/gate.h"
 #include "receiver/recovery_target.h"
+#include "receiver/replay.h"
 #include "receiver/room.h"
 #include "rejoin/order.h"
 #include "restart/restart.h"
@@ -159,22 +160,6 @@ phase_now(XLogRecPtr replayed)
 	return pgr_file_exists(STANDBY_SIGNAL_FILE) ? PGR_POSTGRES_STARTING : PGR_POSTGRES_CRASH_RECOVERY;
 }
 
-/* These two events are the startup process's alone. */
-static bool
-startup_waits_for_wal(void)
-{
-	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
-	{
-		PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
-		uint32 event = *(volatile uint32 *) &proc->wait_event_info;
-
-		if (proc->pid != 0 &&
-			(event == WAIT_EVENT_RECOVERY_WAL_STREAM || event == WAIT_EVENT_RECOVERY_RETRIEVE_RETRY_INTERVAL))
-			return true;
-	}
-	return false;
-}
-
 static void
 look_at_standby(PgrObservation *out)
 {
@@ -186,7 +171,7 @@ look_at_standby(PgrObservation *out)
 	 * In this order: what is received after the look at the startup process
 	 * is only compared with what was replayed before it.
 	 */
-	waits = startup_waits_for_wal();
+	waits = pgr_replay_waits_for_wal();
 	pg_memory_barrier();
 	out->replayed_lsn = GetXLogReplayRecPtr(&replayed_on);
 	received = GetWalRcvFlushRecPtr(NULL, &received_on);

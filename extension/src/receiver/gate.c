@@ -118,7 +118,9 @@ pgr_gate_open(const PgrUpstream *upstream)
 
 /*
  * After a network outage the WAL connection may be silent for as long again, because TCP doubles its pauses.  So the
- * WAL receiver connects anew when the upstream can be reached again.
+ * WAL receiver connects anew when the upstream can be reached again.  But PostgreSQL starts the next one only when
+ * replay has used up its WAL: while replay lags, waits for a query or is paused, the old connection is the better
+ * chance.
  */
 void
 pgr_gate_note_contact(const char *node, bool connected)
@@ -132,7 +134,7 @@ pgr_gate_note_contact(const char *node, bool connected)
 	if (lost_in != epoch)
 		lost_ms = pgr_now_ms();
 	lost_in = connected ? 0 : epoch;
-	if (!connected || pgr_now_ms() - lost_ms < LONG_BREAK_MS)
+	if (!connected || pgr_now_ms() - lost_ms < LONG_BREAK_MS || pgr_is_before_start || !pgr_replay_waits_for_wal())
 		return;
 	pg_atomic_write_u32(&pgr_gate->attempts, 0);
 	pg_atomic_fetch_add_u64(&pgr_gate->epoch, 2); /* closed and opened */

@@ -26,6 +26,7 @@
 #include "storage/latch.h"
 #include "storage/proc.h"
 #include "storage/standby.h"
+#include "utils/guc.h"
 
 #include "base/clock.h"
 #include "base/process.h"
@@ -126,14 +127,53 @@ why_hurry(bool gate_open, bool streams)
 	if (nothing_is_received(gate_open, streams))
 		return "until this node streams again";
 	if (pgr_now_ms() < hurries_until_ms)
-		return "because a switchover waits for this node";
+		return "because a switchover waits for this node, or commits do";
 	return lags_too_much() ? "because the replay lag exceeds pg_replica.max_replay_lag" : NULL;
 }
 
+/*
+ * PostgreSQL also pauses by itself.  If resumed at a restore's target it would promote itself, and with lower limits
+ * than its primary's it would shut down.
+ */
+static bool
+is_paused_by_operator(void)
+{
+	PgrNeed needs[PGR_NEEDS];
+
+	if (pgr_is_before_start || pgr_config.restored || !RecoveryInProgress() ||
+		GetRecoveryPauseState() != RECOVERY_PAUSED || !pgr_settings_needed(needs))
+		return false;
+	for (int i = 0; i < PGR_NEEDS; i++)
+		if (atoi(GetConfigOption(needs[i].setting, false, false)) < needs[i].least)
+			return false;
+	return true;
+}
+
+/* A paused standby keeps the stream that it has, and confirms commits.  But it never begins another one. */
 void
-pgr_replay_hurry(int64 until_ms)
+pgr_replay_hurry(int64 until_ms, bool streams)
 {
 	hurries_until_ms = until_ms;
+	if (streams || !is_paused_by_operator())
+		return;
+	ereport(LOG, (errmsg("pg_replica resumes the paused replay, because commits wait until this node streams")));
+	SetRecoveryPause(false);
+}
+
+/* These two events are the startup process's alone. */
+bool
+pgr_replay_waits_for_wal(void)
+{
+	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
+	{
+		PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
+		uint32 event = *(volatile uint32 *) &proc->wait_event_info;
+
+		if (proc->pid != 0 &&
+			(event == WAIT_EVENT_RECOVERY_WAL_STREAM || event == WAIT_EVENT_RECOVERY_RETRIEVE_RETRY_INTERVAL))
+			return true;
+	}
+	return false;
 }
 
 /* The startup process is the only auxiliary process that has these wait events. */

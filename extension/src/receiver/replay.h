@@ -14,7 +14,10 @@ extern void pgr_replay_init(void);
 /* For the node worker, now and then, and when the gate was closed. */
 extern void pgr_replay_tend(bool gate_open, bool streams);
 
-/* For the node worker: no query is waited for until then. */
-extern void pgr_replay_hurry(int64 until_ms);
+/* For the node worker: no query is waited for until then, and a pause that prevents a stream ends. */
+extern void pgr_replay_hurry(int64 until_ms, bool streams);
+
+/* Whether replay has used up the WAL that it has. */
+extern bool pgr_replay_waits_for_wal(void);
 
 #endif /* PGR_REPLAY_H */

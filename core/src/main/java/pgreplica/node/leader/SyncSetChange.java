@@ -15,6 +15,8 @@ import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
+import pgreplica.node.message.Format;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.SyncWish;
 import pgreplica.node.server.SyncSetting;
 import pgreplica.node.state.Syncing.Lag;
@@ -32,6 +34,7 @@ public final class SyncSetChange {
         if (Primary.servesHere(turn)) {
             if (turn.observedAnew()) noteLags(turn);
             noteStarved(turn);
+            hurryStandbys(turn);
             // Raft drops a proposal during a handover.
             if (turn.raft.mayPropose()) change(turn);
         }
@@ -68,6 +71,19 @@ public final class SyncSetChange {
         turn.syncing = syncing.withStarvedSince(
                 since(turn, starved || Quorum.awaitsCatchUp(turn, sync), syncing.starvedSinceMillis()),
                 since(turn, relief, syncing.reliefSinceMillis()));
+    }
+
+    /** A standby whose replay is paused begins no stream. It resumes if commits cannot go on without standbys. */
+    private static void hurryStandbys(Turn turn) {
+        if (turn.settings.sync().mode() != SyncWish.Mode.QUORUM
+                || !Quorum.isStarvedFor(turn, turn.settings.electionTimeoutMillis()))
+            return;
+        for (var node : Membership.standbys(turn)) {
+            var peer = turn.peer(node);
+            if (peer.heardAtMillis() == turn.now && peer.format() >= Format.SECOND
+                    && peer.status().filter(said -> !said.streaming() && !said.endProven()).isPresent())
+                turn.send(node, new PeerMessage.CatchUp());
+        }
     }
 
     private static void noteLags(Turn turn) {
