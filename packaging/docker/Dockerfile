@@ -3,6 +3,7 @@
 # BASE is the official image in its Debian variant, or an image that is made from it:
 #   --build-arg BASE=pgvector/pgvector:pg17-trixie
 # With --build-arg FROM_SOURCE=yes it needs no ./dev dist, but a BASE of Debian 13 or later, which has a JDK 25.
+# With --build-arg PGBACKREST=yes it also has pgBackRest, for the backups of the Helm chart.
 ARG PG=17
 ARG BASE=postgres:${PG}-trixie
 
@@ -46,8 +47,17 @@ RUN cd source \
 FROM ${BASE}
 # The entrypoint goes on as the user postgres.
 USER root
+# The official image has no certificate authorities, which object storage needs. The package's sample configuration
+# would stop pgBackRest under any user but postgres, who alone can read it.
+ARG PGBACKREST=no
+RUN [ "$PGBACKREST" = no ] \
+    || { apt-get update && apt-get install -y --no-install-recommends pgbackrest ca-certificates \
+        && rm -rf /var/lib/apt/lists/* /etc/pgbackrest.conf; }
 COPY --from=package /package/*.deb /tmp/package/
 COPY packaging/docker/entrypoint /usr/local/bin/pg_replica-entrypoint
+COPY packaging/docker/restore.sh /usr/local/bin/pg_replica-restore.sh
+COPY packaging/kubernetes/backup /usr/local/bin/pg_replica-backup
+COPY packaging/kubernetes/certificates /usr/local/bin/pg_replica-certificates
 COPY packaging/kubernetes/label /usr/local/bin/pg_replica-label
 COPY packaging/kubernetes/prestop /usr/local/bin/pg_replica-prestop
 COPY packaging/kubernetes/ready /usr/local/bin/pg_replica-ready
