@@ -41,10 +41,40 @@ initScripts: {}
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt. The certificate is for *.FULLNAME-nodes.NAMESPACE.svc, and for the names
-  # that clients use.
+  # that clients use. The servers load a renewed one by themselves.
   existingSecret: ""
   # With that Secret: connections without TLS are refused, and the nodes verify each other's certificate.
   required: true
+
+# WAL archiving and scheduled backups, into the stanza NAMESPACE_FULLNAME. The image needs pgBackRest.
+# See docs/kubernetes-backup.md.
+backup:
+  enabled: false
+  # Options of pgBackRest, such as {repo1-type: s3, repo1-retention-full: 2}. A restore uses them, too.
+  options: {}
+  # A Secret that is mounted at /etc/pgbackrest/conf.d. Its files *.conf have the options that are secret.
+  existingSecret: ""
+  schedule:
+    # Differential and full backups, in s, m, h or d. The periods count from a Sunday, at this time in UTC.
+    every: 1d
+    fullEvery: 7d
+    at: "02:00"
+    # A new primary takes a differential backup after this time, because a failover can leave a gap in the archive.
+    afterFailover: 5m
+  # For the container that takes the backups.
+  resources:
+    requests: {cpu: 20m, memory: 64Mi}
+
+# A new release begins with a backup from the repository of backup.options.
+restore:
+  # The source, as NAMESPACE_FULLNAME.
+  stanza: ""
+  # With a time zone: "2026-01-31 12:00:00+00". By default the end of the archive.
+  time: ""
+  # More options of "pgbackrest restore", such as {target-timeline: 3}.
+  options: {}
+  # Lets a release with the namespace and name of its source go on in that stanza. The source must be gone for good.
+  replacesSource: false
 
 storage:
   size: 10Gi
@@ -70,6 +100,20 @@ spread:
 service:
   type: ClusterIP
   annotations: {}
+  loadBalancerSourceRanges: []
+  loadBalancerClass: ""
+  # Local keeps the addresses of clients from outside, for the NetworkPolicy and pgHba.
+  externalTrafficPolicy: ""
+  # The same keys and nodePort, for one of the two services: {type: LoadBalancer}.
+  write: {}
+  read: {}
+
+serviceAccount:
+  # Such as the cloud identity for backups.
+  annotations: {}
+
+# For all objects and the pods, but not for the volume claims.
+commonLabels: {}
 
 # Only the cluster's own pods reach the Raft port. The lists are "from" entries of a NetworkPolicy.
 networkPolicy:
@@ -80,6 +124,8 @@ networkPolicy:
   # Who reaches the health port with the metrics: the pods of all namespaces.
   monitoring:
     - namespaceSelector: {}
+  # More ingress rules, as for the port of a sidecar.
+  extraIngress: []
 
 # The first two need the Prometheus Operator. "labels" are what your Prometheus selects them by.
 podMonitor:
@@ -115,6 +161,9 @@ tolerations: []
 affinity: {}
 priorityClassName: ""
 extraVolumes: []
-# These go into the container "postgres" as they are.
+extraInitContainers: []
+# Sidecars. A port with the name "metrics" is open to networkPolicy.monitoring, and the PodMonitor scrapes it.
+extraContainers: []
+# These go into the containers "postgres" and "backup" as they are.
 extraEnv: []
 extraVolumeMounts: []

@@ -18,6 +18,36 @@ with a hash. The name of a service begins with a letter and has no dot.
 app.kubernetes.io/name: {{ include "pg-replica.fullname" . }}
 {{- end }}
 
+{{/* The labels in an object's metadata, if there are any. */}}
+{{- define "pg-replica.labels" -}}
+{{- with .Values.commonLabels }}
+  labels: {{- toYaml . | nindent 4 }}
+{{- end }}
+{{- end }}
+
+{{- define "pg-replica.image" -}}
+{{ .Values.image.repository }}:{{ toJson .Values.image.tag | trimAll `"` }}
+{{- end }}
+
+{{/* The values of the services "write" and "read", as JSON. Each has the common ones, unless it has its own. */}}
+{{- define "pg-replica.services" -}}
+{{- $all := dict -}}
+{{- range list "write" "read" -}}
+{{- $common := omit $.Values.service "write" "read" | deepCopy -}}
+{{- $_ := set $all . (mergeOverwrite $common (get $.Values.service . | default dict)) -}}
+{{- end -}}
+{{- mustToJson $all -}}
+{{- end }}
+
+{{/* The number of a sidecar's port that is called "metrics". */}}
+{{- define "pg-replica.metricsPort" -}}
+{{- $port := "" -}}
+{{- range concat (.Values.extraContainers | default list) (.Values.extraInitContainers | default list) -}}
+{{- range .ports }}{{ if eq (.name | default "") "metrics" }}{{ $port = .containerPort }}{{ end }}{{ end -}}
+{{- end -}}
+{{- $port -}}
+{{- end }}
+
 {{/* The pods that the cluster can have. The list does not follow the replicas, so that scaling restarts no pod. */}}
 {{- define "pg-replica.pods" -}}
 {{- range $i := until 5 }}{{ if $i }}, {{ end }}{{ include "pg-replica.fullname" $ }}-{{ $i }}{{ end -}}
@@ -76,6 +106,13 @@ ALTER DATABASE "{{ .database }}" OWNER TO "{{ .user }}";
 {{- if .Values.tls.required -}}
 {{- $_ = set $all "pg_replica.conninfo_options" "sslmode=verify-full sslrootcert=/etc/pg_replica-tls/ca.crt" -}}
 {{- end -}}
+{{- end -}}
+{{- if (.Values.backup).enabled -}}
+{{- $_ := set $all "archive_mode" "on" -}}
+{{- $_ = set $all "archive_command" (printf "pgbackrest --stanza=%s archive-push %%p" (include "pg-replica.stanza" .)) -}}
+{{- $_ = set $all "archive_timeout" "1min" -}}
+{{- else if (.Values.restore).stanza -}}
+{{- $_ := set $all "archive_mode" "off" -}}
 {{- end -}}
 {{- range $name, $value := .Values.settings -}}
 {{- if kindIs "bool" $value -}}

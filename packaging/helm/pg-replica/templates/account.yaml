@@ -3,6 +3,10 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
+  {{- include "pg-replica.labels" $ }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 automountServiceAccountToken: false
 ---
 # The container "label" reads and sets the label that the services select by, and reads how many replicas there are.
@@ -10,6 +14,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
+  {{- include "pg-replica.labels" $ }}
 rules:
   - apiGroups: [""]
     resources: [pods]
@@ -24,6 +29,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
+  {{- include "pg-replica.labels" $ }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name -}} }
 subjects:
   - {kind: ServiceAccount, name: {{ $name -}} }

@@ -3,6 +3,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "pg-replica.fullname" . }}
+  {{- include "pg-replica.labels" $ }}
 spec:
   maxUnavailable: 1
   selector:

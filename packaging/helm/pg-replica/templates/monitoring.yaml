@@ -1,11 +1,12 @@
 {{- $name := include "pg-replica.fullname" . -}}
+{{- $common := .Values.commonLabels | default dict -}}
 {{- if .Values.podMonitor.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}
-  labels: {{- toYaml (.Values.podMonitor.labels | default dict) | nindent 4 }}
+  labels: {{- merge (dict) (.Values.podMonitor.labels | default dict) $common | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels: { {{- include "pg-replica.selector" . -}} }
@@ -16,6 +17,12 @@ spec:
         - {action: replace, targetLabel: job, replacement: {{ include "pg-replica.job" . -}} }
         # The address of a pod changes when it is replaced.
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+    {{- if include "pg-replica.metricsPort" . }}
+    - port: metrics
+      interval: {{ .Values.podMonitor.interval }}
+      relabelings:
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+    {{- end }}
 {{- end }}
 
 {{- if .Values.prometheusRule.enabled }}
@@ -33,7 +40,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
-  labels: {{- toYaml (.Values.prometheusRule.labels | default dict) | nindent 4 }}
+  labels: {{- merge (dict) (.Values.prometheusRule.labels | default dict) $common | toYaml | nindent 4 }}
 spec: {{- toYaml $alerts | nindent 2 }}
 {{- end }}
 
@@ -43,7 +50,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-dashboard
-  labels: {{- toYaml (.Values.dashboard.labels | default dict) | nindent 4 }}
+  labels: {{- merge (dict) (.Values.dashboard.labels | default dict) $common | toYaml | nindent 4 }}
 data:
   pg_replica.json: | {{- .Files.Get "files/pg_replica.json" | trim | nindent 4 }}
 {{- end }}

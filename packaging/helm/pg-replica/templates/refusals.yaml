@@ -42,8 +42,12 @@
 {{- range list "app.kubernetes.io/name" "pg-replica/role" -}}
 {{- if hasKey ($.Values.podLabels | default dict) . -}}
 {{- fail (printf "podLabels: remove %s, by which the services select" .) -}}
+{{- else if hasKey ($.Values.commonLabels | default dict) . -}}
+{{- fail (printf "commonLabels: remove %s, by which the services select" .) -}}
 {{- end -}}
 {{- end -}}
+
+{{- include "pg-replica.backupRefusals" . -}}
 
 {{- if and .Values.prometheusRule.enabled (not .Values.podMonitor.enabled) -}}
 {{- fail "prometheusRule.enabled needs podMonitor.enabled: the alerts select the job that the PodMonitor names" -}}

@@ -1,6 +1,7 @@
 {{- /*
 A Secret that exists keeps its values. Both outlive the release, as the volumes do. They are immutable, so the API server
-refuses the new random values of a second "helm template", which would lock out nodes and application.
+refuses the new random values of a second "helm template", which would lock out nodes and application. To change a
+password, the user makes the Secret anew, and the next upgrade adds the other keys.
 */ -}}
 {{- $name := include "pg-replica.fullname" . -}}
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
@@ -9,12 +10,15 @@ refuses the new random values of a second "helm template", which would lock out 
 {{- $kept := (lookup "v1" "Secret" .Release.Namespace $name).data | default dict }}
 {{- if and $installed (not $kept) }}
 {{- fail (printf "the cluster exists, but its Secret %s does not: restore it, or set existingSecret" $name) }}
+{{- else if and $installed (not (and $kept.password $kept.secret)) }}
+{{- fail (printf "the Secret %s needs the keys password and secret. The pods have both in /etc/pg_replica" $name) }}
 {{- end }}
 ---
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}
+  {{- include "pg-replica.labels" $ }}
   annotations: {helm.sh/resource-policy: keep}
 immutable: true
 data:
@@ -28,11 +32,14 @@ data:
 {{- if and $installed (not $kept) }}
 {{- fail (printf "the cluster exists, but the Secret %s-app does not. %s" $name
     "The role is created at the first start only: set application.existingSecret, or application.enabled: false") }}
-{{- else if and $kept (or (ne $kept.username (b64enc .user)) (ne $kept.dbname (b64enc .database))) }}
+{{- else if and $installed (not $kept.password) }}
+{{- fail (printf "the Secret %s-app needs the key password" $name) }}
+{{- else if and $kept.username (or (ne $kept.username (b64enc .user)) (ne $kept.dbname (b64enc .database))) }}
 {{- fail (printf "application.user and application.database cannot be changed: the Secret %s-app has %s and %s" $name
     (b64dec $kept.username) (b64dec $kept.dbname)) }}
 {{- end }}
 {{- $password := $kept.password | default (randAlphaNum 32 | b64enc) | b64dec }}
+{{- $escaped := urlquery $password | replace "+" "%20" }}
 {{- /* The host has no namespace, so that a copy of the namespace does not write to the original. */}}
 {{- $place := printf "%s-write:5432/%s" $name .database }}
 ---
@@ -40,6 +47,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}-app
+  {{- include "pg-replica.labels" $ }}
   annotations: {helm.sh/resource-policy: keep}
 immutable: true
 data:
@@ -48,7 +56,7 @@ data:
   dbname: {{ b64enc .database | quote }}
   username: {{ b64enc .user | quote }}
   password: {{ b64enc $password | quote }}
-  uri: {{ printf "postgresql://%s:%s@%s" .user $password $place | b64enc | quote }}
-  jdbc-uri: {{ printf "jdbc:postgresql://%s?user=%s&password=%s" $place .user $password | b64enc | quote }}
+  uri: {{ printf "postgresql://%s:%s@%s" .user $escaped $place | b64enc | quote }}
+  jdbc-uri: {{ printf "jdbc:postgresql://%s?user=%s&password=%s" $place .user $escaped | b64enc | quote }}
 {{- end }}
 {{- end }}

@@ -1,9 +1,10 @@
 {{- $name := include "pg-replica.fullname" . -}}
-{{- $image := printf "%s:%s" .Values.image.repository (toJson .Values.image.tag | trimAll `"`) -}}
+{{- $image := include "pg-replica.image" . -}}
+{{- $pgbackrest := or (.Values.backup).enabled (.Values.restore).stanza -}}
 {{- $hba := include "pg-replica.hba" . -}}
 {{- $scripts := include "pg-replica.scripts" . | fromJson -}}
 {{- $annotations := deepCopy (.Values.podAnnotations | default dict) -}}
-{{- if $hba }}{{ $_ := set $annotations "pg-replica/pg-hba-checksum" (sha256sum $hba) }}{{ end -}}
+{{- $labels := merge (dict) (.Values.podLabels | default dict) (.Values.commonLabels | default dict) -}}
 {{- $security := .Values.podSecurityContext | default dict -}}
 {{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
 {{- $security = omit $security "runAsUser" "runAsGroup" "fsGroup" -}}
@@ -12,6 +13,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  {{- include "pg-replica.labels" $ }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
@@ -24,9 +26,13 @@ spec:
     metadata:
       labels:
         {{- include "pg-replica.selector" . | nindent 8 }}
-        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- with $labels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         {{- merge $annotations (dict "kubectl.kubernetes.io/default-container" "postgres") | toYaml | nindent 8 }}
+        {{- with $hba }}
+        # Each pod has its own pg_hba.conf, so a mistake in it does not reach the pods that are not replaced yet.
+        pg-replica/pg-hba: {{ quote . }}
+        {{- end }}
     spec:
       serviceAccountName: {{ $name }}
       {{- /* The values that "helm upgrade --reuse-values" takes from an older chart lack this one. */}}
@@ -48,6 +54,9 @@ spec:
             matchLabels: { {{- include "pg-replica.selector" $ -}} }
         {{- end }}
       securityContext: {{- toYaml $security | nindent 8 }}
+      {{- with .Values.extraInitContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: postgres
           image: {{ $image }}
@@ -80,6 +89,13 @@ spec:
             - {name: POSTGRES_DB, value: {{ quote .Values.application.database -}} }
             {{- end }}
             - {name: PGDATA, value: /var/lib/postgresql/data/pgdata}
+            {{- if $pgbackrest }}{{ include "pg-replica.backupEnv" . | nindent 12 }}{{ end }}
+            {{- if (.Values.restore).stanza }}
+            - {name: PGREPLICA_RESTORE, value: {{ include "pg-replica.restoreOptions" .Values.restore | quote -}} }
+            {{- if .Values.application.enabled }}
+            - {name: PGREPLICA_APPLICATION, value: {{ quote .Values.application.user -}} }
+            {{- end }}
+            {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: postgres, containerPort: 5432}
@@ -107,7 +123,7 @@ spec:
             - {name: socket, mountPath: /var/run/postgresql}
             - {name: tmp, mountPath: /tmp}
             {{- if $hba }}
-            - {name: config, mountPath: /etc/pg_replica-config, readOnly: true}
+            - {name: pg-replica-hba, mountPath: /etc/pg_replica-config, readOnly: true}
             {{- end }}
             {{- /* One by one, so that the scripts of the base image stay. */}}
             {{- range $file, $_ := $scripts }}
@@ -118,6 +134,9 @@ spec:
             {{- end }}
             {{- if .Values.tls.existingSecret }}
             - {name: tls, mountPath: /etc/pg_replica-tls, readOnly: true}
+            {{- end }}
+            {{- if and $pgbackrest (.Values.backup).existingSecret }}
+            - {name: pgbackrest-secret, mountPath: /etc/pgbackrest/conf.d, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
         - name: label
@@ -138,6 +157,8 @@ spec:
           volumeMounts:
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
             - {name: socket, mountPath: /var/run/postgresql}
+        {{- if (.Values.backup).enabled }}{{ include "pg-replica.backupContainer" . | nindent 8 }}{{ end }}
+        {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         - name: secret
           secret: {secretName: {{ .Values.existingSecret | default $name | quote }}, defaultMode: 0440}
@@ -165,6 +186,16 @@ spec:
         {{- with .Values.tls.existingSecret }}
         - name: tls
           secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+        {{- if $hba }}
+        - name: pg-replica-hba
+          downwardAPI:
+            items:
+              - {path: pg_hba.conf, fieldRef: {fieldPath: "metadata.annotations['pg-replica/pg-hba']"}}
+        {{- end }}
+        {{- if and $pgbackrest (.Values.backup).existingSecret }}
+        - name: pgbackrest-secret
+          secret: {secretName: {{ quote .Values.backup.existingSecret }}, defaultMode: 0440}
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
