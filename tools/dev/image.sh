@@ -24,7 +24,7 @@ image_under_compose() {
 
 image_under_kubernetes() {
     if ! from_conda_forge "$SERVERS/kubernetes" etcd coredns kubernetes-{client,server,node}=1.34 \
-        kubernetes-helm=4; then
+        kubernetes-helm=4 || ! from_conda_forge "$SERVERS/seaweedfs" seaweedfs=4; then
         say "NOT TESTED: the image under Kubernetes, which cannot be fetched from conda-forge here"
         return
     fi

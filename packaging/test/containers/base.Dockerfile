@@ -9,6 +9,12 @@ COPY docker-ensure-initdb.sh /usr/local/bin/docker-ensure-initdb.sh
 ENV PG_MAJOR=17 LANG=en_US.utf8 PGDATA=/var/lib/postgresql/data PATH=$PATH:/usr/lib/postgresql/17/bin
 VOLUME /var/lib/postgresql/data
 
+# For the image of postgres_exporter.
+FROM tree AS exporter
+COPY --from=official /etc/apt/sources.list /etc/apt/
+RUN cd /tmp && apt-get update && apt-get download prometheus-postgres-exporter && dpkg-deb --extract ./*.deb /
+ENTRYPOINT ["prometheus-postgres-exporter"]
+
 # And for an image that is made from it, as those of pgvector, PostGIS and ParadeDB are.
 FROM official
 RUN apt-get update && apt-get install -y --no-install-recommends postgresql-17-pgvector

@@ -34,8 +34,10 @@ start_api_server() {
     await "the API server" quietly api GET /readyz
 }
 
-# The two options keep it from changing settings of this machine.
-start_kube_proxy() { serve "$1" kube-proxy --kubeconfig "$KUBECONFIG" --oom-score-adj 0 --conntrack-max-per-core 0; }
+# On the host $1, with the further options $2.... The two here keep it from changing settings of this machine.
+start_kube_proxy() {
+    start_daemon "$1" kube-proxy --kubeconfig "$KUBECONFIG" --oom-score-adj 0 --conntrack-max-per-core 0 "${@:2}"
+}
 
 # Without a cache, as kubeadm sets it up for the names of the cluster.
 start_dns() {

@@ -75,7 +75,7 @@ off() {
 }
 
 start_lan() {
-    local host records=()
+    local host records=("--host-record=s3.example.com,$GATEWAY")
     # Without an address of its own, a bridge changes it when hosts come and go.
     ip link add hub address 02:00:00:00:00:01 up type bridge
     ip address add "$GATEWAY/24" dev hub

@@ -80,13 +80,13 @@ add_blob() {
 }
 saved_blob() { tar -xOf "$store/pg_replica.tar" "blobs/${1/://}"; }
 
-# Gives all nodes pg_replica:$1, which is pg_replica:17 with the files of the directory $2 as one more layer. The
-# archive has only that layer, since the nodes have the others.
+# Gives all nodes pg_replica:$1, which is pg_replica:17, or :$3, with the files of the directory $2 as one more layer.
+# The archive has only that layer, since the nodes have the others.
 add_image() {
     local manifest layer config host key=io.containerd.image.name repository=docker.io/library/pg_replica
     mkdir -p image/blobs/sha256
     manifest=$(saved_blob "$(tar -xOf "$store/pg_replica.tar" index.json |
-        jq -r ".manifests[] | select(.annotations[\"$key\"] == \"$repository:17\").digest")")
+        jq -r ".manifests[] | select(.annotations[\"$key\"] == \"$repository:${3:-17}\").digest")")
     layer=$(tar -C "$2" -c . | add_blob layer.v1.tar)
     config=$(saved_blob "$(jq -r .config.digest <<<"$manifest")" | jq ".rootfs.diff_ids += [$layer.digest]" |
         add_blob config.v1+json)

@@ -3,13 +3,17 @@
 CHART=packaging/helm/pg-replica
 export PGUSER=postgres PGDATABASE=postgres PGPASSWORD
 
-# Runs the block number $2 of the section $1 of the manual.
+# Prints the block number $2 of the section $1 of docs/kubernetes.md, or of the page that PAGE names.
+printed() {
+    awk -v title="$1" -v wanted="$2" '/^#+ / { here = substr($0, index($0, " ") + 1) == title }
+        here && /^    / { if (!inside) block++; if (block == wanted) print substr($0, 5) } { inside = /^    / }' \
+        "$checkout/docs/${PAGE:-kubernetes.md}" | grep . || fail "the section \"$1\" has no block $2"
+}
+
+# Runs that block.
 recipe() {
     local commands
-    commands=$(awk -v title="$1" -v wanted="$2" '/^#+ / { here = substr($0, index($0, " ") + 1) == title }
-        here && /^    / { if (!inside) block++; if (block == wanted) print } { inside = /^    / }' \
-        "$checkout/docs/kubernetes.md")
-    [ -n "$commands" ] || fail "the section \"$1\" has no block $2"
+    commands=$(printed "$@")
     during eval "$commands"
 }
 
@@ -99,6 +103,22 @@ await_rollout() {
     kill "$watch"
     awk -F, '$3 { if (away && away != $1) exit 1; away = $1 } !$3 && $2 == "True" && $1 == away { away = "" }' \
         rollout.log || fail "two pods were away at the same time"
+}
+
+updated_pods_are() {
+    [ "$(kubectl get statefulset "$name" -o 'jsonpath={.status.updatedReplicas}')" = "$1" ] || fail "the update went on"
+}
+is_in_crash_loop() {
+    api GET "/api/v1/namespaces/shop/pods/$1" | jq -e 'any(.status.containerStatuses[]?; .restartCount >= 2)' >/dev/null
+}
+await_crash_loop() { await "$1 has restarted twice" is_in_crash_loop "$1"; }
+
+# A kubelet refreshes mounted Secrets and ConfigMaps within about a minute, or when the pod changes.
+refresh_mounts() { during kubectl annotate pods --all --overwrite "refreshed=$EPOCHREALTIME"; }
+# $@: the arguments of "kubectl create secret generic".
+update_secret() {
+    kubectl create secret generic "$@" --dry-run=client -o yaml | quietly kubectl apply -f -
+    refresh_mounts
 }
 
 forget() { kubectl delete pod "$1" --force --grace-period 0 >/dev/null 2>&1; }

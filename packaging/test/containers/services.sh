@@ -129,12 +129,11 @@ survives_the_api_server() {
     passed "the services catch up with a switchover that the API server has missed"
 }
 
-follows_a_switchover() {
-    local target delays=() client median
-    # The probes send no password.
-    install_pg --set 'pgHba={host all all all trust}'
-    await_rollout
-    for _ in 1 2 3 4 5; do
+# Sets delays and their median: how many ms after the new primary the write service takes a write, in $1 switchovers.
+measure_switchovers() {
+    local target client
+    delays=()
+    for _ in $(seq "$1"); do
         target=$(others_than "$primary" "${PODS[@]}" | sed -n 1p)
         start_probe service pg-write
         await "writes before the switchover" succeeds service 30 0
@@ -147,9 +146,33 @@ follows_a_switchover() {
         delays+=($(($(back_at service) - $(awk '$2 == "ok" { print $1; exit }' direct.log))))
         await_cluster
     done
-    median=$(printf '%s\n' "${delays[@]}" | sort -n | sed -n 3p)
-    [ "$median" -le 1000 ] || fail "the write service follows a switchover after ${delays[*]} ms"
-    passed "the write service follows a switchover $median ms after the database (${delays[*]})"
+    median=$(printf '%s\n' "${delays[@]}" | sort -n | sed -n "$((($1 + 1) / 2))p")
+}
+
+follows_a_switchover() {
+    local delays median
+    # The probes send no password.
+    install_pg --set 'pgHba={host all all all trust}'
+    await_rollout
+    measure_switchovers 5
+    passed "with kube-proxy's defaults the write service follows a switchover after $median ms (${delays[*]})"
+}
+
+restart_kube_proxy() {
+    stop_daemon lan kube-proxy
+    start_kube_proxy lan "$@"
+    await "kube-proxy has written its rules" quietly curl -fsS http://127.0.0.1:10256/livez
+}
+
+# A limit of speed, for an idle machine. kube-proxy's own wait is off: it would take a period of 0 for its default.
+follows_a_switchover_in_time() {
+    local delays median
+    follows_a_switchover
+    restart_kube_proxy --iptables-min-sync-period 1ms
+    measure_switchovers 5
+    restart_kube_proxy
+    [ "$median" -le 1000 ] || fail "without kube-proxy's wait the write service follows after ${delays[*]} ms"
+    passed "without kube-proxy's wait it follows after $median ms (${delays[*]})"
 }
 
 # Left to itself, pg-1 would choose pg-0, which is replaced next.
