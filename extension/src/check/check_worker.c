@@ -35,6 +35,17 @@ repeat_others(PgrTableWriter *table, const PgrTable *before)
 			pgr_table_add(table, before->rows[row]);
 }
 
+/* That node may only have restarted, so it is asked again at the next turn. */
+static bool
+has_failed_connection(const PgrTable *before)
+{
+	for (int row = 0; row < before->n_rows; row++)
+		if (strncmp(pgr_table_value(before, row, "setting"), "connection to ", 14) == 0 &&
+			strcmp(pgr_table_value(before, row, "ok"), "false") == 0)
+			return true;
+	return false;
+}
+
 /* The assistant starts it, and says whether to ask the other nodes and look into all databases (check_turns.c). */
 void
 pgr_check_main(Datum argument)
@@ -46,7 +57,7 @@ pgr_check_main(Datum argument)
 	pgr_session_begin(PGR_DATABASE, InvalidOid);
 	pgr_server_files_tell(DatumGetBool(argument));
 	pgr_session_transaction_begin();
-	to.only_here = pgr_table_find("findings", &before) && !DatumGetBool(argument);
+	to.only_here = pgr_table_find("findings", &before) && !DatumGetBool(argument) && !has_failed_connection(&before);
 	pgr_table_begin(&table, "findings", columns, lengthof(columns));
 	if (to.only_here)
 		repeat_others(&table, &before);

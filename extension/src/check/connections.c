@@ -34,6 +34,15 @@ take_facts(char *const *values, void *argument)
 	*(char **) argument = pstrdup(values[0]);
 }
 
+/* A server that starts or stops is not judged.  WAL senders have slots of their own, so 53300 does not concern them. */
+static bool
+could_follow(const PgrQuery *query, bool connected)
+{
+	if (!connected && query->sqlstate[0] == '\0')
+		return false;
+	return query->refusal != PGR_REFUSAL_DENIED || strcmp(query->sqlstate, "53300") == 0;
+}
+
 /* Returns what that server says of itself; NULL: nothing. */
 static char *
 report_connection(PgrReport *to, const char *name, int node)
@@ -56,7 +65,7 @@ report_connection(PgrReport *to, const char *name, int node)
 					!connected				? "none"
 					: encryption[0] == '\0' ? "not encrypted"
 											: encryption,
-					query.refusal != PGR_REFUSAL_DENIED, psprintf("%s %s", name, query.problem),
+					could_follow(&query, connected), psprintf("%s %s", name, query.problem),
 					"Fix what it names: should that node be the primary, this one could not follow it.");
 	return facts;
 }

@@ -181,6 +181,16 @@ is_denied_by_client(const char *text)
 	return false;
 }
 
+/* When TLS fails on this side, libpq tries again without it.  The server's refusal of that attempt is not the cause. */
+static bool
+follows_tls_error(const char *message, const char *refusal)
+{
+	const char *before = pgr_sprintf("%.*s", (int) (refusal - message), message);
+
+	return strstr(before, "certificate") != NULL || strstr(before, "private key") != NULL ||
+		   strstr(before, "SSL error") != NULL;
+}
+
 static bool
 refused(PgrQuery *query, const char *message)
 {
@@ -200,6 +210,8 @@ refused(PgrQuery *query, const char *message)
 	query->refusal = is_lost(query->sqlstate, text) ? PGR_REFUSAL_LOST : PGR_REFUSAL_DENIED;
 	if (query->refusal == PGR_REFUSAL_LOST)
 		snprintf(query->problem, sizeof(query->problem), "cannot be used now: %.*s", length, text);
+	else if (strcmp(query->sqlstate, "28000") == 0 && follows_tls_error(message, text))
+		snprintf(query->problem, sizeof(query->problem), "cannot be reached with TLS: %s", message);
 	else
 		snprintf(query->problem, sizeof(query->problem), "refuses \"%s\": %s (SQLSTATE %s: %.*s)", pgr_replication_user,
 				 what_to_do(query->sqlstate, text), query->sqlstate, length, text);

@@ -60,6 +60,17 @@ class ConnectionCheckTest {
 
     @Test
     @Guards(P11)
+    @Tag("turn")
+    void aLimitOnSessionsDoesNotConcernStreaming() {
+        try (var cluster = Cluster.of(2).start()) {
+            var primary = cluster.awaitPrimary();
+            primary.sql("alter database postgres connection limit 0");
+            assertThat(connection(cluster.others(primary).getFirst(), primary)).isEqualTo("none");
+        }
+    }
+
+    @Test
+    @Guards(P11)
     void aMissingPrivilegeOfTheNodesRoleIsNamed() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();

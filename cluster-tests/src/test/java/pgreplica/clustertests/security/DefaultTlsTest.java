@@ -59,6 +59,19 @@ class DefaultTlsTest {
 
     @Test
     @Guards(P11)
+    @Tag("turn")
+    void aTlsErrorOfTheClientIsNotBlamedOnTheRules() throws IOException {
+        try (var cluster = JoinTest.ordinaryServers(3)) {
+            var primary = found(cluster);
+            Files.writeString(cluster.blueprint().home().resolve("server.pem.none"), "no certificate\n");
+            assertThat(
+                    primary.sql("select problem from pg_replica.check() where setting = 'connection to n2'").single())
+                    .contains("certificate file").doesNotContain("admit it");
+        }
+    }
+
+    @Test
+    @Guards(P11)
     void aFailoverWorksAfterAChangeOfTheSecret() throws IOException {
         try (var cluster = JoinTest.ordinaryServers(3)) {
             var primary = found(cluster);
