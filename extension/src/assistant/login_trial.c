@@ -17,6 +17,7 @@
 /* The request that the child inherits. */
 static uint64 request = 0;
 static char node[PGR_NAME_SIZE];
+static bool port_only;
 
 bool
 pgr_login_trial_is_due(PgrChild *child)
@@ -30,6 +31,7 @@ pgr_login_trial_is_due(PgrChild *child)
 	request = pgr_assistant->login.asked;
 	due = request != pgr_assistant->login.answered;
 	strlcpy(node, pgr_assistant->login_node, sizeof(node));
+	port_only = pgr_assistant->login_port_only;
 	SpinLockRelease(&pgr_assistant->mutex);
 	return due;
 }
@@ -53,6 +55,8 @@ pgr_login_trial_run(void)
 			   strlcat(conninfo, " dbname=replication replication=true", sizeof(conninfo)) < sizeof(conninfo) &&
 			   pgr_query_connect(&query, conninfo);
 	pgr_query_close(&query);
+	if (port_only && (query.refusal == PGR_REFUSAL_DENIED || query.sqlstate[0] != '\0'))
+		accepted = true;
 	pgr_text_make_ascii(query.problem);
 	/* 55000 comes from fence/admission.c after the authentication, and will not come from a primary. */
 	pgr_assistant_answer(&pgr_assistant->login, request, accepted || strcmp(query.sqlstate, "55000") == 0,

@@ -361,7 +361,7 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			pgr_opening_hold_logins(true);
 			break;
 		case PGR_ACTION_TryLogin:
-			pgr_assistant_try_login(action->TryLogin.node);
+			pgr_assistant_try_login(action->TryLogin.node, action->TryLogin.port_only);
 			break;
 		case PGR_ACTION_HurryReplay:
 			pgr_replay_hurry(action->HurryReplay.until_ms, pgr_gate_is_streaming());

@@ -483,10 +483,13 @@ pgr_observe(PgrObservation *out)
 	if (out->phase == PGR_POSTGRES_STANDBY && pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGTERM)
 		strlcpy(out->failure, "it is in a smart shutdown: it waits for its sessions to end, and refuses new ones",
 				sizeof(out->failure));
-	if (out->failure[0] == '\0')
-		pgr_finding_get(PGR_FINDING_SESSIONS, out->failure, sizeof(out->failure));
 	if (out->failure[0] == '\0' && out->phase == PGR_POSTGRES_STANDBY && pgr_sync_mode != PGR_SYNC_OFF)
 		pgr_finding_get(PGR_FINDING_RELOAD, out->failure, sizeof(out->failure));
+	if (out->failure[0] != '\0')
+		return;
+	pgr_finding_get(PGR_FINDING_SESSIONS, out->failure, sizeof(out->failure));
+	if (out->failure[0] != '\0')
+		out->flags |= PGR_FLAG_ONLY_SESSIONS_FAIL;
 }
 
 /* Unused bytes are zero, except behind the used entries of the two arrays. */

@@ -1,6 +1,7 @@
 package pgreplica.codec;
 
 import java.util.List;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import pgreplica.base.FrozenMap;
@@ -10,11 +11,13 @@ import pgreplica.base.Timeline;
 import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataCondition;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Departure;
 import pgreplica.node.message.PeerMessage.Directive;
+import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
 
@@ -28,6 +31,7 @@ public final class EnvelopeCodec {
     private static final List<String> STATE_WORDS = List.of("rewinding", "cloning", "restarting", "promoting", "down",
             "starting", "stopping", "crash recovery", "primary", "fenced primary", "removed", "witness", "following",
             "streaming", "connecting", "waiting", "unknown");
+    private static final List<Health> HEALTHS = List.of(Health.SOUND, Health.DOUBTFUL, Health.FAILED);
 
     private EnvelopeCodec() {}
 
@@ -163,7 +167,13 @@ public final class EnvelopeCodec {
         if (out.speaks(Format.SECOND)) out.str(status.zone());
         if (out.speaks(Format.THIRD)) writeDeparture(out, status.departure());
         if (out.speaks(Format.THIRD)) out.bool(status.quorumMode());
-        if (out.speaks(Format.THIRD)) out.map(status.logins(), Words::writeNode, ByteWriter::str);
+        if (out.speaks(Format.THIRD)) out.map(status.logins(), Words::writeNode, EnvelopeCodec::writeFailure);
+        if (out.speaks(Format.FOURTH)) out.u8(HEALTHS.indexOf(status.health()));
+    }
+
+    static void writeFailure(ByteWriter out, Optional<String> failure) {
+        if (out.speaks(Format.FOURTH)) out.optional(failure, ByteWriter::str);
+        else out.str(failure.orElse(""));
     }
 
     static void writeDeparture(ByteWriter out, Departure departure) {
@@ -172,20 +182,38 @@ public final class EnvelopeCodec {
     }
 
     private static NodeStatus readStatus(ByteReader in) {
-        return new NodeStatus(Words.readTerm(in), NodeListText.read(in.str()), InstanceCodec.phaseOf(in.u8()), in.i64(),
-                conditionOf(in.u8()), Words.readTimeline(in), Words.readLsn(in), Words.readLsn(in), in.bool(),
+        Phase phase;
+        int priority;
+        String reason;
+        return new NodeStatus(Words.readTerm(in), NodeListText.read(in.str()), phase = InstanceCodec.phaseOf(in.u8()),
+                in.i64(), conditionOf(in.u8()), Words.readTimeline(in), Words.readLsn(in), Words.readLsn(in), in.bool(),
                 in.bool(), in.bool(), Words.readTimeline(in), in.i64(), in.optional(Words::readTerm),
-                in.optional(InstanceCodec::readReport), in.u32(), HostEventCodec.readCollation(in), in.str(), in.str(),
-                stateOf(in.str()), in.str(), in.has(Format.SECOND) ? Words.readTimeline(in) : Timeline.NONE,
+                in.optional(InstanceCodec::readReport), priority = in.u32(), HostEventCodec.readCollation(in),
+                in.str(), in.str(), stateOf(in.str()), reason = in.str(),
+                in.has(Format.SECOND) ? Words.readTimeline(in) : Timeline.NONE,
                 in.has(Format.SECOND) ? in.number() : 0, in.has(Format.SECOND) ? in.str() : "",
                 in.has(Format.THIRD) ? new Departure(Words.readTimeline(in), ChangeCause.named(in.str()))
                         : Departure.NONE,
-                in.has(Format.THIRD) && in.bool(), in.has(Format.THIRD) ? readLogins(in) : FrozenMap.empty());
+                in.has(Format.THIRD) && in.bool(), in.has(Format.THIRD) ? readLogins(in) : FrozenMap.empty(),
+                in.has(Format.FOURTH) ? readHealth(in) : olderHealth(phase, priority, reason));
     }
 
-    private static SortedMap<NodeId, String> readLogins(ByteReader in) {
-        var logins = new TreeMap<NodeId, String>();
-        for (int left = in.count(HostEventCodec.MOST_NODES); left > 0; left--) logins.put(Words.readNode(in), in.str());
+    private static Health readHealth(ByteReader in) {
+        int number = in.u8();
+        if (number >= HEALTHS.size()) throw new Malformed("unknown health " + number);
+        return HEALTHS.get(number);
+    }
+
+    /** Before format 4, a standby with a failure says only that its priority is 0, and gives a reason. */
+    private static Health olderHealth(Phase phase, int priority, String reason) {
+        return priority == 0 && !reason.isEmpty() && phase != Phase.PRIMARY ? Health.FAILED : Health.SOUND;
+    }
+
+    private static SortedMap<NodeId, Optional<String>> readLogins(ByteReader in) {
+        var logins = new TreeMap<NodeId, Optional<String>>();
+        for (int left = in.count(HostEventCodec.MOST_NODES); left > 0; left--)
+            logins.put(Words.readNode(in), in.has(Format.FOURTH) ? in.optional(ByteReader::str)
+                    : Optional.of(in.str()).filter(why -> !why.isEmpty()));
         return FrozenMap.of(logins);
     }
 

@@ -151,9 +151,10 @@ public final class HostActionCodec {
                 out.u8(31);
                 out.i64(untilMillis);
             }
-            case Action.TryLogin(var node) -> {
+            case Action.TryLogin(var node, var portOnly) -> {
                 out.u8(45);
                 Words.writeNode(out, node);
+                out.bool(portOnly);
             }
             case Action.HurryReplay(var untilMillis) -> {
                 out.u8(34);
@@ -312,7 +313,7 @@ public final class HostActionCodec {
             case 32 -> new Action.GoOnStopping();
             case 36 -> new Action.ForgetFailure();
             case 33 -> new Action.ShutDown(in.str());
-            case 45 -> new Action.TryLogin(Words.readNode(in));
+            case 45 -> new Action.TryLogin(Words.readNode(in), in.bool());
             case 34 -> new Action.HurryReplay(in.i64());
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));

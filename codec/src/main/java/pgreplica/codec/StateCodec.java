@@ -105,8 +105,9 @@ final class StateCodec {
             to.bool(login.runs());
             to.optional(login.failure(), ByteWriter::str);
         });
-        out.map(prepared.logins(), Words::writeNode, ByteWriter::str);
-        out.map(prepared.nextTry(), Words::writeNode, ByteWriter::i64);
+        out.map(prepared.logins(), Words::writeNode, EnvelopeCodec::writeFailure);
+        out.map(prepared.triedAt(), Words::writeNode, ByteWriter::i64);
+        out.i64(prepared.noStreamSinceMillis());
         out.bool(prepared.noted());
         out.optional(prepared.replaced(), ClusterCodec::writeRequired);
     }

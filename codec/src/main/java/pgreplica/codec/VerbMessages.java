@@ -71,6 +71,7 @@ final class VerbMessages {
             case PeerMessage.CommitsEnd(var timeline, var end) ->
                 request(out, NO_ID, "commits_end", List.of(timeline.toString(), Long.toString(end.value())));
             case PeerMessage.LossAccepted(var term) -> request(out, NO_ID, "loss_accepted", List.of(term.toString()));
+            case PeerMessage.WaitIsOver(var term) -> request(out, NO_ID, "wait_is_over", List.of(term.toString()));
             case PeerMessage.LogInAgain() -> request(out, NO_ID, "log_in_again", words);
             case PeerMessage.ShutsDown() -> request(out, NO_ID, "shuts_down", words);
             case PeerMessage.CatchUp() -> request(out, NO_ID, "catch_up", words);
@@ -109,6 +110,7 @@ final class VerbMessages {
             case "commits_end" ->
                 new PeerMessage.CommitsEnd(Words.timeline(word(words, 0)), new Lsn(Words.number(word(words, 1), 10)));
             case "loss_accepted" -> new PeerMessage.LossAccepted(new Term(Words.number(word(words, 0), 10)));
+            case "wait_is_over" -> new PeerMessage.WaitIsOver(new Term(Words.number(word(words, 0), 10)));
             case "log_in_again" -> new PeerMessage.LogInAgain();
             case "shuts_down" -> new PeerMessage.ShutsDown();
             case "catch_up" -> new PeerMessage.CatchUp();

@@ -38,6 +38,7 @@ class GoldenTest {
     static final List<Golden> OF_1_3_0 = Goldens130.all();
     static final List<Golden> OF_1_4_0 = Goldens140.all();
     static final List<Golden> OF_1_5_0 = Goldens150.all();
+    static final List<Golden> OF_1_6_0 = Goldens160.all();
 
     @ParameterizedTest
     @FieldSource("OF_1_0_0")
@@ -87,10 +88,17 @@ class GoldenTest {
         assertThat(golden.written()).isEqualTo(golden.kept("1.5.0"));
     }
 
+    @ParameterizedTest
+    @FieldSource("OF_1_6_0")
+    void theMessagesOf160AreReadAndWrittenUnchanged(Golden golden) throws IOException {
+        assertThat(golden.decoded(golden.kept("1.6.0"))).isEqualTo(golden.meaning());
+        assertThat(golden.written()).isEqualTo(golden.kept("1.6.0"));
+    }
+
     @Test
     void eachReleaseGetsTheFormatThatItReads() {
-        assertThat(Stream.of("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0").map(Format::of))
-                .containsExactly(1, 1, 1, 2, 2, 3);
+        assertThat(Stream.of("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0").map(Format::of))
+                .containsExactly(1, 1, 1, 2, 2, 3, 4);
     }
 
     @Test
@@ -99,6 +107,8 @@ class GoldenTest {
         assertThat(EnvelopeCodec.encode(Goldens130.status(), Format.of("1.2.0"))).isEqualTo(older.kept("1.0.0"));
         assertThat(EnvelopeCodec.encode(Goldens100.envelope(Goldens150.status()), Format.of("1.4.0")))
                 .isEqualTo(older.kept("1.3.0"));
+        var doubtful = Goldens100.envelope(Goldens150.status(PeerMessage.Health.DOUBTFUL));
+        assertThat(EnvelopeCodec.encode(doubtful, Format.of("1.5.0"))).isEqualTo(older.kept("1.5.0"));
     }
 
     /** An older release then names the format that it cannot read, and takes the file for no damaged one. */
@@ -126,6 +136,7 @@ class GoldenTest {
         for (var golden : OF_1_3_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_4_0) collect(golden.meaning(), kinds);
         for (var golden : OF_1_5_0) collect(golden.meaning(), kinds);
+        for (var golden : OF_1_6_0) collect(golden.meaning(), kinds);
         for (var family : List.of(PeerMessage.class, PeerMessage.Directive.class, Message.class, Payload.class,
                 ClusterCommand.class, Request.class, WalFinding.class)) {
             for (var kind : Anything.recordsOf(family)) assertThat(kinds).contains(kind.getName());
@@ -139,7 +150,7 @@ class GoldenTest {
     void aFileOfALaterReleaseIsRefusedWithTheWayOut(String name) throws IOException {
         var golden = OF_1_0_0.stream().filter(one -> one.name().equals(name)).findFirst().orElseThrow();
         var bytes = golden.kept("1.0.0");
-        int known = name.equals("file-log") ? 3 : 1;
+        int known = name.equals("file-log") ? 4 : 1;
         assertThatThrownBy(() -> golden.decoded(withVersion(name, bytes, known + 1))).isInstanceOf(NewerRelease.class)
                 .hasMessageContaining("has format " + (known + 1) + ", this release of pg_replica reads " + known)
                 .hasMessageContaining("install that release again");
@@ -157,9 +168,9 @@ class GoldenTest {
     @MethodSource("messages")
     void aMessageOfAnotherFormatIsRefused(Golden golden) throws IOException {
         var bytes = golden.kept("1.0.0");
-        bytes[0] = 4;
+        bytes[0] = 5;
         assertThatThrownBy(() -> golden.decoded(bytes)).isInstanceOf(Malformed.class)
-                .hasMessageContaining("it has format 4, this node reads 3");
+                .hasMessageContaining("it has format 5, this node reads 4");
     }
 
     /** The same file with another version and the checksum that belongs to it. */

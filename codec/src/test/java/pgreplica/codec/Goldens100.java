@@ -158,11 +158,11 @@ final class Goldens100 {
     }
 
     static NodeStatus status(Timeline followed) {
-        return status(followed, PeerMessage.Departure.NONE, false, FrozenMap.empty());
+        return status(followed, PeerMessage.Departure.NONE, false, FrozenMap.empty(), PeerMessage.Health.SOUND);
     }
 
     static NodeStatus status(Timeline followed, PeerMessage.Departure departure, boolean quorumMode,
-            SortedMap<NodeId, String> logins) {
+            SortedMap<NodeId, Optional<String>> logins, PeerMessage.Health health) {
         var listed = List.of(new ListedNode(new NodeId("n1"), "a", 5432, 5433), new ListedNode(N2, "b", 5432, 5433),
                 new ListedNode(new NodeId("n3"), "c", 5432, 5433));
         return new NodeStatus(TERM, listed, Phase.STANDBY,
@@ -170,7 +170,7 @@ final class Goldens100 {
                 Optional.of(TERM), Optional.of(report()), 100,
                 new Collation("libc 2.36, icu 153.120", false), "1.0.0", "b:5432", State.STREAMING, "", followed,
                 followed.equals(Timeline.NONE) ? 0 : 2, followed.equals(Timeline.NONE) ? "" : "eu-1a", departure,
-                quorumMode, logins);
+                quorumMode, logins, health);
     }
 
     static Envelope envelope(PeerMessage message) {

@@ -1,6 +1,7 @@
 package pgreplica.codec;
 
 import java.util.List;
+import java.util.Optional;
 import pgreplica.base.FrozenMap;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
@@ -21,9 +22,13 @@ final class Goldens150 {
     }
 
     static PeerMessage status() {
+        return status(PeerMessage.Health.SOUND);
+    }
+
+    static PeerMessage status(PeerMessage.Health health) {
         var departure = new PeerMessage.Departure(new Timeline(3), ChangeCause.SWITCHOVER);
         return new PeerMessage.Status(Goldens100.status(new Timeline(3), departure, true,
-                FrozenMap.with(FrozenMap.empty(), new NodeId("n3"), "refuses")));
+                FrozenMap.with(FrozenMap.empty(), new NodeId("n3"), Optional.of("refuses")), health));
     }
 
     static Golden message(String name, PeerMessage message) {

@@ -55,6 +55,7 @@ public final class SharedNumbers {
         int ARCHIVE_ENDS = 2048;
         /** The standby streams, and PostgreSQL accepts no connections yet. */
         int AWAITS_SNAPSHOT = 4096;
+        int ONLY_SESSIONS_FAIL = 8192;
     }
 
     /** What the event TaskDone is about. */

@@ -13,10 +13,11 @@ import java.util.Optional;
  */
 public enum ChangeCause {
     FOUNDING("founding"), PROMOTE_CLUSTER("promote_cluster"), SWITCHOVER("switchover"), STOP("stop"),
-    RESTART("restart"), CRASH("crash"), SILENT_HOST("silent host"), ILL_HEALTH("ill health"), UNKNOWN("unknown");
+    RESTART("restart"), CRASH("crash"), SILENT_HOST("silent host"), ILL_HEALTH("ill health"),
+    UNREACHABLE("unreachable"), UNKNOWN("unknown");
 
     private static final List<ChangeCause> ALL = List.of(FOUNDING, PROMOTE_CLUSTER, SWITCHOVER, STOP, RESTART, CRASH,
-            SILENT_HOST, ILL_HEALTH, UNKNOWN);
+            SILENT_HOST, ILL_HEALTH, UNREACHABLE, UNKNOWN);
 
     private final String words;
 

@@ -37,6 +37,15 @@ public record SyncSet(SortedSet<Member> members, int standbys) {
                 "a commit waits for members other than the primary");
     }
 
+    public static SyncSet alone(Member member) {
+        return NONE.with(member);
+    }
+
+    /** Whether the node may be primary under this set. */
+    public boolean admits(NodeId node) {
+        return members.isEmpty() || hasNode(node);
+    }
+
     /** Commits wait for standbys. */
     public boolean waits() {
         return standbys > 0;

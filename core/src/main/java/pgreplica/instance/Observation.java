@@ -41,18 +41,19 @@ public record Observation(
     /**
      * Conditions under which a position must not be trusted (safety rule A9), or the server is not healthy (P13).
      *
-     * @param rebuiltStandby the data is a base backup that an operator has set up as a standby
-     * @param weakerCommits  since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
-     * @param restored       the server recovers from an archive, as an operator has asked it to
-     * @param upgraded       the server has started with data that {@code pg_replica_upgrade} has just made
-     * @param keepsData      it is a standby whose data was in use, and {@code join()} was called without discard
-     * @param archiveEnds    the recovery of restored or copied data has run out of WAL, has failed, or has stalled
-     * @param awaitsSnapshot it streams, and accepts no connections until it knows all of the primary's transactions
+     * @param rebuiltStandby   the data is a base backup that an operator has set up as a standby
+     * @param weakerCommits    since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
+     * @param restored         the server recovers from an archive, as an operator has asked it to
+     * @param upgraded         the server has started with data that {@code pg_replica_upgrade} has just made
+     * @param keepsData        it is a standby whose data was in use, and {@code join()} was called without discard
+     * @param archiveEnds      the recovery of restored or copied data has run out of WAL, has failed, or has stalled
+     * @param awaitsSnapshot   it streams, and accepts no connections until it knows all of the primary's transactions
+     * @param onlySessionsFail the observation's failure is that of the trial session, and there is no other
      */
     public record Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
             boolean weakerCommits, boolean restored, boolean upgraded, boolean keepsData, boolean archiveEnds,
-            boolean awaitsSnapshot) {
+            boolean awaitsSnapshot, boolean onlySessionsFail) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** With a server log that takes messages, and no weaker commits. */
@@ -67,7 +68,7 @@ public record Observation(
                 boolean probeFailed, boolean noNewSessions, boolean logBlocked, boolean weakerCommits,
                 boolean restored) {
             this(rebuiltStandby, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions,
-                    logBlocked, weakerCommits, restored, false, false, false, false);
+                    logBlocked, weakerCommits, restored, false, false, false, false, false);
         }
 
         public boolean ails() {

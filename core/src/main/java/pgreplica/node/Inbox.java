@@ -25,6 +25,7 @@ import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.SlotsOfOthers;
 import pgreplica.node.server.WalComparison;
+import pgreplica.node.state.Mandate.Origin;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Input;
 import pgreplica.raft.Message;
@@ -70,7 +71,8 @@ final class Inbox {
             case PeerMessage.RestartServer(var startedMillis) -> RollingRestart.obey(turn, from, startedMillis);
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
-            case PeerMessage.LossAccepted(var term) -> Leading.lossAccepted(turn, term);
+            case PeerMessage.LossAccepted(var term) -> Leading.announced(turn, term, Origin.APPROVED_HANDOVER);
+            case PeerMessage.WaitIsOver(var term) -> Leading.announced(turn, term, Origin.HANDOVER);
             case PeerMessage.LogInAgain() -> LoginTrial.invited(turn, from);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
             case PeerMessage.ShutsDown() -> Shutdown.heard(turn, from);

@@ -101,7 +101,7 @@ class NewsTest {
                 flushed, flushed, said.endProven(), said.streaming(), said.checkpointOnTimeline(), said.following(),
                 said.incarnation(), said.sealedTerm(), said.report(), said.priority(), said.collation(), said.version(),
                 said.address(), said.state(), said.reason(), said.followed(), said.failoverSlots(), "",
-                said.departure(), said.quorumMode(), said.logins());
+                said.departure(), said.quorumMode(), said.logins(), said.health());
         return known.heard(known.voter().orElseThrow(), known.clusterId(), status, cluster.now).reached();
     }
 }

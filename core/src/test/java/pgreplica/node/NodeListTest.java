@@ -52,7 +52,7 @@ class NodeListTest {
                 said.incarnation(), said.sealedTerm(), said.report(), said.priority(), said.collation(), said.version(),
                 said.address(),
                 said.state(), said.reason(), said.followed(), said.failoverSlots(), "", said.departure(),
-                said.quorumMode(), said.logins());
+                said.quorumMode(), said.logins(), said.health());
         cluster.give("n1", new Event.MessageReceived(new NodeId(from), new Envelope(clusterId,
                 cluster.member(from).state.raft().self(), cluster.member("n1").state.raft().self(),
                 new PeerMessage.Status(status))));

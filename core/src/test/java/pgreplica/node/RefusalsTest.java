@@ -103,7 +103,7 @@ class RefusalsTest {
                 status.checkpointOnTimeline(), status.following(), status.incarnation(), status.sealedTerm(), report,
                 status.priority(), status.collation(), status.version(), status.address(), State.CONNECTING,
                 status.reason(), status.followed(), status.failoverSlots(), "", status.departure(),
-                status.quorumMode(), status.logins());
+                status.quorumMode(), status.logins(), status.health());
     }
 
     @Test

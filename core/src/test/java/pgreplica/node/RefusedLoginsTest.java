@@ -120,6 +120,14 @@ class RefusedLoginsTest {
     }
 
     @Test
+    void aStandbyWithPriorityZeroIsNotTried() {
+        start(3, Mode.OFF, "n3", "n2");
+        cluster.give("n2", new Event.FailoverConfigured(0, 5000, -1, 0));
+        cluster.run(61_000);
+        assertThat(trials()).as("those of n3").isEqualTo(2);
+    }
+
+    @Test
     void aHealthyClusterTriesOnceAMinuteAndNotDuringAFailover() {
         start(3, Mode.QUORUM, "n2");
         cluster.run(61_000);

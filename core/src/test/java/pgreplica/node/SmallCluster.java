@@ -138,7 +138,7 @@ final class SmallCluster {
             pristine = true;
             keepsData = true;
             flags = new Observation.Flags(false, false, false, false, false, false, false, false, false, false, true,
-                    false, false);
+                    false, false, false);
         }
 
         Observation observation() {
@@ -403,8 +403,9 @@ final class SmallCluster {
                 member.unflushedBytes = 0;
             }
             case Action.Checkpoint() -> member.inbox.add(CHECKPOINTED);
-            case Action.TryLogin(var node) -> member.inbox.add(
-                    members.get(node).refusesLogins ? new Event.TaskDone(Event.Task.LOGIN, false, "refuses")
+            case Action.TryLogin(var node, var portOnly) -> member.inbox.add(
+                    members.get(node).refusesLogins && !portOnly
+                            ? new Event.TaskDone(Event.Task.LOGIN, false, "refuses")
                             : LOGGED_IN);
             case Action.ShutDown _ -> member.inbox.add(new Event.TaskDone(Event.Task.SHUTDOWN, true, ""));
             case Action.Restart restart -> restart(member, restart);

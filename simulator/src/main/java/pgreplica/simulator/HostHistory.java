@@ -72,7 +72,10 @@ final class HostHistory {
 
     /** Whether its WAL position can be believed. */
     boolean isHealthy() {
-        return !host.witness && !host.postgres.diskFails() && !host.load.keepsSessionsOut && !host.load.blocksLog
+        // Failed trial sessions excuse passing over a node, but not a cluster that stays without a primary.
+        boolean givesWay = host.load.keepsSessionsOut
+                && world.hosts.stream().anyMatch(other -> !other.witness && !other.load.keepsSessionsOut);
+        return !host.witness && !host.postgres.diskFails() && !givesWay && !host.load.blocksLog
                 && !host.storage.fsyncOff;
     }
 

@@ -156,6 +156,23 @@ final class Incident {
         repairs.add(() -> host.load.refusesLogins = false);
     }
 
+    /** On all nodes at once, the trial sessions fail, or the trial logins of the other nodes. */
+    void failProbes(boolean sessions) {
+        if (!sessions) {
+            world.hosts.forEach(this::refuseLogins);
+            return;
+        }
+        world.say(null, "ALL TRIAL SESSIONS FAIL");
+        world.hosts.forEach(host -> host.load.keepsSessionsOut = true);
+        repairs.add(() -> world.hosts.forEach(host -> host.load.keepsSessionsOut = false));
+    }
+
+    void closePort(Host host) {
+        world.say(host, "IS UNREACHABLE on its PostgreSQL port");
+        host.load.isUnreachable = true;
+        repairs.add(() -> host.load.isUnreachable = false);
+    }
+
     /** A former primary is back with WAL past the fork when its successor has been lost, too. */
     void returnPastTheFork() {
         standbys.forEach(host -> hinder(host, Hindrance.STALLED));

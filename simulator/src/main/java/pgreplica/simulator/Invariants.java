@@ -218,7 +218,11 @@ final class Invariants {
                 && last.payload() instanceof Payload.Application(ClusterCommand.Appoint _)
                 && judged.add(last.position());
         if (!proposes) return;
-        var ailment = state.observed().flags().ailment();
+        var flags = state.observed().flags();
+        // Failed trial sessions let the other nodes go first, for ten election timeouts since a primary was heard.
+        boolean hasGivenWay = !flags.probeFailed() && !flags.logBlocked()
+                && !world.isRecent(host.history.heardPrimaryMillis, 9L * host.knownTimeoutMillis);
+        var ailment = flags.ailment().filter(_ -> !hasGivenWay);
         if (ailment.isPresent()) throw new Broken("P13: " + host.id + " appoints itself although " + ailment.get());
         if (!world.history.sortsAsTheData(host) && !host.mismatchAllowed) {
             throw new Broken("P15: " + host.id + " with " + host.collation + " appoints itself, and sorts otherwise");

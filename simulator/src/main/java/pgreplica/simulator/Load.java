@@ -18,6 +18,8 @@ final class Load {
     boolean blocksLog;
     /** Other nodes cannot log in here. */
     boolean refusesLogins;
+    /** Nobody reaches the PostgreSQL port. */
+    boolean isUnreachable;
     /** The ports are closed for less time than {@link Network} reports for a server that is gone. */
     boolean listensAgainSoon;
     /** How much longer than usual the server needs to recover at its start. */

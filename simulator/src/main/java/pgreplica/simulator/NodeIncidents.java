@@ -7,8 +7,9 @@ import pgreplica.node.message.SyncWish;
 import pgreplica.simulator.Incident.Hindrance;
 
 /**
- * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, release or commits.
- * The libraries and the release stay as they are afterwards, so this is the last incident of a {@link Site}.
+ * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, release or commits. Or
+ * a probe fails on all nodes. The libraries and the release stay as they are afterwards, so this is the last incident
+ * of a {@link Site}.
  */
 final class NodeIncidents {
     private final World world;
@@ -33,7 +34,8 @@ final class NodeIncidents {
             possible.add(this::crashWithClosedPorts);
             if (standbys.size() > 1) possible.add(this::returnBesideOtherLibraries);
         }
-        if (possible.isEmpty()) return;
+        possible.add(this::failOverWhileAllProbesFail);
+        possible.add(this::closeThePrimarysPort);
         dice.oneOf(possible).run();
         incident.leaveAlone();
         incident.repair();
@@ -44,6 +46,21 @@ final class NodeIncidents {
         if (dice.chance(0.5)) incident.idle();
         incident.pass(dice.between(2000, 4000));
         primary.losePower();
+    }
+
+    private void failOverWhileAllProbesFail() {
+        incident.idle();
+        incident.pass(1000);
+        incident.failProbes(dice.chance(0.5));
+        incident.pass(dice.between(2000, 4000));
+        primary.losePower();
+    }
+
+    private void closeThePrimarysPort() {
+        if (dice.chance(0.7)) incident.idle();
+        incident.pass(1000);
+        incident.closePort(primary);
+        incident.pass(dice.between(9000, 14_000));
     }
 
     /** Crash recovery makes the commits visible that had waited for the only standby. */

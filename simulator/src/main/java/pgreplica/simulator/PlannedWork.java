@@ -95,8 +95,8 @@ final class PlannedWork {
         });
     }
 
-    void tryLogin(Host target) {
-        boolean ok = !target.load.refusesLogins;
+    void tryLogin(Host target, boolean portOnly) {
+        boolean ok = !target.load.isUnreachable && (portOnly || !target.load.refusesLogins);
         int mine = ++logins;
         host.postgres.later(10, () -> {
             if (logins == mine) host.give(new Event.TaskDone(Event.Task.LOGIN, ok, ok ? "" : "login failed"));

@@ -61,7 +61,8 @@ final class WritesCheck {
         if (world.isRecent(history.slowDiskMillis, SLOW_DISK_REMEMBERED_MILLIS)) return Optional.of(Excuse.SLOW_DISKS);
         if (world.isRecent(waitsSinceMillis, history.silenceBorneMillis())) return Optional.of(Excuse.OVERLOAD);
         // A server that refuses the other nodes has no standbys. That does not excuse a cluster without a primary.
-        if (history.standbysNeeded > 0 && majority.stream().anyMatch(host -> host.load.refusesLogins && host.postgres.isPrimary()))
+        if (history.standbysNeeded > 0 && majority.stream()
+                .anyMatch(host -> (host.load.refusesLogins || host.load.isUnreachable) && host.postgres.isPrimary()))
             return Optional.of(Excuse.TOO_FEW_STANDBYS);
         var primary = history.primary.orElseThrow();
         for (var host : majority) {

@@ -120,14 +120,14 @@ class ExcusedCasesTest {
         assertThat(it.world.nowMillis - repaired).isBetween(60_000L, 70_000L);
     }
 
-    /** Seed 700635: the nodes repeat a failed trial login only every 5 s. */
+    /** Seed 700635: without a primary, the nodes repeat a failed trial login at once. */
     @Test
-    void aNodeThatHasJustRefusedLoginsLosesItsPriority() {
-        assertThat(successorAfterRefusedLogins(0)).isEqualTo("n3");
-        assertThat(successorAfterRefusedLogins(6000)).isEqualTo("n2");
+    void aNodeLosesItsPriorityOnlyWhileItRefusesLogins() {
+        assertThat(successorAfterRefusedLogins(true)).isEqualTo("n3");
+        assertThat(successorAfterRefusedLogins(false)).isEqualTo("n2");
     }
 
-    private static String successorAfterRefusedLogins(long admitsForMillis) {
+    private static String successorAfterRefusedLogins(boolean stillRefuses) {
         var it = new Played(3, world -> {
             world.sync = new SyncWish(SyncWish.Mode.QUORUM, 0);
             world.tellsStarts = true;
@@ -137,8 +137,7 @@ class ExcusedCasesTest {
         incident.refuseLogins(it.standbys.getFirst());
         incident.idle();
         it.pass(1500);
-        it.standbys.getFirst().load.refusesLogins = false;
-        it.pass(admitsForMillis);
+        it.standbys.getFirst().load.refusesLogins = stillRefuses;
         it.world.runUntil(1000, () -> it.standbys.stream()
                 .allMatch(host -> host.postgres.wal().end() == it.primary.postgres.wal().end()));
         it.primary.losePower();

@@ -30,13 +30,13 @@ public record Attempt(Turn turn) {
     public boolean isUnderWay() {
         if (!isAppointedHere() || turn.observed.isPrimaryOrRecoveringPrimary()) return false;
         // A promotion from a former term may still end. Another appointment would then force a restart (A10).
-        return turn.leadership.appointing() && isOfThisTerm() || isWanted() && !turn.observed.fails();
+        return turn.leadership.appointing() && isOfThisTerm() || isWanted() && !OwnHealth.fails(turn);
     }
 
     /** The reservation is committed in this leader's own term before the promotion is first asked for (A3). */
     public boolean needsRequest() {
         boolean free = turn.operation.equals(PendingOperation.NONE) || isStalled();
-        boolean ready = turn.observed.isStandby() && free && !turn.observed.fails();
+        boolean ready = turn.observed.isStandby() && free && !OwnHealth.fails(turn);
         return ready && isAppointedHere() && (isOfThisTerm() || isWanted());
     }
 
@@ -46,7 +46,7 @@ public record Attempt(Turn turn) {
         if (turn.observed.phase() == Phase.STOPPING || !isUnderWay()) return false;
         // A leader may have waited for minutes before it appointed itself.
         long began = Math.max(turn.leadership.sinceMillis(), turn.leadership.appointedMillis());
-        return turn.observed.fails() || hasPassed(REACTION, began) && isPastDeadline(isWanted() ? 0 : began);
+        return OwnHealth.fails(turn) || hasPassed(REACTION, began) && isPastDeadline(isWanted() ? 0 : began);
     }
 
     /** A server that is stuck in its promotion while another node leads could not follow that node. */
@@ -109,7 +109,7 @@ public record Attempt(Turn turn) {
     /** A standby replays all that it has before its promotion ends. That is waited for unless another is appointed. */
     private boolean isStalled() {
         long since = Math.max(turn.operation.sinceMillis(), isWanted() ? turn.operation.movedMillis() : 0);
-        return turn.operation.isPromotion() && (hasPassed(REACTION, since) || turn.observed.fails());
+        return turn.operation.isPromotion() && (hasPassed(REACTION, since) || OwnHealth.fails(turn));
     }
 
     /** One for each earlier attempt of this node, or a promotion that is slow on every node would never end. */

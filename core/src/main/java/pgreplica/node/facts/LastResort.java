@@ -7,6 +7,7 @@ import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
+import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.state.Turn;
 
 /**
@@ -26,14 +27,13 @@ public final class LastResort {
         return turn.cluster.following() == Following.NO && !OldData.isOld(turn, its) && allNeed(turn, reports, node);
     }
 
-    /** A server with a failure reports priority 0, too, and gives a reason. An older release would accept writes. */
+    /** A server with a failure reports priority 0, too. An older release would accept writes. */
     private static boolean hasPriorityZero(Turn turn, NodeId node) {
         if (node.equals(turn.self()))
-            return turn.settings.priority() == 0 && !turn.observed.fails() && Collations.obstacle(turn).isEmpty();
+            return turn.settings.priority() == 0 && !OwnHealth.fails(turn) && Collations.obstacle(turn).isEmpty();
         var peer = turn.peer(node);
-        return !peer.runsBefore("1.5.0") && peer.status()
-                .filter(said -> said.priority() == 0 && (said.reason().isEmpty() || said.phase() == Phase.PRIMARY))
-                .isPresent();
+        return !peer.runsBefore("1.5.0") && !Collations.isHeldBack(turn, node)
+                && peer.status().filter(said -> said.priority() == 0 && said.health() != Health.FAILED).isPresent();
     }
 
     /** Whether a node that may serve clients waits for a primary, and none can take over with that WAL by itself. */

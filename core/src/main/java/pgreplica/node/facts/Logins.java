@@ -16,7 +16,7 @@ public final class Logins {
 
     /** Why the last login of one node to another has failed; empty if it has passed, or none was tried. */
     public static Optional<String> failure(Turn turn, NodeId from, NodeId to) {
-        return result(turn, from, to).filter(why -> !why.isEmpty())
+        return result(turn, from, to).flatMap(failure -> failure)
                 .map(why -> from + " could not follow it, because it " + why);
     }
 
@@ -27,13 +27,39 @@ public final class Logins {
         for (var member : turn.raft.configuration().members()) {
             var other = member.node();
             if (other.equals(node) || !Membership.answers(turn, other)) continue;
-            if (result(turn, other, node).map(String::isEmpty).orElse(cannotTry(turn, other))) followers++;
+            if (result(turn, other, node).map(Optional::isEmpty).orElse(cannotTry(turn, other))) followers++;
             else if (failure.isEmpty()) failure = failure(turn, other, node);
         }
         return followers < Math.max(1, turn.cluster.sync().standbys()) ? failure : Optional.empty();
     }
 
-    private static Optional<String> result(Turn turn, NodeId from, NodeId to) {
+    /** Whether a node's last trial of that one has passed. */
+    public static boolean isReached(Turn turn, NodeId node) {
+        return hasResult(turn, node, true);
+    }
+
+    /** Whether the streams are down, and none of the nodes that have tried gets an answer on the primary's port. */
+    public static boolean isPrimaryUnreachable(Turn turn) {
+        return areStreamsDown(turn)
+                && Primary.node(turn).filter(node -> hasResult(turn, node, false) && !isReached(turn, node))
+                        .isPresent();
+    }
+
+    /** Whether no standby has streamed for longer than it takes to connect to a new primary. */
+    public static boolean areStreamsDown(Turn turn) {
+        long since = turn.prepared.noStreamSinceMillis();
+        return since != 0 && turn.now - since >= 2L * turn.settings.electionTimeoutMillis();
+    }
+
+    private static boolean hasResult(Turn turn, NodeId node, boolean passed) {
+        for (var member : turn.raft.configuration().members()) {
+            var result = result(turn, member.node(), node).filter(_ -> Membership.answers(turn, member.node()));
+            if (result.isPresent() && result.get().isEmpty() == passed) return true;
+        }
+        return false;
+    }
+
+    private static Optional<Optional<String>> result(Turn turn, NodeId from, NodeId to) {
         return from.equals(turn.self()) ? Optional.ofNullable(turn.prepared.logins().get(to))
                 : turn.peer(from).status().map(said -> said.logins().get(to));
     }

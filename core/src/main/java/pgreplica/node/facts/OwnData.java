@@ -108,7 +108,7 @@ public final class OwnData {
      * counts all the same, and nodes of every release know what priority 0 means.
      */
     static int priority(Turn turn) {
-        return turn.observed.fails() ? 0 : turn.settings.priority();
+        return OwnHealth.fails(turn) ? 0 : turn.settings.priority();
     }
 
     public static WalReport report(Turn turn) {
@@ -158,7 +158,7 @@ public final class OwnData {
         };
         if (!byData.isEmpty()) return byData;
         if (observed.flags().fsyncOff()) return "fsync is off, so its WAL may not be on disk";
-        if (observed.flags().ails()) return observed.flags().ailment().get();
+        if (OwnHealth.ails(turn)) return observed.flags().ailment().get();
         if (observed.flags().minimumRecoveryPending()) return "it has not reached its minimum recovery point";
         if (!observed.isPrimary() && !turn.server.endSeen()) return "the end of its WAL is not proven yet";
         return belowFloor(turn)

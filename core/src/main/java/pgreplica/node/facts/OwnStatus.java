@@ -33,7 +33,7 @@ public final class OwnStatus {
                 sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
                 address(turn), state(turn), Secrets.removedFrom(reason(turn, false)), turn.server.followed(),
                 turn.server.failoverSlots(), turn.server.zone(), turn.reported.departure(),
-                turn.settings.sync().mode() == SyncWish.Mode.QUORUM, turn.prepared.logins());
+                turn.settings.sync().mode() == SyncWish.Mode.QUORUM, turn.prepared.logins(), OwnHealth.of(turn));
     }
 
     static String address(Turn turn) {

@@ -35,6 +35,8 @@ public final class Quorum {
     public static boolean isReady(Turn turn) {
         var sync = turn.cluster.sync();
         if (turn.fence.untilMillis() > 0) return true; // An open fence stays open while settings change.
+        // A handover that was given up may have left its target as the only member.
+        if (!sync.admits(turn.self()) || !turn.syncing.target().orElse(sync).admits(turn.self())) return false;
         if (!sync.waits()) return turn.settings.sync().mode() != SyncWish.Mode.QUORUM || wanted(turn) == 0;
         return isInForce(turn, sync) || isTargetInForce(turn);
     }
@@ -120,6 +122,8 @@ public final class Quorum {
         var ready = ready(turn);
         boolean available = turn.settings.sync().mode() == SyncWish.Mode.QUORUM_AVAILABLE;
         if (!sync.waits()) {
+            if (!sync.admits(turn.self()))
+                return Optional.of(SyncSet.alone(own)).filter(_ -> turn.handover().isEmpty());
             if (ready.size() < (available ? 1 : wanted)) return Optional.empty();
             ready.add(own);
             return Optional.of(new SyncSet(ready, Math.min(wanted, ready.size() - 1)));
@@ -142,10 +146,7 @@ public final class Quorum {
 
     /** With nobody to wait for, the primary alone has all commits, and an election needs its report and no other. */
     private static SyncSet lowered(SyncSet sync, Member own) {
-        if (sync.standbys() > 1) return sync.withStandbys(sync.standbys() - 1);
-        var alone = new TreeSet<Member>();
-        alone.add(own);
-        return new SyncSet(alone, 0);
+        return sync.standbys() > 1 ? sync.withStandbys(sync.standbys() - 1) : SyncSet.alone(own);
     }
 
     /**

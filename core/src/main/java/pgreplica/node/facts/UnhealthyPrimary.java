@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.instance.WalReport;
+import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.state.Turn;
 
 /** Answers which standby replaces the unhealthy primary here (rule 27), or why none does. */
@@ -15,7 +16,8 @@ public final class UnhealthyPrimary {
     private UnhealthyPrimary() {}
 
     public static Optional<NodeId> heir(Turn turn) {
-        return SwitchoverTarget.best(turn).filter(node -> !OldData.isOld(turn, positionOf(turn, node)));
+        return SwitchoverTarget.best(turn).filter(node -> OwnStatus.of(turn, node).health() == Health.SOUND)
+                .filter(node -> !OldData.isOld(turn, positionOf(turn, node)));
     }
 
     /** How far a standby has come since its report. A promotion replays all that it has received. */

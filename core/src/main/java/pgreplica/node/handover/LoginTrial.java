@@ -9,11 +9,15 @@ import pgreplica.base.Secrets;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.PeerMessage.Health;
+import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Prepared.Login;
 import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
@@ -21,7 +25,8 @@ import pgreplica.node.state.Turn;
 /**
  * Logs in to a standby, as this node will have to if that one is promoted. Open streams say nothing about that: they
  * outlast a change of pg_hba.conf, a password or a certificate. A planned handover waits for a trial of its own. A
- * failover has no time for one, so every data node tries every standby now and then.
+ * failover has no time for one, so every data node tries every standby now and then. While no standby streams, all
+ * nodes also try whether the primary's port answers.
  */
 public final class LoginTrial {
     private static final long AFTER_SUCCESS_MILLIS = 60_000;
@@ -30,34 +35,68 @@ public final class LoginTrial {
 
     private LoginTrial() {}
 
-    /** With each status that is sent: forgets nodes that are no standbys any more, and tries the one that is due. */
+    /** With each status that is sent: forgets results that no longer count, and tries the node that is due. */
     public static void repeat(Turn turn) {
         // The assistant makes the trials, and is known to run when it has told the start of the server.
         if (turn.reported.statusAtMillis() != turn.now || !turn.restarts.servers().containsKey(turn.self())) return;
-        if (turn.settings.witness() || turn.leaving.stage() != Stage.STAYING) return;
-        var results = new TreeMap<NodeId, String>();
+        noteStreams(turn);
+        if (turn.leaving.stage() != Stage.STAYING) return;
+        var results = new TreeMap<NodeId, Optional<String>>();
         Optional<NodeId> next = Optional.empty();
         long earliest = turn.now;
         for (var node : Membership.standbys(turn)) {
-            if (!Membership.answers(turn, node) || turn.peer(node).status().get().phase() != Phase.STANDBY) continue;
-            String result = turn.prepared.logins().get(node);
-            if (result != null) results.put(node, result);
-            long due = result == null ? 0 : turn.prepared.nextTry().get(node);
+            if (!isTried(turn, node)) continue;
+            long triedAt = turn.prepared.triedAt().getOrDefault(node, 0L);
+            boolean counts = turn.prepared.logins().containsKey(node)
+                    && (!Logins.areStreamsDown(turn) || triedAt >= turn.prepared.noStreamSinceMillis());
+            if (counts) results.put(node, turn.prepared.logins().get(node));
+            long due = counts && triedAt != 0 ? triedAt + pauseMillis(turn, results.get(node).isEmpty()) : 0;
             if (due > earliest || !isWorthTrying(turn, node)) continue;
             earliest = due;
             next = Optional.of(node);
         }
         turn.prepared = turn.prepared.withLogins(results);
-        if (next.isPresent() && !runs(turn)) begin(turn, next.get());
+        if (next.isEmpty() || runs(turn)) return;
+        // A standby whose port answers is better than a primary whose port does not, even if it refuses a login now.
+        begin(turn, next.get(), next.equals(Primary.node(turn)) || Logins.isPrimaryUnreachable(turn));
+    }
+
+    private static void noteStreams(Turn turn) {
+        boolean streams = turn.observed.streaming();
+        boolean connects = OwnStatus.state(turn) == State.CONNECTING;
+        for (var node : Membership.standbys(turn)) {
+            if (!Membership.answers(turn, node)) continue;
+            streams |= OwnStatus.of(turn, node).streaming();
+            connects |= OwnStatus.of(turn, node).state() == State.CONNECTING;
+        }
+        long since = turn.prepared.noStreamSinceMillis();
+        boolean down = connects && !streams && Primary.node(turn).isPresent();
+        turn.prepared = turn.prepared.withoutStreamSince(!down ? 0 : since == 0 ? turn.now : since);
+    }
+
+    /** A standby whose setting is priority 0 is never primary, so it need not admit the others. */
+    private static boolean isTried(Turn turn, NodeId node) {
+        if (!Membership.answers(turn, node)) return false;
+        if (Primary.node(turn).equals(Optional.of(node))) return Logins.areStreamsDown(turn);
+        var status = turn.peer(node).status().get();
+        return !turn.settings.witness() && status.phase() == Phase.STANDBY
+                && (status.priority() > 0 || status.health() == Health.FAILED);
+    }
+
+    private static long pauseMillis(Turn turn, boolean passed) {
+        if (passed) return AFTER_SUCCESS_MILLIS;
+        return Primary.node(turn).isPresent() ? AFTER_FAILURE_MILLIS : WITHOUT_PRIMARY_MILLIS;
     }
 
     /** A failover is not slowed by trials that are likely to pass, or that come too late for its choice. */
     private static boolean isWorthTrying(Turn turn, NodeId node) {
         var status = turn.peer(node).status().get();
+        if (Logins.areStreamsDown(turn)) return true;
         if (Primary.takingWrites(turn).isPresent()) return status.streaming();
         boolean undecided = turn.cluster.latest().filter(last -> !last.term().equals(turn.term())).isPresent()
                 || turn.raft.leader().isEmpty();
-        return undecided && status.data() == DataCondition.OURS && !"".equals(turn.prepared.logins().get(node));
+        return undecided && status.data() == DataCondition.OURS
+                && !Optional.empty().equals(turn.prepared.logins().get(node));
     }
 
     /** The server here may admit others than before: it has read its files, or has begun a smart shutdown. */
@@ -68,16 +107,18 @@ public final class LoginTrial {
         }
     }
 
-    /** A failover reloads the servers, too, and comes first. */
     public static void invited(Turn turn, NodeId by) {
-        long pause = Primary.takingWrites(turn).isPresent() ? 1 : WITHOUT_PRIMARY_MILLIS;
-        turn.prepared = turn.prepared.tryingAt(by, turn.now + pause);
+        turn.prepared = turn.prepared.tried(by, 0);
     }
 
     /** Replaces a trial that runs; the host answers only the last one. */
     static void begin(Turn turn, NodeId node) {
-        turn.prepared = turn.prepared.with(new Login(node, turn.now, true, Optional.empty())).tryingAt(node, turn.now);
-        turn.act(new Action.TryLogin(node));
+        begin(turn, node, false);
+    }
+
+    private static void begin(Turn turn, NodeId node, boolean portOnly) {
+        turn.prepared = turn.prepared.with(new Login(node, turn.now, true, Optional.empty())).tried(node, turn.now);
+        turn.act(new Action.TryLogin(node, portOnly));
     }
 
     /** Returns whether the same node has given the same answer before. */
@@ -87,11 +128,11 @@ public final class LoginTrial {
         Optional<String> failure = ok ? Optional.empty() : Optional.of(Secrets.removedFrom(detail));
         var before = turn.prepared.logins();
         turn.prepared = turn.prepared.with(new Login(asked.node(), asked.askedMillis(), false, failure))
-                .withLogins(FrozenMap.with(before, asked.node(), failure.orElse("")));
-        long pause = ok ? AFTER_SUCCESS_MILLIS
-                : Primary.node(turn).isPresent() ? AFTER_FAILURE_MILLIS : WITHOUT_PRIMARY_MILLIS;
-        boolean invitedSince = turn.prepared.nextTry().getOrDefault(asked.node(), 0L) > asked.askedMillis();
-        if (!invitedSince) turn.prepared = turn.prepared.tryingAt(asked.node(), turn.now + pause);
+                .withLogins(FrozenMap.with(before, asked.node(), failure));
+        // Commits hang, perhaps for a lost password. A reload restores one that is derived from the secret.
+        if (!ok && !before.containsKey(asked.node()) && Logins.areStreamsDown(turn) && Primary.servesHere(turn)
+                && turn.cluster.sync().waits())
+            turn.act(new Action.ReadFiles());
         return before.equals(turn.prepared.logins());
     }
 

@@ -37,6 +37,7 @@ public final class Switchover {
         giveUpReports(turn);
         LastPosition.takeBack(turn);
         leaveWithPriorityZero(turn);
+        UnreachablePrimary.beginIfDue(turn);
         dropUnfitTarget(turn);
         Preparation.advance(turn);
         Drain.endIfDue(turn);
@@ -116,7 +117,8 @@ public final class Switchover {
         if (prepares) Leading.noteTried(turn, target);
         boolean barred = turn.peer(target).status().filter(status -> status.priority() == 0).isPresent();
         var obstacle = barred ? cannotTakeOver(turn, target)
-                : LoginTrial.obstacle(turn, target).filter(_ -> !RequiredWalChange.isLossAccepted(turn));
+                : LoginTrial.obstacle(turn, target)
+                        .filter(_ -> handover.cause() != Cause.UNREACHABLE && !RequiredWalChange.isLossAccepted(turn));
         if (obstacle.isEmpty()) return;
         var next = SwitchoverTarget.best(turn);
         if (prepares && next.isPresent() && !isNamed(turn, target)) {
@@ -187,6 +189,10 @@ public final class Switchover {
         boolean awaitsEntry = losesNothing && LastPosition.note(turn, written);
         if (leaving.cause() == Cause.OTHER_SITE) {
             OtherSite.leave(turn, leaving, written);
+            return;
+        }
+        if (leaving.cause() == Cause.UNREACHABLE) {
+            UnreachablePrimary.leave(turn, target, written, awaitsEntry);
             return;
         }
         var voter = Membership.voterOf(turn, target);

@@ -5,7 +5,9 @@ import pgreplica.base.NodeId;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnHealth;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Turn;
 
@@ -23,8 +25,10 @@ record Candidate(WalReport wal, boolean promotionHangs, boolean admitsLogins, in
     static Candidate of(Turn turn, NodeId node, WalReport wal) {
         boolean admits = Logins.obstacle(turn, node).isEmpty();
         if (node.equals(turn.self()))
-            return new Candidate(wal, false, admits, turn.settings.priority(), turn.observed.replayed());
+            return new Candidate(wal, false, admits && OwnHealth.of(turn) == Health.SOUND, turn.settings.priority(),
+                    turn.observed.replayed());
         var status = turn.peer(node).status();
+        admits &= status.map(NodeStatus::health).orElse(Health.SOUND) == Health.SOUND;
         return new Candidate(wal, Primary.isPromotedInVain(turn, node), admits,
                 status.map(NodeStatus::priority).orElse(-1), status.map(NodeStatus::replayed).orElse(Lsn.ZERO));
     }

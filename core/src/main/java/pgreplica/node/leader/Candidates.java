@@ -12,6 +12,7 @@ import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnHealth;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.state.Turn;
 
@@ -32,7 +33,7 @@ final class Candidates {
         if (turn.settings.priority() == 0 && !LastResort.isNeeded(turn, turn.self()))
             return Optional.of("its priority is 0: it is never primary");
         if (turn.operation.restarting()) return Optional.of("its Postgres is being restarted");
-        if (!turn.observed.isPrimary() && turn.observed.fails()) return Optional.of(turn.observed.failure());
+        if (!turn.observed.isPrimary() && OwnHealth.fails(turn)) return Optional.of(turn.observed.failure());
         if (!own.isValid()) return Optional.of(own.voidReason());
         var collation = Collations.obstacle(turn);
         if (collation.isPresent()) return collation;

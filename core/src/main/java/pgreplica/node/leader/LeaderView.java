@@ -16,6 +16,7 @@ import pgreplica.node.facts.Attempt;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.LastResort;
+import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;
@@ -85,7 +86,10 @@ public final class LeaderView implements View {
     @Override
     public Optional<NodeId> relief() {
         boolean waited = Primary.servesHere(turn) && Quorum.awaitsReliefFor(turn, reliefPatience(turn));
-        return waited ? Candidates.bestOther(turn) : Optional.empty();
+        if (!waited) return Optional.empty();
+        // A fault that all nodes share, such as a wrong password, would leave the next primary without streams, too.
+        return Candidates.bestOther(turn)
+                .filter(node -> !Logins.areStreamsDown(turn) || Logins.obstacle(turn, node).isEmpty());
     }
 
     @Override

@@ -6,6 +6,7 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Appointment;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.Following;
 import pgreplica.failover.Decision;
@@ -23,6 +24,7 @@ import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.message.Action;
+import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.server.OwnServer;
@@ -83,7 +85,8 @@ public final class Leading {
         // A leader hands over as soon as resume() is committed, before this node hears of that commit.
         boolean paused = turn.cluster.paused() && Consensus.everythingKnown(turn).paused();
         // Any other leader passes leadership on at once, and leaves the waits and the limit on loss to its successor.
-        boolean hasChosen = paused || isLastPrimary(turn, by) || turn.peer(by).runsBefore("1.5.0");
+        boolean hasChosen = paused || turn.mandate().isHandover() || isLastPrimary(turn, by)
+                || turn.peer(by).runsBefore("1.5.0");
         return hasChosen ? Origin.HANDOVER : Origin.ELECTION;
     }
 
@@ -105,8 +108,8 @@ public final class Leading {
     }
 
     /** The leader says this just before it hands over, and {@link #toldToLead} carries it into the next term. */
-    public static void lossAccepted(Turn turn, Term term) {
-        if (term.equals(turn.term())) turn.leadership = turn.leadership.with(Mandate.of(Origin.APPROVED_HANDOVER));
+    public static void announced(Turn turn, Term term, Origin origin) {
+        if (term.equals(turn.term())) turn.leadership = turn.leadership.with(Mandate.of(origin));
     }
 
     public static void noteTried(Turn turn, NodeId node) {
@@ -174,6 +177,9 @@ public final class Leading {
         turn.log("handing leadership to " + target);
         if (isLossAcceptedFor(turn, target) && !turn.peer(target).runsBefore("1.5.0"))
             turn.send(target, new PeerMessage.LossAccepted(turn.term()));
+        else if (turn.mandate().isHandover() && turn.peer(target).format() >= Format.FOURTH
+                && Predecessor.whyItLeft(turn) == ChangeCause.CRASH)
+            turn.send(target, new PeerMessage.WaitIsOver(turn.term()));
         // The target must know of a crash in this step, or it relies on this node's limit of data loss.
         if (turn.observed.phase() == Phase.CRASH_RECOVERY && !turn.cluster.sync().waits())
             turn.send(target, new PeerMessage.Status(OwnStatus.status(turn)));
@@ -235,7 +241,8 @@ public final class Leading {
     private static String loss(Turn turn, LeaderView view) {
         var primary = Primary.last(turn).get().node();
         String wal = view.lossBytes() + " bytes of the WAL of " + primary;
-        if (turn.cluster.sync().waits())
+        boolean hasAllCommits = turn.mandate().isApproved() && Predecessor.whyItLeft(turn) == ChangeCause.UNREACHABLE;
+        if (turn.cluster.sync().waits() || hasAllCommits)
             return view.lossBytes() == 0 ? "no data loss" : "no data loss: " + wal + " were not acknowledged";
         if (!view.isLossKnown())
             return "the data loss is not known: " + primary + " was not heard since this node started";

@@ -151,6 +151,19 @@ public final class SyncSetChange {
         if (Quorum.confirming(turn, target, mark) >= target.standbys()) propose(turn, target);
     }
 
+    /**
+     * Only a member of the sync set is promoted. If the primary here is the only one, a standby that has all its
+     * commits takes its place in the set, while the fence is closed. Returns whether that standby may be promoted.
+     */
+    public static boolean passTo(Turn turn, NodeId heir) {
+        if (!turn.knowsWhatWasDecided() || turn.syncing.target().isPresent()) return false;
+        if (turn.cluster.sync().admits(heir)) return true;
+        var next = SyncSet.alone(new SyncSet.Member(heir, turn.peer(heir).status().get().incarnation()));
+        turn.syncing = turn.syncing.withTarget(Optional.of(next));
+        propose(turn, next);
+        return false;
+    }
+
     private static void propose(Turn turn, SyncSet next) {
         turn.syncing = turn.syncing.withProposed();
         Consensus.propose(turn, new ClusterCommand.SetSync(next));

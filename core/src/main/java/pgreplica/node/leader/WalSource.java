@@ -19,6 +19,7 @@ import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Reports;
+import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
 
@@ -100,7 +101,9 @@ record WalSource(NodeId node, WalReport report) {
      */
     boolean canServe(Turn turn, NodeId candidate, WalReport its) {
         if (turn.peer(node).runsBefore("1.5.0") || turn.peer(candidate).runsBefore("1.5.0")) return false;
-        if (Logins.failure(turn, candidate, node).isPresent()) return false;
+        // A failed trial login counts only if that server knows of a failure itself, such as a smart shutdown.
+        if (Logins.failure(turn, candidate, node).isPresent() && OwnStatus.of(turn, node).health() == Health.FAILED)
+            return false;
         boolean stalled = turn.leadership.hasBegunFetch()
                 && turn.now - turn.leadership.fetch().movedMillis() > turn.settings.syncPatienceMillis();
         return !stalled && (continues(turn, its) || !its.endProven());

@@ -173,7 +173,7 @@ public sealed interface Action {
     record HurryReplay(long untilMillis) implements Plain {}
 
     /** Log in to the node's Postgres for replication, and leave. Answered by {@link Event.Task#LOGIN}. */
-    record TryLogin(NodeId node) implements Plain {}
+    record TryLogin(NodeId node, boolean portOnly) implements Plain {}
 
     /** The postmaster carries out the operator's stop that it has held back. */
     record GoOnStopping() implements Plain {}

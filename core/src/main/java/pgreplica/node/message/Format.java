@@ -12,7 +12,9 @@ public final class Format {
     public static final int SECOND = 2;
     /** Release 1.5.0: in a status why the primary has left. */
     public static final int THIRD = 3;
-    public static final int NEWEST = THIRD;
+    /** Release 1.6.0: in a status the health of the server. */
+    public static final int FOURTH = 4;
+    public static final int NEWEST = FOURTH;
 
     private static final List<String> RELEASES_OF_FIRST = List.of("1.0.0", "1.1.0", "1.2.0");
     private static final List<String> RELEASES_OF_SECOND = List.of("1.3.0", "1.4.0");
@@ -22,6 +24,7 @@ public final class Format {
     /** The newest format that this release and that one both read. */
     public static int of(String release) {
         if (RELEASES_OF_FIRST.contains(release)) return FIRST;
-        return RELEASES_OF_SECOND.contains(release) ? SECOND : NEWEST;
+        if (RELEASES_OF_SECOND.contains(release)) return SECOND;
+        return release.equals("1.5.0") ? THIRD : NEWEST;
     }
 }

@@ -63,6 +63,9 @@ public sealed interface PeerMessage {
     /** The leader of {@code term} is about to hand over, and {@code max_failover_lag} is not to stop the receiver. */
     record LossAccepted(Term term) implements PeerMessage {}
 
+    /** The leader of {@code term} is about to hand over, and the last primary has been waited for. Format 4. */
+    record WaitIsOver(Term term) implements PeerMessage {}
+
     /** The result of the receiver's last trial login to the sender may be out of date. */
     record LogInAgain() implements PeerMessage {}
 
@@ -113,7 +116,7 @@ public sealed interface PeerMessage {
      * @param followed   the last timeline that the gate was open for since the node started. Format 2
      * @param zone       its {@code pg_replica.zone}. Format 2
      * @param quorumMode its {@code pg_replica.sync_mode} is {@code quorum}. Format 3
-     * @param logins     why its last trial login to each standby has failed; an empty text if it has passed. Format 3
+     * @param logins     for each node that it has tried to log in to, the failure of the last trial, if any. Format 3
      */
     record NodeStatus(Term term, List<Settings.ListedNode> listed, Phase phase, long systemIdentifier,
             DataCondition data,
@@ -122,7 +125,16 @@ public sealed interface PeerMessage {
             Optional<Term> sealedTerm, Optional<WalReport> report,
             int priority, Collation collation, String version, String address, State state, String reason,
             Timeline followed, int failoverSlots, String zone, Departure departure, boolean quorumMode,
-            SortedMap<NodeId, String> logins) {}
+            SortedMap<NodeId, Optional<String>> logins, Health health) {}
+
+    /** Whether a node's server would work as a primary. Format 4. */
+    enum Health {
+        SOUND,
+        /** Its trial sessions fail, but it may be promoted, since no other node has been. */
+        DOUBTFUL,
+        /** It is not promoted. Its status has priority 0, whatever its setting is. */
+        FAILED
+    }
 
     /**
      * Why the primary of a timeline has left, as far as a node knows. While it serves the cause is {@code SILENT_HOST},

@@ -54,6 +54,6 @@ public final class Gossip {
                 Lsn.ZERO, false, status.streaming(), false, status.following(), status.incarnation(),
                 status.sealedTerm(), report, status.priority(), new Collation("", false), "", "", status.state(),
                 status.reason(), Timeline.NONE, status.failoverSlots(), status.zone(), PeerMessage.Departure.NONE,
-                false, FrozenMap.empty());
+                false, FrozenMap.empty(), status.health());
     }
 }

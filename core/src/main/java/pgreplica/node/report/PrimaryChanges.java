@@ -40,6 +40,7 @@ public final class PrimaryChanges {
             case REQUEST, OTHER_SITE -> ChangeCause.SWITCHOVER;
             case STOP -> ChangeCause.STOP;
             case RESTART -> ChangeCause.RESTART;
+            case UNREACHABLE -> ChangeCause.UNREACHABLE;
             case ILL_HEALTH -> ChangeCause.ILL_HEALTH;
         };
     }

@@ -51,7 +51,7 @@ public final class OwnServer {
         Peers.noteConfirmed(turn, before);
         long ailingSince = turn.server.ailingSinceMillis() == 0 ? turn.now : turn.server.ailingSinceMillis();
         turn.server = turn.server.observed(observation.endOfWalProven() || observation.isPrimary(),
-                observation.flags().ails() ? ailingSince : 0);
+                observation.flags().ails() || observation.flags().onlySessionsFail() ? ailingSince : 0);
         boolean getsOn = turn.operation.isPromotion() && observation.replayed().isAfter(before.replayed());
         if (getsOn) turn.operation = turn.operation.movedAt(turn.now);
         if (turn.operation.isPromotion() && observation.isPrimary()) {
@@ -117,7 +117,7 @@ public final class OwnServer {
             case IDENTITY -> "the data directory's identity could not be written";
             case SYNC -> "synchronous_standby_names could not be set";
             case SHUTDOWN -> "the shutdown checkpoint did not reach the next primary";
-            case LOGIN -> "a trial login to a standby failed";
+            case LOGIN -> "a trial login failed";
         };
     }
 

@@ -8,7 +8,7 @@ import pgreplica.base.Term;
 public sealed interface Leaving {
     /** Why a primary hands over. */
     enum Cause {
-        REQUEST, STOP, RESTART, OTHER_SITE,
+        REQUEST, STOP, RESTART, OTHER_SITE, UNREACHABLE,
         /** Also replaces another cause when the server is found to ail: it might never end a shutdown. */
         ILL_HEALTH
     }

@@ -10,37 +10,43 @@ import pgreplica.cluster.RequiredWal;
 /**
  * What this node has done ahead of a change of the primary. It outlasts a handover that is given up.
  *
- * @param login    the last trial login
- * @param logins   for each standby, why the last login to it has failed; an empty text if it has passed
- * @param nextTry  when each of them is tried again
- * @param noted    a handover has put its position into the Raft log
- * @param replaced the position that the log required before that
+ * @param login               the last trial login
+ * @param logins              for each node that was tried, the failure of the last trial, if any
+ * @param triedAt             when that trial began; 0 if its result may be out of date
+ * @param noStreamSinceMillis since when standbys have tried to connect to the primary, and none streams; otherwise 0
+ * @param noted               a handover has put its position into the Raft log
+ * @param replaced            the position that the log required before that
  */
-public record Prepared(Optional<Login> login, SortedMap<NodeId, String> logins, SortedMap<NodeId, Long> nextTry,
-        boolean noted, Optional<RequiredWal> replaced) {
-    public static final Prepared NONE = new Prepared(Optional.empty(), FrozenMap.empty(), FrozenMap.empty(), false,
+public record Prepared(Optional<Login> login, SortedMap<NodeId, Optional<String>> logins,
+        SortedMap<NodeId, Long> triedAt, long noStreamSinceMillis, boolean noted, Optional<RequiredWal> replaced) {
+    public static final Prepared NONE = new Prepared(Optional.empty(), FrozenMap.empty(), FrozenMap.empty(), 0, false,
             Optional.empty());
 
     /** @param failure why the node did not let this one in; empty if it did, or while the trial runs */
     public record Login(NodeId node, long askedMillis, boolean runs, Optional<String> failure) {}
 
     public Prepared with(Login next) {
-        return new Prepared(Optional.of(next), logins, nextTry, noted, replaced);
+        return new Prepared(Optional.of(next), logins, triedAt, noStreamSinceMillis, noted, replaced);
     }
 
-    public Prepared withLogins(SortedMap<NodeId, String> results) {
-        return results.equals(logins) ? this : new Prepared(login, FrozenMap.of(results), nextTry, noted, replaced);
+    public Prepared withLogins(SortedMap<NodeId, Optional<String>> results) {
+        return results.equals(logins) ? this
+                : new Prepared(login, FrozenMap.of(results), triedAt, noStreamSinceMillis, noted, replaced);
     }
 
-    public Prepared tryingAt(NodeId node, long millis) {
-        return new Prepared(login, logins, FrozenMap.with(nextTry, node, millis), noted, replaced);
+    public Prepared tried(NodeId node, long millis) {
+        return new Prepared(login, logins, FrozenMap.with(triedAt, node, millis), noStreamSinceMillis, noted, replaced);
+    }
+
+    public Prepared withoutStreamSince(long millis) {
+        return millis == noStreamSinceMillis ? this : new Prepared(login, logins, triedAt, millis, noted, replaced);
     }
 
     public Prepared notedOver(Optional<RequiredWal> before) {
-        return noted ? this : new Prepared(login, logins, nextTry, true, before);
+        return noted ? this : new Prepared(login, logins, triedAt, noStreamSinceMillis, true, before);
     }
 
     public Prepared takenBack() {
-        return new Prepared(login, logins, nextTry, false, Optional.empty());
+        return new Prepared(login, logins, triedAt, noStreamSinceMillis, false, Optional.empty());
     }
 }

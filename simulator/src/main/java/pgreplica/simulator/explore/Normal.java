@@ -244,7 +244,7 @@ final class Normal {
             case "NodeStatus.quorumMode" -> (_, _) -> false;
             case "Reported.backlogs" -> (_, _) -> List.of();
             case "KeptSlots.phase" -> (_, _) -> Observation.Phase.DOWN;
-            case "Syncing.lags", "Prepared.logins", "Prepared.nextTry", "NodeStatus.logins" ->
+            case "Syncing.lags", "Prepared.logins", "Prepared.triedAt", "NodeStatus.logins" ->
                 (_, _) -> FrozenMap.empty();
             case "KeptSlots.names" -> (_, _) -> List.of();
             case "NodeStatus.state" -> (_, _) -> State.UNKNOWN;

@@ -1,0 +1,122 @@
+package pgreplica.clustertests.failover;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
+
+/** Clients get a primary when trial logins or trial sessions fail. */
+@Tag("cluster")
+class FailedProbesTest {
+    /** A standby that starts while so many subtransactions are open admits nobody until it is promoted. */
+    @Test
+    @Guards(P11)
+    void aPowerFailureDuringAnImport() throws IOException, SqlFailure {
+        try (var cluster = Quorums.of(3).start();
+                var session = Session.open(cluster.awaitPrimary().superuser("postgres"), LIMIT)) {
+            var primary = cluster.awaitPrimary();
+            Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
+            primary.sql("create table imported ()");
+            session.query("begin;" + "savepoint s; insert into imported default values;".repeat(100), LIMIT);
+            Checks.checkpoint(primary);
+            var end = primary.sql("select pg_current_wal_flush_lsn()").single();
+            for (var standby : cluster.others(primary)) {
+                awaitTrue(standby, "select pg_last_wal_replay_lsn() >= '" + end + "'");
+                Checks.checkpoint(standby);
+            }
+            cluster.killAll();
+            cluster.startAll();
+            cluster.awaitPrimary().sql("insert into imported default values");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void theTrialSessionsFailInOneDatabaseOnAllNodes() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var standbys = cluster.others(primary);
+            primary.sql("template1", "create extension pg_replica");
+            primary.sql("select pg_replica.pause()");
+            primary.sql("alter database postgres set session_preload_libraries = missing");
+            Await.condition("all nodes have noticed", LIMIT, () -> primary.sql("template1",
+                    "select count(*) from pg_replica.members() where reason ~ 'no new session'").single().equals("3"),
+                    cluster::describe);
+            primary.sql("template1", "select pg_replica.resume()");
+            primary.kill();
+            Await.value("a new primary", LIMIT,
+                    () -> standbys.stream().filter(node -> node.log().contains("is the new primary")).findFirst(),
+                    cluster::describe).sql("template1", "create table written ()");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"off", "quorum_available"})
+    @Guards(P11)
+    @Tag("long")
+    void aPrimaryThatListensOnNoAddressHandsOver(String mode) {
+        try (var cluster = Cluster.of(3).syncMode(mode).set("autovacuum", "off").start()) {
+            var first = cluster.awaitPrimary();
+            var deaf = cluster.others(first).getFirst();
+            var other = cluster.others(first).getLast();
+            deaf.reconfigure(Map.of("listen_addresses", ""));
+            deaf.restart();
+            other.reconfigure(Map.of("pg_replica.priority", "0"));
+            other.signalPostmaster("HUP");
+            awaitTrue(first, "select bool_or(priority = 0) and bool_and(state in ('primary', 'streaming'))"
+                    + " from pg_replica.members()");
+            awaitTrue(first,
+                    "select bool_or(not ok) from pg_replica.check() where setting = 'connection to " + deaf + "'");
+            first.sql("create table kept ()");
+            long mark = first.logMark();
+            first.restart();
+
+            first.awaitLog("cause: unreachable", mark, LIMIT);
+            deaf.awaitStreaming(LIMIT);
+            assertThat(cluster.awaitPrimary()).isEqualTo(first);
+            first.sql("insert into kept default values");
+            assertThat(first.sql("select reason from pg_replica.history() where cause = 'unreachable'").single())
+                    .contains("no data loss");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void anExpiredPasswordMovesNobody() {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var standbys = cluster.others(primary);
+            Quorums.awaitOneMind(cluster, 1, standbys);
+            primary.sql("alter role replicator valid until '2020-01-01'");
+            standbys.forEach(standby -> Checks.awaitReceived(standby, primary));
+            long mark = primary.logMark();
+            standbys.forEach(Quorums::endReceiving);
+            primary.awaitLog("a trial login failed", mark, LIMIT);
+            Await.staysTrue("it stays beyond the patience of rule 28", Duration.ofSeconds(15),
+                    () -> !primary.logSince(mark).contains("handing"), cluster::describe);
+        }
+    }
+
+    private static void awaitTrue(Node node, String query) {
+        Await.condition(query, LIMIT, () -> "t".equals(node.sql(query).single()), node::describe);
+    }
+}
