@@ -14,6 +14,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 import pgreplica.harness.Await;
+import pgreplica.harness.run.Crashes;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.Network;
 
@@ -52,7 +53,16 @@ public record Machine(String name, Process holder, long first) {
         var holder = Exec.builder(command, surroundings).redirectErrorStream(true).redirectOutput(log).start();
         long first = Await.value(name + " runs", LIMIT, () -> firstProcess(holder, process),
                 () -> readable(log.toPath()));
-        return new Machine(name, holder, first);
+        var machine = new Machine(name, holder, first);
+        machine.reportCrashesTo(new Crashes(shared));
+        return machine;
+    }
+
+    /** Not by LD_PRELOAD: systemd and pg_ctlcluster start a server with an environment of their own. */
+    private void reportCrashesTo(Crashes crashes) {
+        crashes.install();
+        run("root", "/usr/local/lib", ("[ -e %1$s ] || cp /shared/%1$s . && ln -sf /shared/%1$s.log ."
+                + " && echo $PWD/%1$s >/etc/ld.so.preload").formatted(crashes.library().getFileName()));
     }
 
     private static Optional<Long> firstProcess(Process holder, String name) {

@@ -1,5 +1,6 @@
 package pgreplica.clustertests.support;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.harness.Await.LIMIT;
 
@@ -15,6 +16,7 @@ import org.junit.jupiter.api.AfterEach;
 import pgreplica.harness.Await;
 import pgreplica.harness.Homes;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Crashes;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.Json;
 import pgreplica.harness.run.Namespaces;
@@ -98,10 +100,12 @@ public abstract class OnMachines {
 
     @AfterEach
     protected void endMachines() {
+        var crashes = new Crashes(home.resolve("shared")).reports();
         machines.forEach(Machine::kill);
         if (network != null) network.remove();
         Ports.release(home);
         Exec.run(List.of("rm", "-rf", home.toString()));
+        assertThat(crashes).as("crashes of the servers' processes").isEmpty();
     }
 
     /**
