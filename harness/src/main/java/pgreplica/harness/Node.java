@@ -344,7 +344,8 @@ public final class Node {
     }
 
     public Rows sql(String database, String sql) {
-        return sql(database, sql, QUERY_LIMIT);
+        // A wait asks again, so one question must not use up its deadline.
+        return sql(database, sql, KeptSessions.isPolling() ? QUERY_LIMIT : Await.LIMIT.dividedBy(3));
     }
 
     public Rows sql(String database, String sql, Duration limit) {

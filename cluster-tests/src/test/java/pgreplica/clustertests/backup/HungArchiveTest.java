@@ -42,11 +42,11 @@ class HungArchiveTest {
                     () -> primary.sql("select reason from pg_replica.members()").column(0)
                             .contains("clone: running restore_command"),
                     cluster::describe);
-            Await.condition("check() names the command", Duration.ofSeconds(50),
+            Await.condition("check() names the command", Await.scaled(Duration.ofSeconds(50)),
                     () -> primary.sql("select problem from pg_replica.check() where not ok").column(0).toString()
                             .contains(standby + " (clone: running restore_command)"),
                     cluster::describe);
-            standby.awaitLog("ended because it took more than 60 s", 0, Duration.ofMinutes(2));
+            standby.awaitLog("ended because it took more than 60 s", 0, Await.scaled(Duration.ofMinutes(2)));
             assertThat(standby.processesTitled("sleep")).isEmpty();
             Checks.allNodesIdentical(cluster.awaitWhole());
         }

@@ -170,7 +170,7 @@ class OldDataTest {
             cluster.others(primary).forEach(Node::start);
 
             awaitRule(ahead, 97);
-            Await.condition("the wait ends", Duration.ofSeconds(70), () -> cluster.primary().isPresent(),
+            Await.condition("the wait ends", Await.scaled(Duration.ofSeconds(70)), () -> cluster.primary().isPresent(),
                     cluster::describe);
             assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("100");
         }

@@ -238,7 +238,7 @@ class NeedlessWaitTest {
                         () -> standby.sql("postgres", running, LIMIT).values().size() == 40, standby::log);
                 primary.kill();
 
-                Await.condition("a standby is appointed", Duration.ofMinutes(1),
+                Await.condition("a standby is appointed", Await.scaled(Duration.ofMinutes(1)),
                         () -> standbys.stream().anyMatch(
                                 node -> node.logSince(marks.get(node)).contains(node + " is appointed primary")),
                         standbys.getFirst()::log);

@@ -79,7 +79,7 @@ class OverloadTest {
             var first = load.lastPromoted();
             Await.comesTrue(LOADED, () -> !load.lastPromoted().equals(first));
             var primary = load.lastPromoted();
-            Await.condition("clients have all processes", Duration.ofMinutes(2), () -> {
+            Await.condition("clients have all processes", Await.scaled(Duration.ofMinutes(2)), () -> {
                 primary.processesTitled("walsender")
                         .forEach(sender -> ProcessHandle.of(sender).ifPresent(ProcessHandle::destroy));
                 return !Await.comesTrue(Duration.ofSeconds(8), () -> !primary.processesTitled("walsender").isEmpty());

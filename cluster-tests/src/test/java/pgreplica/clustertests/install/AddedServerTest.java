@@ -44,7 +44,7 @@ class AddedServerTest {
             var byName = added.spec().listed().replace(added.spec().host(), "localhost");
             added.reconfigure(Map.of("pg_replica.nodes", list + "," + byName));
             added.start();
-            Await.condition("the new one is reached", Duration.ofSeconds(15),
+            Await.condition("the new one is reached", Await.scaled(Duration.ofSeconds(15)),
                     () -> primary.sql(NAMES + " where state <> 'unreachable'").single().contains(added.name()),
                     cluster::describe);
             Await.condition("the new one votes", LIMIT,

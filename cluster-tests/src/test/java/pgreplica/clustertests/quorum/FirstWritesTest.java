@@ -71,7 +71,7 @@ class FirstWritesTest {
             Await.staysTrue("the launcher waits", Duration.ofSeconds(50),
                     () -> !promoted.logSince(mark).contains("cannot write"), promoted::describe);
             awaitWaiting(promoted, "backend_type = 'pg_cron launcher'", 1);
-            promoted.awaitLog("cannot write", mark, Duration.ofSeconds(20));
+            promoted.awaitLog("cannot write", mark, Await.scaled(Duration.ofSeconds(20)));
 
             links.toServer(promoted).silentAfter(Long.MAX_VALUE);
             awaitTrue(promoted, "select count(*) > 0 from t");
@@ -86,7 +86,8 @@ class FirstWritesTest {
             awaitWaiting(promoted, "backend_type = 'pg_cron launcher'", 1);
 
             promoted.signalPostmaster("INT");
-            Await.condition("the server stops", Duration.ofSeconds(40), () -> promoted.postmaster().isEmpty(),
+            Await.condition("the server stops", Await.scaled(Duration.ofSeconds(40)),
+                    () -> promoted.postmaster().isEmpty(),
                     promoted::describe);
         }
     }

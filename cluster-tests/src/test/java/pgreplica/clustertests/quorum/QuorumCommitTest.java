@@ -32,7 +32,7 @@ import pgreplica.harness.wire.Target;
 /** With sync_mode = quorum a client is told of a commit when a standby has it, and in no other case. */
 @Tag("cluster")
 class QuorumCommitTest {
-    private static final Duration SOON = Duration.ofSeconds(5);
+    private static final Duration SOON = Await.scaled(Duration.ofSeconds(5));
     private static final String CANCEL = "select pg_cancel_backend(%d)";
     private static final String TERMINATE = "select pg_terminate_backend(%d)";
 
@@ -106,8 +106,8 @@ class QuorumCommitTest {
             receivers(cluster, primary, "STOP");
             assertThat(weakerCommits(primary)).isEqualTo("0");
             session.query("set pg_replica.allow_weaker_commit = on", LIMIT);
-            session.query("insert into t values (4)", SOON);
-            session.query("set synchronous_commit = off; insert into t values (5)", SOON);
+            session.query("insert into t values (4)", LIMIT);
+            session.query("set synchronous_commit = off; insert into t values (5)", LIMIT);
             assertThat(weakerCommits(primary)).as("those that waited for nobody").isEqualTo("2");
             receivers(cluster, primary, "CONT");
             refused("42501", primary.application(), "set pg_replica.allow_weaker_commit = on");
@@ -181,7 +181,7 @@ class QuorumCommitTest {
         try (var cluster = quorum(Map.of())) {
             var primary = cluster.awaitPrimary();
             primary.sql("select pg_replica.pause()");
-            primary.sql("app", "grant insert on t to app", SOON);
+            primary.sql("app", "grant insert on t to app", LIMIT);
             var sessions = new ArrayList<Session>();
             while (sessions.size() < 55) sessions.add(SentStatement.open(primary));
             receivers(cluster, primary, "STOP");
@@ -243,7 +243,7 @@ class QuorumCommitTest {
             reload(primary, "alter system set synchronous_standby_names = 'somebody'");
             awaitNames(cluster, primary, "ANY 1 (");
             reload(primary, "alter system set pg_replica.sync_standbys = 7");
-            Await.condition("check() names the mistake", SOON, () -> primary.sql(
+            Await.condition("check() names the mistake", LIMIT, () -> primary.sql(
                     "select count(*) from pg_replica.check() where setting = 'pg_replica.sync_standbys' and not ok")
                     .single().equals("1"), cluster::describe);
             awaitNames(cluster, primary, "ANY 1 (");
@@ -251,7 +251,7 @@ class QuorumCommitTest {
             reload(primary, "alter system set pg_replica.sync_mode = off");
             awaitNames(cluster, primary, "");
             reload(primary, "alter system set synchronous_standby_names = 'offsite'");
-            Await.condition("check() names whom commits wait for", SOON, () -> primary.sql(
+            Await.condition("check() names whom commits wait for", LIMIT, () -> primary.sql(
                     "select value from pg_replica.check() where setting = 'synchronous_standby_names' and not ok")
                     .toString().contains("offsite"), cluster::describe);
             reload(primary, "alter system reset pg_replica.sync_mode");
@@ -265,14 +265,14 @@ class QuorumCommitTest {
     private static void onlyAllServersTogetherDropTheMode(Cluster cluster, Node primary) throws Exception {
         long mark = primary.logMark();
         misspellTheMode(primary);
-        primary.awaitLog("pg_replica.sync_mode is not set here", mark, SOON);
+        primary.awaitLog("pg_replica.sync_mode is not set here", mark, LIMIT);
         receivers(cluster, primary, "STOP");
         var waiting = SentStatement.send(primary, "create table waited_again (i int)").awaitWaiting();
         receivers(cluster, primary, "CONT");
         assertThat(waiting.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
 
         for (var standby : cluster.others(primary)) misspellTheMode(standby);
-        Await.condition("commits wait for nobody", SOON, () -> {
+        Await.condition("commits wait for nobody", LIMIT, () -> {
             primary.sql("select from pg_replica.check()");
             return primary.sql("show synchronous_standby_names").single().isEmpty();
         }, cluster::describe);

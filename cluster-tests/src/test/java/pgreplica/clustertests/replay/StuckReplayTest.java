@@ -82,7 +82,8 @@ class StuckReplayTest {
             Await.condition("a wait for the standby", LIMIT,
                     () -> cluster.others(primary).stream().anyMatch(node -> node.log().contains("rule 120")),
                     cluster::describe);
-            Await.condition("its promotion", Duration.ofSeconds(45), standby::isWritable, cluster::describe);
+            Await.condition("its promotion", Await.scaled(Duration.ofSeconds(45)), standby::isWritable,
+                    cluster::describe);
         }
     }
 

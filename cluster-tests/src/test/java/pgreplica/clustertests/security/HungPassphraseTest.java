@@ -49,7 +49,7 @@ public class HungPassphraseTest {
 
             former.kill();
 
-            Await.condition("a standby takes writes", Duration.ofMinutes(1),
+            Await.condition("a standby takes writes", Await.scaled(Duration.ofMinutes(1)),
                     () -> standbys.stream().anyMatch(node -> node.log().contains("writes are accepted here")),
                     cluster::describe);
             cluster.awaitPrimaryOtherThan(former).sql("postgres", "create table afterwards ()", LIMIT);

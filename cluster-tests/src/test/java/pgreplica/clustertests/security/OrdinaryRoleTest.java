@@ -175,7 +175,7 @@ class OrdinaryRoleTest {
     private static void awaitQueries(List<Path> outputs) {
         var before = outputs.stream().map(OrdinaryRoleTest::dots).toList();
         for (var output : outputs) {
-            Await.condition("sqlsmith makes progress", Duration.ofMinutes(3),
+            Await.condition("sqlsmith makes progress", Await.scaled(Duration.ofMinutes(3)),
                     () -> dots(output) > before.get(outputs.indexOf(output)) + 100, () -> read(output));
         }
     }

@@ -200,7 +200,7 @@ class LoweringTest {
                 long mark = former.logMark();
                 former.sql("postgres", tryAgain, LIMIT);
                 former.awaitLog("entering standby mode", mark, LIMIT);
-                Await.condition("a primary after attempt " + attempt, Duration.ofMinutes(1),
+                Await.condition("a primary after attempt " + attempt, Await.scaled(Duration.ofMinutes(1)),
                         () -> cluster.nodes().stream().anyMatch(Node::isWritable), cluster::describe);
                 primary = cluster.awaitWhole().awaitPrimary();
                 assertThat(primary.sql("show max_locks_per_transaction").single()).isEqualTo("256");
