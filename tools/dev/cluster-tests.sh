@@ -137,7 +137,7 @@ cluster_tests() {
     if [ ${#reports[@]} = 0 ]; then
         say "no test ran: is there one by the name that ${properties[*]} gives?"
         failed=1
-    elif grep -q '<skipped' "${reports[@]}"; then
+    elif grep -qE '<skipped| tests="0"' "${reports[@]}"; then
         "$JAVA_HOME/bin/java" "$QUICK_JIT" tools/SkippedTests.java "${reports[@]}" >&2
     fi
     rm -f "$begun"

@@ -57,7 +57,7 @@ run_if_open() {
     grep -qE -- "$ONLY" <<<"$*" || return 0
     # What was skipped has not been judged. It may run now that the machine has what was missing.
     if [ -e "$files.skipped" ]; then
-        grep -lsZ '<skipped' "$files.reports"/TEST-*.xml | xargs -0r rm || true
+        grep -lsZE '<skipped| tests="0"' "$files.reports"/TEST-*.xml | xargs -0r rm || true
         rm -f "$files".{failed,skipped}
     fi
     [[ ! -e $files.passed && ! -e $files.failed ]] || return 0
