@@ -163,6 +163,10 @@ try_and_write(Change *change, const PgrNewSetting *settings, const char *former_
 	PgrQuery query;
 	bool let_in;
 
+	if (obstacle != NULL && (strcmp(change->name, "ssl_cert_file") == 0 || strcmp(change->name, "ssl_key_file") == 0))
+		ereport(ERROR, (errmsg("%s; to change certificate and key together, replace both files on each node, or use "
+							   "ALTER SYSTEM for both if they are not shared, and then reload",
+							   obstacle)));
 	if (obstacle != NULL)
 		ereport(ERROR, (errmsg("%s", obstacle)));
 	let_in = pgr_connections_are_accepted(&query, pgr_config.self);
