@@ -2,6 +2,10 @@
 WITH problems AS (SELECT * FROM pg_replica.check() WHERE NOT ok)
 SELECT bool_and((voter AND state IN ('primary', 'streaming', 'witness')) IS TRUE)
         AND count(*) FILTER (WHERE state = 'primary') = 1 AS is_ready,
+    EXISTS (SELECT FROM pg_replica.members() WHERE state = 'primary') AS has_primary,
+    current_setting('pg_replica.witness')::boolean AS is_witness,
+    ARRAY(SELECT node FROM pg_replica.members() WHERE voter EXCEPT SELECT string_to_table(%(nodes)s, ','))
+        AS other_nodes,
     array_agg(concat_ws(': ', node, coalesce(state, 'not in the cluster'), reason)) AS members,
     min(state) FILTER (WHERE node = current_setting('pg_replica.node_name')) AS state,
     count(pending_restart) > 0 AS has_pending_settings,

@@ -31,11 +31,11 @@ argument_specs:
         description: Shared settings, applied in this order. The value null removes one.
         type: dict
       pg_replica_hba:
-        description: All shared rules of pg_hba.conf.
+        description: All shared rules of pg_hba.conf. An empty list revokes them, and null leaves them.
         type: list
         elements: str
       pg_replica_restart:
-        description: Whether to do a rolling restart when a package or setting needs one.
+        description: Whether to do a rolling restart when a package or setting needs one, and to upgrade PostgreSQL.
         type: bool
       pg_replica_timeout:
         description: For how many seconds to wait, at least, until all nodes are ready. This includes clones.

@@ -1,14 +1,28 @@
 ---
+- name: Announce the restart that a run would need
+  vars:
+    __pg_replica_causes: >-
+      {{ __pg_replica_changes | selectattr('needs_restart') | map(attribute='name') | list
+         + __pg_replica_tls_look.query_result[0].changes | default([]) | select('search', 'conninfo_options') | list
+         + __pg_replica_replaced | select('search', __pg_replica_postgresql) | list
+         + (['the package file'] if __pg_replica_copy is changed or __pg_replica_dpkg is changed else [])
+         + (['packages that apt does not know yet'] if __pg_replica_plan is failed else []) }}
+  ansible.builtin.debug:
+    msg: "Expect a rolling restart, with a switchover, for: {{ __pg_replica_causes | join(', ') }}"
+  when: ansible_check_mode and __pg_replica_causes | length > 0
+
 - name: Report a restart that is left for later
   ansible.builtin.debug:
-    msg: A package or setting waits for a rolling restart.
-  changed_when: pg_replica_restart | bool
+    msg: >-
+      {{ 'The upgrade of the packages on ' ~ __pg_replica_outdated | join(', ') if __pg_replica_outdated
+         else 'A package or setting' }} waits for a rolling restart.
+  changed_when: ansible_check_mode and pg_replica_restart | bool
   when:
-    - ansible_check_mode or not pg_replica_restart | bool
-    - __pg_replica_state.state == 'primary' and __pg_replica_needs_restart
+    - not __pg_replica_may_restart and __pg_replica_state.state == 'primary'
+    - __pg_replica_needs_restart or __pg_replica_outdated | length > 0
 
 - name: Restart the nodes one by one
-  when: pg_replica_restart | bool and not ansible_check_mode and __pg_replica_needs_restart
+  when: __pg_replica_may_restart and __pg_replica_needs_restart
   block:
     - name: Call restart()
       community.postgresql.postgresql_query:
@@ -36,11 +50,11 @@
 
 - name: Find the new primary
   ansible.builtin.include_tasks: wait.yml
-  when: pg_replica_restart | bool and not ansible_check_mode and __pg_replica_needs_restart
+  when: __pg_replica_may_restart and __pg_replica_needs_restart
 
 - name: Update the extension
   community.postgresql.postgresql_query:
     query: ALTER EXTENSION pg_replica UPDATE
   when:
     - __pg_replica_state.state == 'primary' and __pg_replica_state.has_old_extension
-    - not __pg_replica_runs_old_files and not ansible_check_mode
+    - not __pg_replica_runs_old_files and not ansible_check_mode and __pg_replica_absent | length == 0

@@ -8,7 +8,7 @@
 - name: Check that a failover would lock no client out
   ansible.builtin.assert:
     that: >-
-      __pg_replica_hosts | map('extract', hostvars, ['__pg_replica_rules', 'query_result', 0, 'hash'])
+      __pg_replica_managed | map('extract', hostvars, ['__pg_replica_rules', 'query_result', 0, 'hash'])
       | select | unique | list | length <= 1
     fail_msg: >-
       pg_hba.conf differs, so the nodes do not let the same clients in. A superuser's pg_replica.check() shows the

@@ -1,34 +1,28 @@
 ---
 # Values and rules can hold passwords, so the output has only names, and the server's reason for a refusal.
 - name: Apply settings on the primary and on witnesses
-  when: __pg_replica_state.state in ['primary', 'witness']
+  when: __pg_replica_state.state == 'primary' or __pg_replica_state.is_witness
   block:
     - name: Compare the settings with the inventory
-      vars:
-        __pg_replica_rules: "{{ {'pg_hba.conf': [pg_replica_hba] | flatten | join('\n') or none} }}"
-        __pg_replica_shared: >-
-          {{ (pg_replica_settings or {})
-             | combine({} if pg_replica_sync_mode is none else {'pg_replica.sync_mode': pg_replica_sync_mode})
-             | combine({} if pg_replica_hba is none else __pg_replica_rules) }}
       community.postgresql.postgresql_query:
         query: "{{ lookup('ansible.builtin.template', 'changes.sql.j2') }}"
         named_args:
-          scopes: "{{ ([{'name': '', 'settings': __pg_replica_shared}] + __pg_replica_nodes) | to_json }}"
-      register: __pg_replica_changes
+          scopes: "{{ ([{'name': '', 'settings': __pg_replica_node.shared}] + __pg_replica_nodes) | to_json }}"
+          tls_names: "{{ __pg_replica_tls_names | join(',') }}"
+      register: __pg_replica_comparison
       no_log: true
 
     - name: List the settings that change
       ansible.builtin.debug:
-        msg: "{{ __pg_replica_changes.query_result | map(attribute='name') | list }}"
+        msg: "{{ __pg_replica_changes | map(attribute='name') | list }}"
       changed_when: ansible_check_mode
-      when: __pg_replica_changes.rowcount > 0
+      when: __pg_replica_changes | length > 0
 
     - name: Change the settings
       community.postgresql.postgresql_query:
         query: "{{ item.statements }}"
         autocommit: true
-      # Without rows, newer releases of the module return {}.
-      loop: "{{ __pg_replica_changes.query_result | default([], true) }}"
+      loop: "{{ __pg_replica_changes }}"
       register: __pg_replica_set
       failed_when: false
       no_log: true
@@ -52,13 +46,15 @@
           {% for refusal in __pg_replica_refusals %}{{ refusal.item.name }}:
           {{ refusal.msg | split(refusal.item.statements[0] ~ "' None: ") | last | split(', query list: ') | first }}
           {% endfor %}
-      when: __pg_replica_refusals | length > 0
+      when: __pg_replica_refusals | length > 0 and not __pg_replica_tries_again | default(false)
 
 - name: Look at the nodes with their new settings
   ansible.builtin.include_tasks: wait.yml
-  when: __pg_replica_hosts | map('extract', hostvars, '__pg_replica_set') | select('changed') | list | length > 0
+  when: >-
+    __pg_replica_managed | map('extract', hostvars, '__pg_replica_set') | select('changed') | list | length > 0
+    or __pg_replica_states | map(attribute='is_ready') is not all
 
 - name: Stop if a standby has refused a setting
   ansible.builtin.fail:
     msg: This node has refused {{ __pg_replica_state.refused_settings | join(', ') }}. Its check() says why.
-  when: __pg_replica_state.refused_settings | length > 0
+  when: __pg_replica_state.refused_settings | length > 0 and not __pg_replica_tries_again | default(false)

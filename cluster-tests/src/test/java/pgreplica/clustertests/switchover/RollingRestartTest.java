@@ -136,7 +136,7 @@ class RollingRestartTest {
             installAnew(primary);
             assertThat(cluster.nodes()).allMatch(RollingRestartTest::runsReplacedProgram);
 
-            var recipes = Recipe.in("upgrades.md", "Minor upgrades of PostgreSQL");
+            var recipes = Recipe.in("upgrades.md", "Restart by hand");
             assertThat(recipes).as("for a standby, and for the primary").hasSize(2);
             for (var standby : cluster.others(primary)) {
                 recipes.getFirst().followOn(cluster, standby);

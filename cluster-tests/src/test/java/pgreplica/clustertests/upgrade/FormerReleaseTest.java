@@ -50,7 +50,7 @@ public class FormerReleaseTest {
             var writer = cluster.startWriter().awaitRows(100);
             cluster.install(ServerCopy.builtFor(primary.version()).orElseThrow());
 
-            var restart = Recipe.in("upgrades.md", "Minor upgrades of PostgreSQL");
+            var restart = Recipe.in("upgrades.md", "Restart by hand");
             var first = cluster.others(primary).getFirst();
             var second = cluster.others(primary).getLast();
             restart.getFirst().followOn(cluster, first);
@@ -112,7 +112,7 @@ public class FormerReleaseTest {
             cluster.install(former);
             first.start();
             cluster.awaitWhole();
-            var restart = Recipe.in("upgrades.md", "Minor upgrades of PostgreSQL");
+            var restart = Recipe.in("upgrades.md", "Restart by hand");
             restart.getFirst().followOn(cluster, second);
             restart.getLast().followOn(cluster, primary);
             cluster.awaitWhole();

@@ -60,7 +60,7 @@ class UpgradeTest {
             assertThatThrownBy(() -> primary.sql("alter extension pg_replica update")).as("before its library runs")
                     .hasMessageContaining("pgr_sql_later");
 
-            var restart = Recipe.in("upgrades.md", "Minor upgrades of PostgreSQL");
+            var restart = Recipe.in("upgrades.md", "Restart by hand");
             var upgraded = new TreeMap<String, String>(Map.of("n1", present, "n2", present, "n3", present));
             awaitVersions(cluster, upgraded);
             for (var standby : cluster.others(primary)) {
