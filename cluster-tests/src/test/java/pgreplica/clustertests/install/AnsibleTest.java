@@ -1,64 +1,27 @@
 package pgreplica.clustertests.install;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.List;
-import java.util.regex.Pattern;
 
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
-import pgreplica.clustertests.support.OnMachines;
-import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 import pgreplica.harness.run.Exec;
 
-/**
- * The inventory and commands of ansible.md, with Debian's Ansible, on hosts with systemd. Ansible runs on db3, and
- * reaches all hosts by SSH as a user who may use sudo.
- */
+/** The role creates clusters, extends them, and changes their settings and package. */
 @Tag("cluster")
 @Tag("long")
 @Timeout(1800)
-class AnsibleTest extends OnMachines {
-    private static final String PAGE = "ansible.md";
-    private static final String PRIVATE = "not-for-the-output";
-    private static final int HOST_FAILED = 2;
-
-    private final Path shared = home.resolve("shared");
-    private Machine control;
-    private String inventory;
-    private String playbook;
-
-    @BeforeEach
-    void startHosts() throws IOException {
-        assumeThisIsADebianWithItsServer();
-        assumeTrue(Exec.attempt(List.of("findmnt", "-t", "cgroup2")).ok(), "systemd needs cgroup2");
-        var packages = root.resolve("build/ansible-hosts");
-        assumeTrue(Files.isDirectory(packages), "./dev cluster-tests has not fetched Ansible and an SSH server");
-        startMachines(Machine::boot);
-        Exec.run(List.of("cp", "-r", packages.toString(), shared.toString()));
-        control = machines.get(2);
-        asRoot(control, "ssh-keygen -q -t ed25519 -N '' -f /shared/key");
-        machines.forEach(this::prepare);
-        asRoot(control, "install -o deploy -m 600 /shared/key ~deploy/.ssh/id_ed25519 && printf '%s\\n'"
-                + " 'StrictHostKeyChecking no' 'UserKnownHostsFile /dev/null' >~deploy/.ssh/config");
-        makePackage();
-        offerPackage(1, root.resolve("build"));
-        inventory = filledIn(printedYaml(0)).replace("version: 15", "version: " + version);
-        playbook = command("Create a cluster", 0);
-    }
-
+class AnsibleTest extends OnAnsibleHosts {
     @Test
     @Guards(P11)
     void aClusterIsCreatedExtendedAndUpdatedUnderWrites() throws IOException {
@@ -68,6 +31,7 @@ class AnsibleTest extends OnMachines {
         assertThat(states()).isEqualTo("db1 primary, db2 streaming, db3 streaming");
         assertThat(onAll("show work_mem")).containsOnly("16MB");
         assertThat(onAll("show pg_replica.sync_mode")).containsOnly("quorum");
+        asRoot(control, "systemctl reload postgresql");
         startWrites();
 
         aSettingCostsOneSwitchover();
@@ -86,7 +50,7 @@ class AnsibleTest extends OnMachines {
     @Guards(P11)
     void twoServersAndAWitnessAreCreatedAndUpgraded() throws IOException {
         var former = System.getenv("PGREPLICA_FORMER");
-        if (former != null) offerPackage(1, Path.of(former));
+        if (former != null) offerVersion(1, former);
         edit("    db3:\n", printedYaml(1) + "      pg_replica_node_settings: {pg_replica.zone: office}\n");
         edit("sync_mode: quorum", "sync_mode: off");
         addSetting("pg_replica.election_timeout: 3s");
@@ -98,7 +62,7 @@ class AnsibleTest extends OnMachines {
 
         asPostgres(machines.getFirst(), "sed -i /reports/d /etc/postgresql/15/main/pg_hba.conf");
         edit("pg_replica_hba:\n", "pg_replica_hba:\n      - host all reports all scram-sha-256\n");
-        offerPackage(2, root.resolve("build"));
+        offerVersion(2, "");
         succeeds(playbook);
 
         assertThat(states()).isEqualTo("db1 streaming, db2 primary, db3 witness");
@@ -151,10 +115,12 @@ class AnsibleTest extends OnMachines {
     private void aSettingCostsOneSwitchover() throws IOException {
         addSetting("max_wal_senders: 12");
         addSetting("jit: off");
+        addSetting("search_path: [public, app]");
         addSetting("log_line_prefix: \"'%m [%p] '\"");
         addSetting("app.token: it's 100%s \\ \"" + PRIVATE + "\"");
         edit("    db2:\n", "    db2:\n      pg_replica_node_settings: {work_mem: 8MB}\n");
-        assertThat(succeeds(command("Change the cluster", 0))).contains("\"work_mem on db2\"", "changed=1");
+        assertThat(succeeds(command("Change the cluster", 0))).contains("\"work_mem on db2\"", "changed=1",
+                "with a switchover, for: max_wal_senders\"");
         assertThat(onAll("show jit")).containsOnly("on");
         int before = promotions();
 
@@ -163,6 +129,7 @@ class AnsibleTest extends OnMachines {
         assertThat(promotions()).isEqualTo(before + 1);
         assertThat(onAll("show max_wal_senders")).as("pg_replica adds 32").containsOnly("44");
         assertThat(onAll("show jit")).containsOnly("off");
+        assertThat(onAll("show search_path")).containsOnly("public, app");
         assertThat(onAll("show app.token")).containsOnly("it's 100%s \\ \"" + PRIVATE + "\"");
         assertThat(onAll("show work_mem")).containsExactly("16MB", "8MB", "16MB");
         awaitMoreWrites();
@@ -182,7 +149,7 @@ class AnsibleTest extends OnMachines {
     private void aPackageAndASettingCostOneSwitchover() throws IOException {
         var started = startTimes();
         int before = promotions();
-        offerPackage(2, root.resolve("build"));
+        offerVersion(2, "");
         assertThat(succeeds(playbook + " -e pg_replica_restart=false")).contains("waits for a rolling restart");
         assertThat(startTimes()).isEqualTo(started);
         edit("{work_mem: 8MB}", "{work_mem: null, shared_buffers: 64MB}");
@@ -193,12 +160,6 @@ class AnsibleTest extends OnMachines {
         assertThat(startTimes()).doesNotContainAnyElementsOf(started);
         assertThat(onAll("show work_mem")).containsOnly("16MB");
         assertThat(sql(machines.get(1), "show shared_buffers")).isEqualTo("64MB");
-    }
-
-    private void anotherRunChangesNothing() throws IOException {
-        var before = startTimes();
-        assertThat(succeeds(playbook)).contains("changed=0").doesNotContainPattern("changed=[1-9]");
-        assertThat(startTimes()).isEqualTo(before);
     }
 
     private void changesWithoutEffectAreNamed() throws IOException {
@@ -213,83 +174,19 @@ class AnsibleTest extends OnMachines {
         assertThat(startTimes()).isEqualTo(before);
     }
 
-    /** The host reaches no repository, so it gets none, and has the packages that the role would fetch. */
-    private void prepare(Machine host) {
-        asDistributionsLeaveIt(host);
-        asRoot(host, """
-                set -e
-                rm -rf /etc/apt/sources.list /etc/apt/sources.list.d/* /usr/sbin/policy-rc.d /etc/ssh/sshd_config*
-                for package in /shared/ansible-hosts/*.deb; do
-                    dpkg -s "$(dpkg-deb --field "$package" Package)" 2>&1 | grep -q 'ok installed' &&
-                        [ "${package#*openssh}" = "$package" ] || set -- "$@" "$package"
-                done
-                dpkg --install --force-confmiss --no-triggers "$@"
-                useradd -m -p '*' deploy
-                echo 'deploy ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/deploy
-                install -D -m 644 /shared/key.pub ~deploy/.ssh/authorized_keys
-                echo 'Subsystem sftp internal-sftp' >/etc/ssh/sshd_config
-                rm -f /run/nologin
-                systemctl restart ssh
-                """);
-    }
-
-    /** Like Debian's package of PostgreSQL, this one restarts the server unless policy-rc.d forbids that. */
-    private void offerPackage(int number, Path build) {
+    /** Gives the role the real package under a higher version; with a former library, if its build is named. */
+    private void offerVersion(int number, String formerBuild) {
         Exec.run(List.of("sh", "-ec", """
+                dpkg-deb --raw-extract "$5" "$1"
                 cd "$1"
-                sed -i "s/^Version: .*/Version: $2/" DEBIAN/control
-                printf '#!/bin/sh\\ndeb-systemd-invoke restart postgresql@%s-main.service\\n' "$5" >DEBIAN/postinst
-                chmod 755 DEBIAN/postinst
-                cp "$3/pg_replica.so" usr/lib/postgresql/*/lib
-                cp "$3/pg_replica.control" usr/share/postgresql/*/extension
+                sed -i "s/^Version: .*/&+$2/" DEBIAN/control
+                if [ -n "$3" ]; then
+                    cp "$3/pg_replica.so" usr/lib/postgresql/*/lib
+                    cp "$3/pg_replica.control" usr/share/postgresql/*/extension
+                fi
                 dpkg-deb --build --root-owner-group -Znone . "$4/pg-replica.deb"
-                """, "sh", home.resolve("package").toString(), String.valueOf(number), build.toString(),
-                shared.resolve(release).toString(), version));
-    }
-
-    private String printedYaml(int number) throws IOException {
-        return Pattern.compile("(?s)```yaml\n(.*?)```").matcher(Files.readString(root.resolve("docs").resolve(PAGE)))
-                .results().toList().get(number).group(1);
-    }
-
-    private static String command(String heading, int number) throws IOException {
-        return Recipe.blocksIn(PAGE, heading).get(number).getFirst();
-    }
-
-    private void edit(String text, String replacement) {
-        assertThat(inventory).containsOnlyOnce(text);
-        inventory = inventory.replace(text, replacement);
-    }
-
-    private void addSetting(String line) {
-        edit("pg_replica_settings:\n", "pg_replica_settings:\n      " + line + "\n");
-    }
-
-    private String succeeds(String command) throws IOException {
-        return play(command, 0);
-    }
-
-    private String fails(String command) throws IOException {
-        return play(command, HOST_FAILED);
-    }
-
-    /** Returns the output. It has the arguments and results of all modules, and still no secret. */
-    private String play(String command, int status) throws IOException {
-        Files.writeString(shared.resolve(release).resolve("inventory.yml"), inventory);
-        var result = control.attempt("deploy", "/shared/" + release,
-                "ANSIBLE_VERBOSITY=3 ANSIBLE_DIFF_ALWAYS=1 " + command);
-        var output = result.output();
-        Files.writeString(root.resolve("build/ansible.log"), output);
-        assertThat(result.exitCode()).as(() -> command + ", whose output is in build/ansible.log\n" + logs())
-                .isEqualTo(status);
-        assertThat(output.lines().filter(line -> line.contains(PRIVATE))).isEmpty();
-        var secret = machines.getFirst().attempt("root", "/", "cat /var/lib/postgresql/*/main.pg_replica/secret");
-        if (status != 0 && !secret.ok()) return output;
-        assertThat(secret.ok()).as("the founder has a secret").isTrue();
-        assertThat(output).doesNotContain(secret.output().strip());
-        for (var host : machines)
-            assertThat(asRoot(host, "journalctl; cat /var/log/postgresql/*")).doesNotContain(secret.output().strip());
-        return output;
+                """, "sh", home.resolve("package-" + number).toString(), String.valueOf(number), formerBuild,
+                shared.resolve(release).toString(), built.toString()));
     }
 
     private static String application() {
@@ -311,25 +208,5 @@ class AnsibleTest extends OnMachines {
     private void awaitMoreWrites() {
         int before = acknowledged().size();
         Await.condition("the application writes", LIMIT, () -> acknowledged().size() > before, this::logs);
-    }
-
-    private String states() {
-        return sql(control, "select string_agg(node || ' ' || state, ', ' order by node) from pg_replica.members()");
-    }
-
-    private int promotions() {
-        return Integer.parseInt(sql(machines.getFirst(), "select count(*) from pg_replica.history()"));
-    }
-
-    private List<String> startTimes() {
-        return onAll("select pg_postmaster_start_time()");
-    }
-
-    private List<String> onAll(String query) {
-        return machines.stream().map(host -> sql(host, query)).toList();
-    }
-
-    private String sql(Machine host, String query) {
-        return asPostgres(host, "psql -XAtc \"" + query + "\"");
     }
 }

@@ -19,17 +19,14 @@ import pgreplica.harness.Await;
 /** The installation with found() and join() on real servers, line by line from README and the manual. */
 @Tag("cluster")
 class InstallTest extends OnMachines {
-    /**
-     * Runs README's commands, with a package of this build and a stand-in for systemd. Mistakes on the way change
-     * nothing.
-     */
+    /** Runs README's commands on hosts with systemd, through a failover. Mistakes on the way change nothing. */
     @Test
     @Guards(P11)
     @Tag("turn")
     void inThreeCommands() throws IOException {
         assumeThisIsADebianWithItsServer();
-        startMachines();
-        makePackage();
+        startMachinesWithSystemd();
+        offerPackage();
         var section = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
         assertThat(section).as("blocks of the section").hasSize(8);
         var db1 = machines.getFirst();
@@ -41,7 +38,7 @@ class InstallTest extends OnMachines {
         var answer = asPostgres(db1, section.get(1));
         assertThat(asPostgres(db1, section.get(1).replaceAll("-c \"CREATE[^\"]*\"", "")).lines().toList())
                 .as("called again").isEqualTo(answer.lines().skip(1).toList());
-        assertThat(answer).endsWith(filledIn("as root:\n\n    pg_ctlcluster 15 main restart"));
+        assertThat(answer).endsWith(filledIn("as root:\n\n    systemctl restart postgresql@15-main"));
         var join = answer.lines().filter(line -> line.contains("pg_replica.join")).findFirst().orElseThrow().strip();
         assertThat(join.replaceAll("'[0-9]+-[0-9]+-[0-9a-f]+-[0-9a-f]+'", "'SECRET'")).isEqualTo(section.get(2));
         mistakesOfWhoeverJoins(machines.get(1), join);
@@ -71,8 +68,8 @@ class InstallTest extends OnMachines {
     @Tag("long")
     void twoServersAndAWitness() throws IOException {
         assumeThisIsADebianWithItsServer();
-        startMachines();
-        makePackage();
+        startMachinesWithSystemd();
+        offerPackage();
         var section = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
         var asWitness = Recipe.blocksIn("install.md", "Two servers and a witness").getFirst().getFirst();
         for (var machine : machines) installPackage(machine, section.get(0));
@@ -103,8 +100,8 @@ class InstallTest extends OnMachines {
     @Tag("long")
     void aWitnessBesideAnotherCluster() throws IOException {
         assumeThisIsADebianWithItsServer();
-        startMachines();
-        makePackage();
+        startMachinesWithSystemd();
+        offerPackage();
         var section = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
         var beside = Recipe.blocksIn("install.md", "Two servers and a witness").stream().map(List::getFirst).toList();
         assertThat(beside).as("blocks of the section").hasSize(4);
@@ -118,7 +115,7 @@ class InstallTest extends OnMachines {
         asPostgres(machines.get(1), section.get(2).replace("db3", "db3:5433").replace("SECRET", secret));
         asRoot(db3, beside.get(1));
         assertThat(asPostgres(db3, beside.get(2).replace("SECRET", secret))).contains("db3, votes, and holds no data")
-                .endsWith(filledIn("pg_ctlcluster 15 witness restart"));
+                .endsWith(filledIn("systemctl restart postgresql@15-witness"));
         for (var machine : machines.subList(0, 2)) asRoot(machine, section.get(3));
         asRoot(db3, beside.get(3));
         awaitTwoAndAWitness();
@@ -139,7 +136,7 @@ class InstallTest extends OnMachines {
     private void aServerIsAdded(String install, String join) throws IOException {
         var section = Recipe.blocksIn("operations.md", "Add and remove nodes").stream().map(List::getFirst).toList();
         var secret = join.replaceAll(".*, '([^']*)'.*", "$1");
-        var db4 = startMachine(4, Machine::start);
+        var db4 = startMachine(4, Machine::boot);
         installPackage(db4, install);
         assertThat(asPostgres(db4, section.get(0).replace("SECRET", secret)))
                 .contains("The cluster runs already. Restart this server alone");
@@ -212,13 +209,12 @@ class InstallTest extends OnMachines {
         assertThat(asPostgres(db1, "psql -d app -XAtc 'select count(*) from orders'")).isEqualTo("1");
     }
 
-    /** The client finds the new primary, and the server that was killed comes back as a standby. */
+    /** The client finds the new primary, and the server that has crashed comes back as a standby. */
     private void theOldPrimaryComesBack(String restart, String client) {
         var asked = "PGOPTIONS='-c client_min_messages=warning' " + client + " -XqAtc 'show pg_replica.node_name'";
         assertThat(awaitOutput(machines.getLast(), asked)).isEqualTo("db1");
         var db1 = machines.getFirst();
-        // Nobody waits for killed processes on this machine, so a postmaster that left its lock file would seem to be
-        // there.
+        // systemd would start a killed server again, which might then stay the primary.
         asRoot(db1, "pg_ctlcluster 15 main stop -m immediate");
         assertThat(awaitOutput(machines.getLast(), asked)).matches("db[23]");
         for (var machine : machines.subList(1, 3)) {

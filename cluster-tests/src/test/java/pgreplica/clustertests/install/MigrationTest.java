@@ -208,9 +208,8 @@ class MigrationTest extends OnMachines {
 
     private void bootMachines() throws IOException {
         assumeThisIsADebianWithItsServer();
-        assumeTrue(Exec.attempt(List.of("findmnt", "-t", "cgroup2")).ok(), "systemd needs cgroup2");
-        startMachines(Machine::boot);
-        makePackage();
+        startMachinesWithSystemd();
+        offerPackage();
     }
 
     /** Installs only the files of the other failover managers: none of them is to start by itself. */

@@ -31,7 +31,7 @@ class TutorialTest extends OnMachines {
     void anApplicationSurvivesAFailover() throws IOException {
         assumeThisIsADebianWithItsServer();
         startMachines();
-        makePackage();
+        offerPackage();
         machine = machines.getFirst();
         var install = Recipe.blocksIn(PAGE, "1. Install pg_replica").getFirst();
         assertThat(install).hasSize(2).startsWith("./dev deb");
@@ -70,7 +70,9 @@ class TutorialTest extends OnMachines {
         var blocks = step("2. Create the cluster");
         assertThat(blocks).hasSize(5);
         asPostgres(machine, blocks.get(0));
-        var secret = asPostgres(machine, blocks.get(1)).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
+        var answer = asPostgres(machine, blocks.get(1));
+        assertThat(answer).as("without systemd").endsWith("pg_ctlcluster " + version + " n1 restart");
+        var secret = answer.replaceAll("(?s).*, '([^']*)'\\).*", "$1");
         assertThat(secret).startsWith(version + "-");
         // The reader's shell keeps its variable.
         var variable = blocks.get(1).lines().filter(line -> line.startsWith("nodes=")).findFirst().orElseThrow();

@@ -1,12 +1,10 @@
 package pgreplica.clustertests.rejoin;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.nio.file.Files;
 import java.util.List;
 
 import org.junit.jupiter.api.Tag;
@@ -18,7 +16,6 @@ import pgreplica.clustertests.support.Machine;
 import pgreplica.clustertests.support.OnMachines;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
-import pgreplica.harness.run.Exec;
 
 /**
  * A new node closes its socket for the clone a moment after its start. pg_ctlcluster takes that for a failed start, and
@@ -35,14 +32,13 @@ class CloneUnderSystemdTest extends OnMachines {
     @Guards(P11)
     void aLongCloneOfAnAddedServerGoesOn(boolean withOurDropIn) throws IOException {
         assumeThisIsADebianWithItsServer();
-        assumeTrue(Exec.attempt(List.of("findmnt", "-t", "cgroup2")).ok(), "systemd needs cgroup2");
         var install = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
         var add = Recipe.blocksIn("operations.md", "Add and remove nodes").stream().map(List::getFirst).toList();
         var secret = startCluster(install);
         var db4 = startMachine(4, Machine::boot);
         asDistributionsLeaveIt(db4);
         db4.run("root", "/shared", filledIn(install.get(0)));
-        if (withOurDropIn) installDropIn(db4);
+        if (!withOurDropIn) removeDropIn(db4);
         asPostgres(db4, add.get(0).replace("SECRET", secret));
         append(db4, "postgresql.conf", List.of(SLOW_CLONE));
 
@@ -60,8 +56,8 @@ class CloneUnderSystemdTest extends OnMachines {
 
     /** Returns the cluster's secret. */
     private String startCluster(List<String> install) throws IOException {
-        startMachines();
-        makePackage();
+        startMachinesWithSystemd();
+        offerPackage();
         for (var machine : machines) installPackage(machine, install.get(0));
         var secret = asPostgres(machines.getFirst(), install.get(1)).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
         for (var machine : machines.subList(1, 3)) asPostgres(machine, install.get(2).replace("SECRET", secret));
@@ -70,9 +66,8 @@ class CloneUnderSystemdTest extends OnMachines {
         return secret;
     }
 
-    private void installDropIn(Machine machine) throws IOException {
-        Files.copy(root.resolve("packaging/systemd/restart-debian.conf"), home.resolve("shared/10-pg_replica.conf"));
-        asRoot(machine, "install -D -m 644 -t /etc/systemd/system/postgresql@15-main.service.d"
-                + " /shared/10-pg_replica.conf && systemctl daemon-reload");
+    /** Leaves Debian's own unit, as after an installation from source. */
+    private void removeDropIn(Machine machine) {
+        asRoot(machine, "rm /usr/lib/systemd/system-generators/pg_replica-* && systemctl daemon-reload");
     }
 }

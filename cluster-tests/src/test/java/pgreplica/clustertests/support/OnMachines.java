@@ -54,7 +54,12 @@ public abstract class OnMachines {
         startMachines(Machine::start);
     }
 
-    public void startMachines(Start how) throws IOException {
+    public void startMachinesWithSystemd() throws IOException {
+        assumeTrue(Exec.attempt(List.of("findmnt", "-t", "cgroup2")).ok(), "systemd needs cgroup2");
+        startMachines(Machine::boot);
+    }
+
+    private void startMachines(Start how) throws IOException {
         Files.createDirectories(home.resolve("shared"));
         Exec.run(List.of("chmod", "755", home.toString()));
         release = "pg_replica-" + Json.readObject(Files.readString(root.resolve("META.json"))).get("version");
@@ -122,38 +127,16 @@ public abstract class OnMachines {
 
     public void installPackage(Machine machine, String command) {
         asDistributionsLeaveIt(machine);
-        asRoot(machine, """
-                cat >/usr/local/bin/systemctl <<'END' && chmod 755 /usr/local/bin/systemctl
-                #!/bin/sh
-                # pg_ctlcluster can take a clone that begins at once for a failed start. Debian's unit does not.
-                restart() {
-                    said=$(pg_ctlcluster "$@" restart 2>&1) && return
-                    echo "$said"
-                    case $said in *"failed to start"*"then clones it"*) pg_ctlcluster "$@" status ;; *) false ;; esac
-                }
-                case "$*" in
-                    "restart postgresql") restart 15 main ;;
-                    "restart postgresql@"*-*) name=${2#*@} && restart "${name%%-*}" "${name#*-}" ;;
-                    *) exit 1 ;;
-                esac
-                END""");
         machine.run("root", "/shared", filledIn(command));
     }
 
-    /** Makes a package like that of ./dev deb, as quickly as possible; ./dev deb tests its own. */
-    public void makePackage() {
-        var files = home.resolve("package");
-        var control = "Package: postgresql-" + version
-                + "-pg-replica\nVersion: 1\nArchitecture: all\nDepends: postgresql-" + version
-                + "\nMaintainer: nobody <nobody@localhost>\nDescription: pg_replica\n";
-        Exec.run(List.of("sh", "-ec", """
-                mkdir -p "$1/DEBIAN" "$1/usr/lib/postgresql/$2/lib" "$1/usr/share/postgresql/$2/extension"
-                printf %s "$3" >"$1/DEBIAN/control"
-                cp "$4/pg_replica.so" "$1/usr/lib/postgresql/$2/lib"
-                cp "$4"/pg_replica.control "$4"/pg_replica--*.sql "$1/usr/share/postgresql/$2/extension"
-                dpkg-deb --build --root-owner-group -Znone "$1" "$5/postgresql-$2-pg-replica_1_all.deb"
-                """, "sh", files.toString(), version, control, root.resolve("build").toString(),
-                home.resolve("shared").toString()));
+    /** Puts the package of ./dev deb into /shared, and returns its file there. */
+    public Path offerPackage() throws IOException {
+        var list = root.resolve("build/debs");
+        assertThat(list).as("./dev cluster-tests or ./dev deb has built the package").isNotEmptyFile();
+        var name = Files.readAllLines(list).stream().filter(it -> it.startsWith("postgresql-" + version + "-"))
+                .findFirst().orElseThrow();
+        return Files.copy(list.resolveSibling(name), home.resolve("shared").resolve(name));
     }
 
     public void append(Machine machine, String file, List<String> lines) {
@@ -179,7 +162,7 @@ public abstract class OnMachines {
     public String filledIn(String line) {
         return line.replace("nodes-password", PASSWORD).replace("10.0.0.0/24", network.range())
                 .replaceAll("\\b" + DOCUMENTED_VERSION + "([ -])(main|witness)\\b", version + "$1$2")
-                .replace("dev-15", "dev-" + version)
+                .replace("dev-15", "dev-" + version).replace("postgresql-15", "postgresql-" + version)
                 .replace("/postgresql/15/", "/postgresql/" + version + "/");
     }
 
