@@ -50,7 +50,11 @@ disown_standby(void)
 void
 pgr_single_user_begin(void)
 {
-	if (pgr_node_name[0] == '\0' || !pgr_file_exists(PGR_IDENTITY_FILE))
+	if (pgr_node_name[0] == '\0')
+		return;
+	/* The synchronous modes write this on every node, even on a witness.  No standby can connect now. */
+	SetConfigOption("synchronous_standby_names", "", PGC_POSTMASTER, PGC_S_OVERRIDE);
+	if (!pgr_file_exists(PGR_IDENTITY_FILE))
 		return;
 	if (pgr_minimal_level_is_set() && pgr_identity_names_a_node())
 		pgr_identity_mark_reset();
@@ -58,8 +62,6 @@ pgr_single_user_begin(void)
 	/* pg_rewind refuses for good data that has once run without these. */
 	SetConfigOption("wal_log_hints", "on", PGC_POSTMASTER, PGC_S_OVERRIDE);
 	SetConfigOption("full_page_writes", "on", PGC_POSTMASTER, PGC_S_OVERRIDE);
-	/* The synchronous modes write this on every node, and no standby can connect now. */
-	SetConfigOption("synchronous_standby_names", "", PGC_POSTMASTER, PGC_S_OVERRIDE);
 	if (!pgr_file_exists(PAUSED_FILE))
 		ereport(WARNING,
 				(errmsg("pg_replica may undo what is changed in single-user mode"),

@@ -75,6 +75,12 @@ class OverviewTest {
             assertThat(node.sql("select has_table_privilege('reader', 'pg_replica.overview', 'trigger')").single())
                     .isEqualTo("f");
 
+            node.sql("alter system set autovacuum_multixact_freeze_max_age = 300000000");
+            node.sql("select pg_reload_conf()");
+            Await.condition("a long name stays in one line", LIMIT,
+                    () -> psql(node, OVERVIEW).contains("autovacuum_multixact_freeze_max_age"),
+                    () -> psql(node, OVERVIEW));
+
             node.sql("create view mine as " + OVERVIEW);
             node.sql("create database restored");
             var dump = run(node, "pg_dump", List.of()).replaceAll("(?m)^\\\\.*", "");
@@ -106,14 +112,16 @@ class OverviewTest {
             var outdated = "select name from pg_available_extensions where installed_version <> default_version";
             assertThat(witness.sql(outdated).column(0)).containsExactly("pg_replica");
 
+            primary.sql("create extension pg_replica");
+            primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum')");
+            Await.condition("the witness has synchronous_standby_names", LIMIT,
+                    () -> witness.sql("show synchronous_standby_names").single().startsWith("ANY"), witness::describe);
             witness.stop();
             Recipe.in("upgrades.md", "Update a witness").getFirst().followOn(cluster, witness);
             witness.start();
             awaitRow(witness, "n3,witness,witness,\\d*,,");
             assertThat(witness.sql(outdated).values()).isEmpty();
 
-            primary.sql("create extension pg_replica");
-            primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum')");
             awaitRow(witness, primary + ",primary,.*,one more failure blocks commits");
             primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum_available')");
             awaitRow(witness, primary + ",primary,primary,\\d+,,");
