@@ -6,6 +6,7 @@
  */
 #include "postgres.h"
 
+#include <netdb.h>
 #include <sys/stat.h>
 
 #include "base/compat.h"
@@ -42,6 +43,13 @@
 #define ADMITS_WITHOUT_PASSWORD                                \
 	"SELECT 'yes' WHERE replace($1, '\"', '') ~ '(?n)^include" \
 	"|^(?!host[a-z]* [^ ]+ [^ ]+ (?!127)[1-9][0-9.]+[/ ][1-9]).* (trust|peer|ident)( |$)'"
+
+/* A rule may admit replication by the role %s from the address $1.  Groups, patterns and host names are taken to. */
+#define ADMITS_ADDRESS                                                                                                 \
+	"SELECT 'yes' FROM pg_hba_file_rules WHERE type ~ '^host' AND auth_method <> 'reject'"                             \
+	" AND 'replication' = ANY (database) AND (user_name && ARRAY['all', %s] OR user_name::text ~ '[+/]')"              \
+	" AND CASE WHEN netmask IS NULL OR (address || $1) ~ '%%' THEN true WHEN family(netmask::inet) = family($1::inet)" \
+	" THEN ($1::inet & netmask::inet) = (address::inet & netmask::inet) END"
 
 #define HBA "pg_hba.conf"
 #define COMMENT "# pg_replica.join() has copied this from the cluster"
@@ -302,6 +310,25 @@ take(List *copies, bool write, StringInfo copied, StringInfo left)
 	}
 }
 
+/* A node's rules may list only the other nodes, so that a copy of them locks that node out. */
+static void
+name_if_refused(const PgrInstallation *it, const PgrNode *node, StringInfo left)
+{
+	struct addrinfo *found;
+	char address[NI_MAXHOST] = "";
+	bool admitted = false;
+
+	if (getaddrinfo(node->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) != 0)
+		return;
+	for (struct addrinfo *at = found; at != NULL && !admitted; at = at->ai_next)
+		admitted = getnameinfo(at->ai_addr, at->ai_addrlen, address, sizeof(address), NULL, 0, NI_NUMERICHOST) != 0 ||
+				   pgr_session_value(psprintf(ADMITS_ADDRESS, quote_literal_cstr(it->user)), address) != NULL;
+	freeaddrinfo(found);
+	if (!admitted)
+		appendStringInfo(left, "    " HBA ": no line admits %s from %s; add one, or %s cannot follow this server\n",
+						 quote_identifier(it->user), address, node->name);
+}
+
 char *
 pgr_copied_files_take(const PgrInstallation *it, bool write)
 {
@@ -317,6 +344,9 @@ pgr_copied_files_take(const PgrInstallation *it, bool write)
 	take(differences(it, &left), write, &copied, &left);
 	/* The rules depend on whether "ssl" was copied. */
 	take(different_rules(it, &left), write, &copied, &left);
+	for (int i = 0; i < it->config.n_nodes; i++)
+		if (i != it->config.self)
+			name_if_refused(it, &it->config.nodes[i], &left);
 	return psprintf("%s%s",
 					copied.len == 0 ? ""
 									: psprintf("Copied from the cluster, without the scripts and files that they "

@@ -314,11 +314,16 @@ pgr_install_access(const PgrInstallation *it)
 	initStringInfo(&text);
 	if (line != NULL)
 	{
-		line += strlen(HBA_COMMENT "\n");
-		appendStringInfo(&text,
-						 "The role %s can read all data. This line of %s admits it, whatever later lines say; you may "
-						 "narrow it to the addresses of all servers, this one included:\n\n    %.*s\n\n",
-						 quote_identifier(it->user), HbaFileName, (int) strcspn(line, "\r\n"), line);
+		appendStringInfo(
+			&text,
+			"The role %s can read all data. These lines of %s name it, and the first match counts; you may "
+			"narrow them to the addresses of all servers, this one included:\n\n",
+			quote_identifier(it->user), HbaFileName);
+		for (line = rules; *line != '\0'; line += pgr_hba_line_length(line))
+			if (strncmp(line + strspn(line, " \t"), "host", 4) == 0 &&
+				strstr(pnstrdup(line, strcspn(line, "#\n")), it->user) != NULL)
+				appendStringInfo(&text, "    %.*s\n", (int) strcspn(line, "\r\n"), line);
+		appendStringInfoChar(&text, '\n');
 	}
 	if (addresses != NULL && strcmp(addresses, "*") == 0 && strcmp(GetConfigOption(ADDRESSES, false, false), "*") != 0)
 		appendStringInfoString(&text,

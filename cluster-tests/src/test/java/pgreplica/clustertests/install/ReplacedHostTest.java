@@ -59,7 +59,20 @@ class ReplacedHostTest {
                     assertThat(Files.readString(fresh.files().hba())).containsSubsequence(own, parts[1])
                             .doesNotContain("local replication");
                 }
+                assertThat(answer).doesNotContain("no line admits");
             }
+
+            // The nodes have loaded wider rules than those that join() now finds in their files.
+            var narrow = List.of("host replication,postgres node_replicator 192.0.2.1/32 scram-sha-256",
+                    "host replication,postgres node_replicator 2001:db8::/32 scram-sha-256");
+            for (var node : founding) {
+                Files.writeString(node.files().hba(), Files.readString(node.files().hba())
+                        .replaceAll("(?m)^host +replication.*", String.join("\n", narrow)));
+            }
+            Files.writeString(fresh.files().hba(), "local all all trust\n");
+            assertThat(install(fresh, join.replace(list, JoinTest.listOf(cluster.nodes())))).contains(narrow)
+                    .contains("no line admits node_replicator from 127.", "n1 cannot follow")
+                    .doesNotContain("n4 cannot");
         }
     }
 
