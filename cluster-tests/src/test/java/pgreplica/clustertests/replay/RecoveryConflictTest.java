@@ -109,6 +109,28 @@ class RecoveryConflictTest {
         }
     }
 
+    /** PostgreSQL would start no other WAL receiver while replay waits. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aReportAndTheStreamOutlastAShortNetworkBreak() throws IOException, SqlFailure {
+        try (var cluster = waiting(Cluster.of(3)).namespaces().start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            try (var report = holdReplayUp(primary, List.of(standby)).getFirst()) {
+                var receiver = standby.processesTitled("walreceiver");
+                cluster.isolate(standby);
+                Await.staysTrue("replay waits", Duration.ofSeconds(8), () -> conflicts(standby), standby::describe);
+                cluster.heal();
+                Await.staysTrue("replay waits", Duration.ofSeconds(6), () -> conflicts(standby), standby::describe);
+                primary.sql("create table later ()");
+                Checks.awaitReceived(standby, primary);
+                assertThat(standby.processesTitled("walreceiver")).isEqualTo(receiver);
+                assertThat(report.query("select 'done'", LIMIT).single()).isEqualTo("done");
+            }
+        }
+    }
+
     private static List<Session> holdReplayUp(Node primary, List<Node> standbys) throws IOException, SqlFailure {
         primary.sql("app", "create table locked ()");
         var reports = new ArrayList<Session>();

@@ -1,0 +1,69 @@
+package pgreplica.clustertests.replay;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.util.Map;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+
+/** A standby whose replay is paused begins no stream. The pause ends only if commits need that. */
+@Tag("cluster")
+@Tag("long")
+class PausedReplayTest {
+    private static final String STATE = "select pg_get_wal_replay_pause_state()";
+
+    @Test
+    @Guards(P11)
+    void thePauseEndsWhenANewPrimaryNeedsTheStandby() {
+        try (var cluster = Quorums.of(3).start()) {
+            var paused = failOverDuringPause(cluster);
+            assertThat(paused.sql(STATE).single()).isEqualTo("not paused");
+            assertThat(paused.log()).contains("resumes the paused replay");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void thePauseStaysWhereCommitsCanDoWithoutTheStandby() {
+        try (var cluster = Cluster.of(3).syncMode("quorum_available").start()) {
+            assertThat(failOverDuringPause(cluster).sql(STATE).single()).isEqualTo("paused");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void aFailoverSucceedsWhenAllStandbysArePaused() {
+        try (var cluster = Quorums.of(3).start()) {
+            pause(cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst());
+            assertThat(failOverDuringPause(cluster).sql(STATE).single()).isEqualTo("not paused");
+        }
+    }
+
+    private static Node failOverDuringPause(Cluster cluster) {
+        var primary = cluster.awaitPrimary();
+        Await.condition("both standbys are synchronous", LIMIT, () -> primary
+                .sql("select count(*) from pg_stat_replication where sync_state = 'quorum'").single().equals("2"),
+                cluster::describe);
+        var paused = cluster.others(primary).getLast();
+        paused.reconfigure(Map.of("pg_replica.priority", "0"));
+        paused.sql("select pg_reload_conf()");
+        pause(paused);
+        primary.sql("create table orders ()");
+        primary.kill();
+        cluster.awaitPrimaryOtherThan(primary).sql("insert into orders default values");
+        return paused;
+    }
+
+    private static void pause(Node standby) {
+        standby.sql("select pg_wal_replay_pause()");
+        Await.condition("it pauses", LIMIT, () -> standby.sql(STATE).single().equals("paused"),
+                standby::describe);
+    }
+}
