@@ -1,9 +1,8 @@
-import { setTimeout } from 'node:timers/promises';
 import pg from 'pg';
+import { findPrimary, ignore, setPassword } from './probe.js';
+import { watch } from './watch.js';
 
 const READ_ONLY = '25006';
-const WATCH_MILLIS = 2000;
-const ignore = () => {};
 
 /**
  * Splits a connection string that names several servers into one configuration for each.
@@ -29,81 +28,6 @@ function servers(config) {
     });
 }
 
-/**
- * In pg the connection string wins over this option also where it has no password. A function has no place in it.
- * @param {pg.Client} client
- * @param {pg.ClientConfig['password']} password
- */
-function setPassword(client, password) {
-    if (!password) return;
-    Object.assign(client, { password });
-    Object.assign(Object(client).connectionParameters, { password });
-}
-
-/**
- * Resolves if this server takes writes.
- * @param {pg.ClientConfig} server
- * @param {pg.ClientConfig['password']} password
- */
-async function probe(server, password) {
-    const client = new pg.Client({ ...server, query_timeout: server.connectionTimeoutMillis }).on('error', ignore);
-    setPassword(client, password);
-    try {
-        await client.connect();
-        const { rows } = await client.query('SHOW in_hot_standby');
-        if (rows[0].in_hot_standby !== 'off') throw new Error('it is read-only');
-        return { server, address: { host: client.host, port: client.port } };
-    } catch (cause) {
-        throw new Error(`${client.host}:${client.port}: ${cause}`, { cause });
-    } finally {
-        client.end().catch(ignore);
-    }
-}
-
-/**
- * Asks all servers at once, so that a frozen one delays nobody.
- * @param {pg.ClientConfig[]} all
- * @param {pg.ClientConfig['password']} password
- */
-function findPrimary(all, password) {
-    return Promise.any(all.map((server) => probe(server, password))).catch(
-        (/** @type {AggregateError} */ { errors }) => {
-            throw new AggregateError(
-                errors,
-                `no server takes writes: ${errors.map((each) => each.message).join('; ')}`,
-            );
-        },
-    );
-}
-
-/**
- * Whether another server takes writes, and this one does not. Both are asked, because a list may name a server twice.
- * @param {pg.ClientConfig} server
- * @param {pg.ClientConfig[]} all
- * @param {pg.ClientConfig['password']} password
- */
-async function isReplaced(server, all, password) {
-    const others = all.filter((other) => other !== server);
-    if (!(await findPrimary(others, password).catch(ignore))) return false;
-    return !(await probe(server, password).catch(ignore));
-}
-
-/**
- * Closes the connections to a server that was replaced while a statement waits for it. Node.js cannot set a TCP timeout,
- * so the statement would wait a quarter of an hour for a lost host. Ends with the last connection.
- * @param {Set<pg.Client>} clients The open connections to one server.
- * @param {() => Promise<boolean>} wasReplaced
- */
-async function watch(clients, wasReplaced) {
-    const statements = () => [...clients].map((client) => Reflect.get(client, '_activeQuery')).filter(Boolean);
-    while (clients.size > 0) {
-        const before = new Set(statements());
-        await setTimeout(WATCH_MILLIS, null, { ref: false });
-        if (!statements().some((statement) => before.has(statement)) || !(await wasReplaced())) continue;
-        for (const client of clients) client.connection.stream.destroy(new Error('another server is the primary now'));
-    }
-}
-
 /** A pg.Pool whose new connections go to the server that takes writes. */
 export class Pool extends pg.Pool {
     /** @param {pg.PoolConfig} config */
@@ -111,13 +35,13 @@ export class Pool extends pg.Pool {
         const all = servers(config);
         /** @type {ReturnType<typeof findPrimary> | undefined} Connections that are made together share one search. */
         let search;
-        /** @type {Map<pg.ClientConfig, Set<pg.Client>>} The open connections to each server that has any. */
+        /** @type {Map<pg.ClientConfig, import('./watch.js').Clients>} For each server that has connections. */
         const open = new Map();
 
-        /** @type {(client: pg.Client, server: pg.ClientConfig) => void} */
-        const track = (client, server) => {
-            const clients = (open.get(server) ?? new Set()).add(client);
-            if (!open.has(server)) watch(clients, () => isReplaced(server, all, this.options.password));
+        /** @type {(client: pg.Client, server: pg.ClientConfig, startTime: string) => void} */
+        const track = (client, server, startTime) => {
+            const clients = (open.get(server) ?? new Map()).set(client, startTime);
+            if (!open.has(server)) watch(clients, server, all, () => this.options.password);
             open.set(server, clients);
             client.once('end', () => {
                 clients.delete(client);
@@ -141,10 +65,10 @@ export class Pool extends pg.Pool {
             /** @type {(callback?: (error: any, client?: any) => void) => any} */
             connect(callback) {
                 search ??= findPrimary(all, this.#password).finally(() => (search = undefined));
-                const connected = search.then(({ server, address }) => {
+                const connected = search.then(({ server, address, startTime }) => {
                     Object.assign(this, address);
                     Object.assign(Object(this).connectionParameters, address);
-                    track(this, server);
+                    track(this, server, startTime);
                     return super.connect();
                 });
                 return callback ? connected.then(() => callback(null, this), callback) : connected;

@@ -132,6 +132,21 @@ test('lets a long statement finish, also if the list names its server twice', as
     await poolOf(t, [...hosts, ...hosts]).query('SELECT pg_sleep(6)');
 });
 
+test('logs in once to another server, however many statements are slow', async (t) => {
+    const { server } = await session(poolOf(t, hosts));
+    const [host, port] = hosts.filter((other) => other !== server)[0].split(':');
+    let logins = 0;
+    const relay = await listen(t, '127.0.0.1', (socket) => {
+        logins++;
+        socket.pipe(net.connect(Number(port), host)).pipe(socket);
+    });
+    const pool = poolOf(t, [server, `127.0.0.1:${relay}`]);
+    const slow = () => Promise.all([1, 2, 3].map(() => pool.query('SELECT pg_sleep(3)')));
+    await slow();
+    await slow();
+    assert.equal(logins, 2, 'one to find the primary, and one to watch');
+});
+
 test('refuses a string that it cannot follow', () => {
     for (const connectionString of [undefined, 'host=db1', 'postgresql://db1,db2/app?target_session_attrs=standby']) {
         assert.throws(() => new Pool({ connectionString }), TypeError);

@@ -1,0 +1,100 @@
+import { setTimeout } from 'node:timers/promises';
+import { findPrimary, ignore, POLL_MILLIS, Probe } from './probe.js';
+
+/** @import pg from 'pg' */
+/** @typedef {Map<pg.Client, string>} Clients The open connections to one server, each with that server's start time. */
+
+const PATIENCE_MILLIS = 400;
+const DISPUTE_MILLIS = 800;
+const MAX_BACKOFF_MILLIS = 10_000;
+/** A probe's session is kept for so long, so that a series of slow statements costs one login. */
+const KEEP_MILLIS = 30_000;
+
+/** @type {WeakMap<object, number>} When each statement was first seen running. */
+const begun = new WeakMap();
+
+/**
+ * When the oldest running statement was first seen, or Infinity.
+ * @param {Clients} clients
+ * @returns {number}
+ */
+function waitingSince(clients) {
+    let oldest = Infinity;
+    for (const client of clients.keys()) {
+        const statement = Reflect.get(client, '_activeQuery');
+        if (!statement) continue;
+        const since = begun.get(statement) ?? performance.now();
+        begun.set(statement, since);
+        oldest = Math.min(oldest, since);
+    }
+    return oldest;
+}
+
+/**
+ * Closes the connections to a server that was replaced while a statement waits for it. Node.js cannot set a TCP timeout,
+ * so the statement would wait a quarter of an hour for a lost host. Ends with the last connection.
+ * @param {Clients} clients
+ * @param {pg.ClientConfig} server
+ * @param {pg.ClientConfig[]} all
+ * @param {() => pg.ClientConfig['password']} password
+ * @returns {void}
+ */
+export function watch(clients, server, all, password) {
+    const takesWrites = () =>
+        Promise.race([
+            findPrimary([server], password()).catch(ignore),
+            setTimeout(DISPUTE_MILLIS, null, { ref: false }),
+        ]);
+    for (const other of all) {
+        if (other !== server) watchSuccessor(clients, () => new Probe(other, password()), takesWrites);
+    }
+}
+
+/**
+ * Asks one other server for its role while a statement waits.
+ * @param {Clients} clients
+ * @param {() => Probe} logIn To that other server.
+ * @param {() => Promise<unknown>} ownTakesWrites Asks the server of the clients.
+ * @returns {Promise<void>}
+ */
+async function watchSuccessor(clients, logIn, ownTakesWrites) {
+    /** @type {Probe | undefined} */
+    let probe;
+    let askedAt = 0;
+    let readOnlyAt = 0;
+    let backoff = 0;
+    const logOut = () => {
+        probe?.close();
+        probe = undefined;
+    };
+    for (; clients.size > 0; await setTimeout(POLL_MILLIS, null, { ref: false })) {
+        const since = waitingSince(clients);
+        const now = performance.now();
+        if (now - askedAt > KEEP_MILLIS) logOut();
+        if (now - since < PATIENCE_MILLIS || now - askedAt < backoff) continue;
+        askedAt = now;
+        // A connection that is made after the question may be to a server that is the primary again.
+        const before = [...clients];
+        try {
+            probe ??= logIn();
+            Object(probe.client).unref();
+            const primary = await probe.ask();
+            backoff = 0;
+            if (!primary) readOnlyAt = now;
+            const replaced = before.filter(([, startTime]) => primary && startTime !== primary);
+            if (replaced.length === 0) continue;
+            // Unless its promotion was seen, the other server may be one that does not belong to this cluster.
+            if (readOnlyAt < since && (await ownTakesWrites())) {
+                backoff = MAX_BACKOFF_MILLIS;
+                continue;
+            }
+            for (const [client] of replaced) {
+                client.connection.stream.destroy(new Error('another server is the primary now'));
+            }
+        } catch {
+            logOut();
+            backoff = Math.min(2 * backoff + POLL_MILLIS, MAX_BACKOFF_MILLIS);
+        }
+    }
+    logOut();
+}
