@@ -32,7 +32,7 @@ class DebeziumTest {
 
     @Test
     @Guards(P11)
-    void itMissesNoRowInASwitchoverAndACrash() throws IOException {
+    void itMissesNoRowInALostHostASwitchoverAndACrash() throws IOException {
         assumeTrue(LIBRARIES != null, "./dev clients runs this test");
         var builder = Cluster.of(3).namespaces().set("pg_replica.http_listen", "*:8008");
         for (var line : Recipe.blocksIn("logical-replication.md", "Subscriptions that survive a failover").getFirst()) {
@@ -46,14 +46,18 @@ class DebeziumTest {
                     .startWriter(Writer.Options.following(cluster.nodes()).connections(1).pace(Duration.ofMillis(100)))
                     .awaitRows(10);
             reader.awaitSameAs(cluster.awaitPrimary());
-            for (boolean crash : List.of(false, true)) {
+            for (var fault : List.of("host gone", "switchover", "crash")) {
                 var former = cluster.awaitWhole().awaitPrimary();
                 reader.awaitCopies(former);
-                if (crash) former.kill();
-                else Checks.switchOver(former, cluster.others(former).getFirst());
+                switch (fault) {
+                    case "host gone" -> cluster.isolateCompletely(former);
+                    case "crash" -> former.kill();
+                    default -> Checks.switchOver(former, cluster.others(former).getFirst());
+                }
                 var next = cluster.awaitPrimaryOtherThan(former);
                 writer.awaitRows(20);
                 reader.awaitSameAs(next);
+                cluster.heal();
             }
         }
     }
