@@ -16,6 +16,7 @@
     <module>entry</module>
     <module>simulator</module>
     <module>harness</module>
+    <module>clients/java</module>
     <module>cluster-tests</module>
   </modules>
 

@@ -36,6 +36,12 @@
       <artifactId>postgresql</artifactId>
     </dependency>
     <dependency>
+      <groupId>pgreplica</groupId>
+      <artifactId>pg-replica-jdbc</artifactId>
+      <version>1.0.0</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <groupId>com.zaxxer</groupId>
       <artifactId>HikariCP</artifactId>
       <version>5.1.0</version>

@@ -16,9 +16,9 @@
       <version>3.5.6</version>
     </dependency>
     <dependency>
-      <groupId>org.postgresql</groupId>
-      <artifactId>postgresql</artifactId>
-      <version>42.7.13</version>
+      <groupId>pgreplica</groupId>
+      <artifactId>pg-replica-jdbc</artifactId>
+      <version>1.0.0</version>
     </dependency>
   </dependencies>
 </project>

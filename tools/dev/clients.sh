@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Part of ./dev: the package in clients/node, and the recipes of docs/clients.md, on a cluster that fails over.
+# Part of ./dev: the libraries in clients/, and the recipes of docs/clients.md, on a cluster that fails over.
 
 # A copy of the package with its dependencies, so that the sources have no node_modules. $1: its directory.
 fetch_node_package() {
@@ -14,6 +14,9 @@ fetch_node_package() {
 clients() {
     local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=("-Dpgreplica.rounds=${ROUNDS:-1}")
     mkdir -p "$work"
+    need_java
+    # As a user does: the project for Spring Boot finds it in the local repository.
+    quiet_maven -f clients/java install
     need_pgbouncer
     command -v haproxy >/dev/null || install_packages haproxy
     if fetch_node_package "$work/node"; then
@@ -27,7 +30,6 @@ clients() {
     if tools/servers "$SERVERS" drivers && "$drivers" true; then
         "$drivers" env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE="$work/go" CGO_ENABLED=0 \
             go build -o "$work/with_pgx" clients/recipes/with_pgx.go
-        need_java
         quiet_maven -f clients/spring/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/spring"
         properties+=("-Dpgreplica.spring=$work/spring")
         properties+=("-Dpgreplica.drivers=$drivers" "-Dpgreplica.pgx=$work/with_pgx")
@@ -41,7 +43,8 @@ clients() {
     fi
     say "NOT TESTED: Npgsql, which neither Debian nor conda-forge has"
     # One class at a time, so that no other test runs during the measurement.
-    cluster_tests -Dtest=DriversTest,ExporterTest,ClientRecipesTest -Dcluster.forks=1 "${properties[@]}"
+    cluster_tests -Dcluster.forks=1 -Dpgreplica.speed=true "${properties[@]}" \
+        -Dtest=DriversTest,ExporterTest,ClientRecipesTest,HaproxyRecipesTest,FollowPrimaryTest,FollowPrimarySpeedTest
     if [ "$EUID" = 0 ] && (servers 17 >/dev/null); then
         quiet_maven -f clients/debezium/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/debezium"
         cluster_tests --pg 17 -Dtest=DebeziumTest -Dpgreplica.debezium="$work/debezium"

@@ -87,7 +87,7 @@ Long stages of ./dev release-tests or ./dev prove:
 ./dev twins [STEPS [SEED]]            the twin test with clang, sanitizers, and heaps from the smallest on
 ./dev former-releases [--pg 17]       build the former releases, in build/former, for the tests of upgrades
 ./dev script FILE                     run a test from outside of the repository, with this clone in $CHECKOUT
-./dev clients                         clients/node and the recipes of docs/clients.md, through five faults
+./dev clients                         the libraries and recipes of docs/clients.md, through five faults
 ./dev arm64                           build for arm64; the C tests, the twin test and a failover by emulation.
                                       With --syntax: only whether the C host compiles
 ./dev image [compose|kubernetes]      build the image, and run it under these two on test hosts. The names of

@@ -47,6 +47,8 @@ class ClientRecipesTest {
     /** These rely on TCP timeouts, and the kernel of a frozen primary still answers. */
     private static final Set<String> WAIT_FOR_THE_THAW = Set.of("libpq", TIGHT_LIBPQ, "sqlalchemy", "django", "rails",
             "pdo", "pgx", "PgBouncer without errors");
+    private static final Set<String> WITH_OUR_LIBRARIES = Set.of("JDBC", "HikariCP", "Spring Boot", "pg", "knex",
+            "kysely", "drizzle", "prisma");
     /** An insert notes its time, and then waits while anybody holds the advisory lock. */
     private static final String TABLES = """
             create extension pg_replica;
@@ -81,8 +83,10 @@ class ClientRecipesTest {
                     var cell = "waits";
                     if (recovers(name, fault)) {
                         var times = rounds.stream().map(round -> round.get(name)).sorted().toList();
-                        cell = "%.1f".formatted((times.get((ROUNDS - 1) / 2) + times.get(ROUNDS / 2)) / 2);
-                        if (times.getLast() > limit(name, fault)) late.add(name + " after " + fault + ": " + times);
+                        double median = (times.get((ROUNDS - 1) / 2) + times.get(ROUNDS / 2)) / 2;
+                        cell = "%.1f".formatted(median);
+                        if (times.getLast() > limit(name, fault) || (WITH_OUR_LIBRARIES.contains(name) && median > 3))
+                            late.add(name + " after " + fault + ": " + times);
                     }
                     medians.merge(name, " " + cell + " |", String::concat);
                 }
@@ -125,7 +129,7 @@ class ClientRecipesTest {
     void sessionsFromBeforeAReloadOfHaproxyEndWithTheirHost() throws Exception {
         try (var cluster = startCluster(); var clients = new PrintedClients(cluster)) {
             var primary = cluster.awaitWhole().awaitPrimary();
-            var url = cluster.uri().replaceFirst("@.*", "@127.0.0.1:" + clients.startHaproxy() + "/app");
+            var url = cluster.uri().replaceFirst("@.*", "@127.0.0.1:" + clients.startHaproxyWithTcpUt() + "/app");
             Await.condition("HAProxy has dropped the standbys", LIMIT,
                     () -> clients.logs().contains("1 active and 0 backup servers left"), clients::logs);
             var sessions = Stream.of("select pg_sleep(0) \\watch 0.2", "select pg_sleep(90)")

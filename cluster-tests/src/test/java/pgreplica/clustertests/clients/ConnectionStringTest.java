@@ -57,10 +57,13 @@ class ConnectionStringTest {
             try (var session = Session.open(cluster.awaitPrimary().superuser("app"), LIMIT)) {
                 session.query(withMembers("db1:5432,db2:5432,db3:5432"), LIMIT);
                 var strings = session.query("select pg_replica.connection_string(unnest("
-                        + "'{libpq,PDO,jdbc,rails,pgx,node}'::text[]))", LIMIT).column(0);
+                        + "'{libpq,PDO,jdbc,rails,pgx,node,java}'::text[]))", LIMIT).column(0);
                 assertThat(strings.get(0)).isEqualTo("postgresql://db1:5432,db2:5432,db3:5432/app" + parameters());
                 assertThat(recipe("PHP", 0)).contains('"' + strings.get(1) + '"');
-                assertThat(recipe("JDBC", 1)).isEqualTo(strings.get(2).replace(":5432", "") + "&socketTimeout=3");
+                assertThat(recipe("JDBC without the library", 1))
+                        .isEqualTo(strings.get(2).replace(":5432", "") + "&socketTimeout=3");
+                assertThat(strings.get(6).replace(":5432", "")).isEqualTo(recipe("JDBC", 2)).endsWith(Jdbc.FOLLOWING);
+                assertThat(recipe("Spring Boot", 0)).contains("url=" + recipe("JDBC", 2) + "\n");
                 assertThat(session.notices()).anyMatch(notice -> notice.contains("JDBC driver does not notice"));
                 assertThat(strings.get(3).replace("\"", "").lines()).hasSize(8)
                         .isSubsetOf(recipe("Rails", 0).replace("\"", "").lines().toList());
@@ -108,15 +111,32 @@ class ConnectionStringTest {
     void aBulkLoadSurvivesAServerThatStopsReadingForFourSeconds() throws Exception {
         SharedCluster.use(cluster -> {
             var primary = cluster.awaitPrimary();
-            assertThat(load(primary, cluster.uri())).contains("COPY 30000");
-            assertThat(load(primary, cluster.uri() + "&tcp_user_timeout=500")).contains("CREATE TABLE")
+            assertThat(load(primary, cluster.uri(), 4)).contains("COPY 30000");
+            assertThat(load(primary, cluster.uri() + "&tcp_user_timeout=500", 4)).contains("CREATE TABLE")
                     .doesNotContain("COPY 30000");
         });
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aSlowerLoadNeedsTheStringOfUrl() throws Exception {
+        SharedCluster.use(cluster -> {
+            var primary = cluster.awaitPrimary();
+            try (var session = Session.open(primary.superuser("app"), LIMIT)) {
+                session.query("begin; create extension if not exists pg_replica", LIMIT);
+                var url = session.query("select pg_replica.url()", LIMIT).single();
+                assertThat(load(primary, url.replace("postgresql://", cluster.uri().replaceFirst("@.*", "@")), 15))
+                        .contains("COPY 30000");
+            }
+            assertThat(load(primary, cluster.uri(), 15)).contains("CREATE TABLE").doesNotContain("COPY 30000");
+        });
+    }
+
     /** 30 MB are more than the sockets buffer. */
-    private static String load(Node node, String url) {
-        var statements = List.of("create temp table loaded (i int check (i > 1 or pg_sleep(4) is not null))",
+    static String load(Node node, String url, int stallSeconds) {
+        var statements = List.of(
+                "create temp table loaded (i int check (i > 1 or pg_sleep(" + stallSeconds + ") is not null))",
                 "\\copy loaded from program 'seq -f %1000.0f 30000'");
         return Exec.attempt(node.command("psql", "-X", url, "-c", statements.getFirst(), "-c", statements.getLast()))
                 .output();

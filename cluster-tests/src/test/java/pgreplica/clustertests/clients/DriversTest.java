@@ -35,6 +35,8 @@ class DriversTest {
             assertThat(Files.readAllLines(CLIENTS.resolve(source.getValue())).stream().map(String::strip))
                     .containsAll(Recipe.blocksIn("clients.md", source.getKey()).getFirst());
         }
+        assertThat(Files.readAllLines(CLIENTS.resolve("spring/pom.xml")).stream().map(String::strip))
+                .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(1));
     }
 
     @Test

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.io.StringReader;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
@@ -39,6 +40,8 @@ public final class PrintedClients implements AutoCloseable {
     private static final Path RECIPES = Path.of(System.getProperty("user.dir")).resolveSibling("clients/recipes");
     private static final String TRANSACTION_POOL = "PgBouncer without errors";
     private static final String DRIVERS = System.getProperty("pgreplica.drivers");
+    /** Only the clients with the Java library use TLS, because all log in at once and share the nodes' processors. */
+    private static final String REQUIRE_TLS = "&sslmode=require";
 
     private final Cluster cluster;
     private final Path directory;
@@ -47,14 +50,14 @@ public final class PrintedClients implements AutoCloseable {
     private final List<String> names = new ArrayList<>();
     private final List<Process> programs = new ArrayList<>();
     private final List<HikariDataSource> pools = new ArrayList<>();
-    private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(2);
+    private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(4);
 
     public PrintedClients(Cluster cluster) throws IOException {
         this.cluster = cluster;
         directory = Files.createDirectory(cluster.blueprint().home().resolve("clients"));
         Account.forServers().own(directory);
         password = cluster.blueprint().passwords().application();
-        ports = Ports.reserve(3, cluster.blueprint().home());
+        ports = Ports.reserve(4, cluster.blueprint().home());
     }
 
     static boolean areInstalled() {
@@ -63,6 +66,7 @@ public final class PrintedClients implements AutoCloseable {
 
     /** Returns the names of the clients. The database needs the extension. */
     public List<String> start() throws IOException {
+        Jdbc.offerTls(cluster);
         python("HAProxy", "postgresql://app@127.0.0.1:" + startHaproxy() + "/app");
         pgbouncer("PgBouncer behind HAProxy", blocks("PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
@@ -76,8 +80,11 @@ public final class PrintedClients implements AutoCloseable {
         client("pgx", "env", urlFor("pgx"), System.getProperty("pgreplica.pgx"));
         asyncpg();
         pdo();
-        hikari("JDBC", blocks("JDBC").getFirst(), "");
-        hikari("JDBC with socketTimeout=3", blocks("JDBC").get(1), blocks("JDBC").get(2));
+        jdbc(blocks("JDBC").get(2) + REQUIRE_TLS);
+        hikari("HikariCP", blocks("JDBC").get(2) + REQUIRE_TLS, "");
+        var without = blocks("JDBC without the library");
+        hikari("JDBC through HAProxy", without.getFirst() + "?sslmode=disable", "");
+        hikari("JDBC with socketTimeout=3", without.get(1) + "&sslmode=disable", without.get(2));
         spring();
         if (NODE != null) node();
         return names;
@@ -126,6 +133,7 @@ public final class PrintedClients implements AutoCloseable {
         client("Spring Boot", System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1", "-cp",
                 libraries + ":" + Path.of("target/test-classes").toAbsolutePath(),
                 "org.springframework.boot.SpringApplication", "--spring.config.location=file:" + properties,
+                "--spring.datasource.hikari.data-source-properties.sslmode=require",
                 "--spring.main.sources=org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration,"
                         + SpringWriter.class.getName());
     }
@@ -151,6 +159,19 @@ public final class PrintedClients implements AutoCloseable {
         var script = write(name + ".py", parts[0] + "while True:\n" + parts[1].indent(4) + "    time.sleep(0.05)\n");
         run(name, List.of(DRIVERS, "python3", script.toString(), url, name));
         names.add(name);
+    }
+
+    /** One connection, without a pool. */
+    private void jdbc(String url) {
+        var _ = threads.scheduleWithFixedDelay(() -> {
+            try (var connection = DriverManager.getConnection(withAddresses(url), Blueprint.APPLICATION, password);
+                    var statement = connection.createStatement()) {
+                for (;; TimeUnit.MILLISECONDS.sleep(50)) statement.executeUpdate("insert into orders values ('JDBC')");
+            } catch (SQLException | InterruptedException _) {
+                // The application connects again, until close() ends it.
+            }
+        }, 0, 50, TimeUnit.MILLISECONDS);
+        names.add("JDBC");
     }
 
     private void hikari(String name, String url, String printed) throws IOException {
@@ -181,9 +202,25 @@ public final class PrintedClients implements AutoCloseable {
 
     /** Returns its port. */
     public int startHaproxy() throws IOException {
+        return runHaproxy(blocks("HAProxy").getFirst());
+    }
+
+    int startHaproxyWithTcpUt() throws IOException {
+        return runHaproxy(blocks("HAProxy").getFirst().replaceAll("server (db.) .*",
+                blocks("HAProxy").get(1).replace("db1", "$1")));
+    }
+
+    /** Returns the port for reads. */
+    int startHaproxyForReads() throws IOException {
+        runHaproxy(blocks("HAProxy").getFirst() + "\n"
+                + blocks("HAProxy for reads").getFirst().replace("*:5001", "127.0.0.1:" + ports.get(3)));
+        return ports.get(3);
+    }
+
+    private int runHaproxy(String printed) throws IOException {
         var debians = "defaults\n timeout client 50s\n timeout server 50s\n";
-        var config = debians + String.join("\n", blocks("HAProxy")).replace("*:5000", "127.0.0.1:" + ports.getFirst());
-        for (var node : cluster.nodes()) config = config.replace("db" + node.spec().number() + ":5432", at(node));
+        var config = debians + printed.replace("*:5000", "127.0.0.1:" + ports.getFirst());
+        for (var node : cluster.nodes()) config = config.replace("db" + node.spec().number() + ":5432", Jdbc.at(node));
         run("haproxy", List.of("haproxy", "-db", "-f", write("haproxy.cfg", config + "\n").toString()));
         return ports.getFirst();
     }
@@ -244,8 +281,9 @@ public final class PrintedClients implements AutoCloseable {
     private void run(String name, List<String> program) throws IOException {
         var command = new ArrayList<>(List.of("timeout", "--kill-after=1", String.valueOf(SECONDS)));
         command.addAll(program);
-        programs.add(Exec.builder(command, Map.of("PGPASSWORD", password)).redirectErrorStream(true)
-                .redirectOutput(directory.resolve(name + ".log").toFile()).start());
+        programs.add(
+                Exec.builder(command, Map.of("PGPASSWORD", password, "PGSSLMODE", "disable")).redirectErrorStream(true)
+                        .redirectOutput(directory.resolve(name + ".log").toFile()).start());
     }
 
     private Path write(String name, String text) throws IOException {
@@ -256,7 +294,7 @@ public final class PrintedClients implements AutoCloseable {
 
     private String withAddresses(String url) {
         return url.replace("proxy:5000", "127.0.0.1:" + ports.getFirst()).replace("db1,db2,db3",
-                cluster.nodes().stream().map(PrintedClients::at).collect(Collectors.joining(",")));
+                Jdbc.list(cluster.nodes()));
     }
 
     /** For a recipe that lists hosts and ports apart. */
@@ -265,10 +303,6 @@ public final class PrintedClients implements AutoCloseable {
         return recipe.replace("db1,db2,db3", specs.stream().map(NodeSpec::host).collect(Collectors.joining(",")))
                 .replace("5432,5432,5432",
                         specs.stream().map(spec -> String.valueOf(spec.port())).collect(Collectors.joining(",")));
-    }
-
-    private static String at(Node node) {
-        return node.spec().host() + ":" + node.spec().port();
     }
 
     String logs() {

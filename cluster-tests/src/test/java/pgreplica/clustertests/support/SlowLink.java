@@ -24,7 +24,7 @@ public final class SlowLink implements AutoCloseable {
     private final ServerSocket entrance;
     private final Set<Socket> open = ConcurrentHashMap.newKeySet();
 
-    SlowLink(String host, int port) {
+    public SlowLink(String host, int port) {
         end = new InetSocketAddress(host, port);
         try {
             entrance = new ServerSocket(0, 50, InetAddress.getByName(host));
@@ -34,7 +34,7 @@ public final class SlowLink implements AutoCloseable {
         Thread.ofPlatform().daemon().start(this::admit);
     }
 
-    int port() {
+    public int port() {
         return entrance.getLocalPort();
     }
 

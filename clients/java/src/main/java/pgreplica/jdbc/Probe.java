@@ -1,0 +1,97 @@
+package pgreplica.jdbc;
+
+import java.sql.SQLException;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.logging.Level;
+
+/** Asks one node for its role. Each node has its own thread and session, so that a silent one delays no other. */
+final class Probe {
+    private static final long INTERVAL_MILLIS = 200;
+    private static final long MAX_BACKOFF_MILLIS = 10_000;
+    /** The session is kept for so long, so that a series of slow statements costs one login. */
+    private static final long KEEP_MILLIS = 30_000;
+
+    final String node;
+    private final Semaphore requests = new Semaphore(0);
+    private final Thread thread;
+    private volatile Settings settings;
+    private volatile boolean closed;
+    private volatile Answer answer;
+    private volatile long inRecoveryAt;
+    private volatile String failureState = "";
+    private long requestedAt;
+
+    Probe(String node) {
+        this.node = node;
+        thread = Watcher.daemon(this::run, node);
+    }
+
+    /** Requests a new answer, and returns at once. */
+    void ask(Settings login) {
+        settings = login;
+        requestedAt = Clock.now();
+        if (requests.availablePermits() == 0) requests.release();
+        if (thread.getState() == Thread.State.NEW) thread.start();
+    }
+
+    /** The latest answer, however old, or null. */
+    Answer answer() {
+        return answer;
+    }
+
+    /** When the node was last seen as a standby, or 0. */
+    long inRecoveryAt() {
+        return inRecoveryAt;
+    }
+
+    /** Whether the node runs, but refused the last login for lack of resources or rights. */
+    boolean isRefused() {
+        return failureState.startsWith("53") || failureState.startsWith("28");
+    }
+
+    boolean isUnused() {
+        return Clock.now() - requestedAt > KEEP_MILLIS;
+    }
+
+    void close() {
+        closed = true;
+        thread.interrupt();
+    }
+
+    private void run() {
+        long backoff = INTERVAL_MILLIS;
+        try {
+            while (pauseUntilRequest(failureState.isEmpty() ? 0 : backoff)) {
+                try (var connection = settings.logIn(node); var statement = connection.createStatement()) {
+                    do {
+                        answer = new Answer(statement);
+                        if (answer.inRecovery) inRecoveryAt = answer.askedAt;
+                        failureState = "";
+                        backoff = INTERVAL_MILLIS;
+                    } while (pauseUntilRequest(INTERVAL_MILLIS));
+                } catch (SQLException failure) {
+                    noteFailure(failure);
+                    backoff = Math.min(2 * backoff, MAX_BACKOFF_MILLIS);
+                }
+            }
+        } catch (InterruptedException byClose) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** Returns false after close(), whose interrupt an authentication plugin may have swallowed. */
+    private boolean pauseUntilRequest(long atLeastMillis) throws InterruptedException {
+        if (closed) return false;
+        TimeUnit.MILLISECONDS.sleep(atLeastMillis);
+        requests.acquire();
+        return true;
+    }
+
+    private void noteFailure(SQLException failure) {
+        boolean wasRefused = isRefused();
+        failureState = String.valueOf(failure.getSQLState());
+        FollowPrimary.LOG.log(isRefused() && !wasRefused ? Level.WARNING : Level.FINE,
+                () -> "cannot ask " + node + " whether it is the primary: " + failure.getMessage());
+    }
+}

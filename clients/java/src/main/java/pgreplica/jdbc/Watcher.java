@@ -1,0 +1,136 @@
+package pgreplica.jdbc;
+
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.logging.Level;
+import java.util.stream.Collectors;
+
+/**
+ * Watches the sockets of one user and database in one cluster, from the first socket to the last. While one waits, the
+ * other nodes are asked for their role. Once another node accepts writes, the former primary is fenced and acknowledges
+ * no commit, so its sockets can be closed.
+ */
+final class Watcher {
+    private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long PATIENCE_MILLIS = 500;
+    /** Answers are counted instead of time, so that a stall of the server or of this JVM decides nothing. */
+    private static final int UNDISPUTED_ANSWERS = 5;
+
+    private static final Map<List<Object>, Watcher> watchers = new ConcurrentHashMap<>();
+
+    private final Set<WatchedSocket> sockets = ConcurrentHashMap.newKeySet();
+    private final Thread thread = daemon(this::run, "watcher");
+    private final Map<String, Probe> probes = new HashMap<>();
+    /** For each silent node, when another address claimed to be the primary since this node last did. */
+    private final Map<String, Set<Long>> claims = new HashMap<>();
+    private volatile boolean ended;
+
+    static void add(WatchedSocket socket) {
+        watchers.compute(socket.settings.key(), (key, running) -> {
+            var watcher = running == null ? new Watcher() : running;
+            watcher.sockets.add(socket);
+            if (running == null) watcher.thread.start();
+            return watcher;
+        });
+    }
+
+    static void remove(WatchedSocket socket) {
+        watchers.computeIfPresent(socket.settings.key(), (key, watcher) -> {
+            watcher.sockets.remove(socket);
+            if (!watcher.sockets.isEmpty()) return watcher;
+            watcher.ended = true;
+            LockSupport.unpark(watcher.thread);
+            return null;
+        });
+    }
+
+    /** The thread inherits no thread-local values from the request that happened to open the first connection. */
+    static Thread daemon(Runnable task, String name) {
+        var thread = new Thread(null, task, "pg-replica-jdbc " + name, 0, false);
+        thread.setDaemon(true);
+        return thread;
+    }
+
+    private void run() {
+        try {
+            while (!ended && !thread.isInterrupted()) {
+                LockSupport.parkNanos(TICK_NANOS);
+                tick();
+            }
+        } finally {
+            probes.values().forEach(Probe::close);
+        }
+    }
+
+    private void tick() {
+        long now = Clock.now();
+        var waiting = sockets.stream()
+                .filter(socket -> socket
+                        .waitsSince(Successors.of(socket.node()) != null ? now : now - PATIENCE_MILLIS))
+                .collect(Collectors.groupingBy(WatchedSocket::node));
+        claims.keySet().retainAll(waiting.keySet());
+        waiting.forEach(this::examine);
+        for (var probe : List.copyOf(probes.values())) {
+            if (probe.isUnused()) probes.remove(probe.node).close();
+        }
+    }
+
+    private void examine(String node, List<WatchedSocket> waiting) {
+        // The newest connection has the newest password.
+        var settings = sockets.stream().max(Comparator.comparingLong(socket -> socket.createdAt))
+                .orElse(waiting.get(0)).settings;
+        for (var other : settings.nodes()) {
+            if (other.equals(node)) continue;
+            var probe = ask(other, settings);
+            var claim = probe.answer();
+            if (claim == null || !claim.writable || !anyWaitsSince(waiting, claim.askedAt)) continue;
+            // The other address may lead to the same server, which then lists our sockets unless there is NAT between.
+            if (sockets.stream().anyMatch(
+                    socket -> socket.node().equals(node) && claim.clients.contains(socket.getLocalSocketAddress())))
+                continue;
+            boolean promotedMeanwhile = anyWaitsSince(waiting, probe.inRecoveryAt());
+            if (promotedMeanwhile || other.equals(Successors.of(node)) || isUndisputed(claim, ask(node, settings))) {
+                abort(node, other, claim.askedAt);
+                return;
+            }
+        }
+    }
+
+    private Probe ask(String node, Settings settings) {
+        var probe = probes.computeIfAbsent(node, Probe::new);
+        probe.ask(settings);
+        return probe;
+    }
+
+    private static boolean anyWaitsSince(List<WatchedSocket> waiting, long time) {
+        return waiting.stream().anyMatch(socket -> socket.waitsSince(time));
+    }
+
+    /** Whether the silent node has had its chance to say that it accepts writes, too, and has not. */
+    private boolean isUndisputed(Answer claim, Probe silent) {
+        var own = silent.answer();
+        if (silent.isRefused() || (own != null && own.startTime.equals(claim.startTime))) return false;
+        var times = claims.computeIfAbsent(silent.node, node -> new HashSet<>());
+        times.add(claim.askedAt);
+        if (own != null && own.writable) times.removeIf(time -> time <= own.askedAt);
+        return times.size() >= UNDISPUTED_ANSWERS;
+    }
+
+    /** Spares sockets that are newer than the answer: for them, the node may be the primary again. */
+    private void abort(String node, String primary, long askedAt) {
+        var level = Successors.of(node) == null ? Level.WARNING : Level.FINE;
+        FollowPrimary.LOG.log(level, () -> "closing the connections to " + node + ": " + primary + " is the primary");
+        Successors.note(node, primary);
+        claims.remove(node);
+        for (var socket : sockets) {
+            if (socket.node().equals(node) && socket.createdAt < askedAt) socket.abort(primary);
+        }
+    }
+}
