@@ -5,6 +5,7 @@ import static pgreplica.rejoin.Layout.WAL;
 
 import java.util.ArrayList;
 import java.util.List;
+import pgreplica.base.Lsn;
 import pgreplica.base.SharedNumbers.Step;
 import pgreplica.instance.CloneMethod;
 
@@ -67,6 +68,7 @@ final class Clone {
         try {
             if (!copyByCommand(primary, places, unreplicated)) {
                 runPgBasebackup(from, places);
+                advanceSlot(primary);
                 // A standby has what is not replicated only as it was when it was cloned itself.
                 if (from == primary) unreplicated.addLinked();
                 else unreplicated.replaceAll();
@@ -84,6 +86,29 @@ final class Clone {
         }
         job.disk.sync(CLONE + "/" + WAL + "/..");
         places.settleCopies();
+    }
+
+    /**
+     * The copy includes the WAL that was written meanwhile. If this node's slot went on keeping that, it could exceed
+     * max_slot_wal_keep_size before the server streams, and lose the later WAL with it.
+     */
+    private static void advanceSlot(Source primary) {
+        var job = primary.job();
+        if (primary.isOtherCluster()) return;
+        long size = Control.of(job.disk, CLONE).segmentSize();
+        long last = 1;
+        for (var name : job.disk.ifAny(Call.LIST, CLONE + "/" + WAL)) {
+            if (Layout.isSegment(name)) last = Math.max(last, Layout.segmentNumber(name, size));
+        }
+        // Streaming begins with the last record, which may begin in the segment before.
+        var position = "'" + new Lsn((last - 1) * size) + "'";
+        try {
+            primary.askOnce(Source.Kind.SQL_IN_WAL_SENDER, "select pg_replication_slot_advance(slot_name, " + position
+                    + ") from pg_replication_slots where slot_name = 'pg_replica_" + job.node
+                    + "' and not active and restart_lsn < " + position, 1);
+        } catch (Failed failed) {
+            job.log("pg_replica could not advance the slot of this node: " + failed.getMessage());
+        }
     }
 
     /** Only if the source admits the copy. From here on the server cannot start before it has one. */

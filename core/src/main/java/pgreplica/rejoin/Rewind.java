@@ -48,6 +48,7 @@ final class Rewind {
         if (job.step() == Step.ORDERED) {
             source.demandRewindAllowed();
             new Places(job).demandRewindAllowed(source);
+            source.demandReadableFiles();
             // Any failure from here on may end in a clone, which takes the WAL away.
             job.show(Job.Phase.SAVING);
             keepLostWal(job, ".", askForFork(source, ".", new Divergence()));

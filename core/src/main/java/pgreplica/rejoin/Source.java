@@ -17,6 +17,13 @@ record Source(Job job, String name) {
             + "'pg_stat_file(text,boolean)', 'pg_read_binary_file(text)', "
             + "'pg_read_binary_file(text,bigint,bigint,boolean)']) as name "
             + "where not has_function_privilege('pg_catalog.' || name, 'execute')";
+    /** Reads one byte of each file outside of the directories that only PostgreSQL writes to. */
+    private static final String READ_FILES = "with recursive f(path) as (select name from pg_ls_dir('.', true, false) "
+            + "as name where name !~ '^(base|global|pg_(?!log$)[a-z_]+|pgsql_tmp.*|backup_(label|manifest))$' "
+            + "union all select path || '/' || name from f, "
+            + "pg_ls_dir(case when (pg_stat_file(path, true)).isdir then path end, true, false) as name) "
+            + "select count(pg_read_binary_file(path, 0, 1, true)) from f, pg_stat_file(path, true) "
+            + "where not isdir and size > 0";
 
     enum Kind {
         /** As pg_rewind's. */
@@ -120,6 +127,18 @@ record Source(Job job, String name) {
         var scan = new Scan(askOnce(Kind.SESSION, sql, 1).first());
         var fork = scan.lsn();
         return scan.fits() ? fork : Lsn.ZERO;
+    }
+
+    /** pg_rewind would fail half-way at a file that the source cannot read, such as a copy that root has made. */
+    void demandReadableFiles() {
+        connect(Kind.SESSION);
+        try {
+            ask(READ_FILES, 1);
+        } catch (Failed failed) {
+            throw new Failed(failed.getMessage() + "; the rewind waits until the server there can read all files in "
+                    + "its data directory", Refusal.DENIED);
+        }
+        disconnect();
     }
 
     /** It must let this node in, and allow what pg_rewind does. */

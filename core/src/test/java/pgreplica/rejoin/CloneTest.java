@@ -48,6 +48,21 @@ class CloneTest {
     }
 
     @Test
+    void theSlotMovesToTheEndOfACopyThatHasSucceeded() {
+        node.programs.put("pg_basebackup", arguments -> !node.pgBasebackup(arguments));
+        node.fails("clone");
+        assertThat(node.asked).noneMatch(sql -> sql.contains("slot_advance"));
+        node.programs.put("pg_basebackup", arguments -> {
+            boolean copied = node.pgBasebackup(arguments);
+            node.disk.put(Layout.CLONE + "/pg_wal/000000010000000000000005", "new");
+            return copied;
+        });
+        node.succeeds("clone");
+        assertThat(node.asked).filteredOn(sql -> sql.contains("slot_advance")).singleElement().asString()
+                .contains("'pg_replica_n1'", "restart_lsn < '0/C'");
+    }
+
+    @Test
     void aCloneInPlaceRemovesNothingWhileTheSourceRefuses() throws IOException {
         node.method = CloneMethod.IN_PLACE;
         node.refuses = "n2";

@@ -50,6 +50,7 @@ final class PlayedNode implements Host {
     final List<String> log = new ArrayList<>();
     /** Each program that ran, with its arguments. */
     final List<String> ran = new ArrayList<>();
+    final List<String> asked = new ArrayList<>();
 
     int step = Step.ORDERED;
     String fork = "0/7";
@@ -188,8 +189,11 @@ final class PlayedNode implements Host {
             case CONTROL -> List.of(Files.readString(disk.data.resolve(words[0] + "/" + Layout.CONTROL)), "7", "");
             case WAL_END -> List.of("8");
             case CONNINFO, ADDRESS -> List.of(String.join(" ", words), "5432");
-            case ASK -> answers.entrySet().stream().filter(answer -> words[0].contains(answer.getKey()))
-                    .map(Map.Entry::getValue).findFirst().orElse(List.of());
+            case ASK -> {
+                asked.add(words[0]);
+                yield answers.entrySet().stream().filter(answer -> words[0].contains(answer.getKey()))
+                        .map(Map.Entry::getValue).findFirst().orElse(List.of());
+            }
             case FETCH -> List.of("" + Files.writeString(disk.data.resolve(words[1]), "fetched").toFile().length());
             case IS_ON_COMMAND_LINE, IS_SHORT_OF_ROOM, IS_OWN_LABEL -> PlayedDisk.only(false);
             case PHASE, PROGRESS, SLEEP, DISCONNECT, SET_VARIABLE, CORRECT_CONTROL, REMOVE_CONSENT -> List.of();
