@@ -337,6 +337,7 @@ pgr_check_report_all(PgrReport *to)
 			pgr_report_held_rows(to);
 		}
 		to->of_the_others = false;
+		pgr_report_checksums(to);
 		report_slots(to);
 		report_unread_slots(to);
 		report_judgement(to, "disk of pg_wal", pgr_wal_room_is_enough,

@@ -24,6 +24,9 @@ extern char *pgr_start_conf_fix(void);
 /* check/connections.c: whether the other nodes would let this one in. */
 extern void pgr_report_connections(PgrReport *to);
 
+/* check/checksums.c: damaged pages on this server. */
+extern void pgr_report_checksums(PgrReport *to);
+
 /* check/held_rows.c: what VACUUM on this primary keeps for a standby. */
 extern void pgr_report_held_rows(PgrReport *to);
 
