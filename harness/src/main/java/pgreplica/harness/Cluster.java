@@ -112,8 +112,8 @@ public final class Cluster implements AutoCloseable {
         blueprint.serverCopy().install(PgInstall.find(blueprint.version()), build);
     }
 
-    synchronized void mountDisks() {
-        for (var node : voters) disks.put(node.name(), LoopDisk.at(node.files().home()));
+    synchronized void mountDisks(long megabytes) {
+        for (var node : voters) disks.put(node.name(), LoopDisk.at(node.files().home(), megabytes));
     }
 
     /** Empty unless the cluster was built with {@link ClusterBuilder#ownDisks}. */

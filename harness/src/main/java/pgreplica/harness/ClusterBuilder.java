@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.LoopDisk;
 import pgreplica.harness.run.Loopback;
 import pgreplica.harness.run.Namespaces;
 import pgreplica.harness.run.Network;
@@ -47,6 +48,7 @@ public final class ClusterBuilder {
     private Path otherBuild;
     private boolean namespaces;
     private boolean ownDisks;
+    private long diskMegabytes = LoopDisk.DEFAULT_MEGABYTES;
 
     ClusterBuilder(int count) {
         if (count < 1 || count > 9) throw new HarnessException("a cluster has 1 to 9 nodes, not " + count);
@@ -94,6 +96,11 @@ public final class ClusterBuilder {
     public ClusterBuilder ownDisks(boolean chosen) {
         ownDisks = chosen;
         return this;
+    }
+
+    public ClusterBuilder ownDisksOf(long megabytes) {
+        diskMegabytes = megabytes;
+        return ownDisks(true);
     }
 
     public ClusterBuilder fsync(boolean chosen) {
@@ -194,7 +201,7 @@ public final class ClusterBuilder {
             if (blueprint.needsExtension()) provideExtension(blueprint);
             if (Boolean.getBoolean("pgreplica.crashes")) blueprint.crashes().install();
             network.create(count);
-            if (ownDisks) cluster.mountDisks();
+            if (ownDisks) cluster.mountDisks(diskMegabytes);
             var secret = random();
             long identifier = FreshData.newIdentifier();
             // All end, also when one fails: what still writes cannot be removed.

@@ -10,6 +10,7 @@ import pgreplica.harness.bench.CommitBench;
 import pgreplica.harness.bench.FailoverBench;
 import pgreplica.harness.bench.FootprintBench;
 import pgreplica.harness.bench.HandoverBench;
+import pgreplica.harness.bench.LargeBench;
 import pgreplica.harness.bench.OverheadBench;
 import pgreplica.harness.bench.PauseBench;
 import pgreplica.harness.bench.RejoinBench;
@@ -26,7 +27,7 @@ import picocli.CommandLine.Spec;
 @Command(name = "bench", mixinStandardHelpOptions = true, description = "Measure.",
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
                 BenchCommand.Overhead.class, BenchCommand.Handover.class, BenchCommand.Pause.class,
-                BenchCommand.Commit.class, BenchCommand.Stalls.class})
+                BenchCommand.Commit.class, BenchCommand.Stalls.class, BenchCommand.Large.class})
 public final class BenchCommand {
 
     /** Options that every measurement has. */
@@ -152,6 +153,26 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return PauseBench.run(cases, runs, syncMode, archive, version, Optional.ofNullable(beside));
+        }
+    }
+
+    @Command(name = "large", mixinStandardHelpOptions = true,
+            description = "Crash, switchover and restart of a large database on slow volumes, beside plain servers.")
+    static final class Large extends Measurement {
+        @Option(names = "--case", split = ",", defaultValue = "crash,switchover,restart",
+                description = "${COMPLETION-CANDIDATES}")
+        private List<LargeBench.Case> cases;
+
+        @Option(names = "--runs", paramLabel = "N", defaultValue = "3")
+        private int runs;
+
+        @Option(names = "--data", paramLabel = "SIZE", split = ",", defaultValue = "300MB,3GB",
+                converter = Megabytes.class, description = "six servers hold that much each, and about as much WAL")
+        private List<Long> megabytes;
+
+        @Override
+        Report measure() {
+            return LargeBench.run(cases, runs, megabytes, version);
         }
     }
 

@@ -49,6 +49,17 @@ public final class Cgroups implements AutoCloseable {
                 device + (VERSION_2 ? " wbps=" : " ") + bytesPerSecond, pids);
     }
 
+    /** The writes of a cloud volume. Version 1 of cgroups does not count what the kernel writes back by itself. */
+    public void limitVolume(List<Long> pids, String device, int bytesPerSecond, int writesPerSecond) {
+        limitWrites(pids, device, bytesPerSecond);
+        var file = groups.getLast().resolve(VERSION_2 ? "io.max" : "blkio.throttle.write_iops_device");
+        try {
+            Files.writeString(file, device + (VERSION_2 ? " wiops=" : " ") + writesPerSecond);
+        } catch (IOException failure) {
+            throw new HarnessException("cannot write " + file + ": " + failure, failure);
+        }
+    }
+
     private void limit(String controller, String file, Object value, List<Long> pids) {
         var group = top(controller).resolve("pg_replica-" + pids.getFirst());
         try {

@@ -11,6 +11,7 @@ import pgreplica.harness.Trees;
 
 /** A new ext4 file system in a file, on a loop device. It can lose power. */
 public final class LoopDisk implements AutoCloseable {
+    public static final long DEFAULT_MEGABYTES = 8192;
     private static final Duration LIMIT = Duration.ofSeconds(60);
 
     /**
@@ -35,8 +36,12 @@ public final class LoopDisk implements AutoCloseable {
 
     /** Makes the directory, and a sparse file beside it. Neither may exist. */
     public static LoopDisk at(Path directory) {
+        return at(directory, DEFAULT_MEGABYTES);
+    }
+
+    public static LoopDisk at(Path directory, long megabytes) {
         var disk = new LoopDisk(directory);
-        Exec.run(List.of("dd", "if=/dev/null", "of=" + disk.image, "conv=excl", "bs=1M", "seek=8192"));
+        Exec.run(List.of("dd", "if=/dev/null", "of=" + disk.image, "conv=excl", "bs=1M", "seek=" + megabytes));
         Exec.run(List.of("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_journal_init", disk.image.toString()));
         disk.mount();
         return disk;
@@ -65,6 +70,11 @@ public final class LoopDisk implements AutoCloseable {
     /** The loop device of our file; empty when the kernel has let go of the file system. */
     private String device() {
         return Exec.run(List.of("losetup", "--noheadings", "--output=NAME", "--associated", image.toString())).strip();
+    }
+
+    /** As major:minor. */
+    public String deviceNumber() {
+        return Exec.run(List.of("mountpoint", "--fs-devno", mount.toString())).strip();
     }
 
     public void sync() {

@@ -1,0 +1,167 @@
+package pgreplica.harness.bench;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.Map;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.function.ObjDoubleConsumer;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.HarnessException;
+import pgreplica.harness.Node;
+import pgreplica.harness.NodeStatus;
+import pgreplica.harness.PlainReplication;
+import pgreplica.harness.Writer;
+import pgreplica.harness.run.Cgroups;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ProcessTable;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
+
+/** Three servers with much data, slow volumes and steady writes. Without the extension a script changes the roles. */
+final class LargeSite {
+    static final String DESCRIPTION = "volumes write 125 MB/s and 3000 IOPS; a fifth of the pages is dirty, and "
+            + "clients change 250 a second";
+    private static final Duration LIMIT = Duration.ofMinutes(30);
+    private static final int ROWS_PER_PAGE = 7;
+
+    private final Cluster cluster;
+    private final boolean plain;
+    private final long pages;
+
+    LargeSite(Cluster cluster, long megabytes) {
+        this.cluster = cluster;
+        plain = cluster.blueprint().options().plain();
+        pages = megabytes * 128;
+        var first = cluster.nodes().getFirst();
+        if (plain) cluster.others(first).forEach(standby -> PlainReplication.clone(first, standby));
+        sql(calm(), "create table big (id int primary key, n int, pad text) with (fillfactor = 90, autovacuum_enabled "
+                + "= off); insert into big select generate_series(1, " + pages * ROWS_PER_PAGE
+                + "), 0, repeat('x', 970)");
+    }
+
+    /** Both figures begin with the event, and end when the former primary serves again. */
+    void measure(LargeBench.Case event, ObjDoubleConsumer<String> figure) {
+        sql(calm(), "checkpoint");
+        cluster.others(calm()).forEach(standby -> sql(standby, "checkpoint"));
+        sql(calm(), change(0, pages / 5));
+        var primary = calm();
+        cluster.syncDisks();
+        long mark = primary.logMark();
+        try (var limits = new Cgroups();
+                var clients = Executors.newSingleThreadScheduledExecutor();
+                var writer = cluster.startWriter(Writer.Options.following(cluster.nodes()).statementLimit(LIMIT))) {
+            cluster.nodes().forEach(node -> throttle(limits, node));
+            var load = clients.scheduleWithFixedDelay(this::changePages, 0, 200, TimeUnit.MILLISECONDS);
+            writer.awaitRows(100);
+            long began = System.nanoTime();
+            if (plain) byHand(event, primary);
+            else strike(event, primary);
+            if (plain || event != LargeBench.Case.switchover) throttle(limits, primary.start());
+            if (plain && event == LargeBench.Case.restart) primary.awaitAccepting(LIMIT);
+            else primary.awaitStreaming(LIMIT);
+            long back = System.nanoTime();
+            writer.awaitRowAfter(back, _ -> true, LIMIT);
+            if (load.isDone()) throw new HarnessException("the clients have failed", load.exceptionNow());
+            figure.accept("longest pause of writes", longestPause(writer.stop(), began));
+            boolean cloned = primary.logSince(mark).contains("clones ");
+            figure.accept(cloned ? "back, BY A CLONE, after" : "back after", (back - began) / 1e6);
+        }
+    }
+
+    private void strike(LargeBench.Case event, Node primary) {
+        switch (event) {
+            case crash -> primary.kill();
+            case switchover ->
+                sql(primary, "select pg_replica.switchover('" + cluster.others(primary).getFirst() + "')");
+            case restart -> stop(primary);
+        }
+        Await.condition("another node takes writes", LIMIT,
+                () -> cluster.others(primary).stream().anyMatch(Node::isWritable), cluster::describe);
+    }
+
+    private void byHand(LargeBench.Case event, Node primary) {
+        if (event == LargeBench.Case.switchover) sql(primary, "checkpoint");
+        if (event == LargeBench.Case.crash) primary.kill();
+        else stop(primary);
+        if (event == LargeBench.Case.restart) return;
+        var standbys = cluster.others(primary).stream().sorted(Comparator.comparingLong(
+                node -> Long.parseLong(node.sql("select pg_last_wal_receive_lsn() - '0/0'").single()))).toList();
+        var next = standbys.getLast();
+        sql(next, "select pg_promote(true, " + LIMIT.toSeconds() + ")");
+        PlainReplication.follow(next, standbys.getFirst());
+        sql(standbys.getFirst(), "select pg_reload_conf()");
+        if (event == LargeBench.Case.crash) rewind(primary, next);
+        PlainReplication.follow(next, primary);
+    }
+
+    /** pg_rewind and its crash recovery are not throttled, which favors the plain servers. */
+    private static void rewind(Node former, Node next) {
+        sql(next, "checkpoint");
+        var source = next.superuser("postgres");
+        var result = Exec.attempt(former.command("pg_rewind", "--target-pgdata=" + former.files().data(),
+                "--config-file=" + former.files().config(), "--source-server=host=" + source.host() + " port="
+                        + source.port() + " user=" + source.user() + " dbname=postgres"),
+                Map.of(), "", LIMIT);
+        if (!result.ok()) throw new HarnessException("pg_rewind failed: " + result.output());
+    }
+
+    private static void stop(Node node) {
+        node.signalPostmaster("INT");
+        Await.condition(node + " has stopped", LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
+    }
+
+    private void throttle(Cgroups limits, Node node) {
+        limits.limitVolume(node.processes().stream().map(ProcessTable.Entry::pid).toList(),
+                cluster.diskOf(node).orElseThrow().deviceNumber(), 125 << 20, 3000);
+    }
+
+    /** Changes every fifth page, so that the kernel cannot merge the writes. */
+    private static String change(long firstPage, long count) {
+        return "set local enable_seqscan = off; update big set n = n + 1 where id = any (array(select (" + firstPage
+                + " + 5 * generate_series(0, " + (count - 1) + ")) * " + ROWS_PER_PAGE + " + 1))";
+    }
+
+    private void changePages() {
+        cluster.primary().ifPresent(primary -> {
+            try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
+                session.query(change(ThreadLocalRandom.current().nextLong(pages), 50), LIMIT);
+            } catch (IOException | SqlFailure _) {
+                // The primary has just left. The next turn finds its successor.
+            }
+        });
+    }
+
+    private static double longestPause(Writer writer, long began) {
+        long last = began;
+        long longest = 0;
+        for (long at : writer.acknowledged().stream().mapToLong(row -> row.nanos()).sorted().toArray()) {
+            longest = Math.max(longest, at - last);
+            last = Math.max(last, at);
+        }
+        return longest / 1e6;
+    }
+
+    /** Waits until both standbys have replayed everything; returns the primary. */
+    private Node calm() {
+        Await.condition("both standbys stream", LIMIT, cluster::isWhole, cluster::describe);
+        var primary = cluster.awaitPrimary();
+        String end = primary.sql("select pg_current_wal_flush_lsn()").single();
+        Await.condition("both standbys have replayed " + end, LIMIT, () -> primary
+                .sql("select count(*) from pg_stat_replication where replay_lsn >= '" + end + "'").single().equals("2"),
+                cluster::describe);
+        return primary;
+    }
+
+    private static void sql(Node node, String statement) {
+        node.sql("postgres", statement, LIMIT);
+    }
+
+    @Override
+    public String toString() {
+        return plain ? "plain" : "pg_replica";
+    }
+}
