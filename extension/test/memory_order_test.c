@@ -76,6 +76,7 @@ static uint8 page_copy[128 * 1024];
 #define kill(pid, signal) (-1) /* the session that had a slot before is gone */
 #define palloc(size) page_copy
 #define pfree(pointer)
+#define geterrcode() 0
 #define pgr_now_ms() ((int64) 1000)
 #define pgr_now_ns() ((int64) 1000000000)
 #undef CHECK_FOR_INTERRUPTS

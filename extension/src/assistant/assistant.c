@@ -205,9 +205,11 @@ tend_checkpoint(void)
 		pgr_assistant_answer(cell, asked, false, "the server is a standby");
 		return;
 	}
+	GetOldestRestartPoint(&redo, &timeline);
 	if (!checkpoint.under_way)
 		checkpoint.begins_after = GetFlushRecPtr(NULL);
-	if (!checkpoint.under_way || pgr_now_ms() - checkpoint.asked_ms >= CHECKPOINT_AGAIN_MS)
+	if (!checkpoint.under_way || (pgr_now_ms() - checkpoint.asked_ms >= CHECKPOINT_AGAIN_MS &&
+								  redo < checkpoint.begins_after && checkpointer_rests()))
 	{
 		checkpoint.asked_ms = pgr_now_ms();
 		checkpoint.under_way = pgr_guarded(request_checkpoint, NULL, detail, sizeof(detail));
@@ -217,8 +219,8 @@ tend_checkpoint(void)
 			return;
 		}
 	}
-	GetOldestRestartPoint(&redo, &timeline);
-	checkpoint.under_way = redo < checkpoint.begins_after || !checkpointer_rests();
+	/* Under heavy writes the next checkpoint begins without a rest. */
+	checkpoint.under_way = redo < checkpoint.begins_after || (!checkpointer_rests() && GetRedoRecPtr() == redo);
 	if (checkpoint.under_way)
 		pgr_assistant_turn_within(CHECKPOINT_TURN_MS);
 	else

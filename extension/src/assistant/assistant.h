@@ -122,6 +122,7 @@ typedef struct PgrAssistantShared
 	pg_atomic_uint64 probe_begun_ms;	  /* 0: none is running */
 	pg_atomic_uint64 probe_device;		  /* st_dev of the disk that it tries; 0: not known yet */
 	pg_atomic_uint64 wal_device;		  /* the same of pg_wal */
+	pg_atomic_uint64 data_device;		  /* the device of the data directory */
 	pg_atomic_uint64 probe_busy_ms;		  /* when that disk was last seen to finish other writes */
 	pg_atomic_uint64 load_until_ms;		  /* much WAL was flushed; shared, since the watchdog sees no WAL */
 	pg_atomic_uint64 probe_slow_end_ms;	  /* end of the last one that was slow */
@@ -241,6 +242,9 @@ typedef struct PgrDiskPace
 /* Called several times a second, so that a busy disk does not count as hung.  "flushed" is the WAL position, if known.
  */
 extern PgrDiskPace pgr_disk_look(XLogRecPtr flushed);
+
+/* The sectors that the device of the data directory has finished writing; 0 if that is not known. */
+extern uint64 pgr_disk_data_sectors(void);
 
 /* False when the last trial write failed, or one hangs.  The text says which. */
 extern bool pgr_assistant_disks_are_well(char *why, size_t why_size);

@@ -196,6 +196,7 @@ probe_tablespaces(void)
 {
 	int result = probe_data(".", DEFAULTTABLESPACE_OID);
 
+	pg_atomic_write_u64(&pgr_assistant->data_device, pg_atomic_read_u64(&pgr_assistant->probe_device));
 	pgr_file_foreach (link, "pg_tblspc", NULL)
 	{
 		if (result != 0)
@@ -251,6 +252,12 @@ sectors_written(dev_t device)
 			field = strtoull(rest, &rest, 10);
 	pgr_file_close(&fd);
 	return field;
+}
+
+uint64
+pgr_disk_data_sectors(void)
+{
+	return sectors_written(pg_atomic_read_u64(&pgr_assistant->data_device));
 }
 
 /*

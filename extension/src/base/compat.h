@@ -73,6 +73,14 @@
 #define PgrCreateWaitEventSet(n) CreateWaitEventSet(TopMemoryContext, (n))
 #endif
 
+/* 0 if there is no checkpointer; needs storage/proc.h. */
+#if PG_VERSION_NUM >= 180000
+#define PgrCheckpointerNumber() (ProcGlobal->checkpointerProc)
+#define PgrCheckpointerPid() (PgrCheckpointerNumber() < 0 ? 0 : ProcGlobal->allProcs[PgrCheckpointerNumber()].pid)
+#else
+#define PgrCheckpointerPid() (ProcGlobal->checkpointerLatch == NULL ? 0 : ProcGlobal->checkpointerLatch->owner_pid)
+#endif
+
 /* The class of waits for a buffer's pin. */
 #if PG_VERSION_NUM >= 170000
 #define PGR_WAIT_BUFFER_PIN PG_WAIT_BUFFERPIN

@@ -10,21 +10,38 @@
 #include "base/cpu_times.h"
 #include "base/files.h"
 
+/* The text after "label" at the beginning of a file in /proc/PID, until the next call; empty if there is none. */
+static const char *
+text_after(pid_t pid, const char *file, const char *label)
+{
+	static char text[128];
+	char path[64];
+	const char *found;
+	ssize_t length;
+	int fd;
+
+	snprintf(path, sizeof(path), "/proc/%d/%s", (int) pid, file);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	length = fd < 0 ? 0 : read(fd, text, sizeof(text) - 1);
+	pgr_file_close(&fd);
+	text[Max(length, 0)] = '\0';
+	found = strstr(text, label);
+	return found != NULL ? found + strlen(label) : "";
+}
+
 PgrCpuTimes
 pgr_cpu_times_of(pid_t pid)
 {
-	char path[64];
-	char text[96] = "";
 	char *rest;
-	PgrCpuTimes times = {0};
-	int fd PGR_CLOSES = -1;
+	long long ran_ns = strtoll(text_after(pid, "schedstat", ""), &rest, 10);
 
-	snprintf(path, sizeof(path), "/proc/%d/schedstat", (int) pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0 || read(fd, text, sizeof(text) - 1) <= 0)
-		return times;
-	times.ran_ns = strtoll(text, &rest, 10);
-	times.waited_ns = strtoll(rest, NULL, 10);
-	/* cppcheck-suppress resourceLeak ; PGR_CLOSES */
-	return times;
+	return (PgrCpuTimes){ran_ns, strtoll(rest, NULL, 10)};
+}
+
+PgrDiskUse
+pgr_disk_use_of(pid_t pid)
+{
+	long long written = strtoll(text_after(pid, "io", "wchar:"), NULL, 10);
+
+	return (PgrDiskUse){written, text_after(pid, "stat", ") ")[0] == 'D'};
 }

@@ -14,4 +14,13 @@ typedef struct PgrCpuTimes
 
 extern PgrCpuTimes pgr_cpu_times_of(pid_t pid);
 
+/* How many bytes a process has written, and whether it waits for a disk now.  Zero if the kernel does not tell. */
+typedef struct PgrDiskUse
+{
+	long long written;
+	bool waits;
+} PgrDiskUse;
+
+extern PgrDiskUse pgr_disk_use_of(pid_t pid);
+
 #endif /* PGR_CPU_TIMES_H */

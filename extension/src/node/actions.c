@@ -69,14 +69,13 @@ store(PgrLoop *loop, const PgrAction *action)
 	/* Messages that are already queued do not wait for the disk. */
 	pgr_connections_flush_all();
 
-	/* The watchdog has more patience with a slow disk than with a loop. */
-	pg_atomic_write_u32(&pgr_worker->storing, 1);
+	pgr_loop_begin_storing(loop);
 	if (action->tag == PGR_ACTION_StoreReplace)
 		done = pgr_state_directory_replace(replace->file, replace->content, replace->length, problem, sizeof(problem));
 	else
 		done = pgr_state_directory_append(append->file, append->offset, append->content, append->length, problem,
 										  sizeof(problem));
-	pg_atomic_write_u32(&pgr_worker->storing, 0);
+	pgr_loop_end_storing(loop);
 	if (done)
 		return;
 	pgr_finding_set(PGR_FINDING_STORE, problem);
@@ -94,9 +93,9 @@ waits_for_strange_timeline(PgrLoop *loop)
 	int n = pgr_other_line(line);
 	int removed;
 
-	pg_atomic_write_u32(&pgr_worker->storing, 1);
+	pgr_loop_begin_storing(loop);
 	removed = pgr_strange_histories_remove(loop->seen.timeline, line, n);
-	pg_atomic_write_u32(&pgr_worker->storing, 0);
+	pgr_loop_end_storing(loop);
 	if (removed == 0)
 		return false;
 	ereport(
@@ -167,10 +166,10 @@ restart(PgrLoop *loop, const PgrRestartAction *action)
 	{
 		bool ordered;
 
-		pg_atomic_write_u32(&pgr_worker->storing, 1);
+		pgr_loop_begin_storing(loop);
 		ordered = pgr_order_give((PgrWork) action->work, (PgrMethod) action->method, action->source, action->standby,
 								 action->identity, action->length, action->why, error, sizeof(error));
-		pg_atomic_write_u32(&pgr_worker->storing, 0);
+		pgr_loop_end_storing(loop);
 		if (!ordered)
 		{
 			answer(loop, PGR_TASK_RESTART, false, error);
@@ -251,12 +250,12 @@ promote(PgrLoop *loop, const PgrPromoteAction *action)
 	}
 	pgr_other_follow(false);
 	pgr_recovery_allow_timeline(action->timeline);
-	pg_atomic_write_u32(&pgr_worker->storing, 1);
+	pgr_loop_begin_storing(loop);
 	if (pgr_config.restored && !pgr_restored_note_promotion(action->timeline))
 		ordered = pgr_fail(error, sizeof(error), "could not write to the data directory: %s", strerror(errno));
 	else
 		ordered = pgr_promote(action->timeline, loop->seen.end_of_wal_proven, &anew, error, sizeof(error));
-	pg_atomic_write_u32(&pgr_worker->storing, 0);
+	pgr_loop_end_storing(loop);
 	if (anew)
 	{
 		ereport(LOG, (errmsg("pg_replica restarts this server before its promotion: %s", error)));
@@ -272,10 +271,10 @@ write_identity(PgrLoop *loop, const PgrWriteIdentityAction *action)
 	char error[PGR_TASK_DETAIL_SIZE] = "";
 	bool done;
 
-	pg_atomic_write_u32(&pgr_worker->storing, 1);
+	pgr_loop_begin_storing(loop);
 	done = pgr_identity_write(action->content, action->length, error, sizeof(error));
 	pgr_own_directory_note(false);
-	pg_atomic_write_u32(&pgr_worker->storing, 0);
+	pgr_loop_end_storing(loop);
 	answer(loop, PGR_TASK_IDENTITY, done, error);
 	pgr_observe_forget_identity();
 	loop->observed_ms = 0;
@@ -376,6 +375,12 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_ShutDown:
 			pgr_shutdown_begin(action->ShutDown.receiver);
 			plan_restart(loop, PGR_RESTART_FAST);
+			break;
+		case PGR_ACTION_KeepWalForRewind:
+			pgr_shutdown_keep_wal_for_rewind();
+			break;
+		case PGR_ACTION_Notice:
+			pgr_mailbox_notice(action->Notice.request_id, action->Notice.text);
 			break;
 		case PGR_ACTION_CompareWal:
 			pgr_assistant_compare_wal(action->CompareWal.question_id, action->CompareWal.summary);

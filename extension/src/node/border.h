@@ -384,6 +384,27 @@ pgr_event_smart_shutdown_seen(PgrWriter *to)
 }
 
 static inline void
+pgr_event_stored_slowly(PgrWriter *to, int millis)
+{
+	pgr_event_begin(to, 60);
+	pgr_put_u32(to, millis);
+}
+
+static inline void
+pgr_event_progressed(PgrWriter *to, bool checkpoint_pending)
+{
+	pgr_event_begin(to, 61);
+	pgr_put_u8(to, checkpoint_pending);
+}
+
+static inline void
+pgr_event_canceled(PgrWriter *to, int64 request_id)
+{
+	pgr_event_begin(to, 62);
+	pgr_put_i64(to, request_id);
+}
+
+static inline void
 pgr_event_failover_slots_seen(PgrWriter *to, int count)
 {
 	pgr_event_begin(to, 25);
@@ -455,7 +476,9 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(41, AllowDecoding, I64(end))                                                              \
 	ACTION(45, TryLogin, STR(node) BOOL(port_only))                                                  \
 	ACTION(50, KeepReaders, I64(until_ms) I64(end))                                                  \
-	ACTION(55, HoldLogins, )
+	ACTION(55, HoldLogins, )                                                                         \
+	ACTION(60, Notice, I64(request_id) TEXT(text))                                                   \
+	ACTION(61, KeepWalForRewind, )
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

@@ -141,10 +141,16 @@ static void
 tell_requests(PgrLoop *loop)
 {
 	PgrRequest *request;
+	uint64 canceled;
 
 	while (!loop->child && !loop->broken && (request = pgr_mailbox_take()) != NULL)
 	{
 		pgr_event_requested(&loop->event, request);
+		pgr_loop_step(loop);
+	}
+	if (!loop->child && (canceled = pgr_mailbox_take_canceled()) != 0)
+	{
+		pgr_event_canceled(&loop->event, (int64) canceled);
 		pgr_loop_step(loop);
 	}
 }
@@ -395,6 +401,7 @@ turn(PgrLoop *loop)
 	bool more;
 
 	pgr_loop_heartbeat(now);
+	loop->stored_for_ms = 0;
 	refresh_addresses(loop, now);
 	pgr_connections_tick(now);
 	pgr_twins_tick(now);
@@ -409,6 +416,7 @@ turn(PgrLoop *loop)
 	tell_settings(loop);
 	tell_failover_settings(loop);
 	tell_health(loop);
+	pgr_loop_tell_server_progress(loop, now);
 	pgr_loop_tell_handover(loop);
 	pgr_loop_tell_next_start(loop);
 	pgr_loop_tell_other_cluster(loop);

@@ -39,6 +39,8 @@ typedef struct PgrLoop
 	int64 addresses_ms;
 	int64 progress_ms;
 	int64 commits_ms;
+	int64 storing_since_ms;
+	int64 stored_for_ms; /* the time in writes of this turn that the core has not heard of */
 
 	int sync_mode;	   /* as told */
 	int sync_standbys; /* as read; what is wrong is not told */
@@ -119,6 +121,13 @@ extern void pgr_loop_measure_silence(const PgrLoop *loop, const char *sender);
 /* node/loop_writes.c: before an observation is told, and after the first step. */
 extern void pgr_loop_observe_with_writes(PgrLoop *loop, PgrObservation *seen);
 extern void pgr_loop_tell_recalled(PgrLoop *loop);
+
+/* node/loop_state.c: around each wait for a disk. */
+extern void pgr_loop_begin_storing(PgrLoop *loop);
+extern void pgr_loop_end_storing(PgrLoop *loop);
+
+/* node/loop_progress.c: at each turn. */
+extern void pgr_loop_tell_server_progress(PgrLoop *loop, int64 now);
 
 /* node/loop_state.c: marks the loop as broken, with this problem. */
 extern void pgr_loop_fail(PgrLoop *loop, const char *problem);

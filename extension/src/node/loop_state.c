@@ -6,6 +6,7 @@
 
 #include <sys/timerfd.h>
 
+#include "base/clock.h"
 #include "fence/fence.h"
 #include "node/loop.h"
 #include "node/worker.h"
@@ -42,6 +43,24 @@ pgr_loop_heartbeat(int64 now)
 
 	(void) timerfd_settime(pgr_stuck_fd, 0, &alarm, NULL);
 	pg_atomic_write_u64(&pgr_worker->heartbeat_ms, (uint64) now);
+}
+
+/* The watchdog has more patience with a slow disk than with a loop. */
+void
+pgr_loop_begin_storing(PgrLoop *loop)
+{
+	loop->storing_since_ms = pgr_now_ms();
+	pg_atomic_write_u32(&pgr_worker->storing, 1);
+}
+
+void
+pgr_loop_end_storing(PgrLoop *loop)
+{
+	int64 now = pgr_now_ms();
+
+	loop->stored_for_ms += now - loop->storing_since_ms;
+	pgr_loop_heartbeat(now);
+	pg_atomic_write_u32(&pgr_worker->storing, 0);
 }
 
 void

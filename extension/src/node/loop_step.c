@@ -7,12 +7,14 @@
 #include "base/clock.h"
 #include "runtime/core.h"
 #include "runtime/core_guard.h"
+#include "fence/fence.h"
+#include "node/border.h"
 #include "node/loop.h"
 #include "node/trace.h"
 #include "state/findings.h"
 
-void
-pgr_loop_step(PgrLoop *loop)
+static void
+step(PgrLoop *loop)
 {
 	char problem[sizeof(loop->problem)];
 	int32 length;
@@ -48,4 +50,19 @@ pgr_loop_step(PgrLoop *loop)
 	}
 	if (!loop->broken && !pgr_core_guard_tidy(false, problem, sizeof(problem)))
 		pgr_loop_fail(loop, problem);
+}
+
+/* The core hears of a slow write before any other event, at which it would take the lost time for others' silence. */
+void
+pgr_loop_step(PgrLoop *loop)
+{
+	step(loop);
+	while (!loop->broken && loop->stored_for_ms >= pgr_election_timeout / 4)
+	{
+		if (loop->stored_for_ms >= pgr_election_timeout / 2)
+			pg_atomic_write_u64(&pgr_fence->starved_ms, pgr_now_ms());
+		pgr_event_stored_slowly(&loop->event, (int) Min(loop->stored_for_ms, PG_INT32_MAX));
+		loop->stored_for_ms = 0;
+		step(loop);
+	}
 }

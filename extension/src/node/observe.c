@@ -53,6 +53,7 @@
 #define FILE_INTERVAL_MS 1000
 #define CONTROL_INTERVAL_MS 100
 #define RESTORE_STALL_MS 30000
+#define SHORT_CHECKPOINT_BYTES (128 * 1024 * 1024)
 
 /* Facts that are slow to find out are remembered here. */
 static struct
@@ -61,6 +62,7 @@ static struct
 	TimeLineID parent;
 	XLogRecPtr fork;
 	TimeLineID checkpoint_on; /* a checkpoint was seen on this one */
+	XLogRecPtr redo;		  /* where that checkpoint began */
 	bool consistent;
 	XLogRecPtr minimum; /* recovery point, 0: not read yet */
 	int64 control_read_ms;
@@ -236,8 +238,13 @@ look_at_checkpoint(PgrObservation *out)
 		GetOldestRestartPoint(&redo, &timeline);
 		LWLockRelease(ControlFileLock);
 		known.checkpoint_on = timeline;
+		known.redo = redo;
 	}
 	out->checkpoint_on_timeline = known.checkpoint_on == out->timeline && out->timeline != 0;
+	/* Each dirty page has an image in the WAL.  The core would not see a rewind that waits in another cluster. */
+	if (!out->checkpoint_on_timeline && out->fork_lsn > known.redo + SHORT_CHECKPOINT_BYTES &&
+		NBuffers > SHORT_CHECKPOINT_BYTES / BLCKSZ && pgr_other_cluster[0] == '\0')
+		out->flags |= PGR_FLAG_LONG_CHECKPOINT;
 }
 
 static void

@@ -18,6 +18,9 @@ extern bool pgr_shutdown_is_awaited(void);
 /* The core has finished the handover, or given it up. */
 extern void pgr_shutdown_handed_over(void);
 
+/* The successor takes over without the shutdown checkpoint. */
+extern void pgr_shutdown_keep_wal_for_rewind(void);
+
 /* An election has begun: no node receives WAL from here any more. */
 extern void pgr_shutdown_sealed(void);
 

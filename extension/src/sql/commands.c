@@ -101,14 +101,12 @@ request_within(FunctionCallInfo fcinfo, int timeout_ms, const char *verb, int n_
 static Datum
 request_unlogged(FunctionCallInfo fcinfo, const char *verb, int n_arguments, const char **arguments)
 {
-	bool hands_over = strcmp(verb, "follow_cluster") == 0;
+	/* A handover waits for as long as it makes progress; the core answers when it does not. */
+	bool hands_over =
+		strcmp(verb, "failover") == 0 || strcmp(verb, "switchover") == 0 || strcmp(verb, "follow_cluster") == 0;
 
-	/* These wait for as long as replay on the target catches up; the core answers when it does not. */
-	if (strcmp(verb, "failover") == 0 || strcmp(verb, "switchover") == 0)
-		return request_within(fcinfo, RESTARTS_WITHIN_MS, verb, n_arguments, arguments);
-	return request_within(fcinfo,
-						  PGR_REQUEST_WITHIN_MS + (hands_over ? PGR_MILLIS_PREPARATION : 0) + pgr_handover_patience,
-						  verb, n_arguments, arguments);
+	return request_within(fcinfo, hands_over ? RESTARTS_WITHIN_MS : PGR_REQUEST_WITHIN_MS + pgr_handover_patience, verb,
+						  n_arguments, arguments);
 }
 
 /* A request that changes the cluster.  The arguments are names of nodes and fixed words. */

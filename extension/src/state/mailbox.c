@@ -16,6 +16,7 @@
 #include "storage/proc.h"
 
 #include "base/clock.h"
+#include "base/shared_text.h"
 #include "base/text.h"
 #include "state/mailbox.h"
 #include "state/shared_memory.h"
@@ -26,7 +27,8 @@
 static struct
 {
 	pg_atomic_uint64 next_id;
-	pg_atomic_uint64 posted; /* how many requests were put into slots */
+	pg_atomic_uint64 posted;   /* how many requests were put into slots */
+	pg_atomic_uint64 canceled; /* the last request whose statement was canceled; 0 when the worker knows */
 	PgrRequest slots[PGR_MAILBOX_SLOTS];
 } *mailbox = NULL;
 
@@ -106,12 +108,23 @@ post(PgrRequest *request, const char *verb, int n_arguments, const char **argume
 static bool
 wait_for_answer(PgrRequest *request, int64 until)
 {
+	uint32 stale = pg_atomic_read_u32(&request->notice_version);
+	char told[PGR_NOTICE_SIZE] = "";
+	char notice[PGR_NOTICE_SIZE];
+
 	while (pg_atomic_read_u32(&request->state) != PGR_REQUEST_ANSWERED)
 	{
 		int64 now = pgr_now_ms();
 
 		if (now >= until)
 			return false;
+		if (pg_atomic_read_u32(&request->notice_version) != stale &&
+			pgr_shared_text_copy(&request->notice_version, notice, request->notice, sizeof(notice)) &&
+			strcmp(notice, told) != 0)
+		{
+			strlcpy(told, notice, sizeof(told));
+			ereport(NOTICE, (errmsg("%s", told)));
+		}
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, (long) Min(until - now, 1000),
 						 PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
@@ -130,6 +143,19 @@ leave(PgrRequest *request)
 	do
 		state = pg_atomic_read_u32(&request->state);
 	while (!move(request, state, state == PGR_REQUEST_HELD ? PGR_REQUEST_WITHDRAWN : PGR_REQUEST_FREE));
+}
+
+/* A conflict with recovery, which the handover itself may cause, is no cancel: it has another code. */
+static void
+leave_after_error(PgrRequest *failed)
+{
+	uint64 id = failed->id;
+
+	leave(failed);
+	if (geterrcode() != ERRCODE_QUERY_CANCELED)
+		return;
+	pg_atomic_write_u64(&mailbox->canceled, id);
+	pgr_worker_wake();
 }
 
 bool
@@ -156,11 +182,13 @@ pgr_mailbox_ask(const char *verb, int n_arguments, const char **arguments, int t
 			strlcpy(reply, request->reply, size);
 		}
 	}
-	PG_FINALLY();
+	PG_CATCH();
 	{
-		leave(request);
+		leave_after_error(request);
+		PG_RE_THROW();
 	}
 	PG_END_TRY();
+	leave(request);
 	return ok;
 }
 
@@ -225,6 +253,28 @@ pgr_mailbox_answer(uint64 id, bool ok, const char *text)
 		if (pg_atomic_read_u32(&request->state) == PGR_REQUEST_TAKEN && request->id == id)
 			answer(request, ok, text);
 	}
+}
+
+void
+pgr_mailbox_notice(uint64 id, const char *text)
+{
+	for (int i = 0; i < PGR_MAILBOX_SLOTS; i++)
+	{
+		PgrRequest *request = &mailbox->slots[i];
+
+		if (request->id != id || !move(request, PGR_REQUEST_TAKEN, PGR_REQUEST_HELD))
+			continue;
+		pgr_shared_text_begin(&request->notice_version);
+		strlcpy(request->notice, text, sizeof(request->notice));
+		pgr_shared_text_end(&request->notice_version);
+		let_go(request, PGR_REQUEST_TAKEN);
+	}
+}
+
+uint64
+pgr_mailbox_take_canceled(void)
+{
+	return pg_atomic_exchange_u64(&mailbox->canceled, 0);
 }
 
 bool

@@ -15,6 +15,7 @@
 #define PGR_ARGUMENTS_MAX 8
 #define PGR_ARGUMENTS_SIZE 1024
 #define PGR_REPLY_SIZE 2048
+#define PGR_NOTICE_SIZE 128
 
 typedef enum PgrRequestState
 {
@@ -36,6 +37,8 @@ typedef struct PgrRequest
 	int asker_pid;
 	int n_arguments;
 	size_t arguments_size;
+	pg_atomic_uint32 notice_version;
+	char notice[PGR_NOTICE_SIZE]; /* what the request waits for */
 	char verb[PGR_VERB_SIZE];
 	char arguments[PGR_ARGUMENTS_SIZE]; /* each ended by a zero byte */
 	bool ok;
@@ -52,6 +55,10 @@ extern bool pgr_mailbox_ask(const char *verb, int n_arguments, const char **argu
 /* Worker side: a copy of the next unseen request, valid until the next call; or NULL. */
 extern PgrRequest *pgr_mailbox_take(void);
 extern void pgr_mailbox_answer(uint64 id, bool ok, const char *text);
+extern void pgr_mailbox_notice(uint64 id, const char *text);
+
+/* The id of a request whose statement was canceled since the last call, or 0. */
+extern uint64 pgr_mailbox_take_canceled(void);
 
 /*
  * A client that asked lately does not have its answer yet.  Takes no lock, so

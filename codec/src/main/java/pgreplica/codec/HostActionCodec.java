@@ -167,6 +167,12 @@ public final class HostActionCodec {
                 Words.writeLsn(out, commitsEnd);
             }
             case Action.HoldLogins() -> out.u8(55);
+            case Action.Notice(var requestId, var text) -> {
+                out.u8(60);
+                out.i64(requestId);
+                out.str(text);
+            }
+            case Action.KeepWalForRewind() -> out.u8(61);
             case Action.KeepReaders(var untilMillis, var end) -> {
                 out.u8(50);
                 out.i64(untilMillis);
@@ -319,6 +325,8 @@ public final class HostActionCodec {
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 50 -> new Action.KeepReaders(in.i64(), Words.readLsn(in));
             case 55 -> new Action.HoldLogins();
+            case 60 -> new Action.Notice(in.i64(), in.str());
+            case 61 -> new Action.KeepWalForRewind();
             default -> throw new Malformed("unknown action " + tag);
         };
     }

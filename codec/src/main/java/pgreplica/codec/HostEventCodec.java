@@ -79,6 +79,9 @@ public final class HostEventCodec {
             case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number(), in.bool());
             case 31 -> new Event.Recalled(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 34 -> new Event.SmartShutdownSeen();
+            case 60 -> new Event.StoredSlowly(in.number());
+            case 61 -> new Event.Progressed(in.bool());
+            case 62 -> new Event.Canceled(in.i64());
             default -> throw new Malformed("unknown event " + tag);
         };
     }
@@ -453,6 +456,18 @@ public final class HostEventCodec {
                 out.str(why);
             }
             case Event.SmartShutdownSeen() -> begin(out, 34, now);
+            case Event.StoredSlowly(var millis) -> {
+                begin(out, 60, now);
+                out.u32(millis);
+            }
+            case Event.Progressed(var checkpointPending) -> {
+                begin(out, 61, now);
+                out.bool(checkpointPending);
+            }
+            case Event.Canceled(var requestId) -> {
+                begin(out, 62, now);
+                out.i64(requestId);
+            }
             case Event.HandoverSeen(var patienceMillis, var drained, var stopWaits) -> {
                 begin(out, 24, now);
                 out.u32(patienceMillis);

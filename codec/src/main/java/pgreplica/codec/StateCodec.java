@@ -77,7 +77,8 @@ final class StateCodec {
             out.i64(since);
             Words.writeLsn(out, written);
         }
-        if (leaving instanceof Leaving.StopWaiting(var since, var handoverBegun)) {
+        if (leaving instanceof Leaving.StopWaiting(var since, var handoverBegun, var deadline)) {
+            out.i64(deadline);
             out.i64(since);
             out.bool(handoverBegun);
         }
@@ -90,7 +91,11 @@ final class StateCodec {
         if (handover.step() instanceof Leaving.Checkpointing(var askedAt, var formerTook)) {
             out.i64(askedAt);
             out.i64(formerTook);
-        } else if (handover.step() instanceof Leaving.AwaitingReplay(var leastBytes)) {
+        } else if (handover.step() instanceof Leaving.AwaitingReplay(var after, var leastBytes, var goal, var goalAt)) {
+            out.i64(after.askedAtMillis());
+            out.i64(after.formerTookMillis());
+            Words.writeLsn(out, goal);
+            out.i64(goalAt);
             out.i64(leastBytes);
         } else if (handover.step() instanceof Leaving.Sending(_, var written, var confirmed)) {
             Words.writeLsn(out, written);

@@ -74,6 +74,10 @@ final class VerbMessages {
             case PeerMessage.WaitIsOver(var term) -> request(out, NO_ID, "wait_is_over", List.of(term.toString()));
             case PeerMessage.LogInAgain() -> request(out, NO_ID, "log_in_again", words);
             case PeerMessage.ShutsDown() -> request(out, NO_ID, "shuts_down", words);
+            case PeerMessage.RequestWaits(var id, var text) ->
+                request(out, NO_ID, "request_waits", List.of(Long.toString(id), text));
+            case PeerMessage.RequestCanceled(var id) ->
+                request(out, NO_ID, "request_canceled", List.of(Long.toString(id)));
             case PeerMessage.CatchUp() -> request(out, NO_ID, "catch_up", words);
             default -> throw new IllegalArgumentException("this message has a number of its own");
         }
@@ -113,6 +117,8 @@ final class VerbMessages {
             case "wait_is_over" -> new PeerMessage.WaitIsOver(new Term(Words.number(word(words, 0), 10)));
             case "log_in_again" -> new PeerMessage.LogInAgain();
             case "shuts_down" -> new PeerMessage.ShutsDown();
+            case "request_waits" -> new PeerMessage.RequestWaits(Words.number(word(words, 0), 10), word(words, 1));
+            case "request_canceled" -> new PeerMessage.RequestCanceled(Words.number(word(words, 0), 10));
             case "catch_up" -> new PeerMessage.CatchUp();
             default -> new PeerMessage.ForwardedRequest(id, RequestCodec.of(verb, words));
         };

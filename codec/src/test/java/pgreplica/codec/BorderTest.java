@@ -55,7 +55,7 @@ class BorderTest {
         var host = new TreeMap<Integer, String>();
         var definitions = definitions();
         var loop = source("loop.c") + source("loop_news.c") + source("loop_prepare.c") + source("loop_overload.c")
-                + source("loop_writes.c");
+                + source("loop_writes.c") + source("loop_step.c") + source("loop_progress.c");
         definitions.forEach((name, body) -> {
             for (var begin : matches("pgr_event_begin\\(to, (\\d+)\\)", body)) {
                 host.put(Integer.valueOf(begin.group(1)), bytesOf(body, definitions));

@@ -10,7 +10,9 @@ final class Goldens160 {
     private Goldens160() {}
 
     static List<Golden> all() {
-        return List.of(status(), Goldens150.message("wait-is-over", new PeerMessage.WaitIsOver(new Term(7))));
+        return List.of(status(), Goldens150.message("wait-is-over", new PeerMessage.WaitIsOver(new Term(7))),
+                Goldens150.message("request-waits", new PeerMessage.RequestWaits(7, "a checkpoint")),
+                Goldens150.message("request-canceled", new PeerMessage.RequestCanceled(7)));
     }
 
     private static Golden status() {

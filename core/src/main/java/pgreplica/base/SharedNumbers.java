@@ -56,6 +56,8 @@ public final class SharedNumbers {
         /** The standby streams, and PostgreSQL accepts no connections yet. */
         int AWAITS_SNAPSHOT = 4096;
         int ONLY_SESSIONS_FAIL = 8192;
+        /** The first checkpoint after the promotion has much to write. */
+        int LONG_CHECKPOINT = 16_384;
     }
 
     /** What the event TaskDone is about. */
@@ -168,8 +170,6 @@ public final class SharedNumbers {
     public interface Millis {
         /** The first pause of the backoff, and the only one that the host makes by itself. */
         int PAUSE_AFTER_FAILURE = 10_000;
-        /** The preparation of a planned handover. */
-        int PREPARATION = 15_000;
         /** How long the nodes allow for a primary that was overloaded. */
         int OVERLOAD_REMEMBERED = 600_000;
     }

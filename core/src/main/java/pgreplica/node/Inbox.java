@@ -1,5 +1,6 @@
 package pgreplica.node;
 
+import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 import pgreplica.cluster.Lineage;
@@ -9,6 +10,7 @@ import pgreplica.node.consensus.Peers;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.consensus.SlowDisk;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.handover.Callers;
 import pgreplica.node.handover.LoginTrial;
 import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
@@ -63,6 +65,8 @@ final class Inbox {
             case PeerMessage.StandbyInstruction(var term, var directive) -> OwnServer.obey(turn, from, term, directive);
             case PeerMessage.ForwardedRequest(var id, var asked) -> OperatorCommands.forwarded(turn, from, id, asked);
             case PeerMessage.RequestReply(var id, var ok, var text) -> Requests.answered(turn, id, ok, text);
+            case PeerMessage.RequestWaits(var id, var text) -> Callers.stillWaits(turn, id, text);
+            case PeerMessage.RequestCanceled(var id) -> Callers.canceled(turn, Optional.of(from), id);
             case PeerMessage.HandoverGranted(var id, var heir) -> Requests.granted(turn, id, heir);
             case PeerMessage.CompareWal(var id, var summary) -> WalComparison.asked(turn, from, id, summary);
             case PeerMessage.WalCompared(var id, var finding) -> WalComparison.answered(turn, from, id, finding);
@@ -100,6 +104,8 @@ final class Inbox {
         var before = turn.peer(node).status();
         Peers.heard(turn, envelope, status);
         if (before.isPresent()) Consensus.noteCrashOfLeader(turn, node, before.get(), status);
+        if (before.isPresent() && status.replayed().isAfter(before.get().replayed()))
+            RollingRestart.hasReplayed(turn, node);
         PendingRestarts.askIfUnknown(turn, node);
     }
 }

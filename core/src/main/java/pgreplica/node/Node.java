@@ -10,11 +10,13 @@ import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.Peers;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.consensus.SlowDisk;
+import pgreplica.node.handover.Callers;
 import pgreplica.node.handover.Drain;
 import pgreplica.node.handover.HealthCheck;
 import pgreplica.node.handover.LoginTrial;
 import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
+import pgreplica.node.handover.Progress;
 import pgreplica.node.handover.Shutdown;
 import pgreplica.node.handover.Stages;
 import pgreplica.node.handover.Stop;
@@ -88,6 +90,9 @@ public final class Node {
             case Event.PeerLost(var node, var refusedMillis) -> Consensus.lost(turn, node, refusedMillis);
             case Event.CommitsSeen() -> Consensus.commitsSeen(turn);
             case Event.Overloaded(var stalledMillis) -> Overloads.here(turn, stalledMillis);
+            case Event.StoredSlowly(var millis) -> Overloads.storedSlowly(turn, millis);
+            case Event.Progressed(var checkpointPending) -> Progress.seen(turn, checkpointPending);
+            case Event.Canceled(var id) -> Callers.canceled(turn, id);
             case Event.WritesSeen writes -> OwnServer.writesSeen(turn, writes);
             case Event.Recalled memory -> LastCommit.recalled(turn, memory);
             case Event.Observed(var observation, var sync) -> OwnServer.observe(turn, observation, sync);
@@ -95,7 +100,7 @@ public final class Node {
                 OwnServer.sealed(turn, term, closed, observation);
             case Event.TaskDone(var task, var ok, var detail) -> {
                 if (task == Event.Task.CHECKPOINT) Preparation.checkpointed(turn);
-                if (task == Event.Task.SHUTDOWN) Shutdown.waitNoLonger(turn);
+                if (task == Event.Task.SHUTDOWN) Shutdown.waitNoLonger(turn, ok);
                 boolean repeated = task == Event.Task.LOGIN && LoginTrial.answered(turn, ok, detail);
                 if (!repeated) OwnServer.taskDone(turn, task, ok, detail);
                 if (!ok && task == Event.Task.CHECKPOINT) Standbys.checkpointFailed(turn);

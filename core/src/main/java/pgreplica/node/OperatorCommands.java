@@ -9,9 +9,9 @@ import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
+import pgreplica.node.handover.Callers;
 import pgreplica.node.handover.LoginTrial;
 import pgreplica.node.handover.OtherSite;
-import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Reinit;
@@ -69,7 +69,7 @@ final class OperatorCommands {
         Switchover.advance(turn);
         if (!any) return;
         settle(turn);
-        Preparation.prolongRequests(turn);
+        Callers.keepWaiting(turn);
         expire(turn);
     }
 
@@ -147,6 +147,7 @@ final class OperatorCommands {
     private static String canTakeOver(Turn turn, NodeId node) {
         String lag = turn.peer(node).status().map(SwitchoverTarget::replayLag).orElse("");
         return node + " can take over" + (lag.isEmpty() ? "" : "; " + lag)
+                + SwitchoverTarget.unsent(turn, node).map(wal -> "; " + wal).orElse("")
                 + SwitchoverTarget.slotsAtStake(turn, node).map(slots -> "; " + slots).orElse("");
     }
 

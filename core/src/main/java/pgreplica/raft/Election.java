@@ -63,6 +63,19 @@ final class Election {
                 && turn.nowMillis < follower.heardAtMillis() + settings.silenceMillis();
     }
 
+    /** A node learns that a vote is slow only when it has stored one, so the running election gets the time, too. */
+    static void onBearSilence(Turn turn, long silenceMillis, long votingMillis) {
+        long before = turn.state.settings().votingMillis();
+        turn.state = turn.state.withSettings(turn.state.settings().withSilence(silenceMillis, votingMillis));
+        boolean awaitsResult = switch (turn.state.role()) {
+            case Role.Candidate asking -> asking.refused().isEmpty();
+            case Role.Follower follower -> follower.leader().isEmpty() && turn.state.preparing().isPresent();
+            case Role.PreCandidate _, Role.Leader _ -> false;
+        };
+        if (awaitsResult && votingMillis > before)
+            turn.state = turn.state.withDeadline(turn.state.nextDeadlineMillis() + votingMillis - before);
+    }
+
     static void onCampaign(Turn turn) {
         if (turn.state.role() instanceof Role.Follower) askForPreVotes(turn);
     }
@@ -127,7 +140,7 @@ final class Election {
     }
 
     static void onPreVoteRequest(Turn turn, VoterId candidate, Message.PreVoteRequest request) {
-        boolean granted = request.term().isAfter(turn.state.term())
+        boolean granted = request.term().isAfter(turn.state.term()) && !awaitsSlowVotes(turn, candidate)
                 && request.lastEntry().compareTo(turn.state.lastPosition()) >= 0
                 && !isLoyalToAnother(turn, candidate);
         if (granted) letGoFirst(turn, candidate, request);
@@ -162,6 +175,20 @@ final class Election {
                     && turn.nowMillis < expectedUntil(state, follower);
             case Role.PreCandidate _, Role.Candidate _ -> false;
         };
+    }
+
+    /** While votes take long, a node that has lost patience would end an election that is about to be won. */
+    private static boolean awaitsSlowVotes(Turn turn, VoterId asking) {
+        var state = turn.state;
+        if (!votesAreSlow(turn) || state.leader().isPresent() || state.role() instanceof Role.PreCandidate)
+            return false;
+        return state.role() instanceof Role.Candidate || state.ballot().votedFor()
+                .filter(it -> !it.equals(asking) && !it.equals(state.self()) && !state.gone().contains(it.node()))
+                .isPresent();
+    }
+
+    private static boolean votesAreSlow(Turn turn) {
+        return turn.state.settings().votingMillis() > turn.state.settings().electionTimeoutMillis();
     }
 
     /** A leader with a longer setting speaks less often, and its promise lasts longer. */
@@ -232,6 +259,7 @@ final class Election {
             return;
         }
         if (ballot.votedFor().isEmpty()) {
+            if (votesAreSlow(turn) && turn.state.role() instanceof Role.PreCandidate) stepDown(turn);
             turn.state = turn.state.withBallot(ballot.votingFor(candidate), turn.state.role());
             waitFor(turn, turn.state.settings().votingMillis());
         }
@@ -288,6 +316,7 @@ final class Election {
         long spread = Math.max(1, Division.quotient(turn.state.settings().votingMillis(), 10));
         boolean lost = possible < turn.state.configuration().majority();
         // While it can still win, voters that are sealing themselves get the time for it.
+        if (!lost && votesAreSlow(turn)) return;
         hurry(turn, (lost ? 0 : 2 * spread) + turn.randomBelow(spread));
     }
 

@@ -47,8 +47,7 @@ public final class Raft {
             case Input.Transfer transfer -> Transfer.onTransfer(turn, transfer);
             case Input.Campaign() -> Election.onCampaign(turn);
             case Input.CommitsSeen() -> Lease.shorten(turn);
-            case Input.BearSilence(var millis, var voting) ->
-                turn.state = turn.state.withSettings(turn.state.settings().withSilence(millis, voting));
+            case Input.BearSilence(var millis, var voting) -> Election.onBearSilence(turn, millis, voting);
             case Input.Compact(var index, var snapshot) -> Replication.onCompact(turn, index, snapshot);
         }
         return turn.finish();

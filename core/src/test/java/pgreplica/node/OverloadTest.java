@@ -2,12 +2,14 @@ package pgreplica.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.HashMap;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Flags;
 import pgreplica.node.consensus.Overloads;
+import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.raft.Role;
 
@@ -120,6 +122,31 @@ class OverloadTest {
         cluster.kill("n1");
         exhaust(15, "n2", "n3");
         assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
+    }
+
+    /** After each write to its state directory a node stands still for 2 s. */
+    @Test
+    void saturatedDisksElectOnePrimaryThatStays() {
+        var before = cluster.member("n2").state.raft().term();
+        var busyUntil = new HashMap<String, Long>();
+        cluster.kill("n1");
+        for (long end = cluster.now + 40_000; cluster.now < end;) {
+            cluster.done.clear();
+            cluster.run(5);
+            for (var name : List.of("n2", "n3")) {
+                var member = cluster.member(name);
+                if (cluster.last(name, Action.PersistBallot.class).isPresent()
+                        || cluster.last(name, Action.PersistEntries.class).isPresent()) {
+                    member.up = false;
+                    busyUntil.put(name, cluster.now + 2000);
+                } else if (busyUntil.remove(name, cluster.now)) {
+                    member.up = true;
+                    member.inbox.addFirst(new Event.StoredSlowly(2000));
+                }
+            }
+        }
+        assertThat(cluster.open()).isPresent();
+        assertThat(cluster.member("n2").state.raft().term()).isEqualTo(before.next());
     }
 
     @Test

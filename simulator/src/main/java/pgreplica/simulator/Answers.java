@@ -49,6 +49,14 @@ final class Answers {
         waiting.add(one);
     }
 
+    /** A client that hears what its request waits for goes on waiting. */
+    void noticed(Host host, long id) {
+        for (var one : waiting) {
+            if (one.question.equals(new Question(host, host.life, id)))
+                one.millis = Math.min(one.millis, -PREPARATION_MILLIS);
+        }
+    }
+
     boolean awaits(String verb) {
         return waiting.stream().anyMatch(one -> one.verb.equals(verb));
     }

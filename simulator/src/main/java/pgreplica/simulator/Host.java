@@ -436,6 +436,7 @@ final class Host {
         if (begun && millis > 0) {
             int sameLife = life;
             storing = Optional.of(action);
+            storage.storedForMillis += millis;
             world.in(millis, () -> stored(actions, next, sameLife));
             return false;
         }
@@ -459,6 +460,7 @@ final class Host {
         carryOut(actions, next, sameLife);
         world.promises.oneOpenFence();
         world.invariants.check(this);
+        if (storing.isEmpty()) storage.tellSlowStore();
         catchUp();
     }
 
@@ -485,6 +487,7 @@ final class Host {
             case Action.Restart restart -> postgres.restart(restart);
             case Action.TryAgain next -> postgres.rejoin.tryAgain(next);
             case Action.StartAfter answer -> postgres.former.startAfter(answer);
+            case Action.Notice(var request, _) -> world.answers.noticed(this, request);
             case Action.Checkpoint() -> postgres.checkpoint();
             case Action.EnsureSlots(var slots, _) -> postgres.ensureSlots(slots);
             case Action.WriteIdentity(var identity) -> postgres.writeIdentity(identity);

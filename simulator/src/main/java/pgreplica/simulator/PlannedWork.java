@@ -14,6 +14,8 @@ final class PlannedWork {
     private final Host host;
     private final Dice dice;
     int patienceMillis;
+    /** How much longer than usual the next checkpoint takes. */
+    long dirtyMillis;
     /** The start of the server whose stop is held back. */
     private int stoppedStart = -1;
     /** The start of the server that shuts down for a handover. */
@@ -60,11 +62,20 @@ final class PlannedWork {
     void shutDown(String receiver) {
         shutStart = host.postgres.startNumber();
         host.world.history.stopsInOrder(host);
-        host.postgres.later(dice.between(10, dice.chance(0.9) ? 200 : 5000), () -> {
+        host.postgres.later(dice.between(10, dice.chance(0.9) ? 200 : 5000) + writeDirtyPages(false), () -> {
             host.postgres.writeShutdownCheckpoint();
             awaitReceiver(receiver);
             host.postgres.later(ALARM_MILLIS, this::endShutdown);
         });
+    }
+
+    /** Returns how long that takes. Meanwhile clients change a third as many pages again. */
+    long writeDirtyPages(boolean online) {
+        long millis = dirtyMillis;
+        dirtyMillis = online ? millis / 3 : 0;
+        for (long at = 250; at < millis; at += 1000)
+            host.postgres.later(at, () -> host.give(new Event.Progressed(online)));
+        return millis;
     }
 
     private void awaitReceiver(String receiver) {

@@ -411,7 +411,7 @@ final class Postgres {
     void checkpoint() {
         // The first one after a promotion has the most to write.
         boolean brief = data.checkpointBranch == data.wal.branch().id() && dice.chance(0.8);
-        later(dice.between(20, brief ? 60 : 800), () -> {
+        later(dice.between(20, brief ? 60 : 800) + host.planned.writeDirtyPages(true), () -> {
             data.checkpointBranch = data.wal.branch().id();
             look();
             host.give(new Event.TaskDone(Task.CHECKPOINT, true, ""));

@@ -127,6 +127,11 @@ final class Run implements Story {
         var primary = world.hosts.stream().filter(host -> host.postgres.isOpen()).findFirst().orElseThrow();
         new Stalls(world, dice, primary).strike(dice.below(Stalls.KINDS));
         recoverWithin(RECOVERY_MILLIS, "after a stall");
+        if (!dice.chance(0.5)) return;
+        world.runUntil(world.nowMillis + 10_000);
+        recoverWithin(RECOVERY_MILLIS, "before work on a large database");
+        new LargeDatabase(world).happen(dice.below(LargeDatabase.KINDS));
+        recoverWithin(RECOVERY_MILLIS, "after work on a large database");
     }
 
     /** Where the others can go on without the restored node. */

@@ -1,5 +1,7 @@
 package pgreplica.simulator;
 
+import pgreplica.node.message.Event;
+
 /** Pauses of one host's storage, and what the trial writes of assistant/disk_probe.c find. */
 final class Storage {
     private static final long TRIAL_EVERY_MILLIS = 1500;
@@ -16,6 +18,8 @@ final class Storage {
     long latencyMillis;
     /** One trial write after the other is overdue. */
     boolean isSaturated;
+    /** What the writes of the present step have taken. */
+    long storedForMillis;
     boolean fsyncOff;
 
     Storage(Host host) {
@@ -29,6 +33,16 @@ final class Storage {
         pausedUntilMillis = host.world.nowMillis + millis;
         trialBeginsMillis = host.world.nowMillis + dice.between(0, TRIAL_EVERY_MILLIS);
         withState = withStateDirectory;
+    }
+
+    /** As node/loop_step.c does. */
+    void tellSlowStore() {
+        long millis = storedForMillis;
+        storedForMillis = 0;
+        if (4 * millis < host.knownTimeoutMillis) return;
+        boolean vacant = host.world.hosts.stream().noneMatch(other -> other.postgres.isOpen());
+        if (vacant && 2 * millis >= host.knownTimeoutMillis) host.world.history.stalls(host, millis);
+        host.give(new Event.StoredSlowly((int) millis));
     }
 
     boolean isPaused() {

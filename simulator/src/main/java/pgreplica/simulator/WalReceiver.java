@@ -21,6 +21,7 @@ final class WalReceiver {
     /** The connection is there and brings nothing: its process is frozen, or the network lost it without a word. */
     private boolean stalled;
     private boolean throttled;
+    long linkBytesPerTick = Long.MAX_VALUE;
     private int upstreamStart;
     /** The WAL as it will be when the present write has ended, and the Follow under which that write began. */
     private Optional<Wal> writing = Optional.empty();
@@ -96,7 +97,7 @@ final class WalReceiver {
     }
 
     boolean isHindered() {
-        return stalled || throttled;
+        return stalled || throttled || linkBytesPerTick < Long.MAX_VALUE;
     }
 
     boolean isWriting() {
@@ -139,7 +140,7 @@ final class WalReceiver {
         if (!streaming) postgres.wal().cutIncompleteRecord();
         upstreamStart = upstream.postgres.startNumber();
         world.promises.streams(host, upstream.id, upstream.postgres.wal());
-        long missing = upstream.postgres.wal().end() - postgres.wal().end();
+        long missing = Math.min(linkBytesPerTick, upstream.postgres.wal().end() - postgres.wal().end());
         if (throttled) missing = Math.min(missing, THROTTLED_BYTES_PER_TICK);
         postgres.wal().receive(upstream.postgres.wal(),
                 dice.chance(0.3) ? dice.between(0, Math.max(1, missing)) : Math.max(1, missing));

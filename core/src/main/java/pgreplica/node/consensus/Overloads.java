@@ -37,6 +37,22 @@ public final class Overloads {
         if (turn.server.writes().slowWriteMillis() > 0) here(turn, turn.server.writes().slowWriteMillis());
     }
 
+    /**
+     * A new leader has several entries to store before its primary opens, so it has its followers wait, too. An open
+     * primary does not: it announces its stalls, and may have been replaced while its disk hung.
+     */
+    public static void storedSlowly(Turn turn, int millis) {
+        if (!turn.raft.isLeader()) {
+            onStandby(turn, millis);
+            return;
+        }
+        if (2L * millis < turn.settings.electionTimeoutMillis()) return;
+        answersLate(turn, millis);
+        if (turn.fence.untilMillis() > 0 || turn.handover().isPresent()) return;
+        remember(turn, silenceAfter(turn, millis), FOLLOWER_REMEMBERED_MILLIS, true);
+        for (var peer : turn.peers.keySet()) tell(turn, peer);
+    }
+
     /** Only the leader is told, so that a busy standby does not make all nodes slow to replace a lost primary. */
     private static void onStandby(Turn turn, long stalledMillis) {
         if (turn.raft.isLeader()) return;

@@ -104,6 +104,12 @@ public final class SwitchoverTarget {
                 : "replay lag: it must replay " + megabytes + " MB of WAL before it can be promoted";
     }
 
+    /** Says how much WAL of the primary here the standby has not received, if that is much. */
+    public static Optional<String> unsent(Turn turn, NodeId node) {
+        return turn.peer(node).status().filter(status -> !isNear(turn, status)).map(status -> "it must receive "
+                + (turn.observed.flushed().bytesAfter(status.flushed()) >> 20) + " MB of WAL first");
+    }
+
     /** How many failover slots of the primary here the standby has no persistent copy of. */
     private static int lackingSlots(Turn turn, NodeStatus status) {
         // An older release does not say.

@@ -107,7 +107,7 @@ final class LastPosition {
     }
 
     /** Zero if the standby does not stream. */
-    private static Lsn confirmed(Turn turn, NodeId node) {
+    static Lsn confirmed(Turn turn, NodeId node) {
         return turn.peer(node).status().map(said -> Quorum.confirmed(turn, new Member(node, said.incarnation())))
                 .orElse(Lsn.ZERO);
     }

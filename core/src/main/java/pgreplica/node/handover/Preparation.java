@@ -4,17 +4,15 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
+import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
-import pgreplica.node.consensus.Requests;
-import pgreplica.node.facts.OwnStatus;
-import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.leader.RequiredWalChange;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
-import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Leaving.AwaitingReplay;
 import pgreplica.node.state.Leaving.Cause;
 import pgreplica.node.state.Leaving.Checkpointing;
@@ -24,12 +22,16 @@ import pgreplica.node.state.Turn;
 
 /**
  * The first step of a planned handover does, while clients still write, what they would otherwise wait for: a
- * checkpoint shortens that of the shutdown, and the standbys that the next primary needs replay what they have
- * received.
+ * checkpoint shortens that of the shutdown, the target receives the WAL, and the standbys that the next primary needs
+ * replay it.
  */
 public final class Preparation {
     /** During a longer checkpoint clients may have changed enough for another long one. */
     private static final long SHORT_CHECKPOINT_MILLIS = 300;
+    /** The target must be behind by fewer election timeouts than this, because SENDING has three. */
+    private static final long BEHIND_TIMEOUTS = 2;
+    /** So little WAL is left to SENDING in any case. */
+    private static final long FEW_BYTES = 1 << 20;
 
     private Preparation() {}
 
@@ -55,34 +57,37 @@ public final class Preparation {
         turn.act(new Action.HurryReplay(turn.now + 2L * turn.settings.electionTimeoutMillis()));
     }
 
-    /** Another checkpoint follows as long as they are long, and get shorter. */
     public static void checkpointed(Turn turn) {
-        if (!(turn.leaving instanceof HandingOver handover && handover.step() instanceof Checkpointing last)) return;
-        long took = turn.now - last.askedAtMillis();
-        boolean again = took > SHORT_CHECKPOINT_MILLIS && took + Division.quotient(took, 2) < last.formerTookMillis();
-        Leaving.Step next = again ? new Checkpointing(turn.now, took) : new AwaitingReplay(Long.MAX_VALUE);
-        Stages.enter(turn, handover.at(next, handover.sinceMillis()));
-        if (again) turn.act(new Action.Checkpoint());
+        if (turn.leaving instanceof HandingOver handover && handover.step() instanceof Checkpointing last)
+            awaitStandbys(turn, handover, last);
+    }
+
+    private static void awaitStandbys(Turn turn, HandingOver handover, Checkpointing last) {
+        Progress.made(turn, handover, new AwaitingReplay(last, Long.MAX_VALUE, turn.observed.flushed(), turn.now));
     }
 
     static void advance(Turn turn) {
+        noteLag(turn);
         if (!(turn.leaving instanceof HandingOver handover) || !handover.stage().prepares()) return;
         var awaited = awaited(turn, handover.target());
         for (var node : awaited) {
             if (turn.peer(node).heardAtMillis() == turn.now) askToCatchUp(turn, node);
         }
         boolean checkpoints = handover.stage() == Stage.CHECKPOINTING;
-        if (!awaited.isEmpty() && canWait(turn) && (!checkpoints || Stages.isOverdue(turn, handover))) {
-            awaitReplay(turn, handover, awaited);
+        boolean overdue = Stages.isOverdue(turn, handover);
+        if (!awaited.isEmpty() && canWait(turn) || lacksWal(turn, handover)) {
+            if (overdue && checkpoints) awaitStandbys(turn, handover, new Checkpointing(turn.now, 0));
+            else if (overdue) refuse(turn, handover);
             return;
         }
         boolean logsIn = LoginTrial.runs(turn) && !RequiredWalChange.isLossAccepted(turn);
         if ((checkpoints || logsIn || !awaited.isEmpty()) && !ails(turn)) {
-            if (!Stages.isOverdue(turn, handover)) return;
+            if (!overdue) return;
             turn.log((checkpoints ? "the checkpoint here"
                     : logsIn ? "the trial login" : "replay on " + Texts.list(awaited))
                     + " takes long; the switchover goes on, and writes may pause for longer than usual");
         }
+        if (!overdue && !ails(turn) && checkpointsAgain(turn, handover)) return;
         if (!ails(turn)) LastPosition.noteSoFar(turn);
         boolean unhealthy = ails(turn) && !Stages.goesToOtherSite(turn);
         Drain.begin(turn, unhealthy ? handover.with(Cause.ILL_HEALTH, handover.otherwise()) : handover);
@@ -95,34 +100,71 @@ public final class Preparation {
         return !ails(turn) && !turn.leaving.stopWaits() && !RequiredWalChange.isLossAccepted(turn);
     }
 
-    /** Clients write for as long as the lag shrinks. If it does not, they are spared the pause. */
-    private static void awaitReplay(Turn turn, HandingOver handover, List<NodeId> awaited) {
-        long bytes = 0;
-        for (var node : awaited) {
-            var status = turn.peer(node).status().get();
-            bytes += status.flushed().bytesAfter(status.replayed());
-        }
-        if (!(handover.step() instanceof AwaitingReplay(var least)) || bytes < least) {
-            Stages.getOn(turn, handover, new AwaitingReplay(bytes));
-        } else if (Stages.isOverdue(turn, handover)) {
-            Stages.stay(turn, "replay on " + Texts.list(awaited) + " lags by " + (bytes >> 20)
+    /** Clients change pages meanwhile. So all is repeated for as long as it takes long, and gets shorter. */
+    private static boolean checkpointsAgain(Turn turn, HandingOver handover) {
+        var last = ((AwaitingReplay) handover.step()).after();
+        long took = turn.now - last.askedAtMillis();
+        if (took <= SHORT_CHECKPOINT_MILLIS || took + Division.quotient(took, 2) >= last.formerTookMillis())
+            return false;
+        Progress.made(turn, handover, new Checkpointing(turn.now, took));
+        turn.act(new Action.Checkpoint());
+        return true;
+    }
+
+    /** Clients write for as long as the lag shrinks. */
+    private static void noteLag(Turn turn) {
+        if (!(turn.leaving instanceof HandingOver handover && handover.step() instanceof AwaitingReplay last)) return;
+        long bytes = unsentBytes(turn, handover) + unreplayedBytes(turn, handover);
+        boolean outdated = turn.now - last.goalAtMillis() >= BEHIND_TIMEOUTS * turn.settings.electionTimeoutMillis();
+        var next = new AwaitingReplay(last.after(), Math.min(bytes, last.leastBytes()),
+                outdated ? turn.observed.flushed() : last.goal(), outdated ? turn.now : last.goalAtMillis());
+        if (bytes < last.leastBytes()) Progress.made(turn, handover, next);
+        else Stages.enter(turn, handover.at(next, handover.sinceMillis()));
+    }
+
+    /** Clients are spared the pause for a standby that does not catch up. */
+    private static void refuse(Turn turn, HandingOver handover) {
+        var late = awaited(turn, handover.target());
+        if (late.isEmpty()) {
+            Stages.stay(turn, handover.target() + " still lacks " + unsentBytes(turn, handover)
+                    + " bytes of WAL and does not catch up", " when clients write less");
+        } else {
+            Stages.stay(turn, "replay on " + Texts.list(late) + " lags by " + (unreplayedBytes(turn, handover) >> 20)
                     + " MB and does not catch up", " when members() shows less in replay_lag_bytes");
         }
     }
 
-    /**
-     * A request does not expire while its handover waits for replay. A node that has passed it on knows that only from
-     * the statuses: the primary takes writes and yet gives a reason, and a standby replays late.
-     */
-    public static void prolongRequests(Turn turn) {
-        if (Primary.takingWrites(turn).filter(node -> !OwnStatus.of(turn, node).reason().isEmpty()).isEmpty()) return;
-        boolean late = SwitchoverTarget.replaysLate(turn, OwnStatus.status(turn));
-        for (var node : turn.peers.keySet()) late |= streams(turn, node) && replaysLate(turn, node);
-        for (var key : turn.requests.keySet()) {
-            var request = turn.requests.get(key);
-            if (late && request.handsOver() && request.refusal().isEmpty())
-                Requests.keep(turn, key, request.renewed(turn.now));
+    /** What the preparation waits for. */
+    static String words(Turn turn) {
+        var handover = turn.handover().get();
+        if (handover.stage() == Stage.CHECKPOINTING) return "a checkpoint on " + turn.self();
+        var late = awaited(turn, handover.target());
+        if (!late.isEmpty()) return "replay on " + Texts.list(late);
+        return lacksWal(turn, handover) ? handover.target() + " to receive WAL" : "a login to " + handover.target();
+    }
+
+    /** A primary that cannot stay does not wait here: the WAL arrives sooner when clients add none. */
+    private static boolean lacksWal(Turn turn, HandingOver handover) {
+        return canWait(turn) && handover.step() instanceof AwaitingReplay step
+                && step.goal().bytesAfter(received(turn, handover.target())) > FEW_BYTES;
+    }
+
+    static Lsn received(Turn turn, NodeId target) {
+        if (Stages.goesToOtherSite(turn)) return FollowedCluster.confirmed(turn);
+        return turn.peer(target).reached().on(turn.observed.timeline()).max(LastPosition.confirmed(turn, target));
+    }
+
+    private static long unsentBytes(Turn turn, HandingOver handover) {
+        return Math.max(0, turn.observed.flushed().bytesAfter(received(turn, handover.target())));
+    }
+
+    private static long unreplayedBytes(Turn turn, HandingOver handover) {
+        long bytes = 0;
+        for (var node : awaited(turn, handover.target())) {
+            var status = turn.peer(node).status().get();
+            bytes += status.flushed().bytesAfter(status.replayed());
         }
+        return bytes;
     }
 
     /** A server that ails may never end a checkpoint. It hands over without one, and ends afterwards. */
@@ -149,12 +191,12 @@ public final class Preparation {
         return late;
     }
 
-    private static boolean streams(Turn turn, NodeId node) {
+    static boolean streams(Turn turn, NodeId node) {
         var peer = turn.peer(node);
         return peer.isFresh(turn.now, turn.settings.electionTimeoutMillis()) && peer.status().get().streaming();
     }
 
-    private static boolean replaysLate(Turn turn, NodeId node) {
+    static boolean replaysLate(Turn turn, NodeId node) {
         return turn.peer(node).status().filter(status -> SwitchoverTarget.replaysLate(turn, status)).isPresent();
     }
 }

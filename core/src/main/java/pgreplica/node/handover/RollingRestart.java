@@ -169,6 +169,17 @@ public final class RollingRestart {
         return another && isWell(turn, round.current()) && OwnStatus.awaitedSnapshot(turn, round.current()).isEmpty();
     }
 
+    /** The time limit for a server that has started counts from the last progress of its replay. */
+    public static void hasReplayed(Turn turn, NodeId node) {
+        var round = turn.restarts.round().filter(it -> it.current().equals(node) && it.toldMillis() > 0
+                && turn.restarts.server(node).startedMillis() != it.startedMillis());
+        if (round.isEmpty()) return;
+        // The pause before the next server is measured from the same moment.
+        turn.restarts = turn.restarts.with(round.map(it -> new Round(it.left(),
+                Math.max(it.sinceMillis(), turn.now - LONGEST_PAUSE_MILLIS), it.toldMillis(), it.startedMillis(),
+                it.done())));
+    }
+
     /** A server that has started and is heard gets more time: it may have much to replay, or is being cloned. */
     private static boolean isOverdue(Turn turn, Round round) {
         long timeout = turn.settings.electionTimeoutMillis();

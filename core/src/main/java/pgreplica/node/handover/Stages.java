@@ -5,6 +5,7 @@ import static pgreplica.base.Invariant.check;
 import pgreplica.base.NodeId;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.leader.Leading;
+import pgreplica.node.message.Request;
 import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Leaving.Cause;
 import pgreplica.node.state.Leaving.HandingOver;
@@ -15,7 +16,6 @@ import pgreplica.node.state.Leaving.Stopping;
 import pgreplica.node.state.Leaving.WithoutHandover;
 import pgreplica.node.state.Stage;
 import pgreplica.node.state.Turn;
-import pgreplica.node.state.Waiting;
 
 /** Moves {@link Leaving} from stage to stage, as the table in {@link Stage} allows. No other class changes it. */
 public final class Stages {
@@ -23,7 +23,7 @@ public final class Stages {
 
     /** One handover runs at a time, and none begins on a server that is on its way down. */
     static boolean mayBegin(Turn turn) {
-        return turn.leaving.stage().next().contains(Stage.CHECKPOINTING);
+        return turn.leaving instanceof WithoutHandover && turn.leaving.stage().next().contains(Stage.CHECKPOINTING);
     }
 
     static boolean goesToOtherSite(Turn turn) {
@@ -49,7 +49,8 @@ public final class Stages {
     /** The handover has made progress: its time limit counts from now, and so does that of a stop. */
     static void getOn(Turn turn, HandingOver handover, Leaving.Step step) {
         enter(turn, handover.at(step, turn.now));
-        if (turn.leaving.stop() instanceof StopWaiting(_, var begun)) moveStop(turn, new StopWaiting(turn.now, begun));
+        if (turn.leaving.stop() instanceof StopWaiting(_, var begun, var deadline))
+            moveStop(turn, new StopWaiting(turn.now, begun, deadline));
     }
 
     static void moveStop(Turn turn, WithoutHandover next) {
@@ -70,8 +71,10 @@ public final class Stages {
     /** Gives the handover up, and tells those who have asked for it. */
     static void stay(Turn turn, String why, String otherwise) {
         turn.log("handing over given up: " + why);
+        boolean changesSite = goesToOtherSite(turn);
         giveUp(turn);
-        Requests.answerAll(turn, Waiting::handsOver, false, why + "; the primary goes on. Try again" + otherwise);
+        Requests.answerAll(turn, it -> it.handsOver() || changesSite && it.asked() instanceof Request.FollowCluster,
+                false, why + "; the primary goes on. Try again" + otherwise);
     }
 
     /** A handover ends with its term, unless the server shuts down for it. */
@@ -86,7 +89,7 @@ public final class Stages {
                 + limit.patiences() * turn.patienceMillis;
         return switch (leaving) {
             case Staying _, Leaving.AwaitingSessions _, Stopping _ -> Long.MAX_VALUE;
-            case StopWaiting(var since, _) -> since + within;
+            case StopWaiting(var since, _, _) -> since + within;
             case NotingEnd(var since, _) -> since + within;
             case HandingOver handover -> handover.sinceMillis() + within;
         };

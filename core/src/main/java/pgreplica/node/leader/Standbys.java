@@ -17,6 +17,7 @@ import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
+import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.PeerMessage.NodeStatus;
@@ -36,7 +37,8 @@ public final class Standbys {
         }
         boolean due = turn.now - turn.instructed.atMillis() >= turn.settings.statusMillis();
         if (!due && !turn.factsChanged() && !turn.peersChanged()) return;
-        checkpoint(turn);
+        // At full speed a long checkpoint would slow commits down. PostgreSQL spreads it.
+        if (!turn.observed.flags().longCheckpoint()) checkpoint(turn);
         var admitted = new ArrayList<String>();
         // The primary itself is on the list, so that it is never empty while others may rewind or clone from here.
         admitted.add(Names.replication(turn.self(), turn.instance.identity().incarnation(), turn.observed.timeline()));
@@ -49,6 +51,7 @@ public final class Standbys {
             if (turn.cluster.removed().contains(node)) continue;
             var status = peer.status().get();
             if (!status.term().equals(turn.term()) || !peer.clusterId().equals(turn.clusterId())) continue;
+            if (status.state() == State.REWINDING) checkpoint(turn);
             var directive = judge(turn, peer, status);
             if (directive instanceof Directive.Follow && status.data() == DataCondition.OURS) {
                 admitted.add(Names.replication(node, status.incarnation(), turn.observed.timeline()));
@@ -184,6 +187,7 @@ public final class Standbys {
     }
 
     private static Directive rewind(Turn turn, Ancestry ancestry) {
+        checkpoint(turn);
         if (!turn.observed.checkpointOnTimeline())
             return new Directive.Hold("its rewind waits for a checkpoint on " + turn.self());
         return new Directive.Rewind(turn.self(), turn.observed.timeline(), ancestry);

@@ -125,6 +125,12 @@ public sealed interface Action {
     /** This node is about to be promoted, so the logins of clients wait a moment for its fence to open. */
     record HoldLogins() implements ForUsers {}
 
+    /** Tells the client of a request what it waits for. */
+    record Notice(long requestId, String text) implements ForUsers {}
+
+    /** A checkpoint that ends from now on lies past the fork, and must not remove the WAL since the one before it. */
+    record KeepWalForRewind() implements ForUsers {}
+
     /** Kept in memory through a crash of the server, and given back as {@link Event.Recalled}. */
     record Remember(Timeline followed, Timeline timeline, Lsn commitsEnd) implements Plain {}
 

@@ -142,6 +142,19 @@ public sealed interface Event {
     /** An operator has asked for a smart shutdown, which waits for all sessions to end. */
     record SmartShutdownSeen() implements Event {}
 
+    /** The node has just waited so long for its own writes, such as a vote, and has answered nobody meanwhile. */
+    record StoredSlowly(int millis) implements Event {}
+
+    /**
+     * A checkpoint or the shutdown has done more of its work.
+     *
+     * @param checkpointPending the last {@link Action.Checkpoint} has not ended
+     */
+    record Progressed(boolean checkpointPending) implements Event {}
+
+    /** The client has canceled the statement that made this request. */
+    record Canceled(long requestId) implements Event {}
+
     /**
      * The server here cannot cope with its load. Repeated while that lasts.
      *

@@ -72,6 +72,12 @@ public sealed interface PeerMessage {
     /** The primary has begun the shutdown after which it hands over to the receiver. */
     record ShutsDown() implements PeerMessage {}
 
+    /** The leader still works on a {@link ForwardedRequest}. The text is for its client. */
+    record RequestWaits(long requestId, String text) implements PeerMessage {}
+
+    /** The client of a {@link ForwardedRequest} has canceled it. */
+    record RequestCanceled(long requestId) implements PeerMessage {}
+
     /** A primary was overloaded. For {@code forMillis} more, the sender bears so long a silence of the leader. */
     record Overloaded(long silenceMillis, long forMillis) implements PeerMessage {}
 

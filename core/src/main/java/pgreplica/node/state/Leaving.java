@@ -21,8 +21,11 @@ public sealed interface Leaving {
     /** A smart shutdown: no new session is accepted, and the others go on. */
     record AwaitingSessions() implements WithoutHandover {}
 
-    /** @param sinceMillis when the server was told to stop, or when its handover last got on */
-    record StopWaiting(long sinceMillis, boolean handoverBegun) implements WithoutHandover {}
+    /**
+     * @param sinceMillis    when the server was told to stop, or when its handover last got on
+     * @param deadlineMillis until when the progress of checkpoints and of replay is waited for
+     */
+    record StopWaiting(long sinceMillis, boolean handoverBegun, long deadlineMillis) implements WithoutHandover {}
 
     /**
      * @param sinceMillis the beginning until the end of the WAL is in the Raft log, then a standby's last progress
@@ -54,11 +57,14 @@ public sealed interface Leaving {
     /** The stages of a handover, in their order. */
     sealed interface Step {}
 
-    /** @param formerTookMillis how long the checkpoint before this one took */
+    /** @param formerTookMillis how long the checkpoint before this one took, with the wait for standbys after it */
     record Checkpointing(long askedAtMillis, long formerTookMillis) implements Step {}
 
-    /** @param leastBytes the smallest replay lag so far */
-    record AwaitingReplay(long leastBytes) implements Step {}
+    /**
+     * @param leastBytes the smallest lag so far
+     * @param goal       where the WAL ended at {@code goalAtMillis}: the target has to receive that much
+     */
+    record AwaitingReplay(Checkpointing after, long leastBytes, Lsn goal, long goalAtMillis) implements Step {}
 
     record Draining(long holdsUntilMillis) implements Step {}
 

@@ -1,7 +1,6 @@
 package pgreplica.node.state;
 
 import java.util.List;
-import pgreplica.base.SharedNumbers;
 
 /** What holds in each stage of {@link Leaving}. ARCHITECTURE.md prints this table, and a test compares the two. */
 public enum Stage {
@@ -24,7 +23,7 @@ public enum Stage {
     /** The sum of a fixed time, of {@code election_timeout}s and of {@code handover_patience}s. */
     public record Limit(long millis, long timeouts, long patiences) {
         static final Limit NONE = new Limit(0, 0, 0);
-        static final Limit PREPARATION = new Limit(SharedNumbers.Millis.PREPARATION, 0, 0);
+        static final Limit PREPARATION = new Limit(15_000, 0, 0);
         static final Limit PATIENCE = new Limit(0, 0, 1);
         static final Limit THREE_TIMEOUTS = new Limit(0, 3, 0);
         static final Limit SHUTDOWN = new Limit(3000, 0, 0);
@@ -47,7 +46,7 @@ public enum Stage {
         return switch (this) {
             case STAYING -> List.of(CHECKPOINTING, SENDING, AWAITING_SESSIONS, STOP_WAITING);
             case CHECKPOINTING -> List.of(AWAITING_REPLAY, DRAINING, SENDING);
-            case AWAITING_REPLAY -> List.of(DRAINING, SENDING);
+            case AWAITING_REPLAY -> List.of(CHECKPOINTING, DRAINING, SENDING);
             case DRAINING -> List.of(SENDING);
             case SENDING -> List.of(SHUTTING_DOWN);
             case SHUTTING_DOWN -> List.of(TRANSFERRING);

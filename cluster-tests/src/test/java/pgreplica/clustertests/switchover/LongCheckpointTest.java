@@ -1,0 +1,117 @@
+package pgreplica.clustertests.switchover;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.NodeStatus;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Cgroups;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.wire.Session;
+
+/** A primary whose checkpoints take long leaves with its data. */
+@Tag("long")
+class LongCheckpointTest {
+    /** Changes 25 MB of pages, and adds none. */
+    private static final String DIRTY = "update big set n = n + 1 where id % 4 = 0";
+
+    private static Node filled(Cluster cluster) {
+        var primary = cluster.awaitPrimary();
+        primary.sql("postgres", "create table big with (fillfactor = 50, autovacuum_enabled = off) as select id, "
+                + "0 as n, repeat('x', 900) from generate_series(1, 12800) as id", LIMIT);
+        primary.sql("postgres", "checkpoint", LIMIT);
+        return primary;
+    }
+
+    /** A transaction that is open in the drain leaves as much to the shutdown as the first checkpoint had. */
+    @Test
+    @Guards(P11)
+    void aSwitchoverWaitsForItsCheckpointAndItsShutdown() throws Exception {
+        assumeTrue(Account.isRoot() && Cgroups.canLimitWrites(), "needs the right to mount and to make cgroups");
+        try (var cluster = Cluster.of(3).ownDisks(true).set("shared_buffers", "128MB")
+                .set("pg_replica.handover_patience", "30s").start();
+                var limits = new Cgroups();
+                var open = Session.open(filled(cluster).superuser("postgres"), LIMIT)) {
+            var former = cluster.awaitPrimary();
+            var next = cluster.others(former).getFirst();
+            former.sql("postgres", DIRTY, LIMIT);
+            open.query("begin; select 1", LIMIT);
+            limits.limitWrites(former.processesTitled("checkpointer"),
+                    cluster.diskOf(former).orElseThrow().deviceNumber(), 1 << 20);
+            long mark = former.logMark();
+            long began = System.nanoTime();
+            var call = CompletableFuture.supplyAsync(
+                    () -> next.sql("postgres", "select pg_replica.switchover('" + next + "')", LIMIT.multipliedBy(2)));
+            Await.condition("the second checkpoint has ended", LIMIT,
+                    () -> former.logSince(mark).split("checkpoint complete", -1).length > 2, former::describe);
+            assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(Duration.ofSeconds(15));
+            Await.condition("new writes are held", LIMIT,
+                    () -> psql(former, "500ms", "insert into big values (-1)")
+                            .contains("statement timeout"),
+                    former::describe);
+            open.query(DIRTY + "; commit", LIMIT);
+            began = System.nanoTime();
+
+            assertThat(call.join().single()).isEqualTo("node " + next + " is primary");
+            assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(Duration.ofSeconds(10));
+            former.awaitStreaming(LIMIT);
+            assertThat(former.logSince(mark)).doesNotContain("takes long", "before the shutdown has ended",
+                    "was interrupted", "rewinding");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void aCallSaysWhatItWaitsForAndCanBeCanceled() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            primary.freezeTitled("checkpointer");
+            for (var asked : cluster.nodes().subList(0, 2)) {
+                long mark = primary.logMark();
+                assertThat(psql(asked, "7s", "select pg_replica.failover()")).contains("statement timeout")
+                        .containsOnlyOnce("the switchover waits for a checkpoint on " + primary);
+                primary.awaitLog("the call was canceled", mark, LIMIT);
+            }
+            assertThat(primary.isWritable()).isTrue();
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void aStopThatHandsOverBeforeItsCheckpointCostsNoClone() {
+        try (var cluster = Cluster.of(3).set("wal_keep_size", "0").start()) {
+            var former = filled(cluster);
+            var files = Checks.dataFileIdentity(former);
+            former.freezeTitled("checkpointer");
+            former.sql("postgres", DIRTY + "; select pg_switch_wal()", LIMIT);
+            former.signalPostmaster("INT");
+            Await.condition("another node takes writes", LIMIT,
+                    () -> cluster.others(former).stream().anyMatch(Node::isWritable), cluster::describe);
+            former.thaw();
+            Await.condition("it has stopped", LIMIT, () -> former.life() == NodeStatus.Life.DOWN, former::describe);
+
+            former.start().awaitStreaming(LIMIT);
+            assertThat(Checks.dataFileIdentity(former)).as("not cloned").isEqualTo(files);
+            assertThat(cluster.awaitPrimary().sql("select sum(n) from big").single()).isEqualTo("3200");
+        }
+    }
+
+    private static String psql(Node node, String timeout, String statement) {
+        var to = node.superuser("postgres");
+        return Exec.attempt(node.command("psql", "-X", "-h", to.host(), "-p", "" + to.port(), "-U", to.user(), "-c",
+                "set statement_timeout = '" + timeout + "'", "-c", statement, "postgres"), Map.of(), "", LIMIT)
+                .output();
+    }
+}

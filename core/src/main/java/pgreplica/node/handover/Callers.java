@@ -1,0 +1,86 @@
+package pgreplica.node.handover;
+
+import java.util.Optional;
+import pgreplica.base.NodeId;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.SwitchoverTarget;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
+import pgreplica.node.state.Turn;
+import pgreplica.node.state.Waiting;
+
+/** The clients that wait for a long handover: their requests do not expire, they hear why, and they can cancel it. */
+public final class Callers {
+    private static final String FIRST_RELEASE = "1.6.0";
+    private static final long EVERY_TIMEOUTS = 2;
+
+    private Callers() {}
+
+    public static void keepWaiting(Turn turn) {
+        for (var key : turn.requests.keySet()) {
+            var request = turn.requests.get(key);
+            if (turn.now - request.sinceMillis() >= EVERY_TIMEOUTS * turn.settings.electionTimeoutMillis())
+                awaited(turn, request).ifPresent(what -> renew(turn, key, "the switchover waits for " + what));
+        }
+    }
+
+    private static Optional<String> awaited(Turn turn, Waiting request) {
+        if (isPrepared(turn, request)) return Optional.of(Preparation.words(turn));
+        var leader = turn.leaderNode().filter(node -> !turn.raft.isLeader() && Membership.answers(turn, node));
+        if (leader.isEmpty()) return Optional.empty();
+        if (request.granted() && OwnStatus.of(turn, leader.get()).phase() == Phase.STOPPING)
+            return Optional.of("the shutdown of " + leader.get());
+        // An older leader waits for replay without saying so.
+        boolean silent = request.handsOver() && turn.peer(leader.get()).runsBefore(FIRST_RELEASE);
+        return silent && anybodyReplaysLate(turn) ? Optional.of("replay on a standby") : Optional.empty();
+    }
+
+    private static boolean anybodyReplaysLate(Turn turn) {
+        boolean late = SwitchoverTarget.replaysLate(turn, OwnStatus.status(turn));
+        for (var node : turn.peers.keySet())
+            late |= Preparation.streams(turn, node) && Preparation.replaysLate(turn, node);
+        return late;
+    }
+
+    /** Whether the primary here prepares the handover that this request has begun. */
+    private static boolean isPrepared(Turn turn, Waiting request) {
+        boolean fits = Stages.goesToOtherSite(turn) ? request.asked() instanceof Request.FollowCluster
+                : request.handsOver() && !request.target().equals(Optional.of(turn.self()));
+        return fits && request.refusal().isEmpty() && turn.leaving.stage().prepares() && turn.handover().isPresent();
+    }
+
+    /** On the node that has passed the request on. */
+    public static void stillWaits(Turn turn, long requestId, String text) {
+        var request = turn.requests.get(requestId);
+        if (request != null && request.origin().isEmpty()) renew(turn, requestId, text);
+    }
+
+    private static void renew(Turn turn, long key, String text) {
+        var request = turn.requests.get(key);
+        Requests.keep(turn, key, request.renewed(turn.now));
+        if (request.origin().isEmpty()) turn.act(new Action.Notice(request.id(), text));
+        else send(turn, request.origin().get(), new PeerMessage.RequestWaits(request.id(), text));
+    }
+
+    public static void canceled(Turn turn, long requestId) {
+        if (turn.raft.isLeader()) canceled(turn, Optional.empty(), requestId);
+        else turn.leaderNode().ifPresent(leader -> send(turn, leader, new PeerMessage.RequestCanceled(requestId)));
+    }
+
+    /** Once writes are held back the handover is seconds from its end, and goes on. So it does for a stop. */
+    public static void canceled(Turn turn, Optional<NodeId> origin, long requestId) {
+        for (var request : turn.requests.values()) {
+            boolean meant = request.id() == requestId && request.origin().equals(origin);
+            if (meant && isPrepared(turn, request) && !turn.leaving.stopWaits())
+                Stages.stay(turn, "the call was canceled", "");
+        }
+    }
+
+    private static void send(Turn turn, NodeId node, PeerMessage message) {
+        if (!turn.peer(node).runsBefore(FIRST_RELEASE)) turn.send(node, message);
+    }
+}

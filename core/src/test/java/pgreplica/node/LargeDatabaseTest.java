@@ -1,0 +1,182 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.node.Calls.request;
+
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
+import pgreplica.node.state.Stage;
+
+/** Work that grows with the database is waited for while it makes progress (P11). */
+class LargeDatabaseTest {
+    private static final NodeId N1 = new NodeId("n1");
+    private static final NodeId N2 = new NodeId("n2");
+    private static final Event STOP = new Event.HandoverSeen(0, false, true);
+
+    private final SmallCluster cluster = SmallCluster.founded(3);
+
+    private void slow(Class<? extends Action> work) {
+        cluster.member("n1").ignores = work::isInstance;
+    }
+
+    private void progress(int seconds, boolean checkpointPending) {
+        for (int i = 0; i < seconds; i++) {
+            cluster.give("n1", new Event.Progressed(checkpointPending));
+            cluster.run(1000);
+        }
+    }
+
+    private void finish(Event.Task task) {
+        cluster.member("n1").ignores = _ -> false;
+        cluster.give("n1", new Event.TaskDone(task, true, ""));
+        cluster.run(1000);
+    }
+
+    private Stage stage() {
+        return cluster.member("n1").state.leaving().stage();
+    }
+
+    private void addWal(String node, long megabytes) {
+        cluster.member(node).end = new Lsn(cluster.member(node).end.value() + (megabytes << 20));
+    }
+
+    private void standbysLack(long megabytes) {
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = true;
+        addWal("n1", megabytes);
+        cluster.run(500);
+    }
+
+    private void assertNotice(String node, String awaited) {
+        assertThat(cluster.last(node, Action.Reply.class)).isEmpty();
+        assertThat(cluster.last(node, Action.Notice.class))
+                .contains(new Action.Notice(1, "the switchover waits for " + awaited));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"n1", "n3"})
+    void clientsWriteDuringALongCheckpointAndTheCallerHearsOfIt(String caller) {
+        slow(Action.Checkpoint.class);
+        cluster.give(caller, request(1, "switchover", "n2"));
+        progress(100, true);
+        assertThat(cluster.open()).contains(N1);
+        assertNotice(caller, "a checkpoint on n1");
+        finish(Event.Task.CHECKPOINT);
+        assertThat(cluster.open()).contains(N2);
+        assertThat(cluster.last(caller, Action.Reply.class).orElseThrow().ok()).isTrue();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"n1, n1, 1, n1", "n3, n3, 1, n1", "n3, n1, 1, n2", "n1, n1, 2, n2"})
+    void onlyTheCallerCancelsASwitchover(String caller, String canceler, long id, String primary) {
+        slow(Action.Checkpoint.class);
+        cluster.give(caller, request(1, "switchover", "n2"));
+        progress(3, true);
+        cluster.give(canceler, new Event.Canceled(id));
+        cluster.run(100);
+        finish(Event.Task.CHECKPOINT);
+        assertThat(cluster.open()).contains(new NodeId(primary));
+    }
+
+    @Test
+    void aLongShutdownIsWaitedFor() {
+        slow(Action.ShutDown.class);
+        cluster.give("n3", request(1, "switchover", "n2"));
+        cluster.run(500);
+        cluster.member("n1").phase = Phase.STOPPING;
+        progress(100, false);
+        assertThat(stage()).isEqualTo(Stage.SHUTTING_DOWN);
+        assertNotice("n3", "the shutdown of n1");
+        finish(Event.Task.SHUTDOWN);
+        assertThat(cluster.last("n3", Action.Reply.class)).contains(new Action.Reply(1, true, "node n2 is primary"));
+        assertThat(cluster.last("n1", Action.KeepWalForRewind.class)).isEmpty();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"stop, 35", "smart, 15", "allow_loss, 15"})
+    void whoCannotWaitHandsOverEarlyAndKeepsItsWal(String how, int seconds) {
+        cluster.member("n1").ignores = it -> it instanceof Action.Checkpoint || it instanceof Action.ShutDown;
+        if (how.equals("smart")) cluster.give("n1", new Event.SmartShutdownSeen());
+        cluster.give("n1", how.equals("allow_loss") ? request(1, "failover", how) : STOP);
+        progress(seconds - 1, true);
+        assertThat(stage()).isEqualTo(Stage.CHECKPOINTING);
+        progress(5, true);
+        assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
+        assertThat(cluster.last("n1", Action.KeepWalForRewind.class)).isPresent();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1})
+    void aRestartedStandbyIsWaitedForWhileItReplays(int megabytes) {
+        addWal("n1", 100);
+        cluster.member("n2").stalled = true;
+        cluster.member("n2").ignores = Action.Follow.class::isInstance;
+        cluster.change("n2", "shared_buffers");
+        cluster.run(100);
+        cluster.give("n1", request(1, "restart"));
+        for (int minute = 0; minute < 11; minute++) {
+            cluster.run(60_000);
+            addWal("n2", megabytes);
+        }
+        assertThat(cluster.last("n1", Action.Reply.class).isEmpty()).isEqualTo(megabytes > 0);
+    }
+
+    @Test
+    void aStopSendsItsWalBeforeItFinishesItsCheckpoint() {
+        slow(Action.Checkpoint.class);
+        standbysLack(100);
+        cluster.give("n1", STOP);
+        progress(16, true);
+        assertThat(stage()).isEqualTo(Stage.SENDING);
+    }
+
+    @Test
+    void clientsWriteWhileTheTargetReceivesAndAnotherCheckpointFollows() {
+        standbysLack(80);
+        cluster.give("n1", request(2, "can_take_over", "n2"));
+        assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).contains("must receive 80 MB");
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.done.clear();
+        for (int i = 0; i < 20; i++) {
+            cluster.run(2500);
+            assertThat(cluster.open()).contains(N1);
+            assertNotice("n1", "n2 to receive WAL");
+            addWal("n2", 4);
+        }
+        cluster.run(1000);
+        assertThat(cluster.last("n1", Action.Checkpoint.class)).isPresent();
+        assertThat(cluster.open()).contains(N2);
+    }
+
+    @Test
+    void aTargetThatFallsBehindIsRefusedBeforeWritesStop() {
+        standbysLack(10);
+        cluster.give("n1", request(1, "switchover", "n2"));
+        for (int i = 0; i < 17; i++) {
+            addWal("n1", 2);
+            addWal("n2", 1);
+            cluster.run(1000);
+            assertThat(cluster.open()).contains(N1);
+        }
+        assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).contains("does not catch up")
+                .doesNotContain("allow_loss");
+    }
+
+    @Test
+    void aTargetThatIsSteadilyAMomentBehindIsNotRefused() {
+        standbysLack(30);
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.run(200);
+        addWal("n1", 30);
+        addWal("n2", 30);
+        cluster.run(50);
+        assertThat(stage()).isEqualTo(Stage.SENDING);
+    }
+}
