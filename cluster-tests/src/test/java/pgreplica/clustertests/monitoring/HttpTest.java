@@ -175,7 +175,7 @@ class HttpTest {
         expect(standby, 503, "/replica", "/read-only", "/sync");
         expect(standby, 200, "/readiness", "/health");
         expect(cluster.others(primary).getLast(), 200, "/replica");
-        assertThat(isReadyAsAPod(standby, pod)).isTrue();
+        Await.condition(standby + " is ready", LIMIT, () -> isReadyAsAPod(standby, pod), cluster::describe);
         primary.sql(calls.getLast().getFirst().replace("db2", standby.name()));
         expect(standby, 200, "/replica", "/read-only");
     }
