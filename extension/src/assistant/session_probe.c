@@ -31,6 +31,7 @@
 #include "base/cpu_times.h"
 #include "base/text.h"
 #include "fence/fence.h"
+#include "settings/settings.h"
 #include "state/findings.h"
 
 #define ASK_EVERY_MS 3000
@@ -50,12 +51,13 @@
 static struct
 {
 	int64 due_ms;
-	uint64 tried_in;  /* a new primary is tried at once */
-	int refusals;	  /* how often a trial session was refused; the two users take turns */
-	bool has_passed;  /* a trial session got in on this server */
-	uint64 passed_in; /* the last term in which one passed here as primary */
-	bool leaves;	  /* what is wrong is a reason to have another primary */
-	bool lacks;		  /* it is a lack of time, processes, files or memory */
+	uint64 tried_in;	/* a new primary is tried at once */
+	int refusals;		/* how often a trial session was refused; the two users take turns */
+	bool has_passed;	/* a trial session got in on this server */
+	uint64 passed_in;	/* the last term in which one passed here as primary */
+	bool failed_before; /* the trials had failed for long before this server became the primary */
+	bool leaves;		/* what is wrong is a reason to have another primary */
+	bool lacks;			/* it is a lack of time, processes, files or memory */
 } session;
 
 /* False: the server has none, or its name is too long. */
@@ -160,7 +162,7 @@ term_served(void)
  * what_refuses
  *		Why nobody gets in here; NULL: that cannot be said.  Primaries that let nobody
  *		in would replace each other for ever.  So only one that did so in its term
- *		gives its place to another.
+ *		gives its place to another, or one that was promoted for want of a better node.
  */
 static const char *
 what_refuses(const char *verdict)
@@ -175,7 +177,7 @@ what_refuses(const char *verdict)
 	if (is_the_servers_fault(sqlstate))
 	{
 		session.due_ms = 0;
-		session.leaves = term != 0 && session.passed_in == term;
+		session.leaves = term != 0 && (session.passed_in == term || session.failed_before);
 		session.lacks = strncmp(sqlstate, "53", 2) == 0;
 		snprintf(text, sizeof(text), "it lets no new session in: %s", field_of(verdict, 'M'));
 		return text;
@@ -287,6 +289,8 @@ pgr_sessions_probe(void)
 		wrong_since_ms = 0;
 	else if (wrong_since_ms == 0)
 		wrong_since_ms = now;
+	if (wrong == NULL || term_served() == 0)
+		session.failed_before = wrong != NULL && now - wrong_since_ms >= 10 * (int64) pgr_election_timeout;
 	if (wrong != NULL && now - wrong_since_ms < LASTS_MS)
 		return;
 	pgr_finding_set(PGR_FINDING_SESSIONS, wrong != NULL ? wrong : "");

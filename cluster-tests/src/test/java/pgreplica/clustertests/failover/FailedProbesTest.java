@@ -68,6 +68,27 @@ class FailedProbesTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aNodeThatWasPromotedWithFailingSessionsHandsBack() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var standbys = cluster.others(primary);
+            for (var node : standbys) {
+                node.reconfigure(Map.of("session_preload_libraries", "missing"));
+                node.signalPostmaster("HUP");
+            }
+            awaitTrue(primary, "select count(*) = 2 from pg_replica.members() where reason ~ 'no new session'");
+            primary.stop();
+            Await.condition("a new primary", LIMIT,
+                    () -> standbys.stream().anyMatch(node -> node.log().contains("is the new primary")),
+                    cluster::describe);
+            long mark = primary.logMark();
+            primary.start().awaitLog("is the new primary", mark, LIMIT).sql("create table written ()");
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"off", "quorum_available"})
     @Guards(P11)
