@@ -210,7 +210,7 @@ final class StateCodec {
     private static void writeLeadership(ByteWriter out, Leadership leadership) {
         Words.writeTerm(out, leadership.term());
         out.i64(leadership.sinceMillis());
-        out.u8(leadership.mandate().origin().ordinal());
+        out.str(leadership.mandate().origin().name());
         out.bool(leadership.mandate().allowsAnyLoss());
         out.u32(leadership.rule());
         out.str(leadership.ruleText());

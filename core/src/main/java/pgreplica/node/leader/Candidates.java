@@ -6,7 +6,6 @@ import pgreplica.base.NodeId;
 import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
-import pgreplica.node.facts.LastResort;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.facts.OldData;

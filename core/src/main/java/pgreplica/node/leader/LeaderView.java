@@ -15,7 +15,6 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Attempt;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
-import pgreplica.node.facts.LastResort;
 import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.NextQuorum;

@@ -10,7 +10,6 @@ import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
 import pgreplica.node.facts.Collations;
-import pgreplica.node.facts.LastResort;
 import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OldData;

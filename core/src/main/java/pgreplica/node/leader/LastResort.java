@@ -1,4 +1,4 @@
-package pgreplica.node.facts;
+package pgreplica.node.leader;
 
 import java.util.SortedMap;
 import pgreplica.base.NodeId;
@@ -7,6 +7,15 @@ import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
+import pgreplica.node.facts.Collations;
+import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.OldData;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnHealth;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Reports;
 import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.state.Turn;
 
@@ -15,10 +24,10 @@ import pgreplica.node.state.Turn;
  * primary gives that. It accepts no writes, and hands over as soon as one of them streams (decision 46).
  */
 @OnlyReads
-public final class LastResort {
+final class LastResort {
     private LastResort() {}
 
-    public static boolean isNeeded(Turn turn, NodeId node) {
+    static boolean isNeeded(Turn turn, NodeId node) {
         if (!hasPriorityZero(turn, node) || turn.cluster.lastServing().isEmpty()) return false;
         var reports = Reports.of(turn);
         reports.put(turn.self(), OwnData.report(turn));
