@@ -4,12 +4,14 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.nio.file.Files;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.FutureTask;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+import pgreplica.clustertests.support.Quorums;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Node;
@@ -26,6 +28,37 @@ class DifferentialStandbys {
             connectAgain(side, standby);
             resetWal(side, standby);
             stopDuringPromotion(side);
+        }).isAsThePageSays();
+    }
+
+    @Test
+    void commitsThatWouldWaitForEverEndAsThePageSays() throws Exception {
+        Comparison.of("quorum", _ -> {}, side -> {
+            side.makeSynchronous();
+            var primary = side.primary();
+            var paused = side.standby();
+            side.cluster().others(primary).getFirst().stop();
+            var state = "select pg_get_wal_replay_pause_state()";
+            paused.sql("select pg_wal_replay_pause()");
+            Await.condition("it pauses", LIMIT, () -> paused.sql(state).single().equals("paused"), paused::describe);
+            primary.sql("create table unreplayed ()");
+            Quorums.endReceiving(paused);
+            boolean resumes = Await.comesTrue(Await.scaled(Duration.ofSeconds(15)),
+                    () -> paused.sql(state).single().equals("not paused"));
+            side.note("a paused standby that commits need", resumes ? "resumes" : "stays paused");
+
+            side.pauseFailover(true);
+            primary.stop();
+            var single = Exec.builder(primary.command("postgres", "--single", "-D", primary.files().data().toString(),
+                    "-c", "config_file=" + primary.files().config(), "postgres"), Map.of()).start();
+            try {
+                single.outputWriter().append("create table alone ()\n").close();
+                side.note("a commit in single-user mode",
+                        single.waitFor(Await.scaled(Duration.ofSeconds(10))) ? "exit " + single.exitValue() : "waits");
+            } finally {
+                single.descendants().forEach(ProcessHandle::destroyForcibly);
+                single.destroyForcibly().waitFor();
+            }
         }).isAsThePageSays();
     }
 

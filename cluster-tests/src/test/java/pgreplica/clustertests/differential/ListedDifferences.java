@@ -18,7 +18,7 @@ import java.util.stream.Stream;
  */
 record ListedDifferences(List<Line> lines) {
     static final List<String> PARTS = List.of("server", "suites", "pg_ctl", "promotion", "standbys", "failover",
-            "tools", "pgbackrest", "debian", "extensions", "slots", "commands");
+            "tools", "pgbackrest", "debian", "extensions", "slots", "commands", "quorum");
 
     private static final Pattern COMMENT = Pattern.compile("<!-- differential\n(.*?)-->", Pattern.DOTALL);
     private static final Pattern LINE = Pattern.compile("(\\w+)(?: (\\d+)-(\\d*))?(\\??): (.+)");
