@@ -39,7 +39,7 @@ pgr_cpu_times_of(pid_t pid)
 }
 
 PgrDiskUse
-pgr_disk_use_of(pid_t pid)
+pgr_cpu_times_disk_use_of(pid_t pid)
 {
 	long long written = strtoll(text_after(pid, "io", "wchar:"), NULL, 10);
 

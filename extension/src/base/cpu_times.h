@@ -21,6 +21,6 @@ typedef struct PgrDiskUse
 	bool waits;
 } PgrDiskUse;
 
-extern PgrDiskUse pgr_disk_use_of(pid_t pid);
+extern PgrDiskUse pgr_cpu_times_disk_use_of(pid_t pid);
 
 #endif /* PGR_CPU_TIMES_H */

@@ -34,7 +34,7 @@ checkpointer_works(int64 now)
 	static uint64 sectors;
 	uint64 sectors_before = sectors;
 	pid_t pid = PgrCheckpointerPid();
-	PgrDiskUse use = pgr_disk_use_of(pid);
+	PgrDiskUse use = pgr_cpu_times_disk_use_of(pid);
 	long long ran = pgr_cpu_times_of(pid).ran_ns;
 	bool wrote = use.written > written;
 

@@ -1,5 +1,6 @@
 package pgreplica.node.facts;
 
+import pgreplica.cluster.Following;
 import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.state.Turn;
 
@@ -30,7 +31,8 @@ public final class OwnHealth {
     private static boolean ignoresSessions(Turn turn) {
         var flags = turn.observed.flags();
         if (!flags.onlySessionsFail() && !flags.noNewSessions()) return false;
-        if (FollowedCluster.isFollowed(turn) || Primary.takingWrites(turn).isPresent()) return false;
+        if (turn.cluster.following() == Following.YES || turn.fence.untilMillis() > 0) return false;
+        // While another node accepts writes, the time of its departure is that of its last status.
         long since = Math.max(turn.reported.departedAtMillis(), turn.server.ailingSinceMillis());
         return turn.now - since >= 2 * turn.settings.syncPatienceMillis();
     }

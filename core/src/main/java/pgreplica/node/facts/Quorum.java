@@ -77,7 +77,7 @@ public final class Quorum {
      */
     public static List<NodeId> stalled(Turn turn) {
         var stalled = new ArrayList<NodeId>();
-        if (!Primary.servesHere(turn)) return stalled;
+        if (!turn.raft.isLeader() || !turn.observed.isPrimary()) return stalled;
         for (var node : Membership.standbys(turn)) {
             var peer = turn.peer(node);
             if (!Membership.answers(turn, node) || !peer.status().get().streaming()) continue;

@@ -16,7 +16,7 @@ public final class UnhealthyPrimary {
     private UnhealthyPrimary() {}
 
     public static Optional<NodeId> heir(Turn turn) {
-        return SwitchoverTarget.best(turn).filter(node -> OwnStatus.of(turn, node).health() == Health.SOUND)
+        return SwitchoverTarget.best(turn).filter(node -> turn.peer(node).status().get().health() == Health.SOUND)
                 .filter(node -> !OldData.isOld(turn, positionOf(turn, node)));
     }
 
