@@ -1,7 +1,9 @@
 package pgreplica.jdbc;
 
+import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;
+import java.net.SocketAddress;
 import java.net.SocketException;
 import java.util.Properties;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -40,7 +42,14 @@ public final class FollowPrimary extends SocketFactory {
 
     @Override
     public Socket createSocket() {
-        return watches ? new WatchedSocket(settings) : new Socket();
+        if (watches) return new WatchedSocket(settings);
+        // Newer drivers leave a host only what the hosts before it have not used of connectTimeout.
+        return new Socket() {
+            @Override
+            public void connect(SocketAddress address, int timeout) throws IOException {
+                super.connect(address, Math.max(timeout, settings.connectTimeoutMillis()));
+            }
+        };
     }
 
     @Override

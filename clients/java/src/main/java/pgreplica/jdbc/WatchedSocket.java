@@ -12,6 +12,8 @@ import java.net.SocketException;
 import java.net.SocketTimeoutException;
 import java.util.logging.Level;
 
+import jdk.net.ExtendedSocketOptions;
+
 /** A socket that knows since when it has waited for its server. TLS is layered on top of it. */
 final class WatchedSocket extends Socket {
     private static final long NEVER = Long.MAX_VALUE;
@@ -61,6 +63,20 @@ final class WatchedSocket extends Socket {
             super.connect(address, Math.max(timeout, settings.connectTimeoutMillis()));
         } catch (IOException failure) {
             throw broken(failure);
+        }
+    }
+
+    /** A host that reboots and stays the primary has no successor. It answers a keepalive with a reset. */
+    @Override
+    public void setKeepAlive(boolean byUser) throws SocketException {
+        super.setKeepAlive(true);
+        if (byUser) return;
+        try {
+            setOption(ExtendedSocketOptions.TCP_KEEPCOUNT, 90);
+            setOption(ExtendedSocketOptions.TCP_KEEPINTERVAL, 10);
+            setOption(ExtendedSocketOptions.TCP_KEEPIDLE, 10);
+        } catch (IOException | UnsupportedOperationException failure) {
+            FollowPrimary.LOG.log(Level.FINE, "keepalives keep the system's timing", failure);
         }
     }
 

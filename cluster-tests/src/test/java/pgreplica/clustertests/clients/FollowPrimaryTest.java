@@ -11,6 +11,10 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.io.ByteArrayOutputStream;
 import java.io.StringReader;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.SocketTimeoutException;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
@@ -26,9 +30,11 @@ import java.util.logging.SimpleFormatter;
 import java.util.logging.StreamHandler;
 import java.util.stream.Stream;
 
+import jdk.net.ExtendedSocketOptions;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.postgresql.Driver;
 import org.postgresql.PGConnection;
 
 import pgreplica.clustertests.support.Checks;
@@ -37,6 +43,7 @@ import pgreplica.clustertests.support.SlowLink;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.jdbc.FollowPrimary;
 
 /** The library in clients/java closes the connections to a primary that was replaced, and no others. */
 @Tag("cluster")
@@ -52,6 +59,39 @@ class FollowPrimaryTest {
     void noThreadOutlivesTheLastConnection() throws SQLException {
         for (var connection : open) connection.abort(Runnable::run);
         Await.condition("the library's threads end", LIMIT, () -> threads().isEmpty(), () -> threads().toString());
+    }
+
+    /** A host that reboots and stays the primary has no successor, so only a keepalive ends a wait for it. */
+    @Test
+    @Guards(P11)
+    void aWriterSendsKeepalivesThatOutlastANetworkBreak() throws Exception {
+        try (var socket = socketFor("primary")) {
+            socket.setKeepAlive(false); // The driver's default.
+            assertThat(socket.getKeepAlive()).isTrue();
+            assertThat(socket.getOption(ExtendedSocketOptions.TCP_KEEPIDLE)).isEqualTo(10);
+            assertThat(socket.getOption(ExtendedSocketOptions.TCP_KEEPCOUNT)).isEqualTo(90);
+        }
+    }
+
+    /** The driver offers 1 ms after a lost host. A port whose queue is full answers no further connection. */
+    @Test
+    @Guards(P11)
+    void aReaderHasTheWholeConnectTimeoutForEachHost() throws Exception {
+        var loopback = InetAddress.getLoopbackAddress();
+        try (var port = new ServerSocket(0, 1, loopback);
+                var _ = new Socket(loopback, port.getLocalPort());
+                var _ = new Socket(loopback, port.getLocalPort());
+                var socket = socketFor("preferSecondary")) {
+            long began = System.nanoTime();
+            assertThatThrownBy(() -> socket.connect(port.getLocalSocketAddress(), 1))
+                    .isInstanceOf(SocketTimeoutException.class);
+            assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(Duration.ofMillis(900));
+        }
+    }
+
+    private static Socket socketFor(String type) throws Exception {
+        var url = "jdbc:postgresql://127.0.0.1:1,127.0.0.1:2/app?connectTimeout=1&targetServerType=" + type;
+        return new FollowPrimary(Driver.parseURL(url, null)).createSocket();
     }
 
     @Test
