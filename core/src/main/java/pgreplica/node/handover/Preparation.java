@@ -4,9 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
-import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
-import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.leader.RequiredWalChange;
@@ -146,16 +144,11 @@ public final class Preparation {
     /** A primary that cannot stay does not wait here: the WAL arrives sooner when clients add none. */
     private static boolean lacksWal(Turn turn, HandingOver handover) {
         return canWait(turn) && handover.step() instanceof AwaitingReplay step
-                && step.goal().bytesAfter(received(turn, handover.target())) > FEW_BYTES;
-    }
-
-    static Lsn received(Turn turn, NodeId target) {
-        if (Stages.goesToOtherSite(turn)) return FollowedCluster.confirmed(turn);
-        return turn.peer(target).reached().on(turn.observed.timeline()).max(LastPosition.confirmed(turn, target));
+                && step.goal().bytesAfter(Progress.received(turn, handover.target())) > FEW_BYTES;
     }
 
     private static long unsentBytes(Turn turn, HandingOver handover) {
-        return Math.max(0, turn.observed.flushed().bytesAfter(received(turn, handover.target())));
+        return Math.max(0, turn.observed.flushed().bytesAfter(Progress.received(turn, handover.target())));
     }
 
     private static long unreplayedBytes(Turn turn, HandingOver handover) {

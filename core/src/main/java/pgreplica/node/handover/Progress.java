@@ -1,5 +1,8 @@
 package pgreplica.node.handover;
 
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.leader.RequiredWalChange;
 import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Leaving.HandingOver;
@@ -30,7 +33,12 @@ public final class Progress {
         if (failsCheck || RequiredWalChange.isLossAccepted(turn)) return 0;
         if (!(handover.stop() instanceof StopWaiting stop)) return Long.MAX_VALUE;
         // A stop may be killed, and sending the commits comes before sparing this node a recovery.
-        long unsent = turn.observed.flushed().bytesAfter(Preparation.received(turn, handover.target()));
+        long unsent = turn.observed.flushed().bytesAfter(received(turn, handover.target()));
         return unsent > turn.settings.nearBytes() ? 0 : stop.deadlineMillis();
+    }
+
+    static Lsn received(Turn turn, NodeId target) {
+        if (Stages.goesToOtherSite(turn)) return FollowedCluster.confirmed(turn);
+        return turn.peer(target).reached().on(turn.observed.timeline()).max(LastPosition.confirmed(turn, target));
     }
 }
