@@ -5,6 +5,7 @@
 #include "postgres.h"
 #include "base/compat.h"
 
+#include "access/timeline.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
@@ -20,6 +21,7 @@ typedef struct Search
 	TimeLineID timeline;
 	XLogRecPtr end; /* of the records that are known to commit nothing */
 	bool ran_out;	/* of records, before a commit and before MOST_BYTES */
+	bool reached_fork;
 } Search;
 
 /* Every step of a two-phase commit counts: the client was told that it is durable. */
@@ -64,6 +66,20 @@ run_search(void *argument)
 	PG_END_TRY();
 }
 
+/* With archiving, the old timeline's last segment is renamed.  The new timeline begins with a copy of it. */
+static void
+run_search_to_fork(void *argument)
+{
+	Search *search = argument;
+	XLogRecPtr fork = tliSwitchPoint(search->timeline, readTimeLineHistory(GetWALInsertionTimeLine()), NULL);
+
+	run_search(search);
+	search->timeline = GetWALInsertionTimeLine();
+	if (search->end < fork)
+		run_search(search);
+	search->reached_fork = !XLogRecPtrIsInvalid(fork) && search->end >= fork;
+}
+
 bool
 pgr_wal_has_no_commit_after(TimeLineID timeline, XLogRecPtr from)
 {
@@ -71,11 +87,14 @@ pgr_wal_has_no_commit_after(TimeLineID timeline, XLogRecPtr from)
 	TimeLineID replayed_on;
 	XLogRecPtr replayed;
 	char error[256];
+	bool primary = !RecoveryInProgress();
 
-	if (!RecoveryInProgress() || XLogRecPtrIsInvalid(from))
+	if (XLogRecPtrIsInvalid(from))
 		return false;
-	if (!pgr_guarded(run_search, &search, error, sizeof(error)))
+	if (!pgr_guarded(primary ? run_search_to_fork : run_search, &search, error, sizeof(error)))
 		ereport(LOG, (errmsg("pg_replica could not read the WAL after %X/%X: %s", LSN_FORMAT_ARGS(from), error)));
+	if (primary)
+		return search.reached_fork;
 	/* The records also run out at a segment that a checkpoint has removed.  Recovery has then come further. */
 	replayed = GetXLogReplayRecPtr(&replayed_on);
 	return search.ran_out && search.end > from && replayed_on == timeline && search.end >= replayed;

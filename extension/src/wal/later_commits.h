@@ -9,7 +9,7 @@
 
 /*
  * True only if this standby has WAL after "from", all of it was read, and none of it commits anything.  Reads up to
- * 80 MB, and never raises an error.
+ * 80 MB, and never raises an error.  A primary answers for an earlier timeline, up to where it has left that.
  */
 extern bool pgr_wal_has_no_commit_after(TimeLineID timeline, XLogRecPtr from);
 

@@ -119,6 +119,37 @@ class FailedProbesTest {
         }
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards(P11)
+    @Tag("long")
+    void afterAStopOfAllNodesOnlyACommitKeepsAnUnreachablePrimary(boolean commitsAlone) {
+        try (var cluster = Cluster.of(3).set("autovacuum", "off").set("archive_mode", "on")
+                .set("archive_command", "true").start()) {
+            var deaf = cluster.awaitPrimary();
+            var heir = cluster.others(deaf).getFirst();
+            var voter = cluster.others(deaf).getLast();
+            deaf.sql("create table kept ()");
+            Checks.awaitReceived(heir, deaf);
+            heir.stop();
+            if (commitsAlone) deaf.sql("insert into kept default values");
+            voter.stop();
+            deaf.stop();
+            deaf.reconfigure(Map.of("listen_addresses", ""));
+            long mark = deaf.logMark();
+            deaf.start();
+            heir.start();
+            deaf.awaitLog(deaf + " is the new primary", mark, LIMIT);
+            if (commitsAlone) {
+                Await.staysTrue("it stays", Duration.ofSeconds(15),
+                        () -> !deaf.logSince(mark).contains("no node reaches"), cluster::describe);
+            } else {
+                cluster.awaitPrimaryOtherThan(deaf).sql("insert into kept default values");
+                deaf.awaitStreaming(LIMIT);
+            }
+        }
+    }
+
     @Test
     @Guards(P11)
     @Tag("long")

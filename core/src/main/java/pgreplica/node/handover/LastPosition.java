@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.base.Timeline;
 import pgreplica.cluster.ClusterCommand.RecordFork;
 import pgreplica.cluster.RequiredWal;
 import pgreplica.cluster.SyncSet.Member;
@@ -34,7 +35,11 @@ final class LastPosition {
     static boolean note(Turn turn, Lsn written) {
         var end = OldData.commitsWithin(turn, written);
         if (!canBeNoted(turn) || !isAtRisk(turn, end)) return false;
-        var timeline = turn.observed.timeline();
+        return note(turn, turn.observed.timeline(), end);
+    }
+
+    /** Proposes the entry for commits that end there. Returns whether to wait for it. */
+    static boolean note(Turn turn, Timeline timeline, Lsn end) {
         boolean noted = turn.cluster.required()
                 .filter(wal -> wal.stopped() && wal.timeline().equals(timeline) && !end.isAfter(wal.end())).isPresent();
         if (!noted) turn.prepared = turn.prepared.notedOver(Consensus.everythingKnown(turn).required());

@@ -184,15 +184,15 @@ public final class Switchover {
         var sending = noteWritten(turn, leaving, begun);
         var written = sending.written();
         var target = leaving.target();
+        if (leaving.cause() == Cause.UNREACHABLE) {
+            UnreachablePrimary.leave(turn, target, written);
+            return;
+        }
         // An unhealthy primary may hand over to a standby that lacks WAL, which the entry would keep from serving.
         boolean losesNothing = leaving.cause() != Cause.ILL_HEALTH || leaving.stopWaits();
         boolean awaitsEntry = losesNothing && LastPosition.note(turn, written);
         if (leaving.cause() == Cause.OTHER_SITE) {
             OtherSite.leave(turn, leaving, written);
-            return;
-        }
-        if (leaving.cause() == Cause.UNREACHABLE) {
-            UnreachablePrimary.leave(turn, target, written, awaitsEntry);
             return;
         }
         var voter = Membership.voterOf(turn, target);

@@ -66,6 +66,12 @@ public final class WalComparison {
         if (question.isPresent()) ask(turn, primary, question);
     }
 
+    /** Whether the primary here has found no commit between that position and the end of that earlier timeline. */
+    public static boolean hasNoCommitAfter(Turn turn, Timeline timeline, Lsn position) {
+        return ask(turn, turn.self(), Optional.of(Summary.askingForCommits(timeline, position)))
+                .equals(Optional.of(new WalFinding.Contained()));
+    }
+
     /** Whether the server was a primary before it became a node, as far as that is known. */
     public static boolean wasPrimary(Turn turn, NodeId node) {
         return summary(turn, node).filter(Summary::wasPrimary).isPresent();
