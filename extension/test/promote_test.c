@@ -28,7 +28,7 @@
 
 /* Stand-ins for the rest of the host and for the server. */
 static PgrWorkerShared worker;
-PgrWorkerShared *pgr_worker = &worker;
+PgrFenceShared *pgr_fence = &(PgrFenceShared){0};
 PgrRestartShared *pgr_restart = &(PgrRestartShared){0};
 bool pgr_is_before_start = false;
 bool IsUnderPostmaster = false;
@@ -255,6 +255,7 @@ ask_while_waiting_for_lost_timeline(void)
 int
 main(int argc, char **argv)
 {
+	pgr_worker = &worker;
 	if (argc != 2 || chdir(argv[1]) != 0 || mkdir("promoted", S_IRWXU) != 0 || chdir("promoted") != 0 ||
 		mkdir(XLOGDIR, S_IRWXU) != 0)
 		return 2;

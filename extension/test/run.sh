@@ -80,7 +80,7 @@ build start_test start_test.c ../fuzz/host.c ../src/start_children.c ../src/base
     "$(through poll)"
 "$work/start_test"
 build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/receiver/gate.c \
-    ../src/wal/timeline_history.c ../src/base/files.c "$(through fsync)"
+    ../src/node/loop_state.c ../src/wal/timeline_history.c ../src/base/files.c "$(through fsync)"
 "$work/promote_test" "$work"
 build role_test role_test.c ../fuzz/host.c ../src/base/text.c
 "$work/role_test"
