@@ -181,6 +181,7 @@ public final class EnvelopeCodec {
         out.str(departure.cause().toString());
     }
 
+    @SuppressWarnings("AssignmentExpression") // The fields are read in their order, and three are needed twice.
     private static NodeStatus readStatus(ByteReader in) {
         Phase phase;
         int priority;

@@ -59,6 +59,8 @@ public final class Logins {
         return false;
     }
 
+    /** Empty if there was no trial; otherwise its failure, if any. */
+    @SuppressWarnings("OptionalMapToOptional") // A trial that has passed is not the same as none.
     private static Optional<Optional<String>> result(Turn turn, NodeId from, NodeId to) {
         return from.equals(turn.self()) ? Optional.ofNullable(turn.prepared.logins().get(to))
                 : turn.peer(from).status().map(said -> said.logins().get(to));
