@@ -141,7 +141,9 @@ public final class PrintedClients implements AutoCloseable {
     private void node() throws IOException {
         client("pg", "env", urlFor("node"), "node", NODE + "/test/writers.js");
         names.addAll(List.of("knex", "kysely", "drizzle", "prisma"));
-        client("postgres.js", "env", "-C", NODE, "node", "--input-type=module", "-e", """
+        // A bug of this driver can end its process, so the manual asks for a supervisor.
+        var supervisor = "trap 'kill $!; exit' TERM; while :; do \"$@\" & wait $!; done";
+        client("postgres.js", "env", "-C", NODE, "sh", "-c", supervisor, "-", "node", "--input-type=module", "-e", """
                 import { setTimeout } from 'node:timers/promises';
                 import postgres from 'postgres';
                 %s
