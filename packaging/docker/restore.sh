@@ -1,9 +1,9 @@
-# shellcheck shell=bash disable=SC2154 # The entrypoint sets the variables.
+# shellcheck shell=bash disable=SC2154,SC2034 # It shares variables with the entrypoint.
 # Part of the entrypoint: data that comes from a backup. In all functions, $@ are the server's arguments.
 #
 #   PGREPLICA_RESTORE      set by the Helm chart: options of "pgbackrest restore", one in each line
 #   PGREPLICA_APPLICATION  set by the Helm chart: the application's role
-#   PGREPLICA_MAY_ARCHIVE  the PGREPLICA_DOMAIN of a copy that may archive with the settings of its source
+#   PGREPLICA_MAY_ARCHIVE  lets a copy write to its source's archive: the copy's PGREPLICA_DOMAIN, or yes without one
 
 # Whether another node says on its HTTP port that it belongs to a cluster.
 has_cluster() {
@@ -90,30 +90,59 @@ restore_data() {
     sync "${final%/*}"
 }
 
+# Prints a hash of the settings, and of the variables of pgBackRest and WAL-G, that say where WAL is archived.
+archive_hash() {
+    {
+        postgres -C archive_command "$@"
+        postgres -C archive_library "$@"
+        env | sed -En '/^(PGBACKREST_(STANZA|REPO1_(PATH|.*_BUCKET|AZURE_CONTAINER))|WAL[EG]_[A-Z0-9]+_PREFIX)=/p' |
+            LC_ALL=C sort
+    } | sha256sum | cut -c-12
+}
+
+# Whether the data has just been copied from a cluster that may use the archive with the hash $1. The file .archived_by
+# has the archive and the domain of the last start. Backups and snapshots have it. A clone keeps its own hidden files.
+is_new_copy() {
+    local archive='' source=''
+    [ ! -s "$data/.archived_by" ] || read -r archive source <"$data/.archived_by"
+    [ "${archive:-$1}" = "$1" ] || return 1
+    [[ -z $source || $source = "${PGREPLICA_DOMAIN:-$source}" ]] || return 0
+    # The recipe of docs/backup.md writes this line, which the server's arguments override.
+    [ ! -e "$state.passfile" ] && grep -s '^archive_mode' "$data/postgresql.auto.conf" | tail -n 1 | grep -qw off
+}
+
 # A copy that archives its own timeline beside its source's makes later restores of the source follow that timeline.
-# Turning archiving off here would not help, since the other nodes have the same arguments. So the copy does not start.
-#
-# The file .archived_by says which cluster has archived this data, and how. Backups and snapshots have it. A clone does
-# not get it, because a node keeps its own hidden files.
+# Sets archive_arguments, which prevent that. The file no_archive.HASH marks a copy's data, so that its clones know it,
+# too. A second one beside the state directory outlasts a major upgrade.
 protect_archive_of_source() {
-    local record=$data/.archived_by domain=${PGREPLICA_DOMAIN:-} way source source_way
-    local advice="Start all nodes with archive_mode=off: with Helm, set that in settings, and delete all pods."
-    if [[ ! $(postgres -C archive_mode "$@") =~ ^(on|always)$ ]]; then
-        rm -f "$record"
+    local mode hash marks command record permit=${PGREPLICA_DOMAIN:-yes}
+    local advice="If the archive is this cluster's own, set PGREPLICA_MAY_ARCHIVE=$permit on all nodes"
+    mode=$(postgres -C archive_mode "$@") archive_arguments=()
+    # Who turns archiving on in the files later means it. An argument comes back with the source's values.
+    if [[ ! $mode =~ ^(on|always)$ && $* != *archive[_-]mode=* ]]; then
+        rm -f "$data/.archived_by"
         return
     fi
-    if [[ ! -e $state.passfile ]] &&
-        grep -s '^archive_mode' "$data/postgresql.auto.conf" | tail -n 1 | grep -qw off; then
-        fail "postgresql.auto.conf turns archiving off, as for a copy, but the server's arguments turn it on." \
-            "$advice If the archive is this cluster's own, remove that line from the file"
+    hash=$(archive_hash "$@") command=$(postgres -C archive_command "$@")
+    marks=("$data/no_archive.$hash" "$state.no_archive.$hash") record="$hash ${PGREPLICA_DOMAIN:-}"
+    if [ "${PGREPLICA_MAY_ARCHIVE:-}" = "$permit" ]; then
+        rm -f "${marks[@]}"
+    elif [[ -e ${marks[0]} || -e ${marks[1]} ]] || is_new_copy "$hash"; then
+        touch "${marks[@]}"
+        sync "$data"
     fi
-    [ -n "$domain" ] || return 0
-    way=$({ postgres -C archive_command "$@" && echo "${PGBACKREST_STANZA:-}"; } | sha256sum | cut -c-64)
-    if [ -e "$record" ] && read -r source_way source <"$record" &&
-        [[ $source != "$domain" && $source_way = "$way" && ${PGREPLICA_MAY_ARCHIVE:-} != "$domain" ]]; then
-        fail "this data is a copy from $source, and has the same archive_command." \
-            "$advice If the archive is this cluster's own, set the variable PGREPLICA_MAY_ARCHIVE to $domain"
+    [ "$mode" != off ] || return 0
+    if [ -e "${marks[0]}" ]; then
+        [[ -e $state.passfile || -z $(postgres -C archive_library "$@") ]] ||
+            fail "this data is a copy, and its clones would run archive_library. Set archive_mode=off. $advice"
+        echo "pg_replica entrypoint: WARNING: archive_mode is turned off, because this data is a copy, and could" \
+            "write to its source's archive. $advice" >&2
+        archive_arguments=(-c archive_mode=off)
+    elif [[ ! -e $data/pg_replica.identity && $* = *archive[_-]command=* && $command = *%[pf]* &&
+        ${PGREPLICA_MAY_ARCHIVE:-} != "$permit" ]]; then
+        # A new node may yet be cloned from a copy, and its server keeps these arguments then.
+        archive_arguments=(-c "archive_command=test -e no_archive.$hash && exit; $command")
     fi
     # A full volume does not keep the server from starting.
-    grep -qsxF "$way $domain" "$record" || write "$record" <<<"$way $domain" || true
+    grep -qsxF "$record" "$data/.archived_by" || write "$data/.archived_by" <<<"$record" || true
 }
