@@ -141,6 +141,6 @@ collect_logs() {
         pod=${directory#*/pods/}
         cut -d' ' -f1,4- "$directory"*.log >"${pod//\//-}container.log" 2>/dev/null || true
     done
-    kubectl --request-timeout 5s events -A --types Warning >events.log 2>&1
+    kubectl --request-timeout 5s events -A --types Warning >events.log 2>&1 || cp lan-kube-apiserver.{out,log}
     kubectl --request-timeout 5s get pods -A -o wide -L pg-replica/role >pods.log 2>&1
 }
