@@ -25,7 +25,7 @@ RUN ls build/pg_replica-*.tar.gz \
 # What the package does not need is removed, so that a change there does not cause a new compilation.
 RUN mkdir /source && cd /source \
     && tar --strip-components=1 -xzf "$(ls -v /clone/build/pg_replica-*.tar.gz | tail -n 1)" \
-    && rm -rf docs packaging/docker packaging/helm packaging/kubernetes packaging/test
+    && rm -rf docs generated/KEY packaging/docker packaging/helm packaging/kubernetes packaging/test
 
 # The package is built in the base image, so it fits that Debian, that server and that processor.
 FROM base AS package
