@@ -4,6 +4,9 @@ SELECT bool_and((voter AND state IN ('primary', 'streaming', 'witness')) IS TRUE
         AND count(*) FILTER (WHERE state = 'primary') = 1 AS is_ready,
     EXISTS (SELECT FROM pg_replica.members() WHERE state = 'primary') AS has_primary,
     current_setting('pg_replica.witness')::boolean AS is_witness,
+    current_setting('server_version_num')::int / 10000 AS major_version,
+    ARRAY(SELECT lower(name) FROM pg_file_settings WHERE sourcefile ~ '/postgresql[.]auto[.]conf$' AND setting <> '')
+        AS own_settings,
     ARRAY(SELECT node FROM pg_replica.members() WHERE voter EXCEPT SELECT string_to_table(%(nodes)s, ','))
         AS other_nodes,
     array_agg(concat_ws(': ', node, coalesce(state, 'not in the cluster'), reason)) AS members,

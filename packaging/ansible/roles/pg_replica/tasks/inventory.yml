@@ -28,17 +28,11 @@
                      else {'pg_hba.conf': [pg_replica_hba] | flatten | join(__pg_replica_newline) or none}) }}
   no_log: true
 
-# Otherwise the values of whichever host is the primary would win, and each switchover would change them.
-- name: Check that all hosts with data have the same shared settings
-  vars:
-    __pg_replica_differing: >-
+# A value can depend on the host, as one that is computed from its memory does. A host that is down counts too,
+# unless an earlier task has found it unreachable.
+- name: Collect the shared settings of all hosts with data
+  ansible.builtin.set_fact:
+    __pg_replica_shared_by_host: >-
       {{ ansible_play_hosts | map('extract', hostvars, '__pg_replica_node') | rejectattr('witness')
-         | map(attribute='shared') | map('dict2items') | flatten(1)
-         | reject('in', __pg_replica_node.shared | dict2items) | map(attribute='key')
-         | reject('in', __pg_replica_tls_names) | unique | list }}
-  ansible.builtin.fail:
-    msg: >-
-      The inventory gives the hosts different values of {{ __pg_replica_differing | join(', ') }}. pg_replica_settings,
-      pg_replica_sync_mode and pg_replica_hba must be the same for all. Move a setting that depends on the host into
-      pg_replica_node_settings.
-  when: not __pg_replica_node.witness and __pg_replica_differing | length > 0
+         | map(attribute='shared') | list }}
+  no_log: true

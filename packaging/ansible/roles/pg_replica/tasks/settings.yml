@@ -8,6 +8,7 @@
         query: "{{ lookup('ansible.builtin.template', 'changes.sql.j2') }}"
         named_args:
           scopes: "{{ ([{'name': '', 'settings': __pg_replica_node.shared}] + __pg_replica_nodes) | to_json }}"
+          shared_by_host: "{{ __pg_replica_shared_by_host | to_json }}"
           tls_names: "{{ __pg_replica_tls_names | join(',') }}"
       register: __pg_replica_comparison
       no_log: true
@@ -22,6 +23,12 @@
       community.postgresql.postgresql_query:
         query: "{{ item.statements }}"
         autocommit: true
+      # With quorum, a commit would wait until the only standby is back.
+      environment:
+        PGOPTIONS: >-
+          -c statement_timeout=0
+          {{ '-c pg_replica.allow_weaker_commit=on -c synchronous_commit=local'
+             if __pg_replica_absent and __pg_replica_data_nodes | length == 1 else '' }}
       loop: "{{ __pg_replica_changes }}"
       register: __pg_replica_set
       failed_when: false

@@ -17,8 +17,19 @@ import pgreplica.clustertests.support.Guards;
 @Tag("long")
 @Timeout(1800)
 class AnsibleInventoryTest extends OnAnsibleHosts {
-    private static final int HOST_UNREACHABLE = 4;
-    private static final String RULES = "select count(*) from pg_hba_file_rules where user_name = '{app}'";
+    @Test
+    @Guards(P11)
+    void aCheckLeavesFreshHostsAlone() throws IOException {
+        asRoot(machines.get(1), "pg_dropcluster --stop 15 main && rm /lib/systemd/system/postgresql*.service"
+                + " && systemctl daemon-reload && userdel postgres"
+                + " && dpkg --remove --force-depends python3-apt python3-psycopg2");
+        addSetting(printedYaml(2).strip());
+
+        assertThat(succeeds(command("Change the cluster", 0))).contains("restarts and joins")
+                .doesNotContain("changed=0");
+
+        for (var host : machines) assertThat(asRoot(host, "dpkg --list")).doesNotContain("pg-replica");
+    }
 
     @Test
     @Guards(P11)
@@ -26,15 +37,9 @@ class AnsibleInventoryTest extends OnAnsibleHosts {
         createClusterByHand();
         var db1 = machines.getFirst();
         var db2 = machines.get(1);
-        sql(db1, "call pg_replica.set('jit', 'off')");
-        edit("      - host app", "#     - host app");
-        assertThat(succeeds(playbook)).contains("To revoke them all: pg_replica_hba: []",
-                "The setting jit is not in the inventory");
-        assertThat(onAll(RULES)).containsOnly("1");
+        aRunSaysWhatItLeaves();
         var started = startTimes();
-        asRoot(db2, "systemctl stop ssh postgresql@15-main");
-        // Ansible keeps its connections open for a minute.
-        asRoot(control, "rm -f ~deploy/.ansible/cp/*");
+        takeDown(db2);
         edit("pg_replica_hba:", "pg_replica_hba: []");
         addSetting("shared_buffers: 64MB");
 
@@ -45,9 +50,35 @@ class AnsibleInventoryTest extends OnAnsibleHosts {
                 .contains("There is no answer from db2", "waits for a rolling restart")
                 .doesNotContainPattern("failed=[1-9]");
 
-        assertThat(List.of(sql(db1, RULES), sql(control, RULES))).containsOnly("0");
+        assertThat(List.of(sql(db1, APP_RULES), sql(control, APP_RULES))).containsOnly("0");
         asRoot(db2, "systemctl start postgresql@15-main");
-        awaitOutput(db2, "psql -XAtc \"" + RULES + "\" | grep -x 0");
+        awaitOutput(db2, "psql -XAtc \"" + APP_RULES + "\" | grep -x 0");
         assertThat(startTimes()).contains(started.getFirst(), started.getLast());
+    }
+
+    private void aRunSaysWhatItLeaves() throws IOException {
+        var db1 = machines.getFirst();
+        sql(db1, "call pg_replica.set('jit', 'off')");
+        // The cluster has the value of db2, as if that had been the primary at the last run.
+        sql(db1, "call pg_replica.set('effective_cache_size', '2GB')");
+        addSetting("effective_cache_size: \"{{ inventory_hostname[-1] }}GB\"");
+        edit("      - host app", "#     - host app");
+        edit("    db3:", "#   db3:");
+        // An empty package stands for another major version.
+        for (var host : machines.subList(0, 2)) asRoot(host, """
+                cd /tmp && mkdir -p next/DEBIAN &&
+                printf 'Package: postgresql-99\\nVersion: 1\\nArchitecture: all\\n' >next/DEBIAN/control &&
+                dpkg-deb --build next && dpkg --install next.deb
+                """);
+
+        assertThat(succeeds(playbook + " -e pg_replica_postgresql_version=99"))
+                .contains("To revoke them all: pg_replica_hba: []", "The setting jit is not in the inventory",
+                        "different values of effective_cache_size", "The node db3 is not in the inventory",
+                        "The cluster stays on PostgreSQL " + version)
+                .doesNotContain("different values of work_mem");
+
+        assertThat(onAll(APP_RULES)).containsOnly("1");
+        assertThat(onAll("show effective_cache_size")).containsOnly("2GB");
+        edit("#   db3:", "    db3:");
     }
 }

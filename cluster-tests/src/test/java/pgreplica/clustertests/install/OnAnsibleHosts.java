@@ -25,6 +25,8 @@ import pgreplica.harness.run.Exec;
 abstract class OnAnsibleHosts extends OnMachines {
     private static final String PAGE = "ansible.md";
     static final String PRIVATE = "not-for-the-output";
+    static final String APP_RULES = "select count(*) from pg_hba_file_rules where user_name = '{app}'";
+    static final int HOST_UNREACHABLE = 4;
     private static final int HOST_FAILED = 2;
 
     final Path shared = home.resolve("shared");
@@ -75,6 +77,12 @@ abstract class OnAnsibleHosts extends OnMachines {
                 rm -f /run/nologin
                 systemctl restart ssh
                 """);
+    }
+
+    void takeDown(Machine host) {
+        asRoot(host, "systemctl stop ssh postgresql@15-main");
+        // Ansible keeps its connections open for a minute.
+        asRoot(control, "rm -f ~deploy/.ansible/cp/*");
     }
 
     String printedYaml(int number) throws IOException {
