@@ -11,7 +11,8 @@ __pg_replica_newline: "\n"
 __pg_replica_tls_names: [ssl_cert_file, ssl_key_file, pg_replica.conninfo_options]
 # A witness has no clients, so it may lack the certificate unless the nodes verify each other.
 __pg_replica_shares_tls: >-
-  {{ not __pg_replica_node.witness or 'pg_replica.conninfo_options' in __pg_replica_node.shared }}
+  {{ not __pg_replica_node.witness
+     or 'pg_replica.conninfo_options' in __pg_replica_node.shared | combine(__pg_replica_node.settings) }}
 __pg_replica_tls_settings: >-
   {{ ((__pg_replica_node.shared if __pg_replica_shares_tls else {}) | dict2items
       + __pg_replica_node.settings | dict2items) | selectattr('key', 'in', __pg_replica_tls_names) | list }}
