@@ -11,9 +11,9 @@ import pgreplica.harness.run.LoopDisk;
 
 /** What the size of a database changes. A cluster and plain servers take turns, each as a {@link LargeSite}. */
 public final class LargeBench {
-    /** What happens to the primary. A restart is that of {@code pg_ctl}. */
+    /** What happens to the primary. A restart is that of pg_ctl, and "busy" a crash with saturated standby volumes. */
     public enum Case {
-        crash, switchover, restart
+        crash, switchover, restart, busy
     }
 
     private LargeBench() {}
@@ -35,7 +35,7 @@ public final class LargeBench {
                     for (var site : sites) {
                         site.measure(chosen, (what, millis) -> {
                             String name = megabytes + " MB, " + chosen + ", " + site + ": " + what;
-                            System.out.printf("%s %.0f ms%n", name, millis);
+                            System.out.printf("%s %.1f ms%n", name, millis);
                             values.computeIfAbsent(name, _ -> new ArrayList<>()).add(millis);
                         });
                     }

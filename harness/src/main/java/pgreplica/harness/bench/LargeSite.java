@@ -3,11 +3,14 @@ package pgreplica.harness.bench;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Comparator;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.ObjDoubleConsumer;
+import java.util.stream.Stream;
+import pgreplica.harness.Acknowledgement;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
@@ -26,6 +29,7 @@ final class LargeSite {
     static final String DESCRIPTION = "volumes write 125 MB/s and 3000 IOPS; a fifth of the pages is dirty, and "
             + "clients change 250 a second";
     private static final Duration LIMIT = Duration.ofMinutes(30);
+    private static final Duration WATCHED = Duration.ofSeconds(10);
     private static final int ROWS_PER_PAGE = 7;
 
     private final Cluster cluster;
@@ -43,38 +47,52 @@ final class LargeSite {
                 + "), 0, repeat('x', 970)");
     }
 
-    /** Both figures begin with the event, and end when the former primary serves again. */
+    /** The longest pause is looked for from the event until the former primary serves again. */
     void measure(LargeBench.Case event, ObjDoubleConsumer<String> figure) {
         sql(calm(), "checkpoint");
         cluster.others(calm()).forEach(standby -> sql(standby, "checkpoint"));
-        sql(calm(), change(0, pages / 5));
+        if (event != LargeBench.Case.busy) sql(calm(), change(0, pages / 5));
         var primary = calm();
         cluster.syncDisks();
         long mark = primary.logMark();
         try (var limits = new Cgroups();
                 var clients = Executors.newSingleThreadScheduledExecutor();
                 var writer = cluster.startWriter(Writer.Options.following(cluster.nodes()).statementLimit(LIMIT))) {
-            cluster.nodes().forEach(node -> throttle(limits, node));
             var load = clients.scheduleWithFixedDelay(this::changePages, 0, 200, TimeUnit.MILLISECONDS);
-            writer.awaitRows(100);
-            long began = System.nanoTime();
-            if (plain) byHand(event, primary);
-            else strike(event, primary);
-            if (plain || event != LargeBench.Case.switchover) throttle(limits, primary.start());
-            if (plain && event == LargeBench.Case.restart) primary.awaitAccepting(LIMIT);
-            else primary.awaitStreaming(LIMIT);
+            long began = happen(event, primary, limits, writer);
+            bringBack(event, primary, limits);
             long back = System.nanoTime();
             writer.awaitRowAfter(back, _ -> true, LIMIT);
+            if (event == LargeBench.Case.switchover)
+                figure.accept("mean commit on the new primary", meanCommit(writer, primary));
             if (load.isDone()) throw new HarnessException("the clients have failed", load.exceptionNow());
             figure.accept("longest pause of writes", longestPause(writer.stop(), began));
             boolean cloned = primary.logSince(mark).contains("clones ");
-            figure.accept(cloned ? "back, BY A CLONE, after" : "back after", (back - began) / 1e6);
+            if (cloned || event != LargeBench.Case.busy)
+                figure.accept(cloned ? "back, BY A CLONE, after" : "back after", (back - began) / 1e6);
+        }
+    }
+
+    /** Returns when the event began. */
+    private long happen(LargeBench.Case event, Node primary, Cgroups limits, Writer writer) {
+        boolean busy = event == LargeBench.Case.busy;
+        try (var volumes = new BusyVolumes()) {
+            throttle(limits, primary, List.of());
+            for (var standby : cluster.others(primary))
+                throttle(limits, standby, busy ? List.of(volumes.add(standby)) : List.of());
+            writer.awaitRows(busy ? 1000 : 100);
+            long began = System.nanoTime();
+            if (plain) byHand(event, primary);
+            else strike(event, primary);
+            if (busy) watchSuccessor(writer, primary);
+            volumes.requireRunning();
+            return began;
         }
     }
 
     private void strike(LargeBench.Case event, Node primary) {
         switch (event) {
-            case crash -> primary.kill();
+            case crash, busy -> primary.kill();
             case switchover ->
                 sql(primary, "select pg_replica.switchover('" + cluster.others(primary).getFirst() + "')");
             case restart -> stop(primary);
@@ -83,9 +101,42 @@ final class LargeSite {
                 () -> cluster.others(primary).stream().anyMatch(Node::isWritable), cluster::describe);
     }
 
+    private void bringBack(LargeBench.Case event, Node former, Cgroups limits) {
+        boolean staysPrimary = plain && event == LargeBench.Case.restart;
+        if (plain && !staysPrimary) {
+            var next = cluster.awaitPrimary();
+            if (isCrash(event)) rewind(former, next);
+            PlainReplication.follow(next, former);
+        }
+        if (plain || event != LargeBench.Case.switchover) throttle(limits, former.start(), List.of());
+        if (staysPrimary) former.awaitAccepting(LIMIT);
+        else former.awaitStreaming(LIMIT);
+    }
+
+    private static boolean isCrash(LargeBench.Case event) {
+        return event == LargeBench.Case.crash || event == LargeBench.Case.busy;
+    }
+
+    /** Returns the commits of the next primary's first seconds, in which it must stay the primary. */
+    private static List<Acknowledgement> watchSuccessor(Writer writer, Node former) {
+        long since = writer.acknowledged().getFirst().nanos();
+        var first = writer.awaitRowAfter(since, node -> !node.equals(former.name()), LIMIT);
+        long end = first.nanos() + WATCHED.toNanos();
+        writer.awaitRowAfter(end, _ -> true, LIMIT);
+        var later = writer.acknowledged().stream().filter(row -> row.sentNanos() > first.nanos()).toList();
+        if (!later.stream().allMatch(row -> row.node().equals(first.node())))
+            throw new HarnessException(first.node() + " did not stay the primary");
+        return later.stream().filter(row -> row.sentNanos() < end).toList();
+    }
+
+    private static double meanCommit(Writer writer, Node former) {
+        return watchSuccessor(writer, former).stream().mapToLong(row -> row.nanos() - row.sentNanos()).average()
+                .orElseThrow() / 1e6;
+    }
+
     private void byHand(LargeBench.Case event, Node primary) {
         if (event == LargeBench.Case.switchover) sql(primary, "checkpoint");
-        if (event == LargeBench.Case.crash) primary.kill();
+        if (isCrash(event)) primary.kill();
         else stop(primary);
         if (event == LargeBench.Case.restart) return;
         var standbys = cluster.others(primary).stream().sorted(Comparator.comparingLong(
@@ -94,8 +145,6 @@ final class LargeSite {
         sql(next, "select pg_promote(true, " + LIMIT.toSeconds() + ")");
         PlainReplication.follow(next, standbys.getFirst());
         sql(standbys.getFirst(), "select pg_reload_conf()");
-        if (event == LargeBench.Case.crash) rewind(primary, next);
-        PlainReplication.follow(next, primary);
     }
 
     /** pg_rewind and its crash recovery are not throttled, which favors the plain servers. */
@@ -114,9 +163,9 @@ final class LargeSite {
         Await.condition(node + " has stopped", LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
     }
 
-    private void throttle(Cgroups limits, Node node) {
-        limits.limitVolume(node.processes().stream().map(ProcessTable.Entry::pid).toList(),
-                cluster.diskOf(node).orElseThrow().deviceNumber(), 125 << 20, 3000);
+    private void throttle(Cgroups limits, Node node, List<Long> otherPids) {
+        var pids = Stream.concat(node.processes().stream().map(ProcessTable.Entry::pid), otherPids.stream());
+        limits.limitVolume(pids.toList(), cluster.diskOf(node).orElseThrow().deviceNumber(), 125 << 20, 3000);
     }
 
     /** Changes every fifth page, so that the kernel cannot merge the writes. */

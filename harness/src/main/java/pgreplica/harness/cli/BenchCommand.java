@@ -159,7 +159,7 @@ public final class BenchCommand {
     @Command(name = "large", mixinStandardHelpOptions = true,
             description = "Crash, switchover and restart of a large database on slow volumes, beside plain servers.")
     static final class Large extends Measurement {
-        @Option(names = "--case", split = ",", defaultValue = "crash,switchover,restart",
+        @Option(names = "--case", split = ",", defaultValue = "crash,switchover,restart,busy",
                 description = "${COMPLETION-CANDIDATES}")
         private List<LargeBench.Case> cases;
 
