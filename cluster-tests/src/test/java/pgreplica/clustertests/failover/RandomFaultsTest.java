@@ -1,6 +1,7 @@
 package pgreplica.clustertests.failover;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P3;
@@ -21,8 +22,11 @@ import org.junit.jupiter.api.io.TempDir;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Loops;
+import pgreplica.harness.Layout;
 import pgreplica.harness.chaos.Chaos;
+import pgreplica.harness.chaos.Workload;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.run.LoopDisk;
 
 /** Random faults under load, within a limit of time (lesson 1); {@code ./dev chaos} does the same for longer. */
 @Tag("cluster")
@@ -72,6 +76,17 @@ class RandomFaultsTest {
     void aClumsyOperatorLosesOnlyWhatHeGivesUp(@TempDir Path directory) throws IOException {
         run(new Chaos.Options(3, "quorum", FAULTS, Duration.ofMinutes(10), Loops.SEED, false,
                 VERSION, directory, List.of("operator"), false));
+    }
+
+    @Test
+    @Tag("quorum")
+    @Guards({P2, P3, P11})
+    @Tag("long")
+    void noJobKeepsWritesFromResumingAfterAPowerFailure(@TempDir Path directory) throws IOException {
+        assumeTrue(LoopDisk.isAvailable(), "needs disks that can lose power");
+        var jobs = List.of(Workload.Kind.values());
+        run(new Chaos.Options(3, "quorum", jobs.size(), Duration.ofMinutes(10), Loops.SEED, false, VERSION, directory,
+                List.of("power_loss_everywhere"), false, Layout.THREE, jobs));
     }
 
     private static void run(int nodes, String syncMode, Duration span, Path directory) throws IOException {

@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Random;
 import java.util.TreeMap;
 
@@ -35,13 +36,15 @@ public final class Chaos implements AutoCloseable {
      * @param keep     where history, contents and logs are left
      * @param only     the kinds of faults, in small letters, or "operator" or "machine"; all if it is empty
      * @param inOrder  these kinds take turns, instead of being drawn
+     * @param work     one of these jobs runs beside each fault that is not a mistake of the operator
      */
     public record Options(int nodes, String syncMode, int runs, Duration patience, long seed, boolean namespaces,
-            String version, Path keep, List<String> only, boolean inOrder, Layout layout) {
-        /** With equal nodes. */
+            String version, Path keep, List<String> only, boolean inOrder, Layout layout, List<Workload.Kind> work) {
+        /** With equal nodes, and no long jobs. */
         public Options(int nodes, String syncMode, int runs, Duration patience, long seed, boolean namespaces,
                 String version, Path keep, List<String> only, boolean inOrder) {
-            this(nodes, syncMode, runs, patience, seed, namespaces, version, keep, only, inOrder, Layout.THREE);
+            this(nodes, syncMode, runs, patience, seed, namespaces, version, keep, only, inOrder, Layout.THREE,
+                    List.of(Workload.Kind.NONE));
         }
     }
 
@@ -52,6 +55,7 @@ public final class Chaos implements AutoCloseable {
     private final Disturber disturber;
     private final Operator operator;
     private final Random random;
+    private final Deck jobs;
     private final List<Thread> clients = new ArrayList<>();
     private final ChaosReport report;
 
@@ -61,6 +65,7 @@ public final class Chaos implements AutoCloseable {
         this.history = History.to(options.keep().resolve("history"));
         this.report = new ChaosReport(options);
         this.random = new Random(options.seed());
+        this.jobs = new Deck(new Random(options.seed() + 3));
         var builder = Cluster.of(options.nodes()).layout(options.layout()).version(options.version())
                 .syncMode(options.syncMode())
                 .set("max_prepared_transactions", "64").set("max_connections", "200")
@@ -128,7 +133,11 @@ public final class Chaos implements AutoCloseable {
     private int strikeOnce(int run, int from) {
         var primary = cluster.awaitPrimary();
         var fault = Fault.choose(random, cluster, primary, options, run);
-        report.begins(run, fault);
+        var work = fault.kind().isMistake() ? Workload.Kind.NONE : jobs.draw(options.work());
+        report.begins(run, fault, work);
+        var standbys = cluster.others(primary);
+        var job = Optional.of(work).filter(kind -> kind != Workload.Kind.NONE)
+                .map(kind -> Workload.begin(kind, cluster, primary, standbys.get(run % standbys.size())));
         long struck = fault.strike(cluster, disturber, operator, random);
         fault.last();
         long healed = System.nanoTime();
@@ -136,11 +145,16 @@ public final class Chaos implements AutoCloseable {
         // A later loss of power is not to undo what the operator has written.
         if (fault.kind().isMistake()) cluster.syncDisks();
         Fault.heal(cluster);
+        if (job.isPresent()) {
+            awaitAppendAfter(System.nanoTime());
+            board.count(job.get().end());
+        }
         operator.awaitSound();
         long whole = System.nanoTime();
         awaitAppendAfter(whole);
 
         var now = cluster.awaitPrimary();
+        job.ifPresent(ended -> ended.checkOn(now));
         var appends = history.judged().appends();
         var since = appends.subList(from, appends.size());
         requireCandidates(since);

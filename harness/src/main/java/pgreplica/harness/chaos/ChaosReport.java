@@ -32,8 +32,9 @@ public final class ChaosReport {
         report.condition("network", options.namespaces() ? "namespaces" : "loopback");
     }
 
-    void begins(int run, Fault fault) {
+    void begins(int run, Fault fault, Workload.Kind work) {
         System.out.print("run " + run + ": " + fault + " for " + fault.lastsMillis() + " ms ");
+        if (work != Workload.Kind.NONE) System.out.print("during " + work + " ");
         System.out.flush();
     }
 
@@ -87,6 +88,7 @@ public final class ChaosReport {
                 + " --seed " + options.seed() + (options.namespaces() ? " --netns" : "")
                 + (options.only().isEmpty() ? "" : " --only " + String.join(",", options.only()))
                 + (options.layout() == Layout.THREE ? "" : " --layout " + options.layout())
+                + " --work " + String.join(",", options.work().stream().map(String::valueOf).toList())
                 + (options.inOrder() ? " --in-order" : "");
     }
 

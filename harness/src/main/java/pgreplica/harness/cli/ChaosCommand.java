@@ -11,6 +11,7 @@ import picocli.CommandLine.Option;
 
 import pgreplica.harness.Layout;
 import pgreplica.harness.chaos.Chaos;
+import pgreplica.harness.chaos.Workload;
 
 /** Random faults on a real cluster, and an independent judgement of what its clients were told. */
 @Command(name = "chaos", mixinStandardHelpOptions = true,
@@ -46,6 +47,10 @@ public final class ChaosCommand implements Callable<Integer> {
     @Option(names = "--in-order", description = "the kinds of --only take turns, instead of being drawn")
     private boolean inOrder;
 
+    @Option(names = "--work", paramLabel = "JOB", split = ",",
+            description = "long jobs that take turns beside the faults: ${COMPLETION-CANDIDATES} (default: all)")
+    private List<Workload.Kind> work = List.of(Workload.Kind.values());
+
     @Option(names = "--pg", paramLabel = "VERSION", defaultValue = "${env:PGREPLICA_PG:-15}",
             description = "major version of PostgreSQL")
     private String version;
@@ -71,7 +76,7 @@ public final class ChaosCommand implements Callable<Integer> {
         var site = Layout.named(layout);
         var done = Chaos.run(new Chaos.Options(nodes != null ? nodes : site.nodes(), syncMode, runs,
                 Duration.ofMinutes(minutes), chosen, namespaces,
-                version, keep, only, inOrder && !only.isEmpty(), site));
+                version, keep, only, inOrder && !only.isEmpty(), site, work));
         var report = done.report();
         report.print();
         if (json != null) report.write(json);
