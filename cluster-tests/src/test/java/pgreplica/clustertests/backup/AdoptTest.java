@@ -35,6 +35,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Launch;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
@@ -83,6 +84,26 @@ class AdoptTest {
             recipes().get(3).with("db3-5c1e08a2", consent).followOn(cluster, node);
             assertAdopted(cluster, node, Integer.parseInt(present.substring(0, 8), 16));
             awaitArchived(cluster, present);
+        }
+    }
+
+    /** The restored node confirms no commit, so no step may need one. */
+    @Test
+    @Guards({P8, P11})
+    @Tag("long")
+    void theOnlySynchronousStandbyIsRestoredAndAdopted() throws IOException {
+        try (var cluster = withArchive(Quorums.of(3).layout(Layout.WITNESS))) {
+            var node = cluster.awaitPrimary();
+            takeBackup(cluster, node);
+            var moment = dropTheTable(cluster, node);
+            node.stop();
+            restorePlainly(cluster, node, moment);
+            node.start();
+            recipes().get(3).with("db3-5c1e08a2", awaitConsent(node)).followOn(cluster, node);
+            Await.condition(node + " is the primary", LIMIT, node::isWritable, cluster::describe);
+            cluster.awaitWhole();
+            node.sql("app", "insert into orders values (3)", LIMIT);
+            assertThat(node.sql("app", "select sum(i) from orders").single()).isEqualTo("6");
         }
     }
 

@@ -65,7 +65,7 @@ class DamagedWalTest {
     @Guards(P3)
     @Tag("turn")
     void aStandbyThatWasResetUnderRelease140IsCloned() {
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_4_0");
         try (var cluster = Cluster.of(3).untraced().start()) {
             var primary = cluster.awaitPrimary();
             var reset = cluster.others(primary).getLast();

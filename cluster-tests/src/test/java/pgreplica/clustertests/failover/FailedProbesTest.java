@@ -5,6 +5,8 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.Map;
 
@@ -16,22 +18,56 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
 /** Clients get a primary when trial logins or trial sessions fail. */
 @Tag("cluster")
 class FailedProbesTest {
-    /** A standby that starts while so many subtransactions are open admits nobody until it is promoted. */
     @Test
     @Guards(P11)
     void aPowerFailureDuringAnImport() throws IOException, SqlFailure {
-        try (var cluster = Quorums.of(3).start();
-                var session = Session.open(cluster.awaitPrimary().superuser("postgres"), LIMIT)) {
-            var primary = cluster.awaitPrimary();
+        try (var cluster = Quorums.of(3).start()) {
+            killAllDuringAnImport(cluster);
+            cluster.startAll();
+            cluster.awaitPrimary().sql("insert into imported default values");
+        }
+    }
+
+    /** The steps are those of the release notes of 1.6.0. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void aClusterOf150LeavesItsStateWithoutAPrimary() throws IOException, SqlFailure {
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        try (var cluster = Quorums.of(3).untraced().create()) {
+            cluster.install(former);
+            cluster.startAll();
+            cluster.awaitWhole().prepareLedger();
+            killAllDuringAnImport(cluster);
+            cluster.startAll();
+            Await.condition("the log names the state", LIMIT,
+                    () -> cluster.nodes().stream().anyMatch(node -> node.log().contains("could not follow it")),
+                    cluster::describe);
+            assertThat(cluster.primary()).isEmpty();
+            for (var node : cluster.nodes()) {
+                Files.writeString(node.files().data().resolve("postgresql.auto.conf"),
+                        "pg_replica.sync_mode = quorum_available\n", StandardOpenOption.APPEND);
+                Exec.run(node.command("pg_ctl", "reload", "-D", node.files().data().toString()));
+            }
+            cluster.awaitPrimary().sql("postgres", "insert into imported default values", LIMIT);
+        }
+    }
+
+    /** A standby that starts while so many subtransactions are open admits nobody until it is promoted. */
+    private static void killAllDuringAnImport(Cluster cluster) throws IOException, SqlFailure {
+        var primary = cluster.awaitPrimary();
+        try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
             Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
             primary.sql("create table imported ()");
             session.query("begin;" + "savepoint s; insert into imported default values;".repeat(100), LIMIT);
@@ -42,8 +78,6 @@ class FailedProbesTest {
                 Checks.checkpoint(standby);
             }
             cluster.killAll();
-            cluster.startAll();
-            cluster.awaitPrimary().sql("insert into imported default values");
         }
     }
 
