@@ -13,17 +13,18 @@ differential() {
     for argument in "$@"; do
         case $argument in
             server | suites | pg_ctl | promotion | commands | tools | pgbackrest | debian | extensions | slots | \
-                standbys | failover | cassert)
+                standbys | failover | shutdown | reload | cassert)
                 parts+=("$argument")
                 ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "differential does not know \"$argument\". It takes: [--pg VERSIONS]" \
                 "[server|suites|pg_ctl|promotion|commands|tools|pgbackrest|debian|extensions|slots|" \
-                "standbys|failover|cassert...]" ;;
+                "standbys|failover|shutdown|reload|cassert...]" ;;
         esac
     done
     [ ${#parts[@]} != 0 ] ||
-        parts=(server pg_ctl promotion standbys failover commands tools pgbackrest debian extensions slots suites)
+        parts=(server pg_ctl promotion shutdown reload standbys failover commands tools pgbackrest debian extensions
+            slots suites)
     versions=$(versions_in "$@")
     for version in ${versions:-$OWN}; do
         for part in "${parts[@]}"; do
@@ -40,6 +41,8 @@ differential_part() {
         server) test=DifferentialTest ;;
         pg_ctl) test=DifferentialStops#pgCtlDoesWhatThePageSays ;;
         promotion) test=DifferentialStops#aSlowPromotionDoesWhatThePageSays ;;
+        shutdown) test=DifferentialStops#aShutdownKeepsTheWalThatThePageSays ;;
+        reload) test=DifferentialReload ;;
         standbys) test=DifferentialStandbys ;;
         failover) test=DifferentialFailover ;;
         commands) test=DifferentialCommands ;;

@@ -31,7 +31,8 @@ stages_of_release() {
     # Each of these runs one cluster at a time, and so leaves a processor free.
     NICE=0 beside "image compose" "image kubernetes" "deb --pg 17" rpm dist
     stage cluster-tests --pg 16 --essential --layout=three
-    stage differential server pg_ctl promotion standbys failover commands tools pgbackrest debian extensions
+    stage differential server pg_ctl promotion shutdown reload standbys failover
+    stage differential commands tools pgbackrest debian extensions
     stage differential --pg 17 slots
     stage major-upgrade 15 17 refusals asked whole removals undone rhel
     join_stages

@@ -107,7 +107,8 @@ static struct
 static void
 request_checkpoint(void *argument)
 {
-	RequestCheckpoint(CHECKPOINT_IMMEDIATE | CHECKPOINT_FORCE);
+	/* Unlogged tables, too: the shutdown would write them while clients wait. */
+	RequestCheckpoint(CHECKPOINT_IMMEDIATE | CHECKPOINT_FORCE | CHECKPOINT_FLUSH_ALL);
 }
 
 static void

@@ -33,6 +33,7 @@
 #include "catalog/pg_database.h"
 #include "replication/slot.h"
 #include "utils/lsyscache.h"
+#define CHECKPOINT_FLUSH_ALL CHECKPOINT_FLUSH_UNLOGGED
 #define CHECKPOINT_IMMEDIATE CHECKPOINT_FAST
 #define InvalidRepOriginId InvalidReplOriginId
 #define PG_WAIT_BUFFERPIN PG_WAIT_BUFFER

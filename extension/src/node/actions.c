@@ -204,6 +204,8 @@ pgr_actions_restart(PgrLoop *loop)
 	if (loop->restart == PGR_RESTART_IMMEDIATE && !loop->child && !pgr_restart_server_is_stopping() &&
 		!pgr_archiver_has_halted())
 		return;
+	if (loop->restart == PGR_RESTART_FAST)
+		pgr_wal_for_rewind_keep();
 	if (!pgr_restart_request(loop->restart))
 		answer(loop, PGR_TASK_RESTART, false, "somebody else is stopping the server");
 	loop->restart = PGR_RESTART_NONE;
@@ -369,15 +371,13 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			pgr_restart_failure_forget();
 			break;
 		case PGR_ACTION_GoOnStopping:
+			pgr_wal_for_rewind_keep();
 			pgr_restart_go_on_stopping();
 			pgr_shutdown_handed_over();
 			break;
 		case PGR_ACTION_ShutDown:
 			pgr_shutdown_begin(action->ShutDown.receiver);
 			plan_restart(loop, PGR_RESTART_FAST);
-			break;
-		case PGR_ACTION_KeepWalForRewind:
-			pgr_shutdown_keep_wal_for_rewind();
 			break;
 		case PGR_ACTION_Notice:
 			pgr_mailbox_notice(action->Notice.request_id, action->Notice.text);

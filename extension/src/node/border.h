@@ -477,8 +477,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(45, TryLogin, STR(node) BOOL(port_only))                                                  \
 	ACTION(50, KeepReaders, I64(until_ms) I64(end))                                                  \
 	ACTION(55, HoldLogins, )                                                                         \
-	ACTION(60, Notice, I64(request_id) TEXT(text))                                                   \
-	ACTION(61, KeepWalForRewind, )
+	ACTION(60, Notice, I64(request_id) TEXT(text))
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

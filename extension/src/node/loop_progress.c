@@ -59,6 +59,17 @@ sessions_end(void)
 	return left < before;
 }
 
+/* With archive_mode the shutdown fills the last segment, and all of that is sent before the checkpoint. */
+static bool
+successor_receives(void)
+{
+	static XLogRecPtr received = InvalidXLogRecPtr;
+	XLogRecPtr before = received;
+
+	received = pgr_shutdown_received();
+	return before != InvalidXLogRecPtr && received > before;
+}
+
 void
 pgr_loop_tell_server_progress(PgrLoop *loop, int64 now)
 {
@@ -69,7 +80,8 @@ pgr_loop_tell_server_progress(PgrLoop *loop, int64 now)
 		return;
 	looked_ms = now;
 	pending = pgr_assistant->checkpoint.asked != pgr_assistant->checkpoint.answered;
-	if (pgr_shutdown_has_begun() ? !checkpointer_works(now) && !sessions_end() : !pending || !checkpointer_works(now))
+	if (pgr_shutdown_has_begun() ? !checkpointer_works(now) && !sessions_end() && !successor_receives()
+								 : !pending || !checkpointer_works(now))
 		return;
 	/* The time limits of a restart count from here. */
 	if (pgr_shutdown_has_begun())

@@ -53,7 +53,9 @@
 #define FILE_INTERVAL_MS 1000
 #define CONTROL_INTERVAL_MS 100
 #define RESTORE_STALL_MS 30000
-#define SHORT_CHECKPOINT_BYTES (128 * 1024 * 1024)
+
+/* A volume with 3,000 IOPS writes so many scattered pages in less than a second, and commits queue behind them. */
+#define SHORT_CHECKPOINT_BYTES (16 * 1024 * 1024)
 
 /* Facts that are slow to find out are remembered here. */
 static struct

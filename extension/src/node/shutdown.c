@@ -41,8 +41,6 @@ static struct
 {
 	bool begun;
 	bool over;
-	bool must_abort; /* its checkpoint must not end */
-	bool aborted;
 	WalSnd *sender; /* to the successor; NULL: there is none */
 	pid_t sender_pid;
 	bool told;			/* the core knows whether the successor has the checkpoint */
@@ -140,31 +138,12 @@ pgr_shutdown_sealed(void)
 		end_senders(false);
 }
 
-/*
- * pg_rewind reads the WAL from the last checkpoint before the fork, and the next checkpoint removes what wal_keep_size
- * does not cover.  A slot would come too late: a running checkpoint may have read the slots at its beginning.  Without
- * that checkpoint the server starts as after a crash, which replays no more than it would after a rewind.
- */
-void
-pgr_shutdown_keep_wal_for_rewind(void)
+XLogRecPtr
+pgr_shutdown_received(void)
 {
-	ControlFileData control;
+	Sender seen = pgr_shutdown_is_awaited() && down.sender != NULL ? look_at(down.sender) : (Sender){0};
 
-	/* The shutdown may switch to the next segment for the archive. */
-	down.must_abort = pgr_control_read(XLOG_CONTROL_FILE, &control) && control.state != DB_SHUTDOWNED &&
-					  GetXLogInsertRecPtr() + wal_segment_size >
-						  control.checkPointCopy.redo + (uint64) wal_keep_size_mb * 1024 * 1024;
-}
-
-static void
-abort_shutdown(void)
-{
-	down.aborted = true;
-	ereport(LOG,
-			(errmsg("pg_replica goes on with an immediate shutdown"),
-			 errdetail("The unfinished checkpoint would remove WAL that this node needs to rejoin without a clone.")));
-	if (!pgr_restart_request(PGR_RESTART_IMMEDIATE))
-		(void) kill(PostmasterPid, SIGQUIT);
+	return seen.flushed;
 }
 
 bool
@@ -243,14 +222,6 @@ hasten_restart(void)
 bool
 pgr_shutdown_goes_on(void)
 {
-	if (down.must_abort && !down.aborted && pg_atomic_read_u32(&pgr_restart->has_ended) == 0)
-	{
-		if (!pgr_archiver_has_halted())
-			return true;
-		abort_shutdown();
-	}
-	if (down.aborted)
-		return !down.over;
 	if (pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGQUIT ||
 		pg_atomic_read_u32(&pgr_restart->mode) == PGR_RESTART_IMMEDIATE)
 		return false;

@@ -5,6 +5,8 @@
 #ifndef PGR_SHUTDOWN_H
 #define PGR_SHUTDOWN_H
 
+#include "access/xlogdefs.h"
+
 /* The action ShutDown: the successor streams under this name.  The caller asks for the fast shutdown. */
 extern void pgr_shutdown_begin(const char *receiver);
 extern bool pgr_shutdown_has_begun(void);
@@ -18,8 +20,8 @@ extern bool pgr_shutdown_is_awaited(void);
 /* The core has finished the handover, or given it up. */
 extern void pgr_shutdown_handed_over(void);
 
-/* The successor takes over without the shutdown checkpoint. */
-extern void pgr_shutdown_keep_wal_for_rewind(void);
+/* The WAL that the successor has flushed, while the shutdown is awaited; otherwise 0. */
+extern XLogRecPtr pgr_shutdown_received(void);
 
 /* An election has begun: no node receives WAL from here any more. */
 extern void pgr_shutdown_sealed(void);

@@ -281,6 +281,7 @@ pgr_restart_init(void)
 {
 	pgr_restart_state_init();
 	pgr_next_start_init();
+	pgr_wal_for_rewind_init();
 	pgr_restart_exec_prepare();
 	postmaster_pid = getpid();
 	notify_socket = getenv("NOTIFY_SOCKET");

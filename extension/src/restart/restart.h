@@ -148,6 +148,13 @@ extern pid_t pgr_archiver_waiting_for(uint32 wait_event);
 /* In the node worker, before an immediate restart, until it is true: no archive_command runs, or it takes too long. */
 extern bool pgr_archiver_has_halted(void);
 
+/* ---- wal_for_rewind.c ---- */
+
+extern void pgr_wal_for_rewind_init(void);
+
+/* In the node worker, when an orderly shutdown is certain.  It does nothing on a standby. */
+extern void pgr_wal_for_rewind_keep(void);
+
 /* ---- data_lock.c ---- */
 
 /*

@@ -172,7 +172,6 @@ public final class HostActionCodec {
                 out.i64(requestId);
                 out.str(text);
             }
-            case Action.KeepWalForRewind() -> out.u8(61);
             case Action.KeepReaders(var untilMillis, var end) -> {
                 out.u8(50);
                 out.i64(untilMillis);
@@ -326,7 +325,6 @@ public final class HostActionCodec {
             case 50 -> new Action.KeepReaders(in.i64(), Words.readLsn(in));
             case 55 -> new Action.HoldLogins();
             case 60 -> new Action.Notice(in.i64(), in.str());
-            case 61 -> new Action.KeepWalForRewind();
             default -> throw new Malformed("unknown action " + tag);
         };
     }

@@ -10,7 +10,6 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
-import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.state.Stage;
@@ -86,22 +85,44 @@ class LargeDatabaseTest {
     }
 
     @Test
+    void aTargetThatDiesDuringTheCheckpointIsRefusedBeforeWritesStop() {
+        slow(Action.Checkpoint.class);
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.kill("n2");
+        progress(3, true);
+        assertThat(stage()).isEqualTo(Stage.STAYING);
+        assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).contains("n2 cannot take over");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1000, true", "0, false"})
+    void aPrimaryWithASlowDiskAnnouncesTheStallOfItsHandover(int writeMillis, boolean stays) {
+        slow(Action.Checkpoint.class);
+        standbysLack(1);
+        cluster.give("n1", new Event.WritesSeen(Lsn.ZERO, false, writeMillis, false));
+        var term = cluster.member("n2").state.raft().term();
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.run(20);
+        cluster.member("n1").up = false;
+        cluster.run(3000);
+        assertThat(cluster.member("n2").state.raft().term().equals(term)).isEqualTo(stays);
+    }
+
+    @Test
     void aLongShutdownIsWaitedFor() {
         slow(Action.ShutDown.class);
         cluster.give("n3", request(1, "switchover", "n2"));
         cluster.run(500);
-        cluster.member("n1").phase = Phase.STOPPING;
         progress(100, false);
         assertThat(stage()).isEqualTo(Stage.SHUTTING_DOWN);
         assertNotice("n3", "the shutdown of n1");
         finish(Event.Task.SHUTDOWN);
         assertThat(cluster.last("n3", Action.Reply.class)).contains(new Action.Reply(1, true, "node n2 is primary"));
-        assertThat(cluster.last("n1", Action.KeepWalForRewind.class)).isEmpty();
     }
 
     @ParameterizedTest
     @CsvSource({"stop, 35", "smart, 15", "allow_loss, 15"})
-    void whoCannotWaitHandsOverEarlyAndKeepsItsWal(String how, int seconds) {
+    void whoCannotWaitHandsOverEarly(String how, int seconds) {
         cluster.member("n1").ignores = it -> it instanceof Action.Checkpoint || it instanceof Action.ShutDown;
         if (how.equals("smart")) cluster.give("n1", new Event.SmartShutdownSeen());
         cluster.give("n1", how.equals("allow_loss") ? request(1, "failover", how) : STOP);
@@ -109,7 +130,6 @@ class LargeDatabaseTest {
         assertThat(stage()).isEqualTo(Stage.CHECKPOINTING);
         progress(5, true);
         assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
-        assertThat(cluster.last("n1", Action.KeepWalForRewind.class)).isPresent();
     }
 
     @ParameterizedTest

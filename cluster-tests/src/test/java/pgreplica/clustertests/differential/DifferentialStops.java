@@ -27,7 +27,7 @@ import pgreplica.harness.wire.SqlFailure;
 
 /**
  * The part "pg_ctl" of ./dev differential: each of its modes, and what becomes of the data directory, the archive, a
- * standby outside of the cluster and pg_receivewal. Also the part "promotion".
+ * standby outside of the cluster and pg_receivewal. Also the parts "promotion" and "shutdown".
  */
 @Tag("cluster")
 @Timeout(1800)
@@ -62,6 +62,29 @@ class DifferentialStops {
                     Files.readAllLines(file).get(1).equals("ended") ? "runs to its end" : "is killed");
             side.note("a slow promotion, then a write", side.primary().sql("select txid_current() > 0").single());
         }).isAsThePageSays();
+    }
+
+    @Test
+    void aShutdownKeepsTheWalThatThePageSays() throws Exception {
+        Comparison.of("shutdown", builder -> builder.set("wal_keep_size", "0"), side -> {
+            var primary = side.primary();
+            side.pauseFailover(true);
+            var older = fillSegment(side);
+            primary.sql("checkpoint");
+            var newer = fillSegment(side);
+            fillSegment(side);
+            primary.stop();
+            side.note("WAL before the last checkpoint", Files.exists(older) ? "kept" : "removed");
+            side.note("WAL since the last checkpoint", Files.exists(newer) ? "kept" : "removed");
+        }).isAsThePageSays();
+    }
+
+    private static Path fillSegment(Side side) {
+        var primary = side.primary();
+        var name = primary.sql("select pg_walfile_name(pg_create_restore_point('in a segment'))").single();
+        primary.sql("select pg_switch_wal()");
+        side.cluster().others(primary).forEach(side::awaitReplay);
+        return primary.files().data().resolve("pg_wal/" + name);
     }
 
     private static void act(Side side) throws Exception {

@@ -17,7 +17,8 @@ import java.util.stream.Stream;
  * comment has them as this part sees them. docs/internals/testing.md describes the lines.
  */
 record ListedDifferences(List<Line> lines) {
-    static final List<String> PARTS = List.of("server", "suites", "pg_ctl", "promotion", "standbys", "failover",
+    static final List<String> PARTS = List.of("server", "suites", "pg_ctl", "promotion", "shutdown", "reload",
+            "standbys", "failover",
             "tools", "pgbackrest", "debian", "extensions", "slots", "commands", "quorum");
 
     private static final Pattern COMMENT = Pattern.compile("<!-- differential\n(.*?)-->", Pattern.DOTALL);

@@ -6,10 +6,14 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -53,7 +57,7 @@ class LongCheckpointTest {
             long mark = former.logMark();
             long began = System.nanoTime();
             var call = CompletableFuture.supplyAsync(
-                    () -> next.sql("postgres", "select pg_replica.switchover('" + next + "')", LIMIT.multipliedBy(2)));
+                    () -> psql(next, "0", "select pg_replica.switchover('" + next + "')"));
             Await.condition("the second checkpoint has ended", LIMIT,
                     () -> former.logSince(mark).split("checkpoint complete", -1).length > 2, former::describe);
             assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(Duration.ofSeconds(15));
@@ -64,7 +68,7 @@ class LongCheckpointTest {
             open.query(DIRTY + "; commit", LIMIT);
             began = System.nanoTime();
 
-            assertThat(call.join().single()).isEqualTo("node " + next + " is primary");
+            assertThat(call.join()).contains("waits for the shutdown of " + former, "node " + next + " is primary");
             assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(Duration.ofSeconds(10));
             former.awaitStreaming(LIMIT);
             assertThat(former.logSince(mark)).doesNotContain("takes long", "before the shutdown has ended",
@@ -88,30 +92,101 @@ class LongCheckpointTest {
         }
     }
 
-    @Test
+    /** A stop does not hand over while a standby is down. That one returns, and then the two elect a primary. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
     @Guards(P11)
-    void aStopThatHandsOverBeforeItsCheckpointCostsNoClone() {
+    void aStopThatIsReplacedBeforeItsCheckpointCostsNoClone(boolean handsOver) {
         try (var cluster = Cluster.of(3).set("wal_keep_size", "0").start()) {
             var former = filled(cluster);
             var files = Checks.dataFileIdentity(former);
             former.freezeTitled("checkpointer");
             former.sql("postgres", DIRTY + "; select pg_switch_wal()", LIMIT);
-            former.signalPostmaster("INT");
+            var standby = cluster.others(former).getFirst();
+            cluster.others(former).forEach(other -> Checks.awaitReceived(other, former));
+            if (!handsOver) standby.stop();
+            long mark = former.logMark();
+            former.signalPostmaster("HUP");
+            former.awaitLog("reloading configuration files", mark, LIMIT).signalPostmaster("INT");
+            former.awaitLog("received fast shutdown request", mark, LIMIT);
+            if (!handsOver) standby.start();
             Await.condition("another node takes writes", LIMIT,
                     () -> cluster.others(former).stream().anyMatch(Node::isWritable), cluster::describe);
             former.thaw();
             Await.condition("it has stopped", LIMIT, () -> former.life() == NodeStatus.Life.DOWN, former::describe);
 
+            assertThat(former.logSince(mark)).contains("checkpoint complete");
             former.start().awaitStreaming(LIMIT);
-            assertThat(Checks.dataFileIdentity(former)).as("not cloned").isEqualTo(files);
+            assertThat(Checks.dataFileIdentity(former)).as(() -> "not cloned: " + former.logSince(mark)).isEqualTo(files);
             assertThat(cluster.awaitPrimary().sql("select sum(n) from big").single()).isEqualTo("3200");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void theCheckpointAfterAPromotionIsSpreadUntilARewindWaitsForIt() {
+        try (var cluster = Cluster.of(3).set("shared_buffers", "128MB").set("checkpoint_timeout", "1h").start()) {
+            var first = filled(cluster);
+            var second = cluster.others(first).getFirst();
+            var files = Checks.dataFileIdentity(second);
+            long mark = second.logMark();
+            first.sql("postgres", "select pg_replica.switchover('" + second + "')", LIMIT);
+            first.awaitStreaming(LIMIT);
+            second.sql("postgres", DIRTY, LIMIT);
+            cluster.others(second).forEach(standby -> Await.condition(standby + " has the update", LIMIT,
+                    () -> standby.sql("select sum(n) from big").single().equals("3200"), cluster::describe));
+            assertThat(second.logSince(mark)).contains("checkpoint starting").doesNotContain("checkpoint complete");
+
+            second.freezeTitled("walsender");
+            second.sql("create table lost ()");
+            second.kill();
+            cluster.awaitPrimaryOtherThan(second);
+            second.start().awaitStreaming(LIMIT);
+            assertThat(second.logSince(mark)).contains("rewinding");
+            assertThat(Checks.dataFileIdentity(second)).as("not cloned").isEqualTo(files);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void unloggedTablesAreWrittenBeforeThePause() {
+        try (var cluster = Cluster.of(3).start()) {
+            var former = cluster.awaitPrimary();
+            former.sql("create unlogged table staging (filler text); insert into staging select repeat('x', 1000) "
+                    + "from generate_series(1, 7000)");
+            long mark = former.logMark();
+            former.sql("postgres", "select pg_replica.failover()", LIMIT);
+            former.awaitStreaming(LIMIT);
+            var shutdown = Pattern.compile("(?s)checkpoint starting: shutdown.*?wrote (\\d+) buffers")
+                    .matcher(former.logSince(mark)).results().findFirst().orElseThrow();
+            assertThat(Integer.parseInt(shutdown.group(1))).isLessThan(500);
+        }
+    }
+
+    /** The shutdown fills a segment for the archive, which takes the standby longer than the shutdown's limit. */
+    @Test
+    @Guards(P11)
+    void aShutdownIsWaitedForWhileItsWalIsSent() {
+        assumeTrue(Account.isRoot(), "needs network namespaces");
+        try (var cluster = Cluster.of(3).namespaces().set("archive_mode", "on").set("archive_command", "true")
+                .start()) {
+            var former = cluster.awaitPrimary();
+            former.sql("select pg_switch_wal(); create table begins_a_segment ()");
+            cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
+            Exec.run(List.of("nsenter", "--net", "--target=" + former.postmaster().orElseThrow(), "tc", "qdisc",
+                    "replace", "dev", "eth0", "root", "tbf", "rate", "30mbit", "burst", "256k", "latency", "20ms"));
+            long mark = former.logMark();
+            former.sql("postgres", "select pg_replica.failover()", LIMIT);
+            former.awaitStreaming(LIMIT);
+            assertThat(former.logSince(mark)).doesNotContain("before the shutdown has ended", "rewinding");
         }
     }
 
     private static String psql(Node node, String timeout, String statement) {
         var to = node.superuser("postgres");
         return Exec.attempt(node.command("psql", "-X", "-h", to.host(), "-p", "" + to.port(), "-U", to.user(), "-c",
-                "set statement_timeout = '" + timeout + "'", "-c", statement, "postgres"), Map.of(), "", LIMIT)
+                "set statement_timeout = '" + timeout + "'", "-c", statement, "postgres"), Map.of(), "",
+                LIMIT.multipliedBy(2))
                 .output();
     }
 }

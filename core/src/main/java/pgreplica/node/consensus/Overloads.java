@@ -49,7 +49,17 @@ public final class Overloads {
         if (2L * millis < turn.settings.electionTimeoutMillis()) return;
         answersLate(turn, millis);
         if (turn.fence.untilMillis() > 0 || turn.handover().isPresent()) return;
-        remember(turn, silenceAfter(turn, millis), FOLLOWER_REMEMBERED_MILLIS, true);
+        announceBriefly(turn, millis);
+    }
+
+    /** As {@link #beforeWrite}. The handover's own checkpoint may be the load, which the next primary will not have. */
+    public static void beforeWriteOfHandover(Turn turn) {
+        int millis = turn.server.writes().slowWriteMillis();
+        if (millis > 0 && turn.handover().isPresent() && !turn.observed.flags().ails()) announceBriefly(turn, millis);
+    }
+
+    private static void announceBriefly(Turn turn, int stalledMillis) {
+        remember(turn, silenceAfter(turn, stalledMillis), FOLLOWER_REMEMBERED_MILLIS, true);
         for (var peer : turn.peers.keySet()) tell(turn, peer);
     }
 

@@ -2,10 +2,10 @@ package pgreplica.node.handover;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
-import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
@@ -31,12 +31,19 @@ public final class Callers {
     private static Optional<String> awaited(Turn turn, Waiting request) {
         if (isPrepared(turn, request)) return Optional.of(Preparation.words(turn));
         var leader = turn.leaderNode().filter(node -> !turn.raft.isLeader() && Membership.answers(turn, node));
+        if (request.granted()) return awaitedAfterGrant(turn, leader.filter(_ -> request.term().equals(turn.term())));
         if (leader.isEmpty()) return Optional.empty();
-        if (request.granted() && OwnStatus.of(turn, leader.get()).phase() == Phase.STOPPING)
-            return Optional.of("the shutdown of " + leader.get());
         // An older leader waits for replay without saying so.
         boolean silent = request.handsOver() && turn.peer(leader.get()).runsBefore(FIRST_RELEASE);
         return silent && anybodyReplaysLate(turn) ? Optional.of("replay on a standby") : Optional.empty();
+    }
+
+    /** @param former the leader that has granted the handover, while it still leads */
+    private static Optional<String> awaitedAfterGrant(Turn turn, Optional<NodeId> former) {
+        if (Primary.takingWrites(turn).isPresent()) return Optional.empty();
+        if (former.isPresent()) return Optional.of("the shutdown of " + former.get());
+        boolean overloaded = turn.overload.silenceMillis() > 0 || turn.overload.late().silenceMillis() > 0;
+        return overloaded ? Optional.of("an election and a promotion on overloaded hosts") : Optional.empty();
     }
 
     private static boolean anybodyReplaysLate(Turn turn) {

@@ -39,10 +39,9 @@ public final class Shutdown {
     }
 
     /** The target has the shutdown checkpoint, or will not get it. */
-    public static void waitNoLonger(Turn turn, boolean confirmed) {
-        if (!(turn.leaving instanceof HandingOver handover && handover.step() instanceof ShuttingDown)) return;
-        if (!confirmed) turn.act(new Action.KeepWalForRewind());
-        Stages.getOn(turn, handover, new Transferring());
+    public static void waitNoLonger(Turn turn) {
+        if (turn.leaving instanceof HandingOver handover && handover.step() instanceof ShuttingDown)
+            Stages.getOn(turn, handover, new Transferring());
     }
 
     static void advance(Turn turn) {
@@ -51,7 +50,7 @@ public final class Shutdown {
             if (!Stages.isOverdue(turn, turn.leaving) && turn.handover().isPresent()) return;
             turn.log(Action.Level.WARNING, "the switchover goes on before the shutdown has ended; this node may be "
                     + "rewound at its next start");
-            waitNoLonger(turn, false);
+            waitNoLonger(turn);
         }
         if (Stages.goesToOtherSite(turn)) {
             OwnServer.restart(turn, false, "the cluster follows another one");

@@ -105,8 +105,8 @@ public final class Switchover {
     }
 
     /**
-     * A target may refuse the trial login, or be told to stop, after it was chosen. Unless the operator has named it,
-     * the next best is tried. A primary that is being stopped cannot stay, so it keeps the last one.
+     * A target may refuse the trial login, be told to stop, or die after it was chosen. Unless the operator has named
+     * it, the next best is tried. A primary that is being stopped cannot stay, so it keeps the last one.
      */
     private static void dropUnfitTarget(Turn turn) {
         if (!(turn.leaving instanceof HandingOver handover) || Stages.isOutOfHand(turn)) return;
@@ -116,7 +116,8 @@ public final class Switchover {
         // Targets that were tried would be forgotten during a slow login, and be chosen again.
         if (prepares) Leading.noteTried(turn, target);
         boolean barred = turn.peer(target).status().filter(status -> status.priority() == 0).isPresent();
-        var obstacle = barred ? cannotTakeOver(turn, target)
+        boolean gone = prepares && !turn.peer(target).connected();
+        var obstacle = barred || gone ? cannotTakeOver(turn, target)
                 : LoginTrial.obstacle(turn, target)
                         .filter(_ -> handover.cause() != Cause.UNREACHABLE && !RequiredWalChange.isLossAccepted(turn));
         if (obstacle.isEmpty()) return;

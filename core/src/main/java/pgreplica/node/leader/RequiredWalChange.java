@@ -68,7 +68,8 @@ public final class RequiredWalChange {
     /** Does nothing while it has to wait for another entry. */
     public static void require(Turn turn, RequiredWal wal) {
         if (mayPropose(turn) && canRequire(turn)) {
-            if (!wal.stopped()) Overloads.beforeWrite(turn);
+            if (wal.stopped()) Overloads.beforeWriteOfHandover(turn);
+            else Overloads.beforeWrite(turn);
             Consensus.propose(turn, new ClusterCommand.RequireWal(Optional.of(wal)));
         }
     }

@@ -128,9 +128,6 @@ public sealed interface Action {
     /** Tells the client of a request what it waits for. */
     record Notice(long requestId, String text) implements ForUsers {}
 
-    /** A checkpoint that ends from now on lies past the fork, and must not remove the WAL since the one before it. */
-    record KeepWalForRewind() implements ForUsers {}
-
     /** Kept in memory through a crash of the server, and given back as {@link Event.Recalled}. */
     record Remember(Timeline followed, Timeline timeline, Lsn commitsEnd) implements Plain {}
 

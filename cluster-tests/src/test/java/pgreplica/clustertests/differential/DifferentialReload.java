@@ -1,0 +1,30 @@
+package pgreplica.clustertests.differential;
+
+import static pgreplica.harness.Await.LIMIT;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+import pgreplica.clustertests.support.Quorums;
+
+/** The part "reload" of ./dev differential: an edit that nobody has reloaded, while all standbys are locked out. */
+@Tag("cluster")
+class DifferentialReload {
+    @Test
+    void thePrimaryReloadsAsThePageSays() throws Exception {
+        Comparison.of("reload", _ -> {}, side -> {
+            side.makeSynchronous();
+            var primary = side.primary();
+            var standbys = side.cluster().others(primary);
+            primary.sql("alter role replicator valid until '2020-01-01'");
+            standbys.forEach(side::awaitReplay);
+            primary.sql("alter system set work_mem = '9MB'");
+            side.note("work_mem while standbys stream", primary.sql("show work_mem").single());
+            long mark = primary.logMark();
+            standbys.forEach(Quorums::endReceiving);
+            primary.awaitLog("has an expired password", mark, LIMIT);
+            side.awaitOfNodes("a reload", () -> primary.logSince(mark).contains("\"work_mem\" changed"));
+            side.note("work_mem while standbys are locked out", primary.sql("show work_mem").single());
+        }).isAsThePageSays();
+    }
+}
