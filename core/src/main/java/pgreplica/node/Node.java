@@ -90,7 +90,10 @@ public final class Node {
             case Event.PeerLost(var node, var refusedMillis) -> Consensus.lost(turn, node, refusedMillis);
             case Event.CommitsSeen() -> Consensus.commitsSeen(turn);
             case Event.Overloaded(var stalledMillis) -> Overloads.here(turn, stalledMillis);
-            case Event.StoredSlowly(var millis) -> Overloads.storedSlowly(turn, millis);
+            case Event.StoredSlowly(var millis) -> {
+                Progress.stored(turn);
+                Overloads.storedSlowly(turn, millis);
+            }
             case Event.Progressed(var checkpointPending) -> Progress.seen(turn, checkpointPending);
             case Event.Canceled(var id) -> Callers.canceled(turn, id);
             case Event.WritesSeen writes -> OwnServer.writesSeen(turn, writes);

@@ -109,6 +109,22 @@ class LargeDatabaseTest {
     }
 
     @Test
+    void aStopDoesNotTakeItsOwnSlowWriteForTheSilenceOfOthers() {
+        standbysLack(1);
+        cluster.give("n1", new Event.WritesSeen(Lsn.ZERO, false, 1000, false));
+        cluster.give("n1", STOP);
+        cluster.run(100);
+        assertThat(stage()).isEqualTo(Stage.SENDING);
+        cluster.member("n1").up = false;
+        cluster.run(3100);
+        cluster.member("n1").up = true;
+        cluster.member("n1").inbox.addFirst(new Event.StoredSlowly(3100));
+        for (var node : List.of("n2", "n3")) cluster.member(node).stalled = false;
+        cluster.run(1000);
+        assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
+    }
+
+    @Test
     void aLongShutdownIsWaitedFor() {
         slow(Action.ShutDown.class);
         cluster.give("n3", request(1, "switchover", "n2"));

@@ -117,7 +117,8 @@ class LongCheckpointTest {
 
             assertThat(former.logSince(mark)).contains("checkpoint complete");
             former.start().awaitStreaming(LIMIT);
-            assertThat(Checks.dataFileIdentity(former)).as(() -> "not cloned: " + former.logSince(mark)).isEqualTo(files);
+            assertThat(Checks.dataFileIdentity(former)).as(() -> "not cloned: " + former.logSince(mark))
+                    .isEqualTo(files);
             assertThat(cluster.awaitPrimary().sql("select sum(n) from big").single()).isEqualTo("3200");
         }
     }

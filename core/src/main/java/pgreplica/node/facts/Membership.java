@@ -26,10 +26,15 @@ public final class Membership {
 
     /** Whether the voters that answer are a majority without this one. */
     public static boolean isMajorityWithout(Turn turn, NodeId node) {
+        return isMajorityWithout(turn, node, turn.settings.electionTimeoutMillis());
+    }
+
+    /** The same, if a voter may have been silent for so long. */
+    public static boolean isMajorityWithout(Turn turn, NodeId node, long silenceMillis) {
         int answering = 0;
         for (var voter : turn.raft.configuration().voters()) {
             boolean answers = voter.node().equals(turn.self())
-                    || turn.peer(voter.node()).isFresh(turn.now, turn.settings.electionTimeoutMillis());
+                    || turn.peer(voter.node()).isFresh(turn.now, silenceMillis);
             if (answers && !voter.node().equals(node)) answering++;
         }
         return answering > Division.quotient(turn.raft.configuration().voters().size(), 2);

@@ -21,6 +21,12 @@ public final class Progress {
             made(turn, handover, handover.step());
     }
 
+    /** A stop cannot stay the primary, so the time for storing where its WAL ends does not count against it. */
+    public static void stored(Turn turn) {
+        if (turn.leaving instanceof HandingOver handover && handover.stopWaits() && handover.stage() == Stage.SENDING)
+            Stages.getOn(turn, handover, handover.step());
+    }
+
     static void made(Turn turn, HandingOver handover, Leaving.Step next) {
         long latest = deadlineMillis(turn, handover) - handover.stage().limit.millis();
         if (turn.now <= latest) Stages.getOn(turn, handover, next);

@@ -66,15 +66,21 @@ public final class Stop {
     /** Why the stop does not wait any longer; empty if it does. The other nodes may be stopping at the same moment. */
     private static Optional<String> obstacle(Turn turn, boolean begun) {
         if (turn.now >= dueMillis(turn)) return Optional.of("it takes too long");
-        if (!Membership.isMajorityWithout(turn, turn.self()))
+        // The handover's checkpoint can saturate a disk, and a node hears nothing while it waits for its own write.
+        long silence = Math.max(turn.settings.electionTimeoutMillis(),
+                begun ? turn.overload.late().silenceMillis() : 0);
+        if (!Membership.isMajorityWithout(turn, turn.self(), silence))
             return Optional.of("the other nodes that answer are no majority");
         if (Shutdown.hasFailed(turn)) return Optional.of("no other node has taken over");
         if (begun && Stages.isOutOfHand(turn) || turn.leaving.stage().shutsDown()) return Optional.empty();
         if (Stages.goesToOtherSite(turn)) return Optional.empty();
         if (!Primary.servesHere(turn)) return Optional.of("no primary serves here");
         if (turn.cluster.paused() && !isRequested(turn)) return Optional.of("automatic failover is paused");
-        if (turn.handover().isPresent())
-            return Switchover.cannotTakeOver(turn, turn.handover().get().target());
+        if (turn.handover().isPresent()) {
+            var target = turn.handover().get().target();
+            boolean late = !Membership.answers(turn, target) && turn.peer(target).isFresh(turn.now, silence);
+            return late ? Optional.empty() : Switchover.cannotTakeOver(turn, target);
+        }
         if (begun) return Optional.of("it was given up");
         if (NextQuorum.needsThisNode(turn)) return Optional.of("no other node could commit without this one");
         return SwitchoverTarget.best(turn).isPresent() ? Optional.empty() : Optional.of("no standby can take over");
