@@ -104,11 +104,14 @@ archive_hash() {
 # has the archive and the domain of the last start. Backups and snapshots have it. A clone keeps its own hidden files.
 is_new_copy() {
     local archive='' source=''
+    # The recipe of docs/backup.md writes this line, which the server's arguments override. It counts with any archive,
+    # since the source may have changed its command after the backup.
+    if [ ! -e "$state.passfile" ] &&
+        grep -s '^archive_mode' "$data/postgresql.auto.conf" | tail -n 1 | grep -qw off; then
+        return 0
+    fi
     [ ! -s "$data/.archived_by" ] || read -r archive source <"$data/.archived_by"
-    [ "${archive:-$1}" = "$1" ] || return 1
-    [[ -z $source || $source = "${PGREPLICA_DOMAIN:-$source}" ]] || return 0
-    # The recipe of docs/backup.md writes this line, which the server's arguments override.
-    [ ! -e "$state.passfile" ] && grep -s '^archive_mode' "$data/postgresql.auto.conf" | tail -n 1 | grep -qw off
+    [[ $archive = "$1" && -n $source && $source != "${PGREPLICA_DOMAIN:-$source}" ]]
 }
 
 # A copy that archives its own timeline beside its source's makes later restores of the source follow that timeline.
@@ -141,7 +144,8 @@ protect_archive_of_source() {
     elif [[ ! -e $data/pg_replica.identity && $* = *archive[_-]command=* && $command = *%[pf]* &&
         ${PGREPLICA_MAY_ARCHIVE:-} != "$permit" ]]; then
         # A new node may yet be cloned from a copy, and its server keeps these arguments then.
-        archive_arguments=(-c "archive_command=test -e no_archive.$hash && exit; $command")
+        command="echo 'a copy archives nothing: see PGREPLICA_MAY_ARCHIVE' >&2 && exit; $command"
+        archive_arguments=(-c "archive_command=test -e no_archive.$hash && $command")
     fi
     # A full volume does not keep the server from starting.
     grep -qsxF "$record" "$data/.archived_by" || write "$data/.archived_by" <<<"$record" || true
