@@ -80,6 +80,9 @@ final class LargeSite {
             throttle(limits, primary, List.of());
             for (var standby : cluster.others(primary))
                 throttle(limits, standby, busy ? List.of(volumes.add(standby)) : List.of());
+            // A successor's commits after a switchover are to feel its checkpoint.
+            for (var node : event == LargeBench.Case.switchover ? List.of(primary) : cluster.nodes())
+                giveCheckpointsTheirOwnQueue(limits, node);
             writer.awaitRows(busy ? 1000 : 100);
             long began = System.nanoTime();
             if (plain) byHand(event, primary);
@@ -165,7 +168,16 @@ final class LargeSite {
 
     private void throttle(Cgroups limits, Node node, List<Long> otherPids) {
         var pids = Stream.concat(node.processes().stream().map(ProcessTable.Entry::pid), otherPids.stream());
-        limits.limitVolume(pids.toList(), cluster.diskOf(node).orElseThrow().deviceNumber(), 125 << 20, 3000);
+        limit(limits, node, pids.toList());
+    }
+
+    /** Unlike a device's queue, that of a cgroup has no bound: a commit would wait for the whole checkpoint. */
+    private void giveCheckpointsTheirOwnQueue(Cgroups limits, Node node) {
+        limit(limits, node, node.processesTitled("checkpointer"));
+    }
+
+    private void limit(Cgroups limits, Node node, List<Long> pids) {
+        limits.limitVolume(pids, cluster.diskOf(node).orElseThrow().deviceNumber(), 125 << 20, 3000);
     }
 
     /** Changes every fifth page, so that the kernel cannot merge the writes. */

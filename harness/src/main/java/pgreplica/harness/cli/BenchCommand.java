@@ -166,7 +166,7 @@ public final class BenchCommand {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "3")
         private int runs;
 
-        @Option(names = "--data", paramLabel = "SIZE", split = ",", defaultValue = "300MB,3GB",
+        @Option(names = "--data", paramLabel = "SIZE", split = ",", defaultValue = "200MB,2GB",
                 converter = Megabytes.class, description = "six servers hold that much each, and about as much WAL")
         private List<Long> megabytes;
 

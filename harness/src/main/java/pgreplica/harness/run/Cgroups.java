@@ -61,7 +61,7 @@ public final class Cgroups implements AutoCloseable {
     }
 
     private void limit(String controller, String file, Object value, List<Long> pids) {
-        var group = top(controller).resolve("pg_replica-" + pids.getFirst());
+        var group = top(controller).resolve("pg_replica-" + pids.getFirst() + "-" + groups.size());
         try {
             groups.add(Files.createDirectory(group));
             Files.writeString(group.resolve(file), String.valueOf(value));
