@@ -217,9 +217,9 @@ public class JoinTest {
             Files.deleteIfExists(consent);
             cluster.others(chosen).forEach(JoinTest::reinitialize);
             cluster.startAll();
-            Await.condition("a cluster is founded", LIMIT,
-                    () -> cluster.nodes().stream().anyMatch(Node::isWritable), cluster::describe);
-            assertThat(chosen.isWritable()).as("with the chosen data").isTrue();
+            var first = Await.value("a cluster is founded", LIMIT,
+                    () -> cluster.nodes().stream().filter(Node::isWritable).findFirst(), cluster::describe);
+            assertThat(first).as(() -> "with the chosen data\n" + cluster.describe()).isEqualTo(chosen);
             assertThat(chosen.sql("table orders").single()).isEqualTo("1");
         }
     }
