@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
+import java.nio.channels.FileChannel;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -22,6 +23,7 @@ import pgreplica.harness.HarnessException;
  */
 public final class Ports {
     private static final Path RESERVATIONS = Path.of("/var/tmp/pg_replica-ports");
+    private static final Path LOCK = RESERVATIONS.resolve("lock");
     private static final int DEFAULT_FIRST = 22000;
     private static final int DEFAULT_LAST = 29999;
 
@@ -64,7 +66,8 @@ public final class Ports {
     public static void release(Path home) {
         if (!Files.isDirectory(RESERVATIONS)) return;
         try (var files = Files.list(RESERVATIONS)) {
-            for (var file : files.toList()) {
+            // Closing the lock file after a read would release the lock that another thread holds.
+            for (var file : files.filter(it -> !it.equals(LOCK)).toList()) {
                 if (ownerOf(file).contains(home.toString())) Files.deleteIfExists(file);
             }
         } catch (IOException failure) {
@@ -81,9 +84,10 @@ public final class Ports {
         return false;
     }
 
-    private static boolean claim(Path file, Path home) throws IOException {
-        if (isVoid(ownerOf(file))) Files.deleteIfExists(file);
-        try {
+    /** Under a lock: of two that find a reservation void, the second would delete what the first has put there. */
+    private static synchronized boolean claim(Path file, Path home) throws IOException {
+        try (var channel = FileChannel.open(LOCK, StandardOpenOption.WRITE); var _ = channel.lock()) {
+            if (isVoid(ownerOf(file))) Files.deleteIfExists(file);
             Files.writeString(file, home + "\n" + ProcessHandle.current().pid(), StandardOpenOption.CREATE_NEW);
             return true;
         } catch (FileAlreadyExistsException taken) {
@@ -115,10 +119,14 @@ public final class Ports {
         }
     }
 
-    private static void prepareDirectory() throws IOException {
-        if (Files.isDirectory(RESERVATIONS)) return;
-        Files.createDirectories(RESERVATIONS);
-        Files.setPosixFilePermissions(RESERVATIONS, PosixFilePermissions.fromString("rwxrwxrwx"));
+    private static synchronized void prepareDirectory() throws IOException {
+        if (!Files.isDirectory(RESERVATIONS)) {
+            Files.createDirectories(RESERVATIONS);
+            Files.setPosixFilePermissions(RESERVATIONS, PosixFilePermissions.fromString("rwxrwxrwx"));
+        }
+        if (LOCK.toFile().createNewFile()) {
+            Files.setPosixFilePermissions(LOCK, PosixFilePermissions.fromString("rw-rw-rw-"));
+        }
     }
 
     private static int first() {
