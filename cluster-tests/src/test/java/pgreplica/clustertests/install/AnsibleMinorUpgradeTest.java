@@ -52,10 +52,17 @@ class AnsibleMinorUpgradeTest extends OnAnsibleHosts {
                         as 'begin new.node := current_setting(''pg_replica.node_name''); return new; end';
                     create trigger stamp before insert on orders for each row execute function stamp()"
                 """);
+        // libpq does not try the next host if a standby stops in the middle of a login, also without pg_replica.
+        // Only such a login is repeated, once and at once.
         Files.writeString(shared.resolve("writer"), filledIn("""
-                while sleep 0.5; do
+                write() {
                     /usr/lib/postgresql/15/bin/psql -XqAtc 'insert into orders default values returning node, id' \\
-                        'postgresql://app:app-password@db1,db2,db3/app?target_session_attrs=read-write' || echo failed
+                        'postgresql://app:app-password@db1,db2,db3/app?target_session_attrs=read-write'
+                }
+                cut_login='port 5432 failed: (server closed the connection|FATAL:  terminating connection)'
+                while sleep 0.5; do
+                    write 2>/tmp/error || { cat /tmp/error >&2; grep -qE "$cut_login" /tmp/error && write; } ||
+                        echo failed
                 done
                 """));
         asPostgres(control, "setsid -f sh /shared/writer >/tmp/writes 2>/tmp/errors");
