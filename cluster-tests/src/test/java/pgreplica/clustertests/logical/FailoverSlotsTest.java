@@ -238,7 +238,6 @@ class FailoverSlotsTest {
         try (var cluster = publisher("off").start()) {
             var first = cluster.awaitWhole().awaitPrimary();
             var lacking = cluster.others(first).getFirst();
-            var having = cluster.others(first).getLast();
             lacking.reconfigure(Map.of("sync_replication_slots", "off", "pg_replica.priority", "200"));
             lacking.restart();
             cluster.awaitWhole().prepareLedger();
@@ -254,7 +253,7 @@ class FailoverSlotsTest {
             assertThat(first.sql("select pg_replica.switchover('" + lacking + "', dry_run => true)").single())
                     .endsWith(lacks);
             first.stop();
-            assertThat(cluster.awaitPrimaryOtherThan(first)).isEqualTo(having);
+            assertThat(cluster.awaitPrimaryOtherThan(first)).isNotEqualTo(lacking);
         }
     }
 
