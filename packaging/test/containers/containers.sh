@@ -6,7 +6,7 @@ tests=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 [[ $$ = 1 && -n ${DISKS:-} ]] || exec "$tests/isolate" "$0" "$@"
 # shellcheck disable=SC2034 # The tests use them.
 store=$1 tools=${2:-} checkout=${tests%/packaging/*}
-PATH=${tools:+$tools:}$PATH PATIENCE=${PATIENCE:-$((120 * ${PGREPLICA_TIMEOUT_SCALE:-1}))}
+PATH=${tools:+$tools:}$PATH PATIENCE=${PATIENCE:-$((240 * ${PGREPLICA_TIMEOUT_SCALE:-1}))}
 # This also hides the sockets of this machine's daemons.
 mount -t tmpfs -o mode=755 tmpfs /run
 work=/run/test

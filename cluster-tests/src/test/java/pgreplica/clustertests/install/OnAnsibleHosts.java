@@ -117,8 +117,9 @@ abstract class OnAnsibleHosts extends OnMachines {
         var result = control.attempt("deploy", "/shared/" + release,
                 "ANSIBLE_VERBOSITY=3 ANSIBLE_DIFF_ALWAYS=1 " + command);
         var output = result.output();
-        Files.writeString(root.resolve("build/ansible.log"), output);
-        assertThat(result.exitCode()).as(() -> command + ", whose output is in build/ansible.log\n" + logs())
+        var log = "build/" + getClass().getSimpleName() + ".log";
+        Files.writeString(root.resolve(log), output);
+        assertThat(result.exitCode()).as(() -> command + ", whose output is in " + log + "\n" + logs())
                 .isEqualTo(status);
         assertThat(output.lines().filter(line -> line.contains(PRIVATE))).isEmpty();
         var secret = machines.getFirst().attempt("root", "/", "cat /var/lib/postgresql/*/main.pg_replica/secret");

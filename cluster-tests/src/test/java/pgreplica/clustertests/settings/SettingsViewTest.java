@@ -30,6 +30,8 @@ class SettingsViewTest {
     /** Gives a notice for each table or view in which the role finds the secret. */
     private static final String SEARCH_AS_APP = """
             analyze pg_user_mapping; set role app;
+            -- With nested loops, information_schema.element_types takes seconds of processor time.
+            set enable_nestloop = off; set jit = off;
             do $$ declare relation regclass; has_it boolean; begin
                 for relation in select oid from pg_class where relkind in ('r', 'v') loop
                     begin

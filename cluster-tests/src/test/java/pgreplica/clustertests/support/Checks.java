@@ -148,7 +148,7 @@ public final class Checks {
      * Commits on the primary that no standby receives: its walsenders are frozen, so the clients alone know of them.
      */
     public static void commitUnreplicated(Node primary, int rows) {
-        var limit = Duration.ofSeconds(10);
+        var limit = Await.scaled(Duration.ofSeconds(10));
         // No login follows the freeze. On a busy machine logins take so long that the primary records that its standbys
         // lack commits, and then none of them is promoted (rule 95).
         try (var session = Session.open(primary.superuser("app"), limit)) {

@@ -24,8 +24,8 @@ import pgreplica.harness.run.Network;
  */
 public record Machine(String name, Process holder, long first) {
     private static final Path TOOLS = Path.of(System.getProperty("user.dir")).resolveSibling("tools");
-    /** Long enough to compile the extension on a busy machine. */
-    private static final Duration COMMAND_LIMIT = Await.scaled(Duration.ofMinutes(5));
+    /** Long enough to compile the extension, or to run a playbook, on a busy machine. */
+    private static final Duration COMMAND_LIMIT = Await.scaled(Duration.ofMinutes(10));
 
     /** @param shared is /shared on the machine */
     public static Machine start(String name, Network network, int number, String hosts, Path home, Path shared)

@@ -92,7 +92,7 @@ class SwitchoverTargetTest {
             Files.writeString(closed.files().hba(), "local all all trust\n");
             long mark = open.logMark();
             closed.signalPostmaster("HUP");
-            open.awaitLog("admit it in pg_hba.conf", mark, Duration.ofSeconds(20));
+            open.awaitLog("admit it in pg_hba.conf", mark, Await.scaled(Duration.ofSeconds(20)));
             Checks.awaitReceived(open, primary);
             primary.kill();
 

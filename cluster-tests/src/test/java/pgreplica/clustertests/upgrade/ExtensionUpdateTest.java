@@ -161,6 +161,6 @@ class ExtensionUpdateTest {
     }
 
     private static List<String> sql(String sql) {
-        return node.sql("updated", sql).column(0);
+        return node.sql("updated", sql, LIMIT).column(0);
     }
 }
