@@ -4,12 +4,15 @@
 
 # Prints the files that differ between the tree $1 and HEAD, except those that the stage $2... certainly does not read.
 changes_for() {
-    local unread=(tools/allowed-skips)
+    local unread=(tools/{allowed-skips,test-stages} tools/dev/{help,prove,release-stages,results}.sh)
+    [[ $2 = image || $2 = containers ]] || unread+=(packaging/test/containers)
+    [[ $2 != image && $2 != major-upgrade ]] || unread+=(CHANGELOG.md)
     case $2 in
-        lint | maven-verify | stages | first-command | script) ;;
+        lint | maven-verify | stages | first-command | script) unread=(tools/allowed-skips) ;;
         cluster-tests | differential | clients | hardened | assertions)
             unread+=({core,codec,simulator}/src/test simulator/src/{mutants,scenarios} CHANGELOG.md CONTRIBUTING.md
-                packaging/helm packaging/test/{containers,upgrade} docs/internals/{releasing,testing}.md)
+                packaging/helm packaging/test/{test-entrypoint,upgrade}
+                docs/internals/{performance,releasing,testing}.md)
             ;;
         sim | explore | twin | verify | sanitized | fuzz | heap-fixes)
             unread+=({cluster-tests,harness}/src clients packaging '*.md')
@@ -20,28 +23,39 @@ changes_for() {
     git diff --name-only --no-renames "$1" HEAD -- . "${unread[@]/#/:!}" || echo "a tree that git no longer has"
 }
 
-# Whether all files $@ are classes of cluster tests that no other class uses.
-are_lone_tests() {
-    local file
-    for file in "$@"; do
-        [[ $file == cluster-tests/*Test.java ]] || return 1
-        ! git grep -qw "$(basename "$file" .java)" -- 'cluster-tests/*.java' ":!$file" || return 1
+# Prints the classes of the files $@, and all classes that use them, directly or not. Fails unless all files are Java
+# sources of the cluster tests.
+touched_classes() {
+    local file classes known=
+    for file in "$@"; do [[ $file == cluster-tests/*.java ]] || return 1; done
+    classes=$(basename -s .java "$@")
+    while [ "$classes" != "$known" ]; do
+        known=$classes
+        classes=$({
+            echo "$known"
+            git grep -lwF "$known" -- 'cluster-tests/*.java' || true
+        } | xargs basename -s .java | sort -u)
     done
+    echo "$classes"
 }
 
 # Forgets what the commits since the stage $@ began have outdated. The logs of its failures are kept.
 forget_outdated() {
-    local files changes file
+    local files changes classes class
     files=$(files_of "$@")
     [ -e "$files.tree" ] || return 0
     mapfile -t changes < <(changes_for "$(cat "$files.tree")" "$@")
     [ ${#changes[@]} != 0 ] || return 0
-    # These two stages run only the classes that their scripts name.
-    if [[ $1 = differential || $1 = clients ]] && are_lone_tests "${changes[@]}"; then
-        grep -qwF "$(basename -s .java "${changes[@]}")" "tools/dev/$1.sh" || return 0
+    if classes=$(touched_classes "${changes[@]}"); then
+        # These stages run only the classes that their scripts or arguments name.
+        case $* in
+            differential* | clients) grep -qwF "$classes" "tools/dev/$1.sh" || return 0 ;;
+            hardened | assertions) grep -qwF "$classes" <<<"${BASIC_TESTS[*]}" || return 0 ;;
+            cluster-tests*-Dtest=*) grep -qwF "$classes" <<<"$*" || return 0 ;;
+        esac
     fi
-    if [ "$1" = cluster-tests ] && are_lone_tests "${changes[@]}"; then
-        for file in "${changes[@]##*/}"; do rm -f "$files.reports"/TEST-*."${file%.java}"[-.]*; done
+    if [[ $1 = cluster-tests && -n $classes ]]; then
+        for class in $classes; do rm -f "$files.reports"/TEST-*."$class"[-.]*; done
     else
         rm -rf "$files.reports"
         [ ! -d "$BUILD/traces/${files##*/}" ] || mv "$BUILD/traces/${files##*/}" "$(mktemp -d "$files.traces.XXX")"

@@ -1,0 +1,54 @@
+# shellcheck shell=bash
+# Part of ./dev: all that must pass on the code of a release. Loops are short, seeds are fixed, nothing takes turns.
+
+# What -Dtest is for the tests that need the major version $1: the classes that skip a test on earlier ones, and what
+# planted bugs name for it.
+tests_that_need() {
+    {
+        grep -rlE --include='*Test.java' "assumeTrue\(.* >= $1," cluster-tests/src | sed 's,.*/,,; s,\.java$,,'
+        sed -n "s/^caught $1 //p" extension/test/mutants/*.txt
+    } | LC_ALL=C sort -u | awk -F'#' '!($1 in whole) { print; whole[$0] }' | paste -sd,
+}
+
+# What every site does with the chart. ./dev prove plays all stories.
+KUBERNETES_STORIES=(serves_an_application follows_a_switchover survives_a_lost_host is_backed_up_and_restored
+    renews_its_credentials keeps_its_majority_in_updates upgrades_the_former_chart replaces_the_former_manifest)
+
+# $@: directories with more tests, each an executable file.
+stages_of_release() {
+    local script
+    stage heap-fixes
+    # Tests on servers often wait. These use the processor time that they leave.
+    beside "sim --from 1 --seeds 200" "explore directed --short" "$SHORT_TWIN" "${CHECKS_IN_TURN[@]}" \
+        "${SMALL_CHECKS[@]}" dist maven-verify "lint java"
+
+    stage deb
+    stage cluster-tests --no-speed
+    stage hardened
+    on_arm64
+    stage cluster-tests --pg 17 --essential --layout=witness
+    stage cluster-tests --pg 17 --no-speed "-Dtest=FormerReleaseTest,CollationTest,$(tests_that_need 17)"
+    stage cluster-tests --pg 18 --essential --layout=five -Dcluster.forks=3
+    stage cluster-tests --pg 19 --essential --layout=priority-0
+    stage cluster-tests --pg 19 --no-speed "-Dtest=$(tests_that_need 19)"
+
+    # Most of these run one cluster at a time, and so leave a processor free.
+    NICE=0 beside "image compose" "image kubernetes ${KUBERNETES_STORIES[*]}"
+    stage cluster-tests --pg 16 --essential --layout=three
+    stages_in_turn "differential "{server,pg_ctl,promotion,shutdown,reload,standbys,failover}
+    stages_in_turn "differential "{commands,tools,pgbackrest,debian,extensions}
+    stage differential --pg 17 slots
+    stage major-upgrade 15 17 refusals asked whole removals undone rhel
+    stages_in_turn "deb --pg 17" rpm
+    join_stages
+
+    # These have limits of speed, so nothing runs beside them.
+    stage cluster-tests --speed
+    stage cluster-tests --pg 17 --speed "-Dtest=$(tests_that_need 17)"
+    stage clients
+    stage image kubernetes follows_a_switchover_in_time
+
+    for script in $([ $# = 0 ] || find "$@" -type f -executable | LC_ALL=C sort); do stage script "$script"; done
+    # Last, since it leaves a library for another server in build/.
+    stage assertions
+}
