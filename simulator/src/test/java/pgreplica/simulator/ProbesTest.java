@@ -78,6 +78,18 @@ class ProbesTest {
         assertThat(it.trace).doesNotContain("handing over");
     }
 
+    /** Once a standby streams again, it soon has all commits, while the failed trials of the port are still known. */
+    @ParameterizedTest
+    @CsvSource({"OFF, 0", "OFF, 110", "OFF, 220", "QUORUM_AVAILABLE, 0", "QUORUM_AVAILABLE, 110"})
+    void itStaysWhenItsPortOpensAgain(Mode mode, int laterMillis) {
+        itStaysIfItAloneHasCommits(mode);
+        it.pass(laterMillis);
+        it.primary.load.isUnreachable = false;
+        it.pass(10_000);
+        assertThat(it.standbys).allMatch(host -> host.postgres.isStreaming());
+        assertThat(it.trace).doesNotContain("handing over");
+    }
+
     /** The target has replaced the primary in the sync set, which must be undone before the next commit. */
     @Test
     void aTargetThatIsLostMeanwhileIsNotPromotedLater() {

@@ -48,7 +48,14 @@ public final class Logins {
     /** Whether no standby has streamed for longer than it takes to connect to a new primary. */
     public static boolean areStreamsDown(Turn turn) {
         long since = turn.prepared.noStreamSinceMillis();
-        return since != 0 && turn.now - since >= 2L * turn.settings.electionTimeoutMillis();
+        return since != 0 && turn.now - since >= 2L * turn.settings.electionTimeoutMillis() && !anyStreams(turn);
+    }
+
+    public static boolean anyStreams(Turn turn) {
+        for (var node : Membership.standbys(turn)) {
+            if (Membership.answers(turn, node) && OwnStatus.of(turn, node).streaming()) return true;
+        }
+        return turn.observed.streaming();
     }
 
     private static boolean hasResult(Turn turn, NodeId node, boolean passed) {

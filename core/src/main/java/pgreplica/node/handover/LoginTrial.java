@@ -62,15 +62,13 @@ public final class LoginTrial {
     }
 
     private static void noteStreams(Turn turn) {
-        boolean streams = turn.observed.streaming();
         boolean connects = OwnStatus.state(turn) == State.CONNECTING;
         for (var node : Membership.standbys(turn)) {
             if (!Membership.answers(turn, node)) continue;
-            streams |= OwnStatus.of(turn, node).streaming();
             connects |= OwnStatus.of(turn, node).state() == State.CONNECTING;
         }
         long since = turn.prepared.noStreamSinceMillis();
-        boolean down = connects && !streams && Primary.node(turn).isPresent();
+        boolean down = connects && !Logins.anyStreams(turn) && Primary.node(turn).isPresent();
         turn.prepared = turn.prepared.withoutStreamSince(!down ? 0 : since == 0 ? turn.now : since);
     }
 
