@@ -243,9 +243,14 @@ look_at_checkpoint(PgrObservation *out)
 		known.redo = redo;
 	}
 	out->checkpoint_on_timeline = known.checkpoint_on == out->timeline && out->timeline != 0;
-	/* Each dirty page has an image in the WAL.  The core would not see a rewind that waits in another cluster. */
+
+	/*
+	 * Each dirty page has an image in the WAL.  The core would not see a rewind that waits in another cluster.  A
+	 * backup by pgBackRest fails until a checkpoint has put the new timeline into pg_control.
+	 */
 	if (!out->checkpoint_on_timeline && out->fork_lsn > known.redo + SHORT_CHECKPOINT_BYTES &&
-		NBuffers > SHORT_CHECKPOINT_BYTES / BLCKSZ && pgr_other_cluster[0] == '\0')
+		NBuffers > SHORT_CHECKPOINT_BYTES / BLCKSZ && pgr_other_cluster[0] == '\0' &&
+		strstr(XLogArchiveCommand, "pgbackrest") == NULL)
 		out->flags |= PGR_FLAG_LONG_CHECKPOINT;
 }
 

@@ -42,7 +42,9 @@ class BackupToolsTest {
     void pgBackRestGoesOnWithTheNewPrimary() throws IOException {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v pgbackrest")).ok(), "no pgBackRest");
         DifferentialTools.assumeThisMachinesServer();
-        try (var cluster = Cluster.of(3).set("wal_keep_size", "0").set("min_wal_size", "32MB").create()) {
+        // With this much WAL, PostgreSQL alone would spread the checkpoint that a backup after a promotion needs.
+        try (var cluster = Cluster.of(3).defaultSegments().set("wal_keep_size", "0").set("min_wal_size", "32MB")
+                .create()) {
             var blocks = Recipe.blocksIn(PAGE, "pgBackRest");
             var first = startWithPgBackRest(cluster);
             cluster.prepareLedger();
