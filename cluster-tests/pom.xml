@@ -18,6 +18,8 @@
     <cluster.skip>true</cluster.skip>
     <!-- A test waits most of the time: for elections, disks, clients. -->
     <cluster.forks>4</cluster.forks>
+    <!-- The classes of the end are short, so that all have something to do until then. -->
+    <surefire.runOrder>alphabetical</surefire.runOrder>
     <!-- The variable of the environment overrides this. -->
     <env.PGREPLICA_TIMEOUT_SCALE>1</env.PGREPLICA_TIMEOUT_SCALE>
   </properties>
@@ -73,8 +75,6 @@
           <forkCount>${cluster.forks}</forkCount>
           <!-- Most code runs too seldom for the better compiler to pay off. -->
           <argLine>-XX:+UseSerialGC -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED</argLine>
-          <!-- The classes of the end are short, so that all have something to do until then. -->
-          <runOrder>alphabetical</runOrder>
           <systemPropertyVariables>
             <!-- Ten minutes for each test, times the scale. -->
             <junit.jupiter.execution.timeout.default>${env.PGREPLICA_TIMEOUT_SCALE}0 m</junit.jupiter.execution.timeout.default>

@@ -16,25 +16,27 @@ KUBERNETES_STORIES=(serves_an_application follows_a_switchover survives_a_lost_h
 
 # $@: directories with more tests, each an executable file.
 stages_of_release() {
-    local script
+    # Small WAL segments, a password that is quick to check, and standbys that begin without a clone. The tests on 17
+    # and those of speed do without.
+    local script cheap=-Dpgreplica.cheap=true
     stage heap-fixes
     # Tests on servers often wait. These use the processor time that they leave.
     beside "sim --from 1 --seeds 200" "explore directed --short" "$SHORT_TWIN" "${CHECKS_IN_TURN[@]}" \
         "${SMALL_CHECKS[@]}" dist maven-verify "lint java"
 
     stage deb
-    stage cluster-tests --no-speed
+    stage cluster-tests --no-speed $cheap
     stage hardened
     on_arm64
     stage cluster-tests --pg 17 --essential --layout=witness
     stage cluster-tests --pg 17 --no-speed "-Dtest=FormerReleaseTest,CollationTest,$(tests_that_need 17)"
-    stage cluster-tests --pg 18 --essential --layout=five -Dcluster.forks=3
-    stage cluster-tests --pg 19 --essential --layout=priority-0
+    stage cluster-tests --pg 18 --essential --layout=five $cheap -Dcluster.forks=3
+    stage cluster-tests --pg 19 --essential --layout=priority-0 $cheap
     stage cluster-tests --pg 19 --no-speed "-Dtest=$(tests_that_need 19)"
 
     # Most of these run one cluster at a time, and so leave a processor free.
     NICE=0 beside "image compose" "image kubernetes ${KUBERNETES_STORIES[*]}"
-    stage cluster-tests --pg 16 --essential --layout=three
+    stage cluster-tests --pg 16 --essential --layout=three $cheap
     stages_in_turn "differential "{server,pg_ctl,promotion,shutdown,reload,standbys,failover}
     stages_in_turn "differential "{commands,tools,pgbackrest,debian,extensions}
     stage differential --pg 17 slots

@@ -5,7 +5,7 @@
 # Prints the files that differ between the tree $1 and HEAD, except those that the stage $2... certainly does not read.
 changes_for() {
     local unread=(tools/{allowed-skips,test-stages} tools/dev/{help,prove,release-stages,results}.sh)
-    [[ $2 = image || $2 = containers ]] || unread+=(packaging/test/containers)
+    [[ $2 = image || $2 = containers || $2 = arm64 ]] || unread+=(packaging/test/containers)
     [[ $2 != image && $2 != major-upgrade ]] || unread+=(CHANGELOG.md)
     case $2 in
         lint | maven-verify | stages | first-command | script) unread=(tools/allowed-skips) ;;
@@ -14,7 +14,8 @@ changes_for() {
                 packaging/helm packaging/test/{test-entrypoint,upgrade}
                 docs/internals/{performance,releasing,testing}.md)
             ;;
-        sim | explore | twin | verify | sanitized | fuzz | heap-fixes)
+        sim | explore) unread+=(cluster-tests harness extension clients packaging '*.md') ;;
+        twin | verify | sanitized | fuzz | heap-fixes)
             unread+=({cluster-tests,harness}/src clients packaging '*.md')
             ;;
         arm64 | wire) unread+=({cluster-tests,harness}/src '*.md') ;;
