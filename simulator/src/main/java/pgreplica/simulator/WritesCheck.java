@@ -96,9 +96,12 @@ final class WritesCheck {
         long streams = healthy.stream().filter(host -> !host.postgres.receiver.isHindered()
                 && healthy.stream().allMatch(other -> world.network.dataFlows(host, other))).count();
         // While all standbys receive WAL, quorum_available waits for the slow ones, too.
-        boolean waits = quorum || copies == majority.stream()
-                .filter(host -> healthy.contains(host) || host.storage.fsyncOff && host.postgres.receiver.isHindered())
-                .filter(host -> host.postgres.isPrimary() || world.isRecent(host.history.receivedMillis, 1000)).count();
+        var receiving = majority.stream()
+                .filter(host -> host.postgres.isPrimary() || world.isRecent(host.history.receivedMillis, 1000))
+                .toList();
+        boolean waits = quorum || copies == receiving.size();
+        if (!quorum) streams += receiving.stream()
+                .filter(host -> !healthy.contains(host) && !host.postgres.receiver.isHindered()).count();
         return known && (!waits || streams > history.standbysNeeded) ? Optional.empty()
                 : Optional.of(Excuse.TOO_FEW_STANDBYS);
     }

@@ -28,6 +28,21 @@ class ExcusedCasesTest {
         Site.recover(it.world, "after the repair");
     }
 
+    /** Seed 20270102318: two standbys must confirm, and only the one whose disk fails its trial writes keeps up. */
+    @Test
+    void quorumAvailableWaitsForSlowStandbysBesideOneWithAFailingDisk() {
+        var it = new Played(5, world -> world.sync = new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0));
+        var incident = new Incident(it.world, 1);
+        it.standbys.getFirst().postgres.failDisk(true);
+        it.standbys.subList(1, 4).forEach(host -> incident.hinder(host, Hindrance.THROTTLED));
+        it.primary.load.writeInBulk();
+        it.pass(30_000);
+        assertThat(it.world.writes.excuse()).contains(Excuse.TOO_FEW_STANDBYS);
+        it.standbys.getFirst().postgres.failDisk(false);
+        incident.repair();
+        Site.recover(it.world, "after the repair");
+    }
+
     /** Seed 501507: the standby that was cut off takes the silence for the end of the primary. */
     @Test
     void aRestartedStandbyThatHasHeardThePrimaryDoesNotWaitForIt() {
