@@ -126,7 +126,9 @@ class LongCheckpointTest {
     @Test
     @Guards(P11)
     void theCheckpointAfterAPromotionIsSpreadUntilARewindWaitsForIt() {
-        try (var cluster = Cluster.of(3).set("shared_buffers", "128MB").set("checkpoint_timeout", "1h").start()) {
+        // The segment that a clone ends brings the WAL since the last checkpoint above 16 MB.
+        try (var cluster = Cluster.of(3).defaultSegments().cloned().set("shared_buffers", "128MB")
+                .set("checkpoint_timeout", "1h").start()) {
             var first = filled(cluster);
             var second = cluster.others(first).getFirst();
             var files = Checks.dataFileIdentity(second);
