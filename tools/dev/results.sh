@@ -12,7 +12,7 @@ changes_for() {
         cluster-tests | differential | clients | hardened | assertions)
             unread+=({core,codec,simulator}/src/test simulator/src/{mutants,scenarios} CHANGELOG.md CONTRIBUTING.md
                 packaging/helm packaging/test/{test-entrypoint,upgrade}
-                docs/internals/{performance,releasing,testing}.md 'simulator/*Check.java')
+                docs/internals/{performance,releasing,testing}.md 'simulator/*'{Check,History}.java)
             ;;
         sim | explore) unread+=(cluster-tests harness extension clients packaging '*.md') ;;
         twin | verify | sanitized | fuzz | heap-fixes)

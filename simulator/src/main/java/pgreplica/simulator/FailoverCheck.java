@@ -200,8 +200,10 @@ final class FailoverCheck {
             if (other.history.hasFollowed()) return Optional.empty();
             if (other.history.wasCutOffBeforeItStreamed()) return excused(Excuse.RESTARTED_STANDBYS);
             // A primary that is back without its state is waited for only if no standby has its commits.
-            if (primary.history.rebuilt && !other.history.isEligible() && history.hasAllCommits(other))
-                return excused(Excuse.INELIGIBLE_NODE);
+            if (primary.history.rebuilt && history.hasAllCommits(other)) {
+                if (!other.history.isEligible()) return excused(Excuse.INELIGIBLE_NODE);
+                if (other.storage.latencyMillis > 0) return excused(Excuse.SLOW_DISKS);
+            }
             if (other.history.outlivedPrimary && history.blackoutMillis < history.servedMillis)
                 heard = Math.min(heard, other.history.heardPrimaryMillis);
         }
@@ -244,6 +246,8 @@ final class FailoverCheck {
         if (history.paused || history.stillCounts(history.targetNamedMillis))
             return Optional.of(Excuse.OPERATOR_REQUEST);
         if (world.isRecent(other.history.refusedLoginsMillis, LOGIN_RETRY_MILLIS + SLACK_MILLIS))
+            return Optional.of(Excuse.INELIGIBLE_NODE);
+        if (world.isRecent(other.history.failedSessionsMillis, SLACK_MILLIS))
             return Optional.of(Excuse.INELIGIBLE_NODE);
         // A primary that still runs chooses among the standbys that stream, and does not choose itself.
         boolean chosen = world.hosts.stream()

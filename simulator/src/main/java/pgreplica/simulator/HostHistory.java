@@ -33,6 +33,7 @@ final class HostHistory {
     long cutOffMillis = NEVER;
     long unhealthyMillis = NEVER;
     long refusedLoginsMillis = NEVER;
+    long failedSessionsMillis = NEVER;
     long badPromotionMillis = NEVER;
     long badStreamMillis = NEVER;
     long toldToFollowMillis = NEVER;
@@ -157,6 +158,7 @@ final class HostHistory {
         if (away && !world.history.reachesMajority(host)) cutOffMillis = now;
         if (!isHealthy()) unhealthyMillis = now;
         if (host.load.refusesLogins) refusedLoginsMillis = now;
+        if (host.load.keepsSessionsOut) failedSessionsMillis = now;
         if (!postgres.hasUnfinishedWork() || !postgres.diskFails()) noFailingCloneMillis = now;
         else cloneRetryMillis = now + Math.min(now - noFailingCloneMillis, LONGEST_CLONE_PAUSE_MILLIS);
         if (postgres.receiver.isStalled() || postgres.replayStopsAt != Long.MAX_VALUE) stalledMillis = now;

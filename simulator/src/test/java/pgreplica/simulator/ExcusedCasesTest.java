@@ -28,7 +28,7 @@ class ExcusedCasesTest {
         Site.recover(it.world, "after the repair");
     }
 
-    /** Seed 20270102318: two standbys must confirm, and only the one whose disk fails its trial writes keeps up. */
+    /** Seeds 20270102318 and 20270102970: two standbys must confirm, and only an unhealthy one keeps up. */
     @Test
     void quorumAvailableWaitsForSlowStandbysBesideOneWithAFailingDisk() {
         var it = new Played(5, world -> world.sync = new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0));
@@ -158,6 +158,42 @@ class ExcusedCasesTest {
         it.primary.losePower();
         assertThat(losesTheLastCommit(it)).isFalse();
         return it.world.failovers.lastPromoted().id.name();
+    }
+
+    /** Seeds 20270102956, 20270103497 and 20270104051: each node stops giving way to the others in its own time. */
+    @Test
+    void aPriorityCanBeIgnoredWhileSessionsFailOnAllNodes() {
+        var it = new Played(3, world -> world.hosts.getLast().priority = 50);
+        var incident = new Incident(it.world, 1);
+        var preferred = it.standbys.getFirst();
+        incident.idle();
+        it.pass(1000);
+        incident.failProbes(true);
+        it.pass(2200);
+        it.primary.losePower();
+        it.pass(500);
+        incident.reboot(List.of(preferred));
+        assertThat(losesTheLastCommit(it)).isFalse();
+        assertThat(it.world.failovers.lastPromoted()).isNotSameAs(preferred);
+        assertThat(it.world.history.excused).containsKey(Excuse.INELIGIBLE_NODE);
+    }
+
+    /** Seed 20270103306: the standby with all commits is still writing its Raft log when it is to take the lead. */
+    @Test
+    void aSlowStandbyIsPassedOverBesideAPrimaryWithoutItsStateDirectory() {
+        var it = new Played(3, world -> limit(world, Limits.SHIPPED));
+        var incident = new Incident(it.world, 1);
+        it.standbys.forEach(host -> host.storage.latencyMillis = 600);
+        incident.hinder(it.standbys.getLast(), Hindrance.DISCONNECTED);
+        it.pass(1000);
+        incident.idle();
+        it.pass(1000);
+        it.world.hosts.forEach(Host::losePower);
+        it.pass(500);
+        it.primary.loseStateDirectory();
+        it.world.hosts.forEach(Host::boot);
+        assertThat(losesTheLastCommit(it)).isTrue();
+        assertThat(it.world.history.excused).containsKey(Excuse.SLOW_DISKS);
     }
 
     private static Played withWitness(SyncWish.Mode mode) {
