@@ -36,7 +36,7 @@ class CrashedBackendTest {
             var session = Session.open(primary.superuser("postgres"), LIMIT);
 
             // Until the crash no standby receives the commits from here on.
-            primary.freezeTitled("walsender");
+            freezeIdleSenders(primary);
             writer.awaitRows(50);
             var marks = cluster.others(primary).stream().collect(Collectors.toMap(Function.identity(), Node::logMark));
             ProcessTable.signal("KILL", List.of((long) session.backendPid()));
@@ -58,6 +58,16 @@ class CrashedBackendTest {
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
         }
+    }
+
+    /** A WAL sender that is stopped at work may hold a spinlock that each commit needs to wake it. */
+    private static void freezeIdleSenders(Node primary) {
+        Await.condition("the WAL senders are stopped in their wait", LIMIT, () -> {
+            primary.thaw();
+            primary.freezeTitled("walsender");
+            return primary.sql("select count(*) from pg_stat_activity where backend_type = 'walsender'"
+                    + " and wait_event is distinct from 'WalSenderMain'").single().equals("0");
+        }, primary::describe);
     }
 
     /** It hands over. Only a new start can cut its WAL at the fork, and only a recovery keeps its settings. */
