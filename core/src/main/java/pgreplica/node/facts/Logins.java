@@ -53,7 +53,7 @@ public final class Logins {
 
     public static boolean anyStreams(Turn turn) {
         for (var node : Membership.standbys(turn)) {
-            if (Membership.answers(turn, node) && OwnStatus.of(turn, node).streaming()) return true;
+            if (Membership.answers(turn, node) && turn.peer(node).status().get().streaming()) return true;
         }
         return turn.observed.streaming();
     }
