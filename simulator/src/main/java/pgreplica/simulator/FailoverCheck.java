@@ -198,6 +198,9 @@ final class FailoverCheck {
         for (var other : world.hosts) {
             if (other == primary || !other.present) continue;
             if (other.history.hasFollowed()) return Optional.empty();
+            // A standby that restarted beside the running primary lags like any other until it is outdated.
+            if (other.history.isStandbyAgain() && other.history.starvedForMillis < 5 * history.timeoutMillis())
+                return Optional.empty();
             if (other.history.wasCutOffBeforeItStreamed()) return excused(Excuse.RESTARTED_STANDBYS);
             // A primary that is back without its state is waited for only if no standby has its commits.
             if (primary.history.rebuilt && history.hasAllCommits(other)) {

@@ -211,6 +211,12 @@ final class HostHistory {
         return streamedMillis > startedMillis;
     }
 
+    /** Whether the last primary took this server as its standby after its start, and was heard to its end. */
+    boolean isStandbyAgain() {
+        return !host.witness && toldToFollowMillis > startedMillis && heardPrimaryMillis >= world.history.servedMillis
+                && heardPrimaryMillis > startedMillis;
+    }
+
     /** Whether the last primary took this server as its standby after its start, and went on without being heard. */
     boolean wasCutOffBeforeItStreamed() {
         return !hasFollowed() && Math.min(toldToFollowMillis, heardPrimaryMillis) > startedMillis

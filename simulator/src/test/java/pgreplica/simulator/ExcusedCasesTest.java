@@ -67,6 +67,23 @@ class ExcusedCasesTest {
         assertThat(it.world.history.excused).containsKey(Excuse.RESTARTED_STANDBYS);
     }
 
+    /** Seed 20270105545: it has heard the primary to its end, and has been without WAL for less than 5 s. */
+    @Test
+    void aStandbyThatRestartsBesideARunningPrimaryIsPromotedWithItsLag() {
+        var it = new Played(3, world -> {
+            limit(world, Limits.SHIPPED);
+            world.hosts.getLast().witness = true;
+        });
+        var incident = new Incident(it.world, 1);
+        var standby = incident.standbys.getFirst();
+        incident.hinder(standby, Hindrance.DISCONNECTED);
+        incident.reboot(List.of(standby));
+        it.pass(3000);
+        it.primary.losePower();
+        assertThat(losesTheLastCommit(it)).isTrue();
+        assertThat(it.world.history.excused).containsKey(Excuse.REPLICATION_LAG);
+    }
+
     /** Seed 601846: the last primary is not waited for, because the standby with priority 0 has all its commits. */
     @Test
     void aStalledFetchIsGivenUpBesideAPrimaryWithoutItsStateDirectory() {
