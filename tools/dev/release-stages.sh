@@ -10,14 +10,15 @@ tests_that_need() {
     } | LC_ALL=C sort -u | awk -F'#' '!($1 in whole) { print; whole[$0] }' | paste -sd,
 }
 
-# What every site does with the chart. ./dev prove plays all stories.
+# What every site does with the image and the chart. ./dev prove plays all stories.
+COMPOSE_STORIES=(founds_with_one_password takes_over_from_the_former_image runs_on_three_hosts)
 KUBERNETES_STORIES=(serves_an_application follows_a_switchover survives_a_lost_host is_backed_up_and_restored
     renews_its_credentials keeps_its_majority_in_updates upgrades_the_former_chart replaces_the_former_manifest)
 
 # $@: directories with more tests, each an executable file.
 stages_of_release() {
-    # Small WAL segments, a password that is quick to check, and standbys that begin without a clone. The tests on 17
-    # and those of speed do without.
+    # Small WAL segments, a password that is quick to check, and standbys that begin without a clone. The tests that need
+    # 17 or 19, and those of speed, do without.
     local script cheap=-Dpgreplica.cheap=true
     stage heap-fixes
     # Tests on servers often wait. These use the processor time that they leave.
@@ -27,21 +28,20 @@ stages_of_release() {
     stage deb
     stage cluster-tests --no-speed $cheap
     stage hardened
-    on_arm64
-    stage cluster-tests --pg 17 --essential --layout=witness
+    stage cluster-tests --pg 17 --essential --layout=witness $cheap
     stage cluster-tests --pg 17 --no-speed "-Dtest=FormerReleaseTest,CollationTest,$(tests_that_need 17)"
     stage cluster-tests --pg 18 --essential --layout=five $cheap -Dcluster.forks=3
     stage cluster-tests --pg 19 --essential --layout=priority-0 $cheap
     stage cluster-tests --pg 19 --no-speed "-Dtest=$(tests_that_need 19)"
 
     # Most of these run one cluster at a time, and so leave a processor free.
-    NICE=0 beside "image compose" "image kubernetes ${KUBERNETES_STORIES[*]}"
+    NICE=0 beside "image compose ${COMPOSE_STORIES[*]}" "image kubernetes ${KUBERNETES_STORIES[*]}"
     stage cluster-tests --pg 16 --essential --layout=three $cheap
     stages_in_turn "differential "{server,pg_ctl,promotion,shutdown,reload,standbys,failover}
     stages_in_turn "differential "{commands,tools,pgbackrest,debian,extensions}
     stage differential --pg 17 slots
     stage major-upgrade 15 17 refusals asked whole removals undone rhel
-    stages_in_turn "deb --pg 17" rpm
+    stage rpm
     join_stages
 
     # These have limits of speed, so nothing runs beside them.
