@@ -57,6 +57,7 @@ final class History {
     long lossAllowedMillis = NEVER;
     long targetNamedMillis = NEVER;
     long handoverMillis = NEVER;
+    private long failoverAskedMillis = NEVER;
     long stoppedMillis = NEVER;
     long blackoutMillis = NEVER;
     long unreliableMillis = NEVER;
@@ -73,7 +74,8 @@ final class History {
     void asked(String verb, List<String> arguments) {
         if (arguments.contains("allow_loss")) lossAllowedMillis = world.nowMillis;
         switch (verb) {
-            case "failover", "resume", "can_take_over" -> {}
+            case "resume", "can_take_over" -> {}
+            case "failover" -> failoverAskedMillis = world.nowMillis;
             case "restart" -> restartMillis = world.nowMillis;
             case "switchover" -> targetNamedMillis = world.nowMillis;
             case "pause" -> {
@@ -186,6 +188,13 @@ final class History {
     boolean restartGoesOn() {
         return world.isRecent(restartMillis, Run.RECOVERY_MILLIS)
                 && world.hosts.stream().anyMatch(host -> host.history.startedMillis <= restartMillis);
+    }
+
+    /** Whether a handover was asked for lately, and each of these standbys that may take over was away. */
+    boolean hasJustFailedToHandOver(List<Host> standbys) {
+        long lately = 5 * timeoutMillis();
+        return world.isRecent(Math.max(handoverMillis, failoverAskedMillis), lately) && standbys.stream()
+                .allMatch(host -> host.priority == 0 || world.isRecent(host.history.awayMillis, lately));
     }
 
     /** {@code restart()} goes on when its caller's server has restarted, and ends with a handover. */

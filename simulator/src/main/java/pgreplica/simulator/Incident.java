@@ -119,8 +119,9 @@ final class Incident {
 
     /** In a sound cluster {@code restart()} restarts every server, and one at a time. */
     void restartAll() {
-        // A call is refused while the restart() of the incident before goes on. The operator then calls again.
-        boolean overlaps = world.history.restartGoesOn();
+        // A call is refused while the restart() of the incident before goes on, or its failed handover is remembered.
+        // The operator then calls again.
+        boolean overlaps = world.history.restartGoesOn() || world.history.hasJustFailedToHandOver(standbys);
         if (!hasSuccessor() || restartsAll() || overlaps && restartsAll()) return;
         throw new Promises.Broken("P11: restart() has left a server out: " + world.answers.last);
     }

@@ -213,6 +213,22 @@ class ExcusedCasesTest {
         assertThat(it.world.history.excused).containsKey(Excuse.SLOW_DISKS);
     }
 
+    /** Seed 20270106968: the primary does not offer its role again at once to standbys that could not take it. */
+    @Test
+    void aRollingRestartIsRefusedJustAfterAHandoverHasFailedOnAllStandbys() {
+        var it = new Played(3, world -> world.tellsStarts = true);
+        var incident = new Incident(it.world, 1);
+        incident.ask(it.primary, "failover");
+        it.standbys.forEach(host -> host.postgres.killWorker());
+        it.pass(500);
+        assertThat(it.world.runUntil(4000, () -> it.standbys.stream().allMatch(host -> host.postgres.isStreaming())))
+                .isTrue();
+        it.pass(500);
+        incident.restartAll();
+        assertThat(it.trace.toString().lines().filter(line -> line.contains("Reply[requestId")))
+                .anyMatch(line -> line.contains("no standby can take over"));
+    }
+
     private static Played withWitness(SyncWish.Mode mode) {
         return new Played(3, world -> {
             world.sync = new SyncWish(mode, 0);
