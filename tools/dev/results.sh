@@ -12,7 +12,9 @@ changes_for() {
         cluster-tests | differential | clients | hardened | assertions)
             unread+=({core,codec,simulator}/src/test simulator/src/{mutants,scenarios} CHANGELOG.md CONTRIBUTING.md
                 packaging/helm packaging/test/{test-entrypoint,upgrade}
-                docs/internals/{performance,releasing,testing}.md 'simulator/*'{Check,History}.java)
+                docs/internals/{performance,releasing,testing}.md 'simulator/*'{Check,History,Incident}.java)
+            # Only the differential tests read a page from there.
+            [[ $2 != clients && $* != *" --speed"* ]] || unread+=(docs/internals)
             ;;
         sim | explore) unread+=(cluster-tests harness extension clients packaging '*.md') ;;
         twin | verify | sanitized | fuzz | heap-fixes)
