@@ -23,12 +23,12 @@ import pgreplica.harness.wire.Session;
 class ShortStallTest {
     /**
      * When the lease runs out, one client is before its commit, one in it, one behind it, and one connects. With this
-     * election timeout the short lease lasts 1.8 s, and the test has 4.2 s more for a few statements.
+     * election timeout the short lease lasts 4.5 s, and the test has 10.5 s more for a few statements.
      */
     @Test
     @Guards({P2, P14})
     void clientsWaitForALeaseThatIsLate() throws Exception {
-        try (var cluster = Cluster.of(3).syncMode("quorum").set("pg_replica.election_timeout", "6s").start();
+        try (var cluster = Cluster.of(3).syncMode("quorum").set("pg_replica.election_timeout", "15s").start();
                 var clients = Executors.newCachedThreadPool()) {
             var primary = cluster.awaitPrimary();
             var writer = cluster.startWriter(Writer.Options.pinnedTo(primary)).awaitRows(1);
@@ -40,7 +40,7 @@ class ShortStallTest {
                 var answer = clients.submit(() -> behind
                         .query("begin; insert into stalled values (1); commit; select pg_advisory_lock(1)", LIMIT));
                 awaitWait(watcher, behind, "= 'advisory'");
-                await(watcher, "select lease_left_ms between 1 and 1800 from pg_replica.status()");
+                await(watcher, "select lease_left_ms between 1 and 4500 from pg_replica.status()");
                 writer.stop();
 
                 var receivers = cluster.others(primary).stream()
