@@ -17,8 +17,8 @@ KUBERNETES_STORIES=(serves_an_application follows_a_switchover survives_a_lost_h
 
 # $@: directories with more tests, each an executable file.
 stages_of_release() {
-    # Small WAL segments, a password that is quick to check, and standbys that begin without a clone. The tests that need
-    # 17 or 19, and those of speed, do without.
+    # Small WAL segments, a password that is quick to check, and standbys that begin without a clone. The tests that
+    # need 17 or 19, and those of speed, do without.
     local script cheap=-Dpgreplica.cheap=true
     stage heap-fixes
     # Tests on servers often wait. These use the processor time that they leave.
