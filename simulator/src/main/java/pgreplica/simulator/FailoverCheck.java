@@ -13,8 +13,10 @@ import pgreplica.simulator.History.Commit;
  * for, and a wrong one breaks the promise when a primary opens on its WAL.
  */
 final class FailoverCheck {
-    /** A standby is outdated after five election timeouts without WAL, and the nodes need time to note it. */
-    private static final long OUTDATED_TIMEOUTS = 6;
+    /** A standby is outdated after so many election timeouts without WAL. */
+    private static final long STARVED_TIMEOUTS = 5;
+    /** The nodes need time to note that. */
+    private static final long OUTDATED_TIMEOUTS = STARVED_TIMEOUTS + 1;
     /** Clocks drift, and the nodes learn of a fault a little before or after a client does. */
     private static final long SLACK_MILLIS = 500;
     /** The nodes repeat a failed trial login after this time. */
@@ -199,7 +201,8 @@ final class FailoverCheck {
             if (other == primary || !other.present) continue;
             if (other.history.hasFollowed()) return Optional.empty();
             // A standby that restarted beside the running primary lags like any other until it is outdated.
-            if (other.history.isStandbyAgain() && other.history.starvedForMillis < 5 * history.timeoutMillis())
+            if (other.history.isStandbyAgain()
+                    && other.history.starvedForMillis < STARVED_TIMEOUTS * history.timeoutMillis())
                 return Optional.empty();
             if (other.history.wasCutOffBeforeItStreamed()) return excused(Excuse.RESTARTED_STANDBYS);
             // A primary that is back without its state is waited for only if no standby has its commits.

@@ -20,6 +20,8 @@ final class History {
     private static final long COMPLETE_FOR_MILLIS = 900;
     /** From docs/limits.md, as are the numbers in {@link #stalls}. */
     private static final long STALL_REMEMBERED_MILLIS = 600_000;
+    /** From docs/internals/rare-cases.md: for so many election timeouts, a failed successor is not tried again. */
+    private static final long FAILED_HANDOVER_TIMEOUTS = 5;
 
     /** A commit whose client was told. */
     record Commit(Host by, Wal.Branch branch, long lsn, long atMillis) {
@@ -192,8 +194,9 @@ final class History {
 
     /** Whether a handover was asked for lately, and each of these standbys that may take over was away. */
     boolean hasJustFailedToHandOver(List<Host> standbys) {
-        long lately = 5 * timeoutMillis();
-        return world.isRecent(Math.max(handoverMillis, failoverAskedMillis), lately) && standbys.stream()
+        long lately = FAILED_HANDOVER_TIMEOUTS * timeoutMillis();
+        long asked = Math.max(failoverAskedMillis, targetNamedMillis);
+        return world.isRecent(Math.max(handoverMillis, asked), lately) && standbys.stream()
                 .allMatch(host -> host.priority == 0 || world.isRecent(host.history.awayMillis, lately));
     }
 

@@ -229,6 +229,22 @@ class ExcusedCasesTest {
                 .anyMatch(line -> line.contains("no standby can take over"));
     }
 
+    @Test
+    void aRefusedRestartIsExcusedOnlyJustAfterAHandoverDuringWhichAllStandbysWereAway() {
+        var it = new Played(3, world -> world.tellsStarts = true);
+        var history = it.world.history;
+        it.pass(6000);
+        history.asked("switchover", List.of());
+        it.standbys.getFirst().postgres.killWorker();
+        it.pass(200);
+        assertThat(history.hasJustFailedToHandOver(it.standbys)).as("one standby has stayed").isFalse();
+        it.standbys.getLast().postgres.killWorker();
+        it.pass(200);
+        assertThat(history.hasJustFailedToHandOver(it.standbys)).isTrue();
+        it.pass(5000);
+        assertThat(history.hasJustFailedToHandOver(it.standbys)).as("five seconds later").isFalse();
+    }
+
     private static Played withWitness(SyncWish.Mode mode) {
         return new Played(3, world -> {
             world.sync = new SyncWish(mode, 0);
