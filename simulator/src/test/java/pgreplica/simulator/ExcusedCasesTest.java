@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import pgreplica.node.message.SyncWish;
 import pgreplica.simulator.Incident.Hindrance;
 
@@ -84,7 +86,7 @@ class ExcusedCasesTest {
         assertThat(it.world.history.excused).containsKey(Excuse.REPLICATION_LAG);
     }
 
-    /** Seed 601846: the last primary is not waited for, because the standby with priority 0 has all its commits. */
+    /** Seeds 601846 and 802083: the last primary is not waited for, as the standby with priority 0 has its commits. */
     @Test
     void aStalledFetchIsGivenUpBesideAPrimaryWithoutItsStateDirectory() {
         var it = new Played(3, world -> {
@@ -133,12 +135,13 @@ class ExcusedCasesTest {
         assertThat(it.world.history.excused).containsKey(Excuse.SLOW_DISKS);
     }
 
-    /** Seed 700371: the disk is repaired just after an attempt, when the pause has grown to a minute. */
-    @Test
-    void quorumWaitsForTheNextAttemptOfAClone() {
+    /** Seeds 700371 and 802301: the disk is repaired just after an attempt, when the pause has grown to a minute. */
+    @ParameterizedTest
+    @EnumSource(names = {"THROTTLED", "STALLED"})
+    void quorumWaitsForTheNextAttemptOfAClone(Hindrance hindrance) {
         var it = withWitness(SyncWish.Mode.QUORUM);
         var incident = new Incident(it.world, 1);
-        incident.hinder(incident.standbys.getFirst(), Hindrance.THROTTLED);
+        incident.hinder(incident.standbys.getFirst(), hindrance);
         it.pass(3000);
         it.primary.postgres.failDisk(true);
         it.pass(100_000);
