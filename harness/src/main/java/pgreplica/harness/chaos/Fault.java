@@ -252,17 +252,26 @@ record Fault(Kind kind, List<Node> victims, long lastsMillis) {
 
     /** The standbys do not get what is written from now on, and the stop does not wait for wal_sender_timeout. */
     private static void stopWithoutSenders(Node primary) {
-        ProcessTable.signal("TERM", primary.processesTitled("walsender"));
+        endSenders(primary, primary.processesTitled("walsender"));
         pause(300);
         primary.stop();
+    }
+
+    /** A sender whose socket is full cannot write its last message, and ends only at a further signal. */
+    private static void endSenders(Node primary, List<Long> senders) {
+        Await.condition("the WAL senders have ended", Await.LIMIT, () -> {
+            var left = primary.processesTitled("walsender").stream().filter(senders::contains).toList();
+            ProcessTable.signal("TERM", left);
+            return left.isEmpty();
+        }, primary::describe);
     }
 
     /** Returns when the primary refuses writes, and has commits that these standbys lack. */
     private static void beginStopAheadOf(Node primary, List<Node> lagging) {
         for (var standby : lagging) {
             ProcessTable.signal("STOP", standby.processesTitled("walreceiver"));
-            primary.sql("select pg_terminate_backend(active_pid) from pg_replication_slots where slot_name like '%"
-                    + standby + "'");
+            endSenders(primary, primary.sql("select active_pid from pg_replication_slots where active"
+                    + " and slot_name like '%" + standby + "'").column(0).stream().map(Long::valueOf).toList());
         }
         pause(1000);
         long mark = primary.logMark();
