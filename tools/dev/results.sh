@@ -27,16 +27,16 @@ changes_for() {
 }
 
 # Prints the classes of the files $@, and all classes that use them, directly or not. Fails unless all files are Java
-# sources of the cluster tests.
+# sources of the cluster tests or of ./dev chaos, which no other part of the harness uses.
 touched_classes() {
     local file classes known=
-    for file in "$@"; do [[ $file == cluster-tests/*.java ]] || return 1; done
+    for file in "$@"; do [[ $file == cluster-tests/*.java || $file == harness/*/chaos/*.java ]] || return 1; done
     classes=$(basename -s .java "$@")
     while [ "$classes" != "$known" ]; do
         known=$classes
         classes=$({
             echo "$known"
-            git grep -lwF "$known" -- 'cluster-tests/*.java' || true
+            git grep -lwF "$known" -- 'cluster-tests/*.java' 'harness/*/chaos/*.java' || true
         } | xargs basename -s .java | sort -u)
     done
     echo "$classes"
