@@ -44,7 +44,7 @@ class FailedProbesTest {
     @Guards(P11)
     @Tag("long")
     void aClusterOf150LeavesItsStateWithoutAPrimary() throws IOException, SqlFailure {
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_5_0");
         try (var cluster = Quorums.of(3).untraced().create()) {
             cluster.install(former);
             cluster.startAll();
