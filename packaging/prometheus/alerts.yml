@@ -20,7 +20,7 @@ groups:
           summary: No server of {{ $labels.job }} accepts writes
           description: >-
             Start the servers that are down. If a majority is up, members() on any of them names what stands against a
-            promotion. See docs/troubleshooting.md#nobody-is-promoted
+            promotion. See docs/troubleshooting.md#no-node-is-promoted
 
       - alert: PgReplicaWaitsForData
         # The numbers are those of pg_replica.rules().
@@ -45,7 +45,7 @@ groups:
           summary: Commits hang on {{ $labels.instance }}
           description: >-
             They wait for standbys that do not stream. members() says why; pg_replica.sync_mode = quorum_available lets
-            the primary go on without them. See docs/troubleshooting.md#commits-wait
+            the primary go on without them. See docs/troubleshooting.md#commits-hang
 
       - alert: PgReplicaWalDiskFills
         expr: max by (namespace, job, instance) (pg_replica_check_problem{check="disk of pg_wal"}) == 1
@@ -67,7 +67,7 @@ groups:
           summary: Node {{ $labels.member }} of {{ $labels.job }} does not come back by itself
           description: >-
             Until it does, the cluster bears one failure less. members() on any server says what it waits for, or how far
-            its clone is. See docs/troubleshooting.md#a-node-does-not-come-back
+            its clone is. See docs/troubleshooting.md#a-node-does-not-rejoin
 
       - alert: PgReplicaFarBehind
         expr: max by (namespace, job, member) (pg_replica_member_lag_bytes) > 1e9
@@ -78,7 +78,7 @@ groups:
           summary: Node {{ $labels.member }} of {{ $labels.job }} lacks {{ $value | humanize1024 }}B of WAL
           description: >-
             In asynchronous mode a failover to it would lose that much. Look at its disk and at the network between it and
-            the primary. See docs/troubleshooting.md#a-node-does-not-come-back
+            the primary. See docs/troubleshooting.md#a-node-does-not-rejoin
 
       - alert: PgReplicaReplayLag
         expr: max by (namespace, job, member) (pg_replica_member_replay_lag_bytes) > 256 * 1024 * 1024
@@ -100,7 +100,7 @@ groups:
           summary: Nobody takes over if the primary of {{ $labels.job }} fails
           description: >-
             An operator has called pause(). If the work is done, SELECT pg_replica.resume() on any server. See
-            docs/troubleshooting.md#nobody-is-promoted
+            docs/troubleshooting.md#no-node-is-promoted
 
       - alert: PgReplicaProblem
         # A check() that has not run for long counts as a problem, too.
@@ -114,4 +114,5 @@ groups:
           summary: check() names a problem on {{ $labels.instance }}
           description: >-
             There, SELECT setting, problem, fix FROM pg_replica.check() WHERE NOT ok says which, and what to do. What
-            differs between the nodes shows only after a failover. See docs/troubleshooting.md#the-nodes-differ
+            differs between the nodes shows only after a failover. See
+            docs/troubleshooting.md#configuration-drift-the-nodes-differ

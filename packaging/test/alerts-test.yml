@@ -37,7 +37,7 @@ tests:
               summary: No server of pg_replica accepts writes
               description: >-
                 Start the servers that are down. If a majority is up, members() on any of them names what stands against a
-                promotion. See docs/troubleshooting.md#nobody-is-promoted
+                promotion. See docs/troubleshooting.md#no-node-is-promoted
 
   - name: in Kubernetes, where staging has a primary, prod has none, no pod of shop answers, and those of test are gone
     interval: 1m

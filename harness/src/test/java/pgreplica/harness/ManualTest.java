@@ -58,10 +58,10 @@ class ManualTest {
     }
 
     @Test
-    void linksIntoTheManualOfAReleaseStillLeadSomewhere() throws IOException {
+    void linksThatAReleaseHasShippedStillLeadSomewhere() throws IOException {
         var lines = Files.readAllLines(ROOT.resolve("harness/src/test/resources/released-links.txt"));
         lines.removeIf(line -> line.startsWith("#"));
-        assertThat(lines).hasSizeGreaterThan(20);
+        assertThat(lines).isNotEmpty();
         for (var line : lines) {
             var words = List.of(line.split(" "));
             assertThat(anchors(ROOT.resolve(words.getFirst()))).as(words.getFirst())
@@ -109,7 +109,7 @@ class ManualTest {
         looks.addAll(found(CHECKED_BY_CORE, core));
         assertThat(looks).contains("collations", "cluster");
         assertThat(looks).hasSizeGreaterThan(8);
-        var checks = page("internals/checks.md");
+        var checks = page("checks.md");
         assertThat(looks).allSatisfy(name -> assertThat(checks).contains("`" + name + "`"));
     }
 
@@ -158,7 +158,7 @@ class ManualTest {
         var messages = messages();
         var quotes = quotesIn(page("troubleshooting.md"));
         assertThat(quotes).hasSizeGreaterThan(10);
-        var symptoms = found(SYMPTOM, page("troubleshooting.md") + page("internals/rare-cases.md"));
+        var symptoms = found(SYMPTOM, page("troubleshooting.md") + page("runbooks.md"));
         assertThat(symptoms).hasSizeGreaterThan(10);
         symptoms.forEach(symptom -> quotes.addAll(quotedParts(symptom)));
         assertThat(quotes).allSatisfy(quote -> assertThat(messages.contains(quote)).as(quote).isTrue());

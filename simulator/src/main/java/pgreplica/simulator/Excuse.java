@@ -3,8 +3,8 @@ package pgreplica.simulator;
 import java.util.Locale;
 
 /**
- * The only reasons for which a cluster may lose a commit, pass over a priority or refuse writes. docs/durability.md
- * explains each under the same name, and {@code ExcuseTest} keeps the two lists equal.
+ * The only reasons for which a cluster may lose a commit, pass over a priority or refuse writes. The page
+ * docs/internals/guarantees.md explains each under the same name, and {@code ExcuseTest} keeps both lists equal.
  */
 enum Excuse {
     OPERATOR_REQUEST, RECONFIGURATION, UNREACHABLE_NODE, INELIGIBLE_NODE, SLOW_PROMOTION, CRASH_RECOVERY,

@@ -11,8 +11,8 @@ import pgreplica.node.message.SyncWish;
 import pgreplica.simulator.Incident.Hindrance;
 
 /**
- * Rare losses and waits that the exceptions in docs/durability.md allow. Seeds found them. Each is played step by step,
- * and the test asserts that it took place, and which exception the checks named.
+ * Rare losses and waits that the exceptions in guarantees.md allow. Seeds found them. Each is played step by step, and
+ * the test asserts that it took place, and which exception the checks named.
  */
 class ExcusedCasesTest {
     /** Seed 500352. */
