@@ -18,7 +18,8 @@ class ExcuseTest {
     @Test
     void theManualHasTheSameList() throws IOException {
         var rows = Files.readAllLines(Path.of("..", "docs", "internals", "guarantees.md")).stream()
-                .dropWhile(line -> !line.startsWith("| exception |")).skip(2).takeWhile(line -> line.startsWith("| "))
+                .dropWhile(line -> !line.startsWith("| exception | writes wait |")).skip(2)
+                .takeWhile(line -> line.startsWith("| "))
                 .map(line -> line.substring(2, line.indexOf(" |")));
         assertThat(rows).containsExactlyElementsOf(Stream.of(Excuse.values()).map(Excuse::words).toList());
     }
