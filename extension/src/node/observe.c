@@ -54,9 +54,6 @@
 #define CONTROL_INTERVAL_MS 100
 #define RESTORE_STALL_MS 30000
 
-/* A volume with 3,000 IOPS writes so many scattered pages in less than a second, and commits queue behind them. */
-#define SHORT_CHECKPOINT_BYTES (16 * 1024 * 1024)
-
 /* Facts that are slow to find out are remembered here. */
 static struct
 {
@@ -64,7 +61,6 @@ static struct
 	TimeLineID parent;
 	XLogRecPtr fork;
 	TimeLineID checkpoint_on; /* a checkpoint was seen on this one */
-	XLogRecPtr redo;		  /* where that checkpoint began */
 	bool consistent;
 	XLogRecPtr minimum; /* recovery point, 0: not read yet */
 	int64 control_read_ms;
@@ -240,18 +236,8 @@ look_at_checkpoint(PgrObservation *out)
 		GetOldestRestartPoint(&redo, &timeline);
 		LWLockRelease(ControlFileLock);
 		known.checkpoint_on = timeline;
-		known.redo = redo;
 	}
 	out->checkpoint_on_timeline = known.checkpoint_on == out->timeline && out->timeline != 0;
-
-	/*
-	 * Each dirty page has an image in the WAL.  The core would not see a rewind that waits in another cluster.  A
-	 * backup by pgBackRest fails until a checkpoint has put the new timeline into pg_control.
-	 */
-	if (!out->checkpoint_on_timeline && out->fork_lsn > known.redo + SHORT_CHECKPOINT_BYTES &&
-		NBuffers > SHORT_CHECKPOINT_BYTES / BLCKSZ && pgr_other_cluster[0] == '\0' &&
-		strstr(XLogArchiveCommand, "pgbackrest") == NULL)
-		out->flags |= PGR_FLAG_LONG_CHECKPOINT;
 }
 
 static void

@@ -56,8 +56,6 @@ public final class SharedNumbers {
         /** The standby streams, and PostgreSQL accepts no connections yet. */
         int AWAITS_SNAPSHOT = 4096;
         int ONLY_SESSIONS_FAIL = 8192;
-        /** The first checkpoint after the promotion has much to write. */
-        int LONG_CHECKPOINT = 16_384;
     }
 
     /** What the event TaskDone is about. */

@@ -82,7 +82,7 @@ class RollingRestartsTest {
         cluster.done.clear();
         cluster.give("n1", request(7, "restart"));
         cluster.member("n2").flags = new Flags(false, false, false, false, false, false, false, false, false, false,
-                false, false, true, false, false);
+                false, false, true, false);
         cluster.run(610_000);
         assertThat(restarted()).containsExactly("n2");
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).startsWith("n2 accepts no connections");

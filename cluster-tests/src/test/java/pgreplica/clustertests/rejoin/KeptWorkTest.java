@@ -63,28 +63,4 @@ class KeptWorkTest {
             assertThat(primary.sql(problems).values()).isEmpty();
         }
     }
-
-    /** On a small database the checkpoint is made at once, as the other tests of a rewind show. */
-    @Test
-    @Guards(P11)
-    void aLongCheckpointAfterAPromotionIsHurriedOnlyForARewind() {
-        try (var cluster = Cluster.of(3).set("shared_buffers", "256MB").set("max_wal_size", "2GB")
-                .set("checkpoint_timeout", "1h").start()) {
-            var former = cluster.awaitPrimary();
-            former.sql("postgres", "create table big as select repeat('x', 1800) from generate_series(1, 80000)",
-                    LIMIT);
-            Await.condition("the standbys have it", LIMIT, () -> former.sql("select count(*) from pg_stat_replication "
-                    + "where replay_lsn >= pg_current_wal_flush_lsn()").single().equals("2"), cluster::describe);
-            former.freezeTitled("walsender");
-            former.sql("create table lost ()");
-            former.kill();
-            var next = cluster.awaitPrimaryOtherThan(former);
-            cluster.startWriter().awaitRows(1000).stop();
-            assertThat(next.log().substring(next.log().lastIndexOf("checkpoint starting")))
-                    .doesNotContain("checkpoint complete");
-
-            former.start().awaitStreaming(LIMIT);
-            assertThat(former.log()).contains("rewinding to").doesNotContain("clones this node");
-        }
-    }
 }

@@ -123,30 +123,20 @@ class LongCheckpointTest {
         }
     }
 
+    /** Until that checkpoint has ended, pg_rewind and pgBackRest find the former timeline in pg_control. */
     @Test
     @Guards(P11)
-    void theCheckpointAfterAPromotionIsSpreadUntilARewindWaitsForIt() {
-        // The segment that a clone ends brings the WAL since the last checkpoint above 16 MB.
+    void theCheckpointAfterAPromotionIsNotSpread() {
+        // The segment that a clone ends makes the WAL since the last checkpoint long.
         try (var cluster = Cluster.of(3).defaultSegments().cloned().set("shared_buffers", "128MB")
                 .set("checkpoint_timeout", "1h").start()) {
-            var first = filled(cluster);
-            var second = cluster.others(first).getFirst();
-            var files = Checks.dataFileIdentity(second);
-            long mark = second.logMark();
-            first.sql("postgres", "select pg_replica.switchover('" + second + "')", LIMIT);
-            first.awaitStreaming(LIMIT);
-            second.sql("postgres", DIRTY, LIMIT);
-            cluster.others(second).forEach(standby -> Await.condition(standby + " has the update", LIMIT,
-                    () -> standby.sql("select sum(n) from big").single().equals("3200"), cluster::describe));
-            assertThat(second.logSince(mark)).contains("checkpoint starting").doesNotContain("checkpoint complete");
-
-            second.freezeTitled("walsender");
-            second.sql("create table lost ()");
-            second.kill();
-            cluster.awaitPrimaryOtherThan(second);
-            second.start().awaitStreaming(LIMIT);
-            assertThat(second.logSince(mark)).contains("rewinding");
-            assertThat(Checks.dataFileIdentity(second)).as("not cloned").isEqualTo(files);
+            var former = filled(cluster);
+            var next = cluster.others(former).getFirst();
+            var timeline = "select timeline_id from pg_control_checkpoint()";
+            var before = former.sql(timeline).single();
+            former.sql("postgres", "select pg_replica.switchover('" + next + "')", LIMIT);
+            Await.condition("pg_control has the new timeline", LIMIT,
+                    () -> next.isWritable() && !next.sql(timeline).single().equals(before), next::describe);
         }
     }
 

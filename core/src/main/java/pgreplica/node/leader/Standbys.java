@@ -17,7 +17,6 @@ import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
-import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.PeerMessage.NodeStatus;
@@ -37,8 +36,7 @@ public final class Standbys {
         }
         boolean due = turn.now - turn.instructed.atMillis() >= turn.settings.statusMillis();
         if (!due && !turn.factsChanged() && !turn.peersChanged()) return;
-        // At full speed a long checkpoint would slow commits down. PostgreSQL spreads it.
-        if (!turn.observed.flags().longCheckpoint()) checkpoint(turn);
+        checkpoint(turn);
         var admitted = new ArrayList<String>();
         // The primary itself is on the list, so that it is never empty while others may rewind or clone from here.
         admitted.add(Names.replication(turn.self(), turn.instance.identity().incarnation(), turn.observed.timeline()));
@@ -51,7 +49,6 @@ public final class Standbys {
             if (turn.cluster.removed().contains(node)) continue;
             var status = peer.status().get();
             if (!status.term().equals(turn.term()) || !peer.clusterId().equals(turn.clusterId())) continue;
-            if (status.state() == State.REWINDING) checkpoint(turn);
             var directive = judge(turn, peer, status);
             if (directive instanceof Directive.Follow && status.data() == DataCondition.OURS) {
                 admitted.add(Names.replication(node, status.incarnation(), turn.observed.timeline()));
@@ -187,7 +184,6 @@ public final class Standbys {
     }
 
     private static Directive rewind(Turn turn, Ancestry ancestry) {
-        checkpoint(turn);
         if (!turn.observed.checkpointOnTimeline())
             return new Directive.Hold("its rewind waits for a checkpoint on " + turn.self());
         return new Directive.Rewind(turn.self(), turn.observed.timeline(), ancestry);
