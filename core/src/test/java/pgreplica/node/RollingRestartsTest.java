@@ -6,6 +6,7 @@ import static pgreplica.node.Calls.request;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Flags;
 import pgreplica.node.message.Action;
@@ -83,7 +84,11 @@ class RollingRestartsTest {
         cluster.give("n1", request(7, "restart"));
         cluster.member("n2").flags = new Flags(false, false, false, false, false, false, false, false, false, false,
                 false, false, true, false);
-        cluster.run(610_000);
+        // Its replay goes on all the time.
+        for (int i = 0; i < 61; i++) {
+            cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 1000);
+            cluster.run(10_000);
+        }
         assertThat(restarted()).containsExactly("n2");
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).startsWith("n2 accepts no connections");
         assertThat(ask("n1")).startsWith("n3 has to wait: n2 accepts no connections");

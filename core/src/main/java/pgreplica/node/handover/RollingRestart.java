@@ -169,11 +169,14 @@ public final class RollingRestart {
         return another && isWell(turn, round.current()) && OwnStatus.awaitedSnapshot(turn, round.current()).isEmpty();
     }
 
-    /** The time limit for a server that has started counts from the last progress of its replay. */
+    /**
+     * The time limit for a server that has started counts from the last progress of its replay. More replay does not
+     * help one that waits for a transaction on the primary to end.
+     */
     public static void hasReplayed(Turn turn, NodeId node) {
         var round = turn.restarts.round().filter(it -> it.current().equals(node) && it.toldMillis() > 0
                 && turn.restarts.server(node).startedMillis() != it.startedMillis());
-        if (round.isEmpty()) return;
+        if (round.isEmpty() || OwnStatus.awaitedSnapshot(turn, node).isPresent()) return;
         // The pause before the next server is measured from the same moment.
         turn.restarts = turn.restarts.with(round.map(it -> new Round(it.left(),
                 Math.max(it.sinceMillis(), turn.now - LONGEST_PAUSE_MILLIS), it.toldMillis(), it.startedMillis(),
