@@ -207,6 +207,13 @@ tend_checkpoint(void)
 		return;
 	}
 	GetOldestRestartPoint(&redo, &timeline);
+	/* A failure from before the request does not count. */
+	if (pg_atomic_exchange_u32(&pgr_assistant->checkpoint_failed, 0) != 0 && checkpoint.under_way)
+	{
+		checkpoint.under_way = false;
+		pgr_assistant_answer(cell, asked, false, "see the checkpointer's error in this log");
+		return;
+	}
 	if (!checkpoint.under_way)
 		checkpoint.begins_after = GetFlushRecPtr(NULL);
 	if (!checkpoint.under_way || (pgr_now_ms() - checkpoint.asked_ms >= CHECKPOINT_AGAIN_MS &&

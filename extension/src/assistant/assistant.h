@@ -117,6 +117,7 @@ typedef struct PgrAssistantShared
 
 	/* not under the mutex */
 	pg_atomic_uint32 flush_asked;
+	pg_atomic_uint32 checkpoint_failed;	  /* set by the checkpointer, cleared by the assistant */
 	pg_atomic_uint32 followed;			  /* the timeline that the WAL receiver was last about to receive */
 	pg_atomic_uint32 proc_index;		  /* of the assistant's PGPROC, plus 1 */
 	pg_atomic_uint64 probe_begun_ms;	  /* 0: none is running */

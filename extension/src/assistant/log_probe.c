@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "miscadmin.h"
 #include "postmaster/bgworker.h"
 
 #include "assistant/assistant.h"
@@ -159,6 +160,9 @@ on_log_message(ErrorData *message)
 {
 	if (former_log_hook != NULL)
 		former_log_hook(message);
+	/* PostgreSQL tells of a failed checkpoint only in its log, and to processes that block until the end. */
+	if (MyBackendType == B_CHECKPOINTER && message->elevel == ERROR)
+		pg_atomic_write_u32(&pgr_assistant->checkpoint_failed, 1);
 	if (catches_up || !message->output_to_server || message->message == NULL || MyBgworkerEntry == NULL ||
 		strncmp(MyBgworkerEntry->bgw_type, "pg_replica ", strlen("pg_replica ")) != 0)
 		return;

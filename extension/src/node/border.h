@@ -391,10 +391,9 @@ pgr_event_stored_slowly(PgrWriter *to, int millis)
 }
 
 static inline void
-pgr_event_progressed(PgrWriter *to, bool checkpoint_pending)
+pgr_event_progressed(PgrWriter *to)
 {
 	pgr_event_begin(to, 61);
-	pgr_put_u8(to, checkpoint_pending);
 }
 
 static inline void

@@ -74,18 +74,21 @@ void
 pgr_loop_tell_server_progress(PgrLoop *loop, int64 now)
 {
 	static int64 looked_ms = 0;
-	bool pending;
+	bool shuts_down = pgr_shutdown_hands_over();
 
 	if (loop->child || now < looked_ms + LOOK_EVERY_MS)
 		return;
 	looked_ms = now;
-	pending = pgr_assistant->checkpoint.asked != pgr_assistant->checkpoint.answered;
-	if (pgr_shutdown_has_begun() ? !checkpointer_works(now) && !sessions_end() && !successor_receives()
-								 : !pending || !checkpointer_works(now))
+	if (!shuts_down && pgr_assistant->checkpoint.asked == pgr_assistant->checkpoint.answered)
 		return;
-	/* The time limits of a restart count from here. */
-	if (pgr_shutdown_has_begun())
+	if (!checkpointer_works(now) && !(shuts_down && (sessions_end() || successor_receives())))
+		return;
+	/*
+	 * The time limits of a restart count from the last progress that the handover has waited for.  After the handover a
+	 * late checkpoint would only cost a rewind.
+	 */
+	if (shuts_down)
 		pg_atomic_write_u64(&pgr_restart->requested_ms, now);
-	pgr_event_progressed(&loop->event, pending);
+	pgr_event_progressed(&loop->event);
 	pgr_loop_step(loop);
 }

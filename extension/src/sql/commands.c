@@ -98,15 +98,31 @@ request_within(FunctionCallInfo fcinfo, int timeout_ms, const char *verb, int n_
 	return PointerGetDatum(cstring_to_text(reply));
 }
 
+/* PostgreSQL's error for a canceled statement would not tell what has become of the switchover. */
+static void
+explain_cancel(void *argument)
+{
+	if (geterrcode() != ERRCODE_QUERY_CANCELED)
+		return;
+	errdetail("The switchover was abandoned, unless it had already begun to hold back writes. "
+			  "pg_replica.members() shows which node is the primary.");
+	errhint("A switchover first waits for a checkpoint, which can take minutes. "
+			"Run \"SET statement_timeout = 0\", and call the function again.");
+}
+
 static Datum
 request_unlogged(FunctionCallInfo fcinfo, const char *verb, int n_arguments, const char **arguments)
 {
-	/* A handover waits for as long as it makes progress; the core answers when it does not. */
-	bool hands_over =
-		strcmp(verb, "failover") == 0 || strcmp(verb, "switchover") == 0 || strcmp(verb, "follow_cluster") == 0;
+	ErrorContextCallback context = {.previous = error_context_stack, .callback = explain_cancel};
+	Datum reply;
 
-	return request_within(fcinfo, hands_over ? RESTARTS_WITHIN_MS : PGR_REQUEST_WITHIN_MS + pgr_handover_patience, verb,
-						  n_arguments, arguments);
+	if (strcmp(verb, "failover") != 0 && strcmp(verb, "switchover") != 0 && strcmp(verb, "follow_cluster") != 0)
+		return request_within(fcinfo, PGR_REQUEST_WITHIN_MS + pgr_handover_patience, verb, n_arguments, arguments);
+	/* A handover waits for as long as it makes progress; the core answers when it does not. */
+	error_context_stack = &context;
+	reply = request_within(fcinfo, RESTARTS_WITHIN_MS, verb, n_arguments, arguments);
+	error_context_stack = context.previous;
+	return reply;
 }
 
 /* A request that changes the cluster.  The arguments are names of nodes and fixed words. */

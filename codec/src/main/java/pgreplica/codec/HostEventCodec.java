@@ -80,7 +80,7 @@ public final class HostEventCodec {
             case 31 -> new Event.Recalled(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 34 -> new Event.SmartShutdownSeen();
             case 60 -> new Event.StoredSlowly(in.number());
-            case 61 -> new Event.Progressed(in.bool());
+            case 61 -> new Event.Progressed();
             case 62 -> new Event.Canceled(in.i64());
             default -> throw new Malformed("unknown event " + tag);
         };
@@ -460,10 +460,7 @@ public final class HostEventCodec {
                 begin(out, 60, now);
                 out.u32(millis);
             }
-            case Event.Progressed(var checkpointPending) -> {
-                begin(out, 61, now);
-                out.bool(checkpointPending);
-            }
+            case Event.Progressed() -> begin(out, 61, now);
             case Event.Canceled(var requestId) -> {
                 begin(out, 62, now);
                 out.i64(requestId);

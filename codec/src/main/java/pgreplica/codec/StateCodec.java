@@ -77,8 +77,7 @@ final class StateCodec {
             out.i64(since);
             Words.writeLsn(out, written);
         }
-        if (leaving instanceof Leaving.StopWaiting(var since, var handoverBegun, var deadline)) {
-            out.i64(deadline);
+        if (leaving instanceof Leaving.StopWaiting(var since, var handoverBegun)) {
             out.i64(since);
             out.bool(handoverBegun);
         }

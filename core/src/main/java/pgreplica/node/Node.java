@@ -94,7 +94,7 @@ public final class Node {
                 Progress.stored(turn);
                 Overloads.storedSlowly(turn, millis);
             }
-            case Event.Progressed(var checkpointPending) -> Progress.seen(turn, checkpointPending);
+            case Event.Progressed() -> Progress.seen(turn);
             case Event.Canceled(var id) -> Callers.canceled(turn, id);
             case Event.WritesSeen writes -> OwnServer.writesSeen(turn, writes);
             case Event.Recalled memory -> LastCommit.recalled(turn, memory);
@@ -102,7 +102,7 @@ public final class Node {
             case Event.Sealed(var term, var closed, var observation) ->
                 OwnServer.sealed(turn, term, closed, observation);
             case Event.TaskDone(var task, var ok, var detail) -> {
-                if (task == Event.Task.CHECKPOINT) Preparation.checkpointed(turn);
+                if (task == Event.Task.CHECKPOINT) Preparation.checkpointed(turn, ok);
                 if (task == Event.Task.SHUTDOWN) Shutdown.waitNoLonger(turn);
                 boolean repeated = task == Event.Task.LOGIN && LoginTrial.answered(turn, ok, detail);
                 if (!repeated) OwnServer.taskDone(turn, task, ok, detail);

@@ -12,23 +12,24 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
+import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Stage;
 
-/** Work that grows with the database is waited for while it makes progress (P11). */
+/** Work that grows with the database is waited for while it makes progress, unless that keeps clients waiting (P11). */
 class LargeDatabaseTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N2 = new NodeId("n2");
     private static final Event STOP = new Event.HandoverSeen(0, false, true);
 
-    private final SmallCluster cluster = SmallCluster.founded(3);
+    private SmallCluster cluster = SmallCluster.founded(3);
 
     private void slow(Class<? extends Action> work) {
         cluster.member("n1").ignores = work::isInstance;
     }
 
-    private void progress(int seconds, boolean checkpointPending) {
+    private void progress(int seconds) {
         for (int i = 0; i < seconds; i++) {
-            cluster.give("n1", new Event.Progressed(checkpointPending));
+            cluster.give("n1", new Event.Progressed());
             cluster.run(1000);
         }
     }
@@ -64,7 +65,7 @@ class LargeDatabaseTest {
     void clientsWriteDuringALongCheckpointAndTheCallerHearsOfIt(String caller) {
         slow(Action.Checkpoint.class);
         cluster.give(caller, request(1, "switchover", "n2"));
-        progress(100, true);
+        progress(100);
         assertThat(cluster.open()).contains(N1);
         assertNotice(caller, "a checkpoint on n1");
         finish(Event.Task.CHECKPOINT);
@@ -77,7 +78,7 @@ class LargeDatabaseTest {
     void onlyTheCallerCancelsASwitchover(String caller, String canceler, long id, String primary) {
         slow(Action.Checkpoint.class);
         cluster.give(caller, request(1, "switchover", "n2"));
-        progress(3, true);
+        progress(3);
         cluster.give(canceler, new Event.Canceled(id));
         cluster.run(100);
         finish(Event.Task.CHECKPOINT);
@@ -89,7 +90,7 @@ class LargeDatabaseTest {
         slow(Action.Checkpoint.class);
         cluster.give("n1", request(1, "switchover", "n2"));
         cluster.kill("n2");
-        progress(3, true);
+        progress(3);
         assertThat(stage()).isEqualTo(Stage.STAYING);
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).contains("n2 cannot take over");
     }
@@ -124,27 +125,86 @@ class LargeDatabaseTest {
         assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
     }
 
-    @Test
-    void aLongShutdownIsWaitedFor() {
+    private void found(SyncWish.Mode mode, boolean witness) {
+        cluster = new SmallCluster(3, _ -> 3, new SyncWish(mode, 0));
+        if (witness) cluster.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
+        cluster.run(8000);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"OFF, false", "QUORUM, false", "OFF, true", "QUORUM_AVAILABLE, true"})
+    void aShutdownGetsThreeSecondsWhateverItsProgress(SyncWish.Mode mode, boolean witness) {
+        found(mode, witness);
         slow(Action.ShutDown.class);
         cluster.give("n3", request(1, "switchover", "n2"));
         cluster.run(500);
-        progress(100, false);
+        progress(2);
+        assertThat(stage()).isEqualTo(Stage.SHUTTING_DOWN);
+        progress(1);
+        assertThat(cluster.member("n2").state.observed().isPrimary()).isTrue();
+        cluster.run(7000);
+        assertThat(cluster.last("n3", Action.Reply.class)).contains(new Action.Reply(1, true, "node n2 is primary"));
+    }
+
+    @Test
+    void aCheckpointThatHasFailedIsNotRepeated() {
+        slow(Action.Checkpoint.class);
+        cluster.give("n1", request(1, "switchover", "n2"));
+        progress(2);
+        cluster.give("n1", new Event.TaskDone(Event.Task.CHECKPOINT, false, "it cannot write a file"));
+        cluster.run(1000);
+        assertThat(cluster.open()).contains(N2);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"6, CHECKPOINTING", "7, SHUTTING_DOWN"})
+    void aCheckpointIsRepeatedOnlyIfItWasClearlyShorterThanTheOneBefore(int seconds, Stage next) {
+        cluster.member("n1").ignores = it -> it instanceof Action.Checkpoint || it instanceof Action.ShutDown;
+        cluster.give("n1", request(1, "switchover", "n2"));
+        for (int took : new int[] {10, seconds}) {
+            progress(took);
+            cluster.give("n1", new Event.TaskDone(Event.Task.CHECKPOINT, true, ""));
+        }
+        cluster.run(500);
+        assertThat(stage()).isEqualTo(next);
+    }
+
+    @Test
+    void aCanceledRestartStillRestartsThePrimary() {
+        slow(Action.Checkpoint.class);
+        cluster.change("n1", "shared_buffers");
+        cluster.run(100);
+        cluster.give("n1", request(1, "restart"));
+        progress(3);
+        assertThat(stage()).isEqualTo(Stage.CHECKPOINTING);
+        cluster.give("n1", new Event.Canceled(1));
+        finish(Event.Task.CHECKPOINT);
+        assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
+    }
+
+    @Test
+    void aLongShutdownIsWaitedForIfTheNextPrimaryCannotCommitWithoutThisNode() {
+        found(SyncWish.Mode.QUORUM, true);
+        slow(Action.ShutDown.class);
+        cluster.give("n3", request(1, "switchover", "n2"));
+        cluster.run(500);
+        progress(100);
         assertThat(stage()).isEqualTo(Stage.SHUTTING_DOWN);
         assertNotice("n3", "the shutdown of n1");
         finish(Event.Task.SHUTDOWN);
+        cluster.run(3000);
         assertThat(cluster.last("n3", Action.Reply.class)).contains(new Action.Reply(1, true, "node n2 is primary"));
     }
 
     @ParameterizedTest
-    @CsvSource({"stop, 35", "smart, 15", "allow_loss, 15"})
-    void whoCannotWaitHandsOverEarly(String how, int seconds) {
+    @ValueSource(strings = {"stop", "smart", "allow_loss"})
+    void whoCannotWaitHandsOverWithin20Seconds(String how) {
         cluster.member("n1").ignores = it -> it instanceof Action.Checkpoint || it instanceof Action.ShutDown;
         if (how.equals("smart")) cluster.give("n1", new Event.SmartShutdownSeen());
         cluster.give("n1", how.equals("allow_loss") ? request(1, "failover", how) : STOP);
-        progress(seconds - 1, true);
+        progress(14);
         assertThat(stage()).isEqualTo(Stage.CHECKPOINTING);
-        progress(5, true);
+        progress(5);
         assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
     }
 
@@ -169,7 +229,7 @@ class LargeDatabaseTest {
         slow(Action.Checkpoint.class);
         standbysLack(100);
         cluster.give("n1", STOP);
-        progress(16, true);
+        progress(16);
         assertThat(stage()).isEqualTo(Stage.SENDING);
     }
 

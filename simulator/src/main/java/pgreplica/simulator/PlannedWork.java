@@ -74,7 +74,7 @@ final class PlannedWork {
         long millis = dirtyMillis;
         dirtyMillis = online ? millis / 3 : 0;
         for (long at = 250; at < millis; at += 1000)
-            host.postgres.later(at, () -> host.give(new Event.Progressed(online)));
+            host.postgres.later(at, () -> host.give(new Event.Progressed()));
         return millis;
     }
 

@@ -5,6 +5,9 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -18,6 +21,7 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 import pgreplica.harness.run.Account;
@@ -40,16 +44,19 @@ class LongCheckpointTest {
     }
 
     /** A transaction that is open in the drain leaves as much to the shutdown as the first checkpoint had. */
-    @Test
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
     @Guards(P11)
-    void aSwitchoverWaitsForItsCheckpointAndItsShutdown() throws Exception {
+    void aLongShutdownIsWaitedForOnlyIfCommitsNeedTheFormerPrimary(boolean witness) throws Exception {
         assumeTrue(Account.isRoot() && Cgroups.canLimitWrites(), "needs the right to mount and to make cgroups");
-        try (var cluster = Cluster.of(3).ownDisks(true).set("shared_buffers", "128MB")
+        var builder = witness ? Cluster.of(3).layout(Layout.WITNESS).syncMode("quorum") : Cluster.of(3);
+        try (var cluster = builder.ownDisks(true).set("shared_buffers", "128MB")
                 .set("pg_replica.handover_patience", "30s").start();
                 var limits = new Cgroups();
                 var open = Session.open(filled(cluster).superuser("postgres"), LIMIT)) {
             var former = cluster.awaitPrimary();
             var next = cluster.others(former).getFirst();
+            var files = Checks.dataFileIdentity(former);
             former.sql("postgres", DIRTY, LIMIT);
             open.query("begin; select 1", LIMIT);
             limits.limitWrites(former.processesTitled("checkpointer"),
@@ -66,13 +73,39 @@ class LongCheckpointTest {
                             .contains("statement timeout"),
                     former::describe);
             open.query(DIRTY + "; commit", LIMIT);
-            began = System.nanoTime();
 
             assertThat(call.join()).contains("waits for the shutdown of " + former, "node " + next + " is primary");
-            assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(Duration.ofSeconds(10));
+            var untilWritable = former.logSince(mark);
             former.awaitStreaming(LIMIT);
-            assertThat(former.logSince(mark)).doesNotContain("takes long", "before the shutdown has ended",
-                    "was interrupted", "rewinding");
+            if (witness) {
+                assertThat(former.logSince(mark)).doesNotContain("takes long", "before the shutdown has ended",
+                        "was interrupted", "rewinding");
+            } else {
+                assertThat(untilWritable).contains("before the shutdown has ended")
+                        .doesNotContain("database system is shut down");
+            }
+            assertThat(Checks.dataFileIdentity(former)).as("not cloned").isEqualTo(files);
+            Await.condition("it has both updates", LIMIT,
+                    () -> former.sql("select sum(n) from big").single().equals("6400"), cluster::describe);
+        }
+    }
+
+    /** PostgreSQL tries again each second, and writes the other changed pages and its errors each time. */
+    @Test
+    @Guards(P11)
+    void aSwitchoverGoesOnWithoutACheckpointThatFails() throws IOException {
+        try (var cluster = Cluster.of(3).start()) {
+            var former = cluster.awaitPrimary();
+            var next = cluster.others(former).getFirst();
+            former.sql("create table stock as select 1 as n");
+            var file = former.files().data().resolve(former.sql("select pg_relation_filepath('stock')").single());
+            Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("r--------"));
+            long mark = former.logMark();
+
+            assertThat(psql(next, "60s", "select pg_replica.switchover('" + next + "')"))
+                    .contains("node " + next + " is primary");
+            assertThat(former.logSince(mark)).contains("checkpoint failed").doesNotContain("takes long");
+            assertThat(next.sql("select n from stock").single()).isEqualTo("1");
         }
     }
 
@@ -84,7 +117,8 @@ class LongCheckpointTest {
             primary.freezeTitled("checkpointer");
             for (var asked : cluster.nodes().subList(0, 2)) {
                 long mark = primary.logMark();
-                assertThat(psql(asked, "7s", "select pg_replica.failover()")).contains("statement timeout")
+                assertThat(psql(asked, "7s", "select pg_replica.failover()"))
+                        .contains("statement timeout", "The switchover was abandoned", "SET statement_timeout = 0")
                         .containsOnlyOnce("the switchover waits for a checkpoint on " + primary);
                 primary.awaitLog("the call was canceled", mark, LIMIT);
             }
@@ -159,10 +193,10 @@ class LongCheckpointTest {
     /** The shutdown fills a segment for the archive, which takes the standby longer than the shutdown's limit. */
     @Test
     @Guards(P11)
-    void aShutdownIsWaitedForWhileItsWalIsSent() {
+    void aShutdownIsWaitedForWhileItsWalIsSentIfCommitsNeedTheFormerPrimary() {
         assumeTrue(Account.isRoot(), "needs network namespaces");
-        try (var cluster = Cluster.of(3).namespaces().set("archive_mode", "on").set("archive_command", "true")
-                .start()) {
+        try (var cluster = Cluster.of(3).layout(Layout.WITNESS).syncMode("quorum").namespaces()
+                .set("archive_mode", "on").set("archive_command", "true").start()) {
             var former = cluster.awaitPrimary();
             former.sql("select pg_switch_wal(); create table begins_a_segment ()");
             cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));

@@ -78,12 +78,15 @@ public final class Callers {
         else turn.leaderNode().ifPresent(leader -> send(turn, leader, new PeerMessage.RequestCanceled(requestId)));
     }
 
-    /** Once writes are held back the handover is seconds from its end, and goes on. So it does for a stop. */
+    /**
+     * Once writes are held back the handover is seconds from its end, and goes on. So it does for a stop, and for a
+     * rolling restart, which would otherwise leave the primary alone with its old settings.
+     */
     public static void canceled(Turn turn, Optional<NodeId> origin, long requestId) {
+        if (turn.leaving.stopWaits() || turn.restarts.isTurnOf(turn.self())) return;
         for (var request : turn.requests.values()) {
             boolean meant = request.id() == requestId && request.origin().equals(origin);
-            if (meant && isPrepared(turn, request) && !turn.leaving.stopWaits())
-                Stages.stay(turn, "the call was canceled", "");
+            if (meant && isPrepared(turn, request)) Stages.stay(turn, "the call was canceled", "");
         }
     }
 

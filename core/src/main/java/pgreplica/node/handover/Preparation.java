@@ -55,9 +55,10 @@ public final class Preparation {
         turn.act(new Action.HurryReplay(turn.now + 2L * turn.settings.electionTimeoutMillis()));
     }
 
-    public static void checkpointed(Turn turn) {
+    /** A checkpoint that has failed is not repeated: the handover goes on without it. */
+    public static void checkpointed(Turn turn, boolean ok) {
         if (turn.leaving instanceof HandingOver handover && handover.step() instanceof Checkpointing last)
-            awaitStandbys(turn, handover, last);
+            awaitStandbys(turn, handover, ok ? last : new Checkpointing(turn.now, 0));
     }
 
     private static void awaitStandbys(Turn turn, HandingOver handover, Checkpointing last) {
@@ -98,7 +99,10 @@ public final class Preparation {
         return !ails(turn) && !turn.leaving.stopWaits() && !RequiredWalChange.isLossAccepted(turn);
     }
 
-    /** Clients change pages meanwhile. So all is repeated for as long as it takes long, and gets shorter. */
+    /**
+     * Clients change pages during a checkpoint, so a long one is followed by another. That ends when one has not been a
+     * third shorter than the one before it.
+     */
     private static boolean checkpointsAgain(Turn turn, HandingOver handover) {
         var last = ((AwaitingReplay) handover.step()).after();
         long took = turn.now - last.askedAtMillis();

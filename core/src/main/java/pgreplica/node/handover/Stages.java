@@ -49,8 +49,7 @@ public final class Stages {
     /** The handover has made progress: its time limit counts from now, and so does that of a stop. */
     static void getOn(Turn turn, HandingOver handover, Leaving.Step step) {
         enter(turn, handover.at(step, turn.now));
-        if (turn.leaving.stop() instanceof StopWaiting(_, var begun, var deadline))
-            moveStop(turn, new StopWaiting(turn.now, begun, deadline));
+        if (turn.leaving.stop() instanceof StopWaiting(_, var begun)) moveStop(turn, new StopWaiting(turn.now, begun));
     }
 
     static void moveStop(Turn turn, WithoutHandover next) {
@@ -89,7 +88,7 @@ public final class Stages {
                 + limit.patiences() * turn.patienceMillis;
         return switch (leaving) {
             case Staying _, Leaving.AwaitingSessions _, Stopping _ -> Long.MAX_VALUE;
-            case StopWaiting(var since, _, _) -> since + within;
+            case StopWaiting(var since, _) -> since + within;
             case NotingEnd(var since, _) -> since + within;
             case HandingOver handover -> handover.sinceMillis() + within;
         };

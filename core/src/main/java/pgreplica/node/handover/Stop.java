@@ -22,9 +22,6 @@ import pgreplica.node.state.Turn;
  * {@link LastPosition}.
  */
 public final class Stop {
-    /** Supervisors commonly kill a server after 60 s. The rest of that is for the WAL that a standby lacks. */
-    private static final long PATIENT_FOR_MILLIS = 35_000;
-
     private Stop() {}
 
     public static void awaitsSessions(Turn turn) {
@@ -32,10 +29,7 @@ public final class Stop {
     }
 
     public static void told(Turn turn) {
-        if (turn.leaving.isToldToStop()) return;
-        // After a smart shutdown no client can write, so each further second would be one of an outage.
-        long patience = turn.leaving.stop() instanceof Staying ? PATIENT_FOR_MILLIS : 0;
-        Stages.moveStop(turn, new StopWaiting(turn.now, false, turn.now + patience));
+        if (!turn.leaving.isToldToStop()) Stages.moveStop(turn, new StopWaiting(turn.now, false));
     }
 
     public static void advance(Turn turn) {
@@ -49,7 +43,7 @@ public final class Stop {
         if (obstacle.isPresent()) {
             giveUp(turn, obstacle.get());
         } else if (!waiting.handoverBegun()) {
-            Stages.moveStop(turn, new StopWaiting(waiting.sinceMillis(), true, waiting.deadlineMillis()));
+            Stages.moveStop(turn, new StopWaiting(waiting.sinceMillis(), true));
             if (turn.leaving instanceof HandingOver) return;
             var target = SwitchoverTarget.best(turn).get();
             turn.log("the server is told to stop: handing over to " + target);

@@ -145,12 +145,8 @@ public sealed interface Event {
     /** The node has just waited so long for its own writes, such as a vote, and has answered nobody meanwhile. */
     record StoredSlowly(int millis) implements Event {}
 
-    /**
-     * A checkpoint or the shutdown has done more of its work.
-     *
-     * @param checkpointPending the last {@link Action.Checkpoint} has not ended
-     */
-    record Progressed(boolean checkpointPending) implements Event {}
+    /** A checkpoint or the shutdown has done more of its work. */
+    record Progressed() implements Event {}
 
     /** The client has canceled the statement that made this request. */
     record Canceled(long requestId) implements Event {}

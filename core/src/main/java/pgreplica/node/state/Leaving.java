@@ -21,11 +21,8 @@ public sealed interface Leaving {
     /** A smart shutdown: no new session is accepted, and the others go on. */
     record AwaitingSessions() implements WithoutHandover {}
 
-    /**
-     * @param sinceMillis    when the server was told to stop, or when its handover last got on
-     * @param deadlineMillis until when the progress of checkpoints and of replay is waited for
-     */
-    record StopWaiting(long sinceMillis, boolean handoverBegun, long deadlineMillis) implements WithoutHandover {}
+    /** @param sinceMillis when the server was told to stop, or when its handover last got on */
+    record StopWaiting(long sinceMillis, boolean handoverBegun) implements WithoutHandover {}
 
     /**
      * @param sinceMillis the beginning until the end of the WAL is in the Raft log, then a standby's last progress
