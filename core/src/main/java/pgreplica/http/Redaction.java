@@ -44,7 +44,8 @@ record Redaction(List<String> nodes) {
             if (text.charAt(at) == '"') {
                 int end = Secrets.closingQuote(text, at);
                 var quoted = text.substring(at + 1, end);
-                out.append('"').append(nodes.contains(quoted) ? quoted : HIDDEN).append('"');
+                boolean stays = nodes.contains(quoted) || isSectionOfManual(text, at, end);
+                out.append('"').append(stays ? quoted : HIDDEN).append('"');
                 at = end + 1;
             } else if (beginsValue(text, at)) {
                 out.append(HIDDEN);
@@ -54,6 +55,15 @@ record Redaction(List<String> nodes) {
             }
         }
         return out.toString();
+    }
+
+    /** Whether the quotes at these positions hold a heading, as in: see "Commits hang" in troubleshooting.md. */
+    private static boolean isSectionOfManual(String text, int opening, int closing) {
+        var before = text.substring(0, opening);
+        if (!before.endsWith("see ") && !before.endsWith("See ") || !text.startsWith("\" in ", closing)) return false;
+        int page = closing + "\" in ".length();
+        int dot = text.indexOf('.', page);
+        return text.startsWith(".md", dot) && !text.substring(page, dot).contains(" ");
     }
 
     private static boolean beginsValue(String text, int at) {

@@ -72,6 +72,17 @@ class HealthPortTest {
     }
 
     @Test
+    void adviceKeepsTheSectionOfTheManualThatItPointsTo() {
+        var redaction = new Redaction(List.of("n1"));
+        var advice = "If this stays, see \"No node is promoted\" in troubleshooting.md.";
+        assertThat(redaction.of(advice)).isEqualTo(advice);
+        for (var message : List.of("invalid value \"Phrase\" in notes.md", "see \"Phrase\" in the file notes.md",
+                "see \"Phrase\" in postgresql.conf", "see \"Phrase\" in notes", "see \"Phrase")) {
+            assertThat(redaction.of(message)).doesNotContain("Phrase");
+        }
+    }
+
+    @Test
     void aHealthCheckHasTheStatusAndTheReasonOfTheHost() {
         verdict = YES;
         assertThat(get("/primary")).isEqualTo("""

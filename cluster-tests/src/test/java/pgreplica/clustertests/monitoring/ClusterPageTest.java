@@ -50,6 +50,27 @@ class ClusterPageTest {
             });
             """;
 
+    /** The node has lost the others, and so the leader. Its lag was 0 when it last heard of the primary. */
+    private static final String CUT_OFF = """
+            return fetch("overview").then(answer => answer.json()).then(seen => {
+                const members = seen.members.map(member => member.node === seen.server.node
+                        ? {...member, state: "waiting", lag_bytes: 0} : {...member, state: "unreachable"});
+                show({...seen, members, status: {...seen.status, primary: null, leader: null}});
+                return document.querySelector("main").innerText;
+            });
+            """;
+
+    /** All nodes answer, and the leader says why it promotes none of them. */
+    private static final String WITHOUT_A_PRIMARY = """
+            return fetch("overview").then(answer => answer.json()).then(seen => {
+                const members = seen.members.map(member => ({...member, state: "waiting",
+                        takeover_obstacle: "no stream",
+                        reason: member.node === seen.status.leader ? "rule 84: failover is paused" : null}));
+                show({...seen, members, status: {...seen.status, primary: null}});
+                return document.querySelector("main").innerText;
+            });
+            """;
+
     @Test
     @Guards({P11, P12})
     void thePageShowsAFailoverByItselfAndTextsAsTexts() throws Exception {
@@ -68,16 +89,24 @@ class ClusterPageTest {
                 former.sql("select pg_replica.failover()");
                 var next = cluster.awaitPrimaryOtherThan(former);
                 awaitText(browser, "#headline", next + " is the primary");
-                awaitText(browser, "#history li:first-child", next.name());
-                awaitText(browser, "#history li:first-child", "(switchover)");
-                awaitText(browser, "#members", former + "\tstreaming");
+                awaitText(browser, "#history li:first-child", next + " has been the primary for");
+                awaitText(browser, "#history li:nth-child(2)", former + " was the primary until a switchover");
+                assertThat(browser.text("#history li:first-child")).doesNotContain("switchover");
+                awaitText(browser, "#members", former + "\tstreaming\t0 B\t0 B");
+                awaitText(browser, "#outlook", " can take over.");
                 assertThat(browser.run("return window.loadedOnce")).isEqualTo(true);
                 assertThat(browser.run("return document.documentElement.scrollWidth")).isEqualTo(360L);
 
                 assertThat(browser.run(POISONED)).isEqualTo(List.of(0L, true, 360L));
                 assertThat(browser.run("return window.bad")).isNull();
                 assertThat((String) browser.run(WITHOUT_A_WORKER)).contains(node + " knows no cluster yet")
-                        .doesNotContain("Lease");
+                        .doesNotContain("Raft leader");
+                assertThat((String) browser.run(CUT_OFF))
+                        .contains(node + " reaches no primary", node + "\twaiting\tnot known", next + " was elected")
+                        .doesNotContain("No node accepts writes", "has been the primary");
+                assertThat((String) browser.run(WITHOUT_A_PRIMARY))
+                        .contains("No node accepts writes", "Failover is paused.", "This is rule 84")
+                        .doesNotContain("rule 84:", "cannot take over");
                 assertThat((String) browser.run(OF_A_SECOND_SITE))
                         .startsWith("This cluster follows another one: n1, n2 and n3 stream from it.");
                 awaitText(browser, "#headline", next + " is the primary");

@@ -27,6 +27,10 @@ public final class PictureCommand implements Callable<Integer> {
             var pages = HealthPorts.give(cluster);
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
+            for (var node : cluster.nodes()) {
+                node.sql("alter system set pg_replica.zone = 'eu-1" + "abc".charAt(node.spec().number() - 1) + "'");
+                node.sql("select pg_reload_conf()");
+            }
             var first = cluster.awaitPrimary();
             first.kill();
             var second = cluster.awaitPrimaryOtherThan(first);
