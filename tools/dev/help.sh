@@ -20,7 +20,7 @@ help() {
 ./dev release-tests              all that must pass for a release; resumable
 ./dev prove [--minutes=N]        long loops, fresh seeds, planted bugs
 
-On two cores, test takes 2 minutes (4 with the first build). With test-more it
+On two cores, test takes about 4 minutes after the build. With test-more it
 takes 15 to 35 minutes. release-tests takes almost 3 hours, prove its budget.
 
 ./dev help --all                 all commands and options
