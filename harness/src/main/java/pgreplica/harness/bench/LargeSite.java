@@ -30,7 +30,7 @@ final class LargeSite {
             + "clients change 250 a second";
     private static final Duration LIMIT = Duration.ofMinutes(30);
     private static final Duration WATCHED = Duration.ofSeconds(10);
-    private static final int ROWS_PER_PAGE = 7;
+    static final int ROWS_PER_PAGE = 7;
 
     private final Cluster cluster;
     private final boolean plain;
@@ -42,9 +42,13 @@ final class LargeSite {
         pages = megabytes * 128;
         var first = cluster.nodes().getFirst();
         if (plain) cluster.others(first).forEach(standby -> PlainReplication.clone(first, standby));
-        sql(calm(), "create table big (id int primary key, n int, pad text) with (fillfactor = 90, autovacuum_enabled "
-                + "= off); insert into big select generate_series(1, " + pages * ROWS_PER_PAGE
-                + "), 0, repeat('x', 970)");
+        sql(calm(), table(pages));
+    }
+
+    /** The statements that make the table "big" with so many pages. */
+    static String table(long pages) {
+        return "create table big (id int primary key, n int, pad text) with (fillfactor = 90, autovacuum_enabled = off)"
+                + "; insert into big select generate_series(1, " + pages * ROWS_PER_PAGE + "), 0, repeat('x', 970)";
     }
 
     /** The longest pause is looked for from the event until the former primary serves again. */
@@ -196,7 +200,7 @@ final class LargeSite {
         });
     }
 
-    private static double longestPause(Writer writer, long began) {
+    static double longestPause(Writer writer, long began) {
         long last = began;
         long longest = 0;
         for (long at : writer.acknowledged().stream().mapToLong(row -> row.nanos()).sorted().toArray()) {
@@ -206,13 +210,18 @@ final class LargeSite {
         return longest / 1e6;
     }
 
-    /** Waits until both standbys have replayed everything; returns the primary. */
     private Node calm() {
-        Await.condition("both standbys stream", LIMIT, cluster::isWhole, cluster::describe);
+        return calm(cluster);
+    }
+
+    /** Waits until all standbys have replayed everything; returns the primary. */
+    static Node calm(Cluster cluster) {
+        Await.condition("all standbys stream", LIMIT, cluster::isWhole, cluster::describe);
         var primary = cluster.awaitPrimary();
         String end = primary.sql("select pg_current_wal_flush_lsn()").single();
-        Await.condition("both standbys have replayed " + end, LIMIT, () -> primary
-                .sql("select count(*) from pg_stat_replication where replay_lsn >= '" + end + "'").single().equals("2"),
+        String standbys = String.valueOf(cluster.others(primary).size());
+        Await.condition("all standbys have replayed " + end, LIMIT, () -> standbys.equals(
+                primary.sql("select count(*) from pg_stat_replication where replay_lsn >= '" + end + "'").single()),
                 cluster::describe);
         return primary;
     }

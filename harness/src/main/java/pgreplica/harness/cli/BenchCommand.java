@@ -6,6 +6,9 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.stream.Stream;
+import pgreplica.harness.Layout;
+import pgreplica.harness.bench.BusyBench;
+import pgreplica.harness.bench.BusySite;
 import pgreplica.harness.bench.CommitBench;
 import pgreplica.harness.bench.FailoverBench;
 import pgreplica.harness.bench.FootprintBench;
@@ -27,7 +30,8 @@ import picocli.CommandLine.Spec;
 @Command(name = "bench", mixinStandardHelpOptions = true, description = "Measure.",
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
                 BenchCommand.Overhead.class, BenchCommand.Handover.class, BenchCommand.Pause.class,
-                BenchCommand.Commit.class, BenchCommand.Stalls.class, BenchCommand.Large.class})
+                BenchCommand.Commit.class, BenchCommand.Stalls.class, BenchCommand.Large.class,
+                BenchCommand.Busy.class})
 public final class BenchCommand {
 
     /** Options that every measurement has. */
@@ -173,6 +177,39 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return LargeBench.run(cases, runs, megabytes, version);
+        }
+    }
+
+    @Command(name = "busy", mixinStandardHelpOptions = true,
+            description = "Crash, switchover and stop while clients change pages faster than the volume writes them.")
+    static final class Busy extends Measurement {
+        @Option(names = "--case", split = ",", defaultValue = "crash,switchover,stop",
+                description = "${COMPLETION-CANDIDATES}")
+        private List<BusySite.Case> cases;
+
+        @Option(names = "--layout", split = ",", defaultValue = "three,witness", paramLabel = "LAYOUT",
+                description = "three, five, witness or priority-0; three and witness by default")
+        private List<String> layouts;
+
+        @Option(names = "--runs", paramLabel = "N", defaultValue = "3")
+        private int runs;
+
+        @Option(names = "--checkpoint", paramLabel = "SECONDS", defaultValue = "30",
+                description = "how long the volume needs for all pages that the clients change")
+        private int seconds;
+
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "quorum",
+                description = "off, quorum or quorum_available")
+        private String syncMode;
+
+        @Option(names = "--beside", paramLabel = "BUILD",
+                description = "the folder build of another release, whose cluster is measured at the same time")
+        private Path beside;
+
+        @Override
+        Report measure() {
+            return new BusyBench(syncMode, Duration.ofSeconds(seconds), version)
+                    .run(layouts.stream().map(Layout::named).toList(), cases, runs, Optional.ofNullable(beside));
         }
     }
 
