@@ -112,7 +112,7 @@ start_anew(void)
 static void
 start_after_work(void)
 {
-	ereport(LOG, (errmsg("pg_replica has finished its work and starts the server")));
+	ereport(LOG, (errmsg("pg_replica has prepared the data directory, and starts the server")));
 	start_anew();
 }
 

@@ -60,10 +60,14 @@ pgr_left_sessions_tend(void)
 	}
 	else if (changes != served && pgr_now_ms() - closed_ms >= (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout)
 	{
+		int ended;
+
 		served = changes;
-		if (!RecoveryInProgress())
-			ereport(LOG, (errmsg("pg_replica has ended %d sessions that began while this node was the primary",
-								 end_those_before(closed_at)),
-						  errdetail("It has been isolated for a long time, and another node may be the primary.")));
+		ended = RecoveryInProgress() ? 0 : end_those_before(closed_at);
+		if (ended > 0)
+			ereport(LOG, (errmsg_plural("pg_replica has ended %d session that began while this node was the primary",
+										"pg_replica has ended %d sessions that began while this node was the primary",
+										ended, ended),
+						  errdetail("It has refused writes for a long time, and another node may be the primary.")));
 	}
 }

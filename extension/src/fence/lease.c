@@ -264,7 +264,7 @@ refuse_unless_renewed(int sqlstate_at_the_end)
 		pgr_fence_refusal = sqlstate_at_the_end;
 	ereport(ERROR, (errcode(known_as_primary ? sqlstate_at_the_end : ERRCODE_READ_ONLY_SQL_TRANSACTION),
 					errmsg("cannot write: %s", why),
-					errhint("pg_replica.members() says which server takes writes, or why none does.")));
+					errhint("pg_replica.members() says which node accepts writes, or why none does.")));
 }
 
 PGR_HOT void

@@ -17,6 +17,7 @@
 
 #define RESULTS "statements give other results, or fail"
 #define LIMITS "statements or sessions end sooner or later than now"
+#define DURABILITY "commits may be less safe against a loss, or slower"
 #define LIBRARIES "functions and settings of the missing library do not work"
 
 const PgrCompared pgr_compared[] = {
@@ -36,17 +37,17 @@ const PgrCompared pgr_compared[] = {
 	{"summarize_wal", PGR_AS_IT_IS, "incremental backups fail where it was off"},
 	{"sync_replication_slots", PGR_AS_IT_IS, "logical subscriptions find no slot where it was off"},
 	{"track_commit_timestamp", PGR_AS_IT_IS, "times of commits are not known where it is off"},
-	{"synchronous_commit", PGR_AS_IT_IS, "a commit is worth something else"},
-	{"pg_replica.sync_mode", PGR_SYNC, "a commit is worth something else"},
-	{"pg_replica.allow_weaker_commit", PGR_AS_IT_IS, "a commit may be worth something else"},
-	{"pg_replica.election_timeout", PGR_AS_IT_IS, "the next failover takes another time"},
+	{"synchronous_commit", PGR_AS_IT_IS, DURABILITY},
+	{"pg_replica.sync_mode", PGR_SYNC, DURABILITY},
+	{"pg_replica.allow_weaker_commit", PGR_AS_IT_IS, DURABILITY},
+	{"pg_replica.election_timeout", PGR_AS_IT_IS, "a lost primary is detected sooner or later than now"},
 	{"pg_replica.role_change_command", PGR_WHETHER_SET, "nobody is told of the new primary where it is not set"},
 	{"pg_replica.health_check_command", PGR_WHETHER_SET, "the new primary is not checked where it is not set"},
 	{"pg_replica.http_listen", PGR_WHETHER_SET, "load balancers do not find the new primary where it is not set"},
 	{"ssl", PGR_AS_IT_IS, "clients that demand TLS are refused where it is off"},
 	{"ssl_min_protocol_version", PGR_AS_IT_IS, "old clients may be refused"},
 	{"password_encryption", PGR_AS_IT_IS, "new passwords are stored otherwise, and old clients may not know the way"},
-	{"autovacuum", PGR_AS_IT_IS, "nobody cleans up where it is off"},
+	{"autovacuum", PGR_AS_IT_IS, "tables are not vacuumed where it is off"},
 	{"session_replication_role", PGR_AS_IT_IS, "triggers and foreign keys work otherwise"},
 	{"row_security", PGR_AS_IT_IS, RESULTS},
 	{"search_path", PGR_AS_IT_IS, RESULTS},

@@ -50,7 +50,7 @@ pgr_sql_last_commit(PG_FUNCTION_ARGS)
 	if (!standby && !pgr_fence_is_open() && !pgr_fence_reopens())
 		ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 						errmsg("this server is not the primary now, and may lack the last commits"),
-						errhint("Connect again, to the server that takes writes.")));
+						errhint("Connect again, to the node that accepts writes.")));
 	if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		ereport(ERROR, (errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
 						errmsg("pg_replica.last_commit() cannot be called in a transaction that has written"),

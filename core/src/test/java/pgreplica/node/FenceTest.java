@@ -70,7 +70,7 @@ class FenceTest {
         assertThat(cluster.open()).isEmpty();
         assertThat(refusals(cluster, "n1")).contains("no majority of the cluster answers");
         assertThat(refusals(cluster, "n1").getLast())
-                .isEqualTo("no majority of the cluster answers: n2, n3 are missing");
+                .isEqualTo("no majority of the cluster answers: n2, n3 are unreachable");
         assertThat(cluster.log).filteredOn(line -> line.contains("n1] writes are refused here: ")).hasSize(1);
     }
 

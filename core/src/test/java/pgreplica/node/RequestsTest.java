@@ -140,7 +140,7 @@ class RequestsTest {
         cluster.loses = (from, send) -> true;
         cluster.run(2500);
         assertThat(ask("n2", "failover")).isEqualTo(new Action.Reply(7, false,
-                "no majority of the cluster answers: n1, n3 are missing, so nobody can failover; "
+                "no majority of the cluster answers: n1, n3 are unreachable, so nobody can failover; "
                         + "see pg_replica.check()"));
     }
 

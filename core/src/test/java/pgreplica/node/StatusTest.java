@@ -113,9 +113,9 @@ class StatusTest {
         cluster.start("n2");
         cluster.run(100);
         assertThat(OwnStatus.state(turn("n2"))).hasToString("waiting");
-        assertThat(shown("n2", "reason")).isEqualTo("no majority of the cluster answers: n1, n3 are missing");
+        assertThat(shown("n2", "reason")).isEqualTo("no majority of the cluster answers: n1, n3 are unreachable");
         assertThat(OwnStatus.state(turn("n1"))).hasToString("fenced primary");
-        assertThat(shown("n1", "reason")).isEqualTo("no majority of the cluster answers: n2, n3 are missing");
+        assertThat(shown("n1", "reason")).isEqualTo("no majority of the cluster answers: n2, n3 are unreachable");
     }
 
     @Test

@@ -48,11 +48,11 @@ class WordsTest {
     void aNodeWithoutAMajorityNamesThoseThatAreMissing() {
         cluster.loses = (from, sent) -> true;
         cluster.run(5000);
-        String ofN1 = "no majority of the cluster answers: n2, n3 are missing";
+        String ofN1 = "no majority of the cluster answers: n2, n3 are unreachable";
         assertThat(row("n1", "members", "n1")).containsEntry("reason", ofN1);
         assertThat(row("n1", "checks", "primary")).containsEntry("ok", "false").containsEntry("problem", ofN1);
         assertThat(cluster.last("n1", Action.SetLease.class).orElseThrow().why()).as("for clients").isEqualTo(ofN1);
-        assertThat(row("n2", "checks", "primary").get("problem")).endsWith("n1, n3 are missing");
+        assertThat(row("n2", "checks", "primary").get("problem")).endsWith("n1, n3 are unreachable");
         ask("n1", "failover");
         assertThat(reply("n1").orElseThrow().text()).startsWith(ofN1);
 

@@ -68,7 +68,7 @@ class BackupToolsTest {
             cloned.sql("select pg_reload_conf()");
             long mark = cloned.logMark();
             second.sql("select pg_replica.reinit('" + cloned + "')");
-            cloned.awaitLog("has finished its work", mark, LIMIT).awaitStreaming(LIMIT);
+            cloned.awaitLog("has prepared the data directory", mark, LIMIT).awaitStreaming(LIMIT);
             assertThat(cloned.logSince(mark)).contains("takes the copy from pg_replica.clone_command")
                     .doesNotContain("pg_basebackup");
 

@@ -147,12 +147,12 @@ class TimelineTest {
             Checks.checkpoint(primary);
             long mark = first.logMark();
             primary.sql("select pg_replica.reinit('" + first + "')");
-            first.awaitLog("has finished its work", mark, LIMIT).awaitStreaming(LIMIT);
+            first.awaitLog("has prepared the data directory", mark, LIMIT).awaitStreaming(LIMIT);
             Checks.switchOver(primary, first);
             cluster.awaitPrimaryOtherThan(primary);
 
             mark = away.logMark();
-            away.start().awaitLog("has finished its work", mark, LIMIT);
+            away.start().awaitLog("has prepared the data directory", mark, LIMIT);
             Checks.allNodesIdentical(cluster.awaitWhole());
         }
     }

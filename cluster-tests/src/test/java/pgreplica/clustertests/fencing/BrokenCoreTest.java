@@ -150,7 +150,7 @@ class BrokenCoreTest {
             long mark = node.logMark();
             orderClone(node, primary);
             node.breakCore("broken invariant");
-            node.awaitLog("pg_replica has finished its work", mark, LIMIT);
+            node.awaitLog("pg_replica has prepared the data directory", mark, LIMIT);
             cluster.awaitWhole();
             assertThat(Checks.dataFileIdentity(node)).as("cloned").isNotEqualTo(files);
             assertThat(node.logSince(mark)).containsOnlyOnce("before the server starts");

@@ -135,7 +135,7 @@ class LeftoversTest {
                 cluster.awaitWhole();
                 assertThat(standby.logSince(logged)).doesNotContain("Geheim4711");
                 primary.sql("select pg_replica.reinit('" + standby.name() + "')");
-                standby.awaitLog("has finished its work", logged, LIMIT);
+                standby.awaitLog("has prepared the data directory", logged, LIMIT);
                 cluster.awaitWhole();
                 assertThat(standby.logSince(logged)).as("writes out nothing that it throws away, and votes again soon")
                         .contains("restarts this server (immediate, then clones it)");

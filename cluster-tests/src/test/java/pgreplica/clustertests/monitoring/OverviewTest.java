@@ -46,7 +46,7 @@ class OverviewTest {
                     () -> left.sql(problems).values().toString());
 
             primary.kill();
-            awaitRow(left, left + ",standby,.*,no majority of the cluster answers: n\\d, n\\d are missing");
+            awaitRow(left, left + ",standby,.*,no majority of the cluster answers: n\\d, n\\d are unreachable");
         }
     }
 

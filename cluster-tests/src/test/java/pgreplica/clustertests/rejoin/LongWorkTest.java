@@ -153,7 +153,7 @@ class LongWorkTest {
         assertThat(writer.outageAfter(killed).orElseThrow().millis()).as("ms without acknowledged writes")
                 .isLessThan((double) USUAL_FAILOVER.toMillis());
         assertThat(working.logSince(mark)).as("the voter's job ran through the election")
-                .doesNotContain("has finished its work");
+                .doesNotContain("has prepared the data directory");
         working.thaw();
         working.awaitStreaming(LIMIT);
         source.start();

@@ -80,7 +80,7 @@ class RejoinedDataTest {
             var database = "base/" + source.sql("select oid from pg_database where datname = 'template0'").single();
             moveToAnotherDisk(former, database); // it is asked for the copy first
             source.sql("select pg_replica.reinit('" + standby + "')");
-            standby.awaitLog("has finished its work", mark, LIMIT);
+            standby.awaitLog("has prepared the data directory", mark, LIMIT);
             standby.awaitStreaming(LIMIT);
             assertThat(Checks.dataFileIdentity(standby)).as("cloned").isNotEqualTo(files);
             assertThat(standby.files().data().resolve(database)).isNotEmptyDirectory();

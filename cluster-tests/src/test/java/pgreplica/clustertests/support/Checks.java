@@ -85,7 +85,7 @@ public final class Checks {
         var files = dataFileIdentity(cloned);
         long mark = cloned.logMark();
         primary.sql("select pg_replica.reinit('" + cloned + "')");
-        cloned.awaitLog("has finished its work", mark, LIMIT).awaitStreaming(LIMIT);
+        cloned.awaitLog("has prepared the data directory", mark, LIMIT).awaitStreaming(LIMIT);
         cluster.awaitWhole();
         assertThat(dataFileIdentity(cloned)).as("cloned").isNotEqualTo(files);
         return cloned.logSince(mark);

@@ -75,7 +75,7 @@ public final class Membership {
         }
         return missing.isEmpty() || missing.size() * 2 < voters.size() ? NO_LEADER
                 : NO_MAJORITY + ": " + Texts.list(missing)
-                        + (missing.size() == 1 ? " is" : " are") + " missing";
+                        + (missing.size() == 1 ? " is" : " are") + " unreachable";
     }
 
     /** Only people here read which voters are missing. That changes often in an election, so nodes are not told. */
