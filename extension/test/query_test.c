@@ -113,6 +113,8 @@ typedef struct Server
 	const char *text;
 	bool silent;	  /* never says anything */
 	const char *file; /* of the source code that refuses, or NULL: one of PostgreSQL */
+	const char *raw;  /* its answer to the request for TLS, and what follows it; or NULL */
+	size_t raw_length;
 } Server;
 
 static void
@@ -120,6 +122,15 @@ serve(int client, const Server *server)
 {
 	char query[4096];
 
+	if (server->raw != NULL)
+	{
+		(void) read(client, query, sizeof(query));
+		(void) write(client, server->raw, 1);
+		if (server->raw[0] == 'S')
+			(void) read(client, query, sizeof(query));
+		(void) write(client, server->raw + 1, server->raw_length - 1);
+		_exit(0);
+	}
 	hear_start(client);
 	if (server->silent)
 	{
@@ -252,6 +263,33 @@ a_server_that_is_gone_or_silent_is_lost(void)
 	}
 }
 
+/* These answers have no SQLSTATE. */
+static void
+a_server_that_fails_before_the_login_is_not_lost(void)
+{
+	static const struct
+	{
+		Server server;
+		PgrRefusal means;
+	} cases[] = {{{.raw = "N", .raw_length = 1}, PGR_REFUSAL_DENIED},
+				 {{.raw = "Ecould not fork new process for connection\n", .raw_length = 44}, PGR_REFUSAL_DENIED},
+				 /* The alert "protocol version" of TLS. */
+				 {{.raw = "S\25\3\3\0\2\2\106", .raw_length = 8}, PGR_REFUSAL_DENIED},
+				 /* It dies during the handshake. */
+				 {{.raw = "S", .raw_length = 1}, PGR_REFUSAL_LOST}};
+
+	for (size_t i = 0; i < lengthof(cases); i++)
+	{
+		char conninfo[256];
+		PgrQuery query = {0};
+		pid_t server = start(&cases[i].server, conninfo, sizeof(conninfo));
+
+		strlcat(conninfo, " sslmode=require", sizeof(conninfo));
+		CHECK_OR_SAY(!pgr_query_connect(&query, conninfo) && query.refusal == cases[i].means, ": %s", query.problem);
+		end(server);
+	}
+}
+
 static int rows = 0;
 
 static void
@@ -287,6 +325,7 @@ main(int argc, char **argv)
 	}
 	knows_a_refusal_by_its_sqlstate();
 	a_server_that_is_gone_or_silent_is_lost();
+	a_server_that_fails_before_the_login_is_not_lost();
 	takes_rows_and_nothing_else();
 	return verdict("query_test");
 }

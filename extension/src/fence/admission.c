@@ -24,6 +24,7 @@
 #include "fence/fence.h"
 #include "fence/listed_files.h"
 #include "fence/sync_readers.h"
+#include "peers/other_servers.h"
 #include "state/node_table.h"
 
 #define REWIND_NAME "pg_replica_rewind"
@@ -198,6 +199,10 @@ authentication(Port *port, int status)
 
 	if (previous_authentication)
 		previous_authentication(port, status);
+
+	/* A witness has no replication role, and its refusal of the login would hold up promote_cluster() at the other site. */
+	if (pgr_witness && strcmp(name, PGR_OTHER_APPLICATION) == 0)
+		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this server is a witness, and holds no data")));
 
 	/* who failed to authenticate is told that, and nothing else */
 	if (status != STATUS_OK)

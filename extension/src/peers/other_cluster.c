@@ -13,8 +13,10 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "node/worker.h"
 #include "peers/conninfo.h"
 #include "peers/other_cluster.h"
+#include "peers/other_servers.h"
 #include "peers/query.h"
 #include "state/node_table.h"
 #include "state/shared_memory.h"
@@ -356,28 +358,9 @@ look_for_missing_forks(PgrQuery *query, PgrOtherCluster *seen, TimeLineID own)
 }
 
 static bool
-connect_to_primary(PgrQuery *query)
-{
-	char server[PGR_CONNINFO_SIZE];
-
-	memset(query, 0, sizeof(*query));
-	query->is_over = is_out_of_patience;
-	query->keeps_password = true;
-	patience_ends_ms = pgr_now_ms() + CONNECT_WITHIN_MS;
-	if (strstr(pgr_other_cluster, "://") != NULL)
-		strlcpy(query->problem, "cannot be asked: write pg_replica.other_cluster as host=... port=..., not as a URI",
-				sizeof(query->problem));
-	else if (!pgr_conninfo_elsewhere(server, sizeof(server), pgr_other_cluster, "", "", PGR_DATABASE,
-									 "pg_replica_other_cluster"))
-		strlcpy(query->problem, "cannot be asked: pg_replica.other_cluster is too long", sizeof(query->problem));
-	else
-		return pgr_query_connect(query, server);
-	return false;
-}
-
-static bool
 look(PgrQuery *query, PgrOtherCluster *seen)
 {
+	bool logs_in = query->connection == NULL;
 	PgrReplayed here;
 
 	this_look = pg_atomic_read_u64(&shared->asked);
@@ -385,8 +368,11 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	here = shared->here;
 	SpinLockRelease(&shared->mutex);
 	seen->reached = false;
-	if (query->connection == NULL && !connect_to_primary(query))
+	patience_ends_ms = pgr_now_ms() + CONNECT_WITHIN_MS;
+	if (logs_in && !pgr_other_connect_to_primary(query, pg_atomic_read_u64(&pgr_worker->primary_lsn) != 0))
 		return false;
+	/* A primary that has just accepted the login runs, even if it is too slow to answer. */
+	seen->may_have_primary = logs_in;
 	patience_ends_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
 	if ((is_followed() && !ensure_slot(query)) || !pgr_query_ask(query, facts_sql, take_facts, seen))
 		return false;
@@ -433,7 +419,7 @@ void
 pgr_other_loop(void)
 {
 	static PgrOtherCluster seen;
-	static PgrQuery query;
+	static PgrQuery query = {.is_over = is_out_of_patience};
 
 	SpinLockAcquire(&shared->mutex);
 	looks_at = shared->named;
@@ -442,8 +428,10 @@ pgr_other_loop(void)
 	pgr_conninfo_forget_environment();
 	while (how_often_named() == looks_at)
 	{
+		seen.may_have_primary = false;
 		if (!look(&query, &seen))
 		{
+			seen.may_have_primary = seen.may_have_primary || query.refusal == PGR_REFUSAL_DENIED;
 			take_problem(&seen, query.problem);
 			pgr_query_close(&query);
 		}

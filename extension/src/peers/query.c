@@ -128,8 +128,9 @@ find_sqlstate(const char *message, char *sqlstate)
 }
 
 static const char *
-what_to_do(const char *sqlstate, const char *text)
+what_to_do(const PgrQuery *query, const char *text)
 {
+	const char *sqlstate = query->sqlstate;
 	static const struct
 	{
 		const char *sqlstate;
@@ -144,7 +145,9 @@ what_to_do(const char *sqlstate, const char *text)
 	const char *flaw;
 
 	if (strcmp(sqlstate, "28P01") == 0 && pgr_password_is_made())
-		return "SELECT pg_reload_conf() on the primary gives the role its password again; see also its VALID UNTIL";
+		return query->other_site
+				   ? "give all nodes of both sites the same secret; see also the role's VALID UNTIL"
+				   : "SELECT pg_reload_conf() on the primary gives the role its password again; see also its VALID UNTIL";
 	if (strcmp(sqlstate, "28P01") == 0 && (flaw = pgr_password_file_flaw()) != NULL)
 		return flaw;
 	/* PostgreSQL has one SQLSTATE for a missing privilege and for a file that cannot be opened for writing. */
@@ -173,12 +176,13 @@ is_denied_by_client(const char *text)
 {
 	static const char *const subjects[] = {"password",		   "certificate",			"SSL was required",
 										   "does not support", "authentication",		"GSSAPI",
-										   "channel binding",  "definition of service", "invalid"};
+										   "channel binding",  "definition of service", "invalid ", "private key", "could not fork", "error response"};
 
 	for (size_t i = 0; i < lengthof(subjects); i++)
 		if (strstr(text, subjects[i]) != NULL)
 			return true;
-	return false;
+	/* OpenSSL reports a connection that was cut as an error of its own, too. */
+	return strstr(text, "SSL error") != NULL && strstr(text, "unexpected eof") == NULL;
 }
 
 /* When TLS fails on this side, libpq tries again without it.  The server's refusal of that attempt is not the cause. */
@@ -214,7 +218,7 @@ refused(PgrQuery *query, const char *message)
 		snprintf(query->problem, sizeof(query->problem), "cannot be reached with TLS: %s", message);
 	else
 		snprintf(query->problem, sizeof(query->problem), "refuses \"%s\": %s (SQLSTATE %s: %.*s)", pgr_replication_user,
-				 what_to_do(query->sqlstate, text), query->sqlstate, length, text);
+				 what_to_do(query, text), query->sqlstate, length, text);
 	return false;
 }
 

@@ -15,6 +15,7 @@
 #include "lib/stringinfo.h"
 
 #include "base/text.h"
+#include "peers/query.h"
 #include "peers/service_file.h"
 
 #define SERVICE "pg_replica"
@@ -22,17 +23,7 @@
 /* libpq reads a service file in lines of 1024 bytes. */
 #define VALUE_LIMIT 960
 
-/* PQconninfoOption of libpq-fe.h, which never changes within libpq.so.5. */
-typedef struct Option
-{
-	char *keyword;
-	char *variable;
-	char *compiled;
-	char *value;
-	char *label;
-	char *display; /* "*": a password */
-	int size;
-} Option;
+typedef PgrLibpqOption Option;
 
 static int file = -1;
 

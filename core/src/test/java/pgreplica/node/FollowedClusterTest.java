@@ -30,7 +30,10 @@ class FollowedClusterTest {
     private static final int AGES = 20_000;
     /** The other cluster as the host tells it before its first look. */
     private static final OtherCluster NAMED = new OtherCluster(false, "", 0,
-            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false);
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, false);
+    /** The other cluster as the host tells it when a server there refuses the login. */
+    private static final OtherCluster REFUSING = new OtherCluster(false, "has a server at a1:5432 that refuses", 0,
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true);
 
     private SmallCluster cluster;
     private SmallCluster.Member other;
@@ -253,6 +256,34 @@ class FollowedClusterTest {
         cluster.run(AGES);
         assertThat(cluster.open()).isEmpty();
         assertThat(ask("n3", "promote_cluster", "allow_loss").ok()).isTrue();
+    }
+
+    /** P2: the primary there may run, and would not learn of the promotion if the logins fail both ways. */
+    @Test
+    void aRefusedLoginIsNoLostSite() {
+        followUntilTheLoginIsRefused();
+        assertThat(ask("n2", "promote_cluster").text()).contains("a1:5432 that refuses", "Mend the login", "allow_loss");
+        assertThat(cluster.open()).isEmpty();
+        assertThat(ask("n2", "promote_cluster", "allow_loss").ok()).isTrue();
+    }
+
+    @Test
+    void aSiteThatIsLostAfterItHasRefusedIsTakenOver() {
+        followUntilTheLoginIsRefused();
+        cluster.abroad = Optional.of(other);
+        cluster.run(200);
+        assertThat(ask("n2", "promote_cluster").ok()).isTrue();
+    }
+
+    private void followUntilTheLoginIsRefused() {
+        follow();
+        other.up = false;
+        cluster.run(500);
+        cluster.members.values().forEach(member -> member.upstream = Optional.empty());
+        cluster.run(500);
+        cluster.abroad = Optional.empty();
+        for (var name : List.of("n1", "n2", "n3")) cluster.give(name, new Event.OtherClusterSeen(REFUSING));
+        cluster.run(4000);
     }
 
     /** P4: of those that are there, and it goes on above all numbers that the other cluster can have used. */

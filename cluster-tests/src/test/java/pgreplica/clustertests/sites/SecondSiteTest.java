@@ -3,6 +3,16 @@ package pgreplica.clustertests.sites;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.sites.Sites.PAGE;
+import static pgreplica.clustertests.sites.Sites.awaitFollowing;
+import static pgreplica.clustertests.sites.Sites.awaitRows;
+import static pgreplica.clustertests.sites.Sites.count;
+import static pgreplica.clustertests.sites.Sites.each;
+import static pgreplica.clustertests.sites.Sites.follow;
+import static pgreplica.clustertests.sites.Sites.found;
+import static pgreplica.clustertests.sites.Sites.insert;
+import static pgreplica.clustertests.sites.Sites.name;
+import static pgreplica.clustertests.sites.Sites.rows;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P4;
@@ -25,10 +35,8 @@ import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
-import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
-import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.chaos.Snapshots;
 import pgreplica.harness.run.Account;
@@ -38,8 +46,6 @@ import pgreplica.harness.run.Ports;
 /** A cluster follows another one, takes its place, and gives it back, by the commands of docs/second-site.md. */
 @Tag("cluster")
 class SecondSiteTest {
-    private static final String PAGE = "second-site.md";
-
     /** A node's primary_slot_name is that of its own cluster, where the other site has a slot of another name. */
     @Test
     @Guards(P11)
@@ -324,27 +330,6 @@ class SecondSiteTest {
         }
     }
 
-    private static Cluster found(int nodes) {
-        return found(Cluster.of(nodes));
-    }
-
-    private static Cluster found(ClusterBuilder site) {
-        var cluster = site.create();
-        try {
-            cluster.startAll();
-            cluster.awaitWhole();
-            cluster.awaitPrimary().sql("create extension pg_replica");
-            return cluster;
-        } catch (RuntimeException failure) {
-            cluster.close();
-            throw failure;
-        }
-    }
-
-    private static void follow(String heading, int block, Cluster cluster) throws IOException {
-        Recipe.in(PAGE, heading).get(block).followOn(cluster, cluster.nodes().getFirst());
-    }
-
     /** The page's connection string, with the site that has no primary listed first. */
     private static void findsThePrimary(Cluster without, Cluster with) throws IOException {
         Function<Node, String> socket = node -> node.files().socket().toString().replace("/", "%2F") + ":"
@@ -353,18 +338,6 @@ class SecondSiteTest {
                 .with("a1,a2,a3,b1,b2,b3", each(without, socket) + "," + each(with, socket))
                 .with("psql ", "psql -c 'begin; create table found (); rollback' ")
                 .followOn(with, with.nodes().getFirst());
-    }
-
-    private static void name(Cluster cluster, String example, Cluster other) throws IOException {
-        var where = "host=" + each(other, node -> node.spec().host()) + " port="
-                + each(other, node -> "" + node.spec().port());
-        int block = example.contains("a1") ? 0 : 1;
-        var recipe = Recipe.in(PAGE, "Tell each site about the other").get(block).with(example, where);
-        for (var node : cluster.nodes()) recipe.followOn(cluster, node);
-    }
-
-    private static String each(Cluster cluster, Function<Node, String> what) {
-        return cluster.nodes().stream().map(what).collect(Collectors.joining(","));
     }
 
     /** The last moments before the kill may have left some WAL of the server's own. */
@@ -387,27 +360,6 @@ class SecondSiteTest {
                 "select count(*) from pg_replica.rules() where current and id = 23") > 0, cluster::describe);
     }
 
-    private static void awaitFollowing(Cluster cluster, Cluster other) {
-        var following = "select count(*) from pg_replica.members() where state = 'following' and lag_bytes = 0";
-        int size = cluster.nodes().size();
-        Await.condition("all see all nodes follow", LIMIT,
-                () -> count(cluster.nodes(), following) == size * size,
-                () -> cluster.describe() + other.describe());
-    }
-
-    /** The sum of the query over all nodes; 0 if one does not answer, as while it is being copied. */
-    private static int count(List<Node> nodes, String query) {
-        int count = 0;
-        for (var node : nodes) {
-            try {
-                count += Integer.parseInt(node.sql(query).single());
-            } catch (HarnessException notNow) {
-                return 0;
-            }
-        }
-        return count;
-    }
-
     /** Waits until the metrics show no problem, so that no alert would fire. */
     private static void awaitMetricsWithoutProblem(Cluster cluster) {
         var node = cluster.nodes().getFirst();
@@ -424,28 +376,6 @@ class SecondSiteTest {
             return new String(answer.readAllBytes(), StandardCharsets.UTF_8);
         } catch (IOException notYet) {
             return "";
-        }
-    }
-
-    private static void insert(Cluster cluster, int number) {
-        var primary = cluster.awaitPrimary();
-        primary.sql(Blueprint.APPLICATION, "create table if not exists rows (number int)");
-        primary.sql(Blueprint.APPLICATION, "insert into rows values (" + number + ")");
-    }
-
-    private static int rows(Node node) {
-        return Integer.parseInt(node.sql(Blueprint.APPLICATION, "select count(*) from rows").single());
-    }
-
-    private static void awaitRows(Cluster cluster, int count) {
-        for (var node : cluster.nodes()) {
-            Await.condition(node + " has " + count + " rows", Cluster.PRIMARY_LIMIT, () -> {
-                try {
-                    return rows(node) == count;
-                } catch (HarnessException notYet) {
-                    return false;
-                }
-            }, cluster::describe);
         }
     }
 }

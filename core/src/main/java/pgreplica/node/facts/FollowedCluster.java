@@ -189,6 +189,10 @@ public final class FollowedCluster {
     /** Why the other cluster's primary may still accept writes; empty if nothing says so. */
     public static Optional<String> otherPrimary(Turn turn) {
         if (isReached(turn)) return Optional.of("the other cluster has a primary, " + turn.other.cluster().words());
+        if (turn.other.cluster().mayHavePrimary()) {
+            return Optional.of("the other cluster " + turn.other.cluster().words()
+                    + "; so a primary may run there. Mend the login, or stop that site");
+        }
         if (turn.observed.streaming()) return Optional.of(turn.self() + " still receives WAL from the other cluster");
         for (var peer : turn.peers.entrySet()) {
             boolean receives = peer.getValue().isFresh(turn.now, turn.settings.electionTimeoutMillis())

@@ -18,23 +18,24 @@ import pgreplica.cluster.Ancestry;
  * @param checkpointed it has had a checkpoint on this timeline, which pg_rewind needs, and the host has compared the
  *                     WAL up to where a rewind would go back
  * @param hasOtherWal  its WAL differs from that here, where the two timelines' histories say that it is the same
+ * @param mayHavePrimary it is not reached, but its servers' answers do not rule a primary out, as when a login is refused
  */
 public record OtherCluster(boolean reached, String words, long systemIdentifier, Ancestry ancestry, Lsn end, Lsn oldest,
-        boolean checkpointed, boolean hasOtherWal) {
+        boolean checkpointed, boolean hasOtherWal, boolean mayHavePrimary) {
     /** This many promotions may have happened unseen, and their timelines may be in an archive (B13). */
     public static final int UNSEEN_TIMELINES = 10;
     public static final OtherCluster UNKNOWN = new OtherCluster(false,
             "was not looked for yet: see that pg_replica.other_cluster names it", 0, new Ancestry(List.of()),
-            Lsn.ZERO, Lsn.ZERO, false, false);
+            Lsn.ZERO, Lsn.ZERO, false, false, false);
 
     public boolean isSought() {
         return words.isEmpty();
     }
 
-    /** This state after the cluster has stopped answering. */
-    public OtherCluster silent(String why) {
-        var words = why.isEmpty() ? "is being looked for" : why;
-        return new OtherCluster(false, words, systemIdentifier, ancestry, end, oldest, checkpointed, false);
+    /** This state after a look that has found no primary. */
+    public OtherCluster silent(OtherCluster look) {
+        var why = look.isSought() ? "is being looked for" : look.words;
+        return new OtherCluster(false, why, systemIdentifier, ancestry, end, oldest, checkpointed, false, look.mayHavePrimary);
     }
 
     /**

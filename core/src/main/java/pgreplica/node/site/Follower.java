@@ -28,7 +28,7 @@ public final class Follower {
         boolean level = cluster.reached() && !cluster.end().isAfter(turn.observed.flushed());
         // If the other cluster does not answer, keep what was known of it: that it has taken over stays true.
         boolean saysNothing = cluster.systemIdentifier() == 0;
-        var known = saysNothing ? turn.other.cluster().silent(cluster.words()) : cluster;
+        var known = saysNothing ? turn.other.cluster().silent(cluster) : cluster;
         boolean firstLook = cluster.isSought() && turn.other.seenAtMillis() == 0;
         turn.other = new NodeState.Other(known, firstLook ? 0 : turn.now,
                 level ? turn.now : turn.other.levelAtMillis());

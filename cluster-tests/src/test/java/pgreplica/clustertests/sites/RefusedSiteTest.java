@@ -1,0 +1,101 @@
+package pgreplica.clustertests.sites;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static pgreplica.clustertests.sites.Sites.awaitFollowing;
+import static pgreplica.clustertests.sites.Sites.awaitRows;
+import static pgreplica.clustertests.sites.Sites.follow;
+import static pgreplica.clustertests.sites.Sites.found;
+import static pgreplica.clustertests.sites.Sites.insert;
+import static pgreplica.clustertests.sites.Sites.name;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Await;
+import pgreplica.harness.Blueprint;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Layout;
+import pgreplica.harness.Node;
+
+/** The first site runs, and does not let the standby cluster in. */
+@Tag("cluster")
+class RefusedSiteTest {
+    private static final String ROLE = "alter role " + Blueprint.REPLICATION;
+
+    @Test
+    @Guards({P2, P11})
+    void onlyASiteThatIsLostIsTakenOver() throws IOException {
+        try (var first = Cluster.of(3).layout(Layout.WITNESS).start(); var second = found(1)) {
+            var primary = first.awaitPrimary();
+            var standby = first.others(primary).getFirst();
+            var witness = first.voters().getLast();
+            var follower = second.nodes().getFirst();
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+
+            primary.sql(ROLE + " password 'another'");
+            cutOff(primary);
+            awaitRefusal(follower, address(primary), "28P01");
+            primary.sql(ROLE + " password '" + first.blueprint().passwords().replication() + "' connection limit 0");
+            awaitRefusal(follower, address(primary), "53300");
+            primary.sql(ROLE + " connection limit -1");
+
+            // Only the standby is listed, and it streams from the primary.
+            list(follower, standby);
+            cutOff(primary);
+            awaitRefusal(follower, address(standby), "lists all nodes");
+
+            // A standby that refuses does not hide the primary behind it.
+            var rules = Files.readString(standby.files().hba());
+            Files.writeString(standby.files().hba(), "host all " + Blueprint.REPLICATION + " all reject\n" + rules);
+            standby.sql("select pg_reload_conf()");
+            awaitRefusal(follower, address(standby), "28000");
+            list(follower, standby, primary, witness);
+            insert(first, 1);
+            awaitRows(second, 1);
+
+            // The witness is at a third place, and has no replication role.
+            standby.kill();
+            primary.kill();
+            awaitReason(follower, "is a witness");
+            follow("When the first site is lost", 0, second);
+            insert(second, 2);
+        }
+    }
+
+    private static String address(Node node) {
+        return node.spec().host() + ":" + node.spec().port();
+    }
+
+    private static void list(Node follower, Node... servers) {
+        follower.sql("alter system set pg_replica.other_cluster = '" + Sites.where(List.of(servers)) + "'");
+        follower.sql("select pg_reload_conf()");
+    }
+
+    /** Open connections outlast a change of the rules. */
+    private static void cutOff(Node primary) {
+        primary.sql("select pg_terminate_backend(pid) from pg_stat_activity"
+                + " where application_name ~ '^(follower_|pg_replica_other_cluster)'");
+    }
+
+    private static void awaitReason(Node follower, String words) {
+        Await.condition(follower + " says " + words, LIMIT,
+                () -> follower.sql("select coalesce(reason, '') from pg_replica.status()").single().contains(words),
+                follower::describe);
+    }
+
+    private static void awaitRefusal(Node follower, String server, String answer) {
+        awaitReason(follower, answer);
+        assertThatThrownBy(() -> follower.sql("select pg_replica.promote_cluster()"))
+                .hasMessageContainingAll("a primary may run there", server, answer, "allow_loss");
+        assertThat(follower.isWritable()).isFalse();
+    }
+}

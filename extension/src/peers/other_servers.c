@@ -1,0 +1,120 @@
+/*
+ * peers/other_servers.c
+ *		Logins to the servers that pg_replica.other_cluster names, one by one.
+ *
+ * Given a list, libpq stops at the first server that refuses the login or hangs, and so never finds a primary behind
+ * it.  Its message does not tell a lost site from a site that refuses, either.
+ */
+#include "postgres.h"
+
+#include <dlfcn.h>
+
+#include "base/text.h"
+#include "peers/conninfo.h"
+#include "peers/other_servers.h"
+
+/* A standby admits replication connections of this name only while it streams (fence/admission.c). */
+#define ADMITTED_WHILE_STREAMING "pg_replica_clone"
+
+static const char *
+value_of(const PgrLibpqOption *options, const char *keyword)
+{
+	for (; options != NULL && options->keyword != NULL; options++)
+		if (strcmp(options->keyword, keyword) == 0 && options->value != NULL)
+			return options->value;
+	return "";
+}
+
+/* Copies an entry of a list with commas; false if the list has fewer. */
+static bool
+take_entry(const char *list, int place, char *out, size_t size)
+{
+	for (; place > 0; place--, list++)
+		if ((list = strchr(list, ',')) == NULL)
+			return false;
+	snprintf(out, size, "%.*s", (int) strcspn(list, ","), list);
+	return true;
+}
+
+bool
+pgr_other_server(int place, PgrOtherServer *server)
+{
+	PgrLibpqOption *(*parse)(const char *, char **) = dlsym(RTLD_DEFAULT, "PQconninfoParse");
+	void (*release)(PgrLibpqOption *) = dlsym(RTLD_DEFAULT, "PQconninfoFree");
+	char conninfo[PGR_CONNINFO_SIZE];
+	bool fits = pgr_conninfo_elsewhere(conninfo, sizeof(conninfo), pgr_other_cluster, "", "", NULL, "");
+	PgrLibpqOption *options = fits && parse != NULL ? parse(conninfo, NULL) : NULL;
+	const char *hosts = value_of(options, "host"), *ports = value_of(options, "port");
+	bool exists = place == 0;
+
+	*server = (PgrOtherServer){.name = "one of its addresses"};
+	/* With these two parameters the hosts or ports are not all in the lists. */
+	if (hosts[0] != '\0' && value_of(options, "hostaddr")[0] == '\0' && value_of(options, "service")[0] == '\0')
+	{
+		exists = take_entry(hosts, place, server->host, sizeof(server->host));
+		if (!take_entry(ports, strchr(ports, ',') != NULL ? place : 0, server->port, sizeof(server->port)) ||
+			server->port[0] == '\0')
+			strlcpy(server->port, DEF_PGPORT_STR, sizeof(server->port));
+		snprintf(server->name, sizeof(server->name), "%s:%s", server->host, server->port);
+	}
+	if (options != NULL)
+		release(options);
+	return exists;
+}
+
+bool
+pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbname, const char *application_name,
+				  bool only_primary)
+{
+	char conninfo[PGR_CONNINFO_SIZE + 128];
+
+	*query = (PgrQuery){.is_over = query->is_over, .keeps_password = true, .other_site = true};
+	if (strstr(pgr_other_cluster, "://") != NULL)
+		return pgr_fail(query->problem, sizeof(query->problem),
+						"cannot be asked: write pg_replica.other_cluster as host=... port=..., not as a URI");
+	if (!pgr_conninfo_elsewhere(conninfo, PGR_CONNINFO_SIZE, pgr_other_cluster, server->host, server->port, dbname,
+								application_name))
+		return pgr_fail(query->problem, sizeof(query->problem), "cannot be asked: pg_replica.other_cluster is too long");
+	strlcat(conninfo, dbname == NULL ? " dbname=replication replication=true" : "", sizeof(conninfo));
+	strlcat(conninfo, only_primary ? "" : " target_session_attrs=any", sizeof(conninfo));
+	return pgr_query_connect(query, conninfo);
+}
+
+static bool
+other_server_streams(const PgrQuery *patience, const PgrOtherServer *server)
+{
+	PgrQuery query = {.is_over = patience->is_over};
+	bool admitted = pgr_other_connect(&query, server, NULL, ADMITTED_WHILE_STREAMING, false);
+
+	pgr_query_close(&query);
+	return admitted;
+}
+
+/* A server that starts, stops or is a standby without a primary takes no commits, and so leaves no doubt. */
+bool
+pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary)
+{
+	char doubt[sizeof(query->problem)] = "";
+	char others[sizeof(query->problem)] = "";
+	PgrOtherServer server;
+
+	for (int i = 0; pgr_other_server(i, &server); i++)
+	{
+		if (pgr_other_connect(query, &server, PGR_DATABASE, PGR_OTHER_APPLICATION, true))
+			return true;
+		if (doubt[0] != '\0')
+			continue;
+		if (query->refusal == PGR_REFUSAL_DENIED)
+			snprintf(doubt, sizeof(doubt), "has a server at %s that %s", server.name, query->problem);
+		/* The standbys of a cluster that follows this one stream from the primary here. */
+		else if (!has_own_primary && strstr(query->problem, "session is read-only") != NULL &&
+				 other_server_streams(query, &server))
+			snprintf(doubt, sizeof(doubt),
+					 "has a server at %s whose primary is not reached: see that pg_replica.other_cluster lists all nodes",
+					 server.name);
+		else
+			strlcat(others, query->problem, sizeof(others));
+	}
+	query->refusal = doubt[0] != '\0' ? PGR_REFUSAL_DENIED : PGR_REFUSAL_LOST;
+	return pgr_fail(query->problem, sizeof(query->problem), "%s", doubt[0] != '\0' ? doubt : others);
+}

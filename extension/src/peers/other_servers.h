@@ -1,0 +1,34 @@
+/*
+ * peers/other_servers.h
+ *		Logins to the servers that pg_replica.other_cluster names, one by one.
+ */
+#ifndef PGR_OTHER_SERVERS_H
+#define PGR_OTHER_SERVERS_H
+
+#include "peers/query.h"
+#include "settings/settings.h"
+
+/* The application_name of these sessions. */
+#define PGR_OTHER_APPLICATION "pg_replica_other_cluster"
+
+typedef struct PgrOtherServer
+{
+	char host[PGR_HOST_SIZE]; /* empty: libpq goes through all servers by itself */
+	char port[16];
+	char name[PGR_HOST_SIZE + 32]; /* for messages */
+} PgrOtherServer;
+
+/* The server at this place in the list, from 0; false if the list has ended. */
+extern bool pgr_other_server(int place, PgrOtherServer *server);
+
+/* Logs in as pgr_query_connect() does.  A "dbname" of NULL asks for a replication connection. */
+extern bool pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbname,
+							  const char *application_name, bool only_primary);
+
+/*
+ * Connects to the primary.  If that fails, the query's refusal is PGR_REFUSAL_DENIED where the answers show that a
+ * primary may run all the same.  "has_own_primary" says whether this node's cluster has one.
+ */
+extern bool pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary);
+
+#endif /* PGR_OTHER_SERVERS_H */
