@@ -165,7 +165,7 @@ pgr_conninfo_forget_environment(void)
 }
 
 void
-pgr_query_mend_password(const char *conninfo)
+pgr_query_mend_password(const char *conninfo, bool other_site)
 {
 }
 

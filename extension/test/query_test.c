@@ -64,6 +64,19 @@ pgr_password_exchange(void)
 	return false;
 }
 
+bool
+pgr_password_other(char other[PGR_PASSWORD_SIZE])
+{
+	other[0] = '\0';
+	return false;
+}
+
+bool
+pgr_password_write(const char *password)
+{
+	return false;
+}
+
 /* A message of the server: its letter, its length, its content. */
 static void
 tell(int to, char letter, const char *content, size_t length)

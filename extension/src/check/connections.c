@@ -9,10 +9,14 @@
 #include "base/compat.h"
 
 #include "miscadmin.h"
+#include "nodes/value.h"
 
 #include "check/differences.h"
 #include "check/subjects.h"
 #include "peers/check_connections.h"
+#include "peers/conninfo.h"
+#include "peers/other_cluster.h"
+#include "peers/other_servers.h"
 #include "settings/settings.h"
 #include "state/facts.h"
 #include "state/node_table.h"
@@ -21,6 +25,19 @@
 #define HOW_ENCRYPTED "SELECT coalesce(version, '') FROM pg_catalog.pg_stat_ssl WHERE pid = pg_catalog.pg_backend_pid()"
 
 #define FACTS "SELECT pg_catalog.current_setting('pg_replica.facts', true)"
+
+/* The server's own name, and on a primary those of the nodes that stream from it. */
+#define NODES_THERE \
+	"SELECT current_setting('pg_replica.node_name', true), true UNION ALL SELECT substr(slot_name, 12), false" \
+	" FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid" \
+	" WHERE starts_with('pg_replica_' || application_name, slot_name || '_i')"
+
+/* The nodes of the other cluster, as lists of names. */
+typedef struct OtherNodes
+{
+	List *reached;
+	List *streaming;
+} OtherNodes;
 
 static void
 take_encryption(char *const *values, void *argument)
@@ -70,12 +87,63 @@ report_connection(PgrReport *to, const char *name, int node)
 	return facts;
 }
 
+static void
+take_other_node(char *const *values, void *argument)
+{
+	OtherNodes *nodes = argument;
+	List **list = values[1][0] == 't' ? &nodes->reached : &nodes->streaming;
+
+	*list = lappend(*list, makeString(pstrdup(values[0])));
+}
+
+/* A lack of free connections passes by itself, and is not judged. */
+static void
+report_other_server(PgrReport *to, const PgrOtherServer *server, OtherNodes *nodes)
+{
+	PgrQuery query;
+
+	pgr_check_begin(&query, pgr_conninfo_limit_ms());
+	if (pgr_other_connect(&query, server, PGR_DATABASE, PGR_OTHER_APPLICATION, false))
+	{
+		(void) pgr_query_ask(&query, NODES_THERE, take_other_node, nodes);
+		pgr_query_close(&query);
+		(void) pgr_other_connect(&query, server, NULL, PGR_OTHER_APPLICATION, false);
+		pgr_query_close(&query);
+	}
+	CHECK_FOR_INTERRUPTS();
+	if (query.refusal == PGR_REFUSAL_DENIED && strcmp(query.sqlstate, "53300") != 0)
+		pgr_check_report(to, PGR_OTHER_CLUSTER, server->name, false, psprintf("%s %s", server->name, query.problem),
+						 "Fix what it names: this node could not follow that server over a new connection.");
+}
+
+/* Open connections to the other cluster outlast a change of password, rules or nodes, so this makes new ones. */
+static void
+report_other_cluster(PgrReport *to)
+{
+	OtherNodes nodes = {0};
+	PgrOtherServer server;
+	ListCell *cell;
+	int listed = 0;
+
+	for (; pgr_other_server(listed, &server); listed++)
+		report_other_server(to, &server, &nodes);
+	/* A single address may be one that moves with the primary. */
+	foreach (cell, listed > 1 ? list_difference(nodes.streaming, nodes.reached) : NIL)
+		pgr_check_report(to, PGR_OTHER_CLUSTER, strVal(lfirst(cell)), false,
+						 psprintf("its node %s runs, and is not reached from here", strVal(lfirst(cell))),
+						 "List it in pg_replica.other_cluster, and let this node log in to it. Otherwise this node "
+						 "stops following when that one becomes the primary.");
+}
+
 void
 pgr_report_connections(PgrReport *to)
 {
 	PgrCompany company = {0};
 	PgrTable members;
 
+	/* Without a primary there, the core's row tells what the logins of every few seconds have found. */
+	if (!pgr_witness && pgr_other_is_reached())
+		report_other_cluster(to);
 	if (!pgr_table_find("members", &members))
 		return;
 	for (int i = 0; i < members.n_rows; i++)

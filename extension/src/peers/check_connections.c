@@ -23,13 +23,19 @@ is_over(void)
 	return QueryCancelPending || ProcDiePending || pgr_now_ms() >= until_ms;
 }
 
+void
+pgr_check_begin(PgrQuery *query, int limit_ms)
+{
+	*query = (PgrQuery){.is_over = is_over};
+	until_ms = pgr_now_ms() + limit_ms;
+}
+
 bool
 pgr_check_connect(PgrQuery *query, int node, int limit_ms)
 {
 	char conninfo[PGR_CONNINFO_SIZE];
 
-	*query = (PgrQuery){.is_over = is_over};
-	until_ms = pgr_now_ms() + limit_ms;
+	pgr_check_begin(query, limit_ms);
 	return pgr_conninfo(conninfo, sizeof(conninfo), node, PGR_DATABASE, APPLICATION) &&
 		   pgr_query_connect(query, conninfo);
 }

@@ -9,6 +9,9 @@
 
 #define PGR_CHECK_LIMIT_MS 20000
 
+/* Prepares a query that gives up after the limit, or when check() is cancelled. */
+extern void pgr_check_begin(PgrQuery *query, int limit_ms);
+
 /* Opens a session on a node.  It and its queries give up after the limit, or when check() is cancelled. */
 extern bool pgr_check_connect(PgrQuery *query, int node, int limit_ms);
 

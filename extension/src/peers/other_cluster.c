@@ -84,6 +84,12 @@ pgr_other_seen(PgrReplayed here, uint32 *version, PgrOtherCluster *out)
 	return another;
 }
 
+bool
+pgr_other_is_reached(void)
+{
+	return *(volatile bool *) &shared->seen.reached;
+}
+
 uint64
 pgr_other_ask_for_look(void)
 {

@@ -57,6 +57,9 @@ extern bool pgr_is_other_cluster(const char *name);
 /* For the node worker: what was found since "version", which is then raised. */
 extern bool pgr_other_seen(PgrReplayed here, uint32 *version, PgrOtherCluster *out);
 
+/* Whether the last look has found a primary there. */
+extern bool pgr_other_is_reached(void);
+
 /* For the WAL receiver: asks for a new look, and whether that or a later one has found the same WAL there as here. */
 extern uint64 pgr_other_ask_for_look(void);
 extern bool pgr_other_has_same_wal(uint64 look);

@@ -68,7 +68,7 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 {
 	char conninfo[PGR_CONNINFO_SIZE + 128];
 
-	*query = (PgrQuery){.is_over = query->is_over, .keeps_password = true, .other_site = true};
+	*query = (PgrQuery){.is_over = query->is_over, .other_site = true};
 	if (strstr(pgr_other_cluster, "://") != NULL)
 		return pgr_fail(query->problem, sizeof(query->problem),
 						"cannot be asked: write pg_replica.other_cluster as host=... port=..., not as a URI");
@@ -107,7 +107,7 @@ pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary)
 		if (query->refusal == PGR_REFUSAL_DENIED)
 			snprintf(doubt, sizeof(doubt), "has a server at %s that %s", server.name, query->problem);
 		/* The standbys of a cluster that follows this one stream from the primary here. */
-		else if (!has_own_primary && strstr(query->problem, "session is read-only") != NULL &&
+		else if (!has_own_primary && strstr(query->problem, PGR_IS_READ_ONLY) != NULL &&
 				 other_server_streams(query, &server))
 			snprintf(doubt, sizeof(doubt),
 					 "has a server at %s whose primary is not reached: see that pg_replica.other_cluster lists all nodes",

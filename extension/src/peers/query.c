@@ -283,6 +283,24 @@ connect_in_english(PgrQuery *query, const char *conninfo)
 	return false;
 }
 
+/* Another site may refuse both passwords, so the file that this site needs too gets only one that was accepted. */
+static bool
+connect_with_other_password(PgrQuery *query, const char *conninfo)
+{
+	char other[PGR_PASSWORD_SIZE];
+	char server[PGR_CONNINFO_SIZE + 256];
+	bool connected;
+
+	if (!pgr_password_other(other))
+		return false;
+	snprintf(server, sizeof(server), "%s password=%s", conninfo, other);
+	query->sqlstate[0] = '\0';
+	connected = connect_in_english(query, server);
+	if (connected || strstr(query->problem, PGR_IS_READ_ONLY) != NULL)
+		(void) pgr_password_write(other);
+	return connected;
+}
+
 bool
 pgr_query_connect(PgrQuery *query, const char *conninfo)
 {
@@ -298,8 +316,9 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 	strlcpy(language, setlocale(LC_MESSAGES, NULL), sizeof(language));
 	(void) setlocale(LC_MESSAGES, "C");
 	connected = connect_in_english(query, conninfo);
-	if (!connected && !query->keeps_password && strcmp(query->sqlstate, "28P01") == 0 && pgr_password_exchange())
-		connected = connect_in_english(query, conninfo);
+	if (!connected && !query->keeps_password && strcmp(query->sqlstate, "28P01") == 0)
+		connected = query->other_site ? connect_with_other_password(query, conninfo)
+									  : pgr_password_exchange() && connect_in_english(query, conninfo);
 	(void) setlocale(LC_MESSAGES, language);
 	if (connected)
 		query->refusal = PGR_REFUSAL_NONE;
@@ -381,11 +400,11 @@ pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument)
 }
 
 void
-pgr_query_mend_password(const char *conninfo)
+pgr_query_mend_password(const char *conninfo, bool other_site)
 {
 	char other[PGR_PASSWORD_SIZE];
 	char server[PGR_CONNINFO_SIZE + 64];
-	PgrQuery query = {0};
+	PgrQuery query = {.other_site = other_site};
 
 	snprintf(server, sizeof(server), "%s replication='true' dbname='replication'", conninfo);
 	if (pgr_password_other(other) && pgr_query_connect(&query, server))

@@ -22,6 +22,9 @@ typedef struct PgrLibpqOption
 	int size;
 } PgrLibpqOption;
 
+/* libpq's words for a server that has accepted the login, and is no primary. */
+#define PGR_IS_READ_ONLY "session is read-only"
+
 typedef struct PgrQuery
 {
 	void *connection;	   /* libpq's */
@@ -41,7 +44,7 @@ extern bool pgr_query_connect(PgrQuery *query, const char *conninfo);
 extern void pgr_query_close(PgrQuery *query);
 
 /* The WAL receiver was refused and cannot see why: logs in once, which exchanges the password if that is the reason. */
-extern void pgr_query_mend_password(const char *conninfo);
+extern void pgr_query_mend_password(const char *conninfo, bool other_site);
 
 /* Which of several servers it is connected to. */
 extern void pgr_query_server(const PgrQuery *query, char *host, size_t host_size, char *port, size_t port_size);

@@ -217,9 +217,8 @@ connect_to_upstream(PGR_WALRCV_CONNECT_ARGUMENTS)
 	(void) setlocale(LC_MESSAGES, "C");
 	if (!pgr_other_cluster_conninfo(actual, sizeof(actual), my_upstream.node, NULL, my_upstream.application_name))
 		*err = pstrdup("its connection string is too long");
-	else if ((connection = (original.walrcv_connect)(PGR_WALRCV_CONNECT_VALUES(actual))) == NULL &&
-			 !pgr_is_other_cluster(my_upstream.node))
-		pgr_query_mend_password(actual);
+	else if ((connection = (original.walrcv_connect)(PGR_WALRCV_CONNECT_VALUES(actual))) == NULL)
+		pgr_query_mend_password(actual, pgr_is_other_cluster(my_upstream.node));
 	(void) setlocale(LC_MESSAGES, language);
 	return connection;
 }

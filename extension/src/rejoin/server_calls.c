@@ -103,7 +103,7 @@ query_call(char **word, StringInfo reply)
 	if (IS("CONNECT"))
 	{
 		pgr_query_close(&query);
-		query.keeps_password = pgr_is_other_cluster(word[2]);
+		query.other_site = pgr_is_other_cluster(word[2]);
 	}
 	if (IS("CONNECT") ? pgr_query_connect(&query, word[1])
 					  : pgr_query_ask(&query, word[1], IS("ASK") ? reply_with_row : write_piece, &(Rows){word, reply}))

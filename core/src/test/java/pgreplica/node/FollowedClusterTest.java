@@ -275,6 +275,30 @@ class FollowedClusterTest {
         assertThat(ask("n2", "promote_cluster").ok()).isTrue();
     }
 
+    @Test
+    void withoutAConnectionTheLagIsUnknownAndCheckSaysWhy() {
+        followUntilTheLoginIsRefused();
+        assertThat(column("lag_bytes")).containsOnly("");
+        assertThat(column("lag_seconds")).containsOnly("");
+        assertThat(problemWithOtherCluster()).contains("a1:5432 that refuses");
+        cluster.inside("n2", turn -> assertThat(FollowedCluster.gap(turn, other.end)).endsWith("written more since"));
+        cluster.abroad = Optional.of(other);
+        cluster.run(4000);
+        assertThat(column("lag_bytes")).containsOnly("");
+        assertThat(problemWithOtherCluster()).contains("cannot be reached");
+        other.up = true;
+        cluster.run(4000);
+        assertThat(column("lag_bytes")).containsOnly("0");
+        assertThat(problemWithOtherCluster()).isEmpty();
+    }
+
+    private String problemWithOtherCluster() {
+        var problem = new StringBuilder();
+        cluster.inside("n2", turn -> Checks.rows(turn).stream().filter(row -> row.getFirst().equals("other cluster"))
+                .forEach(row -> problem.append(row.get(3))));
+        return problem.toString();
+    }
+
     private void followUntilTheLoginIsRefused() {
         follow();
         other.up = false;

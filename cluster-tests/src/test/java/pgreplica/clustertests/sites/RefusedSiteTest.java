@@ -41,12 +41,21 @@ class RefusedSiteTest {
             follow("Start the standby cluster", 0, second);
             awaitFollowing(second, first);
 
+            assertThat(problems(follower)).isEmpty();
+
+            // The open connections go on, and only a new login fails.
             primary.sql(ROLE + " password 'another'");
+            assertThat(problems(follower)).contains(address(primary) + " refuses");
             cutOff(primary);
             awaitRefusal(follower, address(primary), "28P01");
+            assertThat(follower.sql("select count(lag_bytes) from pg_replica.members()").single()).isEqualTo("0");
             primary.sql(ROLE + " password '" + first.blueprint().passwords().replication() + "' connection limit 0");
             awaitRefusal(follower, address(primary), "53300");
             primary.sql(ROLE + " connection limit -1");
+
+            list(follower, primary, witness);
+            Await.condition("check() misses " + standby, LIMIT,
+                    () -> problems(follower).contains("its node " + standby + " runs"), () -> problems(follower));
 
             // Only the standby is listed, and it streams from the primary.
             list(follower, standby);
@@ -69,6 +78,11 @@ class RefusedSiteTest {
             follow("When the first site is lost", 0, second);
             insert(second, 2);
         }
+    }
+
+    private static String problems(Node follower) {
+        return String.join("\n", follower
+                .sql("select problem from pg_replica.check() where setting = 'other cluster' and not ok").column(0));
     }
 
     private static String address(Node node) {
@@ -96,6 +110,7 @@ class RefusedSiteTest {
         awaitReason(follower, answer);
         assertThatThrownBy(() -> follower.sql("select pg_replica.promote_cluster()"))
                 .hasMessageContainingAll("a primary may run there", server, answer, "allow_loss");
+        assertThat(problems(follower)).contains(server, answer);
         assertThat(follower.isWritable()).isFalse();
     }
 }

@@ -19,6 +19,9 @@ public final class FollowedCluster {
     /** Stands for the other cluster's primary where a node is expected. No node can have this name. */
     public static final NodeId PRIMARY = new NodeId("other cluster");
 
+    /** A planned switchover between sites takes less time, and leaves nothing unknown. */
+    private static final long OUTDATED_AFTER_MILLIS = 60_000;
+
     private FollowedCluster() {}
 
     /** Whether the other cluster has a primary that answers the server here. */
@@ -167,8 +170,9 @@ public final class FollowedCluster {
     public static String gap(Turn turn, Lsn end) {
         var other = turn.other.cluster();
         if (other.end().equals(Lsn.ZERO)) return "how much WAL the other cluster had more is not known";
+        boolean outdated = other.mayHavePrimary() || turn.now - turn.other.levelAtMillis() > OUTDATED_AFTER_MILLIS;
         return "the other cluster was last seen with " + Math.max(0, other.end().bytesAfter(end))
-                + " bytes of WAL more";
+                + " bytes of WAL more" + (outdated ? ", and may have written more since" : "");
     }
 
     /** An upper bound for the timelines of all promotions, seen or unseen, here and in the other cluster. */

@@ -111,7 +111,7 @@ public final class OwnStatus {
         if (Primary.takesWritesHere(turn)) return Quorum.stall(turn).orElse(UnhealthyPrimary.failedCheck(turn));
         if (turn.observed.isPrimary()) return Primary.words(turn, Primary.obstacleToWrites(turn), forPeople);
         if (FollowedCluster.isFollowed(turn) && !turn.settings.witness())
-            return FollowedCluster.obstacle(turn).orElse("");
+            return FollowedCluster.obstacle(turn).orElse(turn.observed.streaming() ? "" : streamFailure(turn));
         // A leader says why nobody is primary.
         boolean waitsForPrimary = turn.raft.isLeader() && !FollowedCluster.isFollowed(turn);
         if ((turn.observed.streaming() || turn.settings.witness() && turn.isMember()) && !waitsForPrimary) return "";
@@ -123,6 +123,10 @@ public final class OwnStatus {
         if (turn.raft.leader().isEmpty()) return Membership.whyNoLeader(turn, forPeople);
         var condition = OwnData.condition(turn);
         if (condition != DataCondition.OURS) return OwnData.report(turn).voidReason();
+        return streamFailure(turn);
+    }
+
+    private static String streamFailure(Turn turn) {
         return turn.gate.following().number() > 0 ? turn.server.streamFailure() : "";
     }
 

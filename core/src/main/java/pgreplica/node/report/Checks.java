@@ -161,8 +161,19 @@ public final class Checks {
     }
 
     private static List<String> otherCluster(Turn turn) {
+        var other = turn.other.cluster();
+        if (other.mayHavePrimary()) {
+            return row("other cluster", "", "the other cluster " + other.words(),
+                    "Fix what it names. Until then this node neither follows that cluster nor notices its promotion.");
+        }
+        boolean follows = FollowedCluster.isFollowed(turn) && !turn.settings.witness();
+        if (follows && !FollowedCluster.isReached(turn)) {
+            return row("other cluster", "", FollowedCluster.obstacle(turn).orElse(""),
+                    "See whether it has a primary, and that pg_replica.other_cluster lists its nodes. If that site is "
+                            + "lost, call pg_replica.promote_cluster().");
+        }
         String confusion = FollowedCluster.confusion(turn).orElse("");
-        return row("other cluster", FollowedCluster.isReached(turn) ? turn.other.cluster().words() : "", confusion,
+        return row("other cluster", FollowedCluster.isReached(turn) ? other.words() : "", confusion,
                 confusion.isEmpty() ? ""
                         : "Name the servers of the other site only, and found that one on a fresh initdb.");
     }

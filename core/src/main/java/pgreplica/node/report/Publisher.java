@@ -185,7 +185,8 @@ public final class Publisher {
         boolean reachable = Membership.answers(turn, node);
         boolean removed = turn.cluster.removed().contains(node);
         String successor = Primary.successorOf(turn, node, status);
-        var end = Primary.end(turn);
+        boolean cutOff = FollowedCluster.isFollowed(turn) && !FollowedCluster.isReached(turn);
+        var end = cutOff ? Lsn.ZERO : Primary.end(turn);
         boolean standby = status.phase() == Phase.STANDBY && status.data() != DataCondition.WITNESS;
         boolean behind = standby && end.isAfter(status.flushed());
         // A node that is silent, or does not hold the primary's WAL, is never shown as level.
