@@ -69,6 +69,17 @@ groups:
             Until it does, the cluster bears one failure less. members() on any server says what it waits for, or how far
             its clone is. See docs/troubleshooting.md#a-node-does-not-rejoin
 
+      - alert: PgReplicaOtherSite
+        expr: max by (namespace, job, instance) (pg_replica_check_problem{check="other cluster"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has a problem with the other site"
+          description: >-
+            The standby cluster does not follow, or would stop at the next switchover. check() there names the server and
+            its answer. See docs/second-site.md#routine-work-with-two-sites
+
       - alert: PgReplicaFarBehind
         expr: max by (namespace, job, member) (pg_replica_member_lag_bytes) > 1e9
         for: 10m

@@ -85,6 +85,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="PgReplicaNoPrimary"}', value: 1}
 
+  - name: a standby cluster that still streams but could not log in again, and one that sees a failover
+    interval: 1m
+    input_series:
+      - {series: 'pg_replica_check_problem{job="refused", instance="b1", check="other cluster"}', values: '1x10'}
+      - {series: 'pg_replica_check_problem{job="moment", instance="b1", check="other cluster"}', values: '0x4 1 0x4'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="PgReplicaOtherSite", alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{job="refused"}', value: 1}
+
   - name: a node that stays away, commits that wait for it, a disk that fills
     interval: 1m
     input_series:

@@ -19,11 +19,13 @@
 #include "miscadmin.h"
 #include "utils/memutils.h"
 
+#include "base/files.h"
 #include "check/configuration.h"
 #include "fence/sync_readers.h"
 #include "http/http.h"
 #include "node/sync_setting.h"
 #include "peers/auth.h"
+#include "state/identity.h"
 
 static struct
 {
@@ -87,6 +89,12 @@ check_secret(PgrProblems *problems)
 		return;
 	}
 	fix = pgr_auth_examine(pgr_secret_file, problem, sizeof(problem));
+	/* With the secret, a base backup that was meant for something else could take the place of its node. */
+	if (fix != NULL && !pgr_file_exists(pgr_secret_file) && !pgr_file_exists(pgr_state_dir) &&
+		pgr_file_exists(PGR_IDENTITY_FILE))
+		fix =
+			"This data is a copy of a node's. Unless this host replaces that node, remove pg_replica from the copy, as "
+			"for an external standby in layouts.md. Only a node gets the secret.";
 	if (fix != NULL)
 		pgr_problem_add(problems, true, name, pgr_secret_file, fix, "%s", problem);
 }

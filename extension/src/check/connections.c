@@ -27,9 +27,9 @@
 #define FACTS "SELECT pg_catalog.current_setting('pg_replica.facts', true)"
 
 /* The server's own name, and on a primary those of the nodes that stream from it. */
-#define NODES_THERE \
+#define NODES_THERE                                                                                            \
 	"SELECT current_setting('pg_replica.node_name', true), true UNION ALL SELECT substr(slot_name, 12), false" \
-	" FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid" \
+	" FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid"                                  \
 	" WHERE starts_with('pg_replica_' || application_name, slot_name || '_i')"
 
 /* The nodes of the other cluster, as lists of names. */

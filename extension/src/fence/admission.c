@@ -200,7 +200,8 @@ authentication(Port *port, int status)
 	if (previous_authentication)
 		previous_authentication(port, status);
 
-	/* A witness has no replication role, and its refusal of the login would hold up promote_cluster() at the other site. */
+	/* A witness has no replication role, and its refusal of the login would hold up promote_cluster() at the other
+	 * site. */
 	if (pgr_witness && strcmp(name, PGR_OTHER_APPLICATION) == 0)
 		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this server is a witness, and holds no data")));
 

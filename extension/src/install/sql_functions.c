@@ -129,6 +129,17 @@ check_founder(void)
 			   errhint("Call found() on the primary, and join() here."));
 }
 
+/* The notes of a migration name the synchronous modes. */
+static const char *
+describe_sync_mode(const PgrInstallation *it)
+{
+	if (it->sync_mode == NULL || strcmp(it->sync_mode, "off") != 0)
+		return "";
+	return "Replication is asynchronous: pg_replica.sync_mode = off. A failover can lose the last commits. To lose "
+		   "none,\n"
+		   "set it to quorum with pg_replica.set() when the cluster runs.\n\n";
+}
+
 /*
  * found(nodes, node_name, directory, replication_user, write)
  */
@@ -199,13 +210,13 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 						 "the list that has not joined yet, as the user postgres:\n\n%s",
 						 it->config.nodes[it->config.self].name, join_line(it));
 	else
-		appendStringInfo(
-			&next,
-			"This server, %s, keeps its data, and the cluster starts from it.\n\n%sOn %s, as the user postgres:\n\n%s\n"
-			"Then, within a day, restart the others. Restart this one last, because it takes no writes "
-			"until all have restarted; %s",
-			it->config.nodes[it->config.self].name, pgr_install_access(it), others(&it->config), join_line(it),
-			pgr_restart_command());
+		appendStringInfo(&next,
+						 "This server, %s, keeps its data, and the cluster starts from it.\n\n%s%sOn %s, as the user "
+						 "postgres:\n\n%s\n"
+						 "Then, within a day, restart the others. Restart this one last, because it takes no writes "
+						 "until all have restarted; %s",
+						 it->config.nodes[it->config.self].name, describe_sync_mode(it), pgr_install_access(it),
+						 others(&it->config), join_line(it), pgr_restart_command());
 	return answer(it, next.data, &by_hand);
 }
 

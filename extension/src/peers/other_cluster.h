@@ -27,7 +27,7 @@ typedef struct PgrOtherStep
 
 typedef struct PgrOtherCluster
 {
-	bool reached; /* a primary that accepts writes has answered */
+	bool reached;		   /* a primary that accepts writes has answered */
 	bool may_have_primary; /* if none has: the answers of its servers do not rule one out */
 	char words[PGR_OTHER_WORDS_SIZE];
 	uint64 system_identifier;

@@ -74,7 +74,8 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 						"cannot be asked: write pg_replica.other_cluster as host=... port=..., not as a URI");
 	if (!pgr_conninfo_elsewhere(conninfo, PGR_CONNINFO_SIZE, pgr_other_cluster, server->host, server->port, dbname,
 								application_name))
-		return pgr_fail(query->problem, sizeof(query->problem), "cannot be asked: pg_replica.other_cluster is too long");
+		return pgr_fail(query->problem, sizeof(query->problem),
+						"cannot be asked: pg_replica.other_cluster is too long");
 	strlcat(conninfo, dbname == NULL ? " dbname=replication replication=true" : "", sizeof(conninfo));
 	strlcat(conninfo, only_primary ? "" : " target_session_attrs=any", sizeof(conninfo));
 	return pgr_query_connect(query, conninfo);
@@ -109,9 +110,10 @@ pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary)
 		/* The standbys of a cluster that follows this one stream from the primary here. */
 		else if (!has_own_primary && strstr(query->problem, PGR_IS_READ_ONLY) != NULL &&
 				 other_server_streams(query, &server))
-			snprintf(doubt, sizeof(doubt),
-					 "has a server at %s whose primary is not reached: see that pg_replica.other_cluster lists all nodes",
-					 server.name);
+			snprintf(
+				doubt, sizeof(doubt),
+				"has a server at %s whose primary is not reached: see that pg_replica.other_cluster lists all nodes",
+				server.name);
 		else
 			strlcat(others, query->problem, sizeof(others));
 	}

@@ -145,9 +145,9 @@ what_to_do(const PgrQuery *query, const char *text)
 	const char *flaw;
 
 	if (strcmp(sqlstate, "28P01") == 0 && pgr_password_is_made())
-		return query->other_site
-				   ? "give all nodes of both sites the same secret; see also the role's VALID UNTIL"
-				   : "SELECT pg_reload_conf() on the primary gives the role its password again; see also its VALID UNTIL";
+		return query->other_site ? "give all nodes of both sites the same secret; see also the role's VALID UNTIL"
+								 : "SELECT pg_reload_conf() on the primary gives the role its password again; see also "
+								   "its VALID UNTIL";
 	if (strcmp(sqlstate, "28P01") == 0 && (flaw = pgr_password_file_flaw()) != NULL)
 		return flaw;
 	/* PostgreSQL has one SQLSTATE for a missing privilege and for a file that cannot be opened for writing. */
@@ -174,9 +174,9 @@ is_lost(const char *sqlstate, const char *text)
 static bool
 is_denied_by_client(const char *text)
 {
-	static const char *const subjects[] = {"password",		   "certificate",			"SSL was required",
-										   "does not support", "authentication",		"GSSAPI",
-										   "channel binding",  "definition of service", "invalid ", "private key", "could not fork", "error response"};
+	static const char *const subjects[] = {"password",		 "certificate", "SSL was required", "does not support",
+										   "authentication", "GSSAPI",		"channel binding",	"definition of service",
+										   "invalid ",		 "private key", "could not fork",	"error response"};
 
 	for (size_t i = 0; i < lengthof(subjects); i++)
 		if (strstr(text, subjects[i]) != NULL)

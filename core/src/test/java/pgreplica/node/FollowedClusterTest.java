@@ -262,7 +262,8 @@ class FollowedClusterTest {
     @Test
     void aRefusedLoginIsNoLostSite() {
         followUntilTheLoginIsRefused();
-        assertThat(ask("n2", "promote_cluster").text()).contains("a1:5432 that refuses", "Mend the login", "allow_loss");
+        assertThat(ask("n2", "promote_cluster").text()).contains("a1:5432 that refuses", "Mend the login",
+                "allow_loss");
         assertThat(cluster.open()).isEmpty();
         assertThat(ask("n2", "promote_cluster", "allow_loss").ok()).isTrue();
     }

@@ -9,16 +9,17 @@ import pgreplica.cluster.Ancestry;
  * The cluster that {@code pg_replica.other_cluster} names, as the host saw it last. The facts about its primary stay
  * when the primary is gone.
  *
- * @param reached      it has a primary that accepts writes, and that answers
- * @param words        where that primary is; if there is none, why: to be read behind "the other cluster"; empty while
- *                     the host looks for it for the first time
- * @param ancestry     of the timeline that its primary is on
- * @param end          up to where it had flushed WAL
- * @param oldest       where the WAL begins that it still has
- * @param checkpointed it has had a checkpoint on this timeline, which pg_rewind needs, and the host has compared the
- *                     WAL up to where a rewind would go back
- * @param hasOtherWal  its WAL differs from that here, where the two timelines' histories say that it is the same
- * @param mayHavePrimary it is not reached, but its servers' answers do not rule a primary out, as when a login is refused
+ * @param reached        it has a primary that accepts writes, and that answers
+ * @param words          where that primary is; if there is none, why: to be read behind "the other cluster"; empty
+ *                       while the host looks for it for the first time
+ * @param ancestry       of the timeline that its primary is on
+ * @param end            up to where it had flushed WAL
+ * @param oldest         where the WAL begins that it still has
+ * @param checkpointed   it has had a checkpoint on this timeline, which pg_rewind needs, and the host has compared the
+ *                       WAL up to where a rewind would go back
+ * @param hasOtherWal    its WAL differs from that here, where the two timelines' histories say that it is the same
+ * @param mayHavePrimary it is not reached, but its servers' answers do not rule a primary out, as when a login is
+ *                       refused
  */
 public record OtherCluster(boolean reached, String words, long systemIdentifier, Ancestry ancestry, Lsn end, Lsn oldest,
         boolean checkpointed, boolean hasOtherWal, boolean mayHavePrimary) {
@@ -35,7 +36,8 @@ public record OtherCluster(boolean reached, String words, long systemIdentifier,
     /** This state after a look that has found no primary. */
     public OtherCluster silent(OtherCluster look) {
         var why = look.isSought() ? "is being looked for" : look.words;
-        return new OtherCluster(false, why, systemIdentifier, ancestry, end, oldest, checkpointed, false, look.mayHavePrimary);
+        return new OtherCluster(false, why, systemIdentifier, ancestry, end, oldest, checkpointed, false,
+                look.mayHavePrimary);
     }
 
     /**

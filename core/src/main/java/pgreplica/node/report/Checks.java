@@ -3,7 +3,6 @@ package pgreplica.node.report;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.TreeMap;
 import pgreplica.base.NodeId;
 import pgreplica.instance.DataCondition;
 import pgreplica.node.facts.Collations;
@@ -12,11 +11,8 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
-import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
-import pgreplica.node.message.PeerMessage.NodeStatus;
-import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 
 /** The rows of {@code check()} that the core knows: setting, value, ok, problem, fix. The host adds the others. */
@@ -30,7 +26,7 @@ public final class Checks {
         var rows = new ArrayList<>(List.of(collations(turn), cluster(turn), primary(turn), otherCluster(turn),
                 removed(turn)));
         if (Primary.servesHere(turn) && turn.server.failoverSlots() > 0) rows.add(failoverSlots(turn));
-        zones(turn).ifPresent(rows::add);
+        Zones.row(turn).ifPresent(rows::add);
         slowClones(turn).ifPresent(rows::add);
         return List.copyOf(rows);
     }
@@ -56,48 +52,6 @@ public final class Checks {
                         "no progress was reported for " + NO_PROGRESS_SECONDS + " s by " + Texts.list(slow),
                         "See the server log there. If a restore_command or clone_command hangs, kill it: the node "
                                 + "then uses pg_basebackup."));
-    }
-
-    /** Empty if no voter has a zone. */
-    private static Optional<List<String>> zones(Turn turn) {
-        var voters = turn.raft.configuration().voters();
-        var zones = new TreeMap<String, List<NodeId>>();
-        for (var voter : voters) {
-            var node = voter.node();
-            String zone = node.equals(turn.self()) ? turn.server.zone()
-                    : turn.peer(node).status().map(NodeStatus::zone).orElse("");
-            if (zone.isEmpty()) continue;
-            if (!zones.containsKey(zone)) zones.put(zone, new ArrayList<>());
-            zones.get(zone).add(node);
-        }
-        var value = new StringBuilder();
-        String problem = "";
-        for (var zone : zones.entrySet()) {
-            String nodes = Texts.list(zone.getValue());
-            value.append(value.isEmpty() ? "" : "; ").append(zone.getKey()).append(": ").append(nodes);
-            if (zone.getValue().size() > 1 && 2 * zone.getValue().size() >= voters.size())
-                problem = nodes + " are in one zone: if it fails, the other nodes have no quorum";
-        }
-        for (var nodes : zones.values()) {
-            if (!problem.isEmpty() || !holdsUpCommits(turn, nodes)) continue;
-            return Optional.of(row("pg_replica.zone", value.toString(),
-                    Texts.list(nodes) + " are in one zone: if it fails, too few standbys are left to confirm a commit",
-                    "Move a data node to another zone, or set pg_replica.sync_mode to quorum_available. To accept the "
-                            + "risk, reset pg_replica.zone."));
-        }
-        return zones.isEmpty() ? Optional.empty()
-                : Optional.of(row("pg_replica.zone", value.toString(), problem, problem.isEmpty() ? ""
-                        : "Move a node to another zone. To accept the risk, reset the setting."));
-    }
-
-    /** A single data node that commits cannot do without is no matter of zones. */
-    private static boolean holdsUpCommits(Turn turn, List<NodeId> zone) {
-        if (turn.settings.witness() || turn.settings.sync().mode() != SyncWish.Mode.QUORUM) return false;
-        var left = new ArrayList<>(Membership.standbys(turn));
-        left.add(turn.self());
-        int all = left.size();
-        left.removeAll(zone);
-        return all - left.size() > 1 && left.size() <= Quorum.wanted(turn);
     }
 
     private static List<String> failoverSlots(Turn turn) {
