@@ -55,6 +55,8 @@ take_facts(char *const *values, void *argument)
 static bool
 could_follow(const PgrQuery *query, bool connected)
 {
+	if (pgr_witness) /* it follows nobody */
+		return true;
 	if (!connected && query->sqlstate[0] == '\0')
 		return false;
 	return query->refusal != PGR_REFUSAL_DENIED || strcmp(query->sqlstate, "53300") == 0;

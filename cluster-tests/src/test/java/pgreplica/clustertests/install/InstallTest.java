@@ -28,7 +28,7 @@ class InstallTest extends OnMachines {
         startMachinesWithSystemd();
         offerPackage();
         var section = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
-        assertThat(section).as("blocks of the section").hasSize(8);
+        assertThat(section).as("blocks of the section").hasSize(9);
         var db1 = machines.getFirst();
         for (var machine : machines) installPackage(machine, section.get(0));
         asPostgres(db1, "createdb old && psql -d old -c 'create table old as select generate_series(1, 1000)'");
