@@ -1,9 +1,7 @@
 package pgreplica.jdbc;
 
-import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;
-import java.net.SocketAddress;
 import java.net.SocketException;
 import java.util.Properties;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -19,14 +17,13 @@ import javax.net.SocketFactory;
  * </pre>
  *
  * <p> A statement on a lost or frozen host then fails with an SQLSTATE of class 08, and is not repeated. A statement on
- * the primary may take any time. Connections with another {@code targetServerType} are left alone.
+ * the primary may take any time. Connections with another {@code targetServerType} are never closed.
  */
 public final class FollowPrimary extends SocketFactory {
     static final Logger LOG = Logger.getLogger("pgreplica.jdbc");
     private static final AtomicBoolean warned = new AtomicBoolean();
 
     private final Settings settings;
-    private final boolean watches;
 
     /**
      * The driver calls this for each connection.
@@ -35,21 +32,15 @@ public final class FollowPrimary extends SocketFactory {
      */
     public FollowPrimary(Properties properties) {
         settings = new Settings(properties);
-        watches = settings.asksForPrimary() && settings.nodes().size() > 1;
         if ((settings.acceptsAnyNode() || settings.nodes().size() == 1) && !warned.getAndSet(true))
-            LOG.warning("FollowPrimary has no effect unless the URL lists all nodes and has targetServerType=primary");
+            LOG.warning("FollowPrimary has no effect on a failover unless the URL lists all nodes and has "
+                    + "targetServerType=primary");
     }
 
     @Override
     public Socket createSocket() {
-        if (watches) return new WatchedSocket(settings);
-        // Newer drivers leave a host only what the hosts before it have not used of connectTimeout.
-        return new Socket() {
-            @Override
-            public void connect(SocketAddress address, int timeout) throws IOException {
-                super.connect(address, Math.max(timeout, settings.connectTimeoutMillis()));
-            }
-        };
+        if (settings.nodes().size() == 1) return new NodeSocket(settings);
+        return settings.asksForPrimary() ? new WatchedSocket(settings) : new ReaderSocket(settings);
     }
 
     @Override

@@ -21,10 +21,11 @@ final class Probe {
     private volatile long inRecoveryAt;
     private volatile String failureState = "";
     private long requestedAt;
+    private long backoffMillis;
 
     Probe(String node) {
         this.node = node;
-        thread = Watcher.daemon(this::run, node);
+        thread = Threads.daemon(this::run, node);
     }
 
     /** Requests a new answer, and returns at once. */
@@ -59,24 +60,32 @@ final class Probe {
         thread.interrupt();
     }
 
+    /** Only close() ends this thread, since nothing would start it again. */
     private void run() {
-        long backoff = INTERVAL_MILLIS;
-        try {
-            while (pauseUntilRequest(failureState.isEmpty() ? 0 : backoff)) {
-                try (var connection = settings.logIn(node); var statement = connection.createStatement()) {
-                    do {
-                        answer = new Answer(statement);
-                        if (answer.inRecovery) inRecoveryAt = answer.askedAt;
-                        failureState = "";
-                        backoff = INTERVAL_MILLIS;
-                    } while (pauseUntilRequest(INTERVAL_MILLIS));
-                } catch (SQLException failure) {
-                    noteFailure(failure);
-                    backoff = Math.min(2 * backoff, MAX_BACKOFF_MILLIS);
-                }
+        while (!closed) {
+            try {
+                askInOneSession();
+            } catch (InterruptedException | RuntimeException | Error failure) {
+                if (closed) return;
+                backoffMillis = Math.max(backoffMillis, INTERVAL_MILLIS);
+                Threads.report(failure);
             }
-        } catch (InterruptedException byClose) {
-            Thread.currentThread().interrupt();
+        }
+    }
+
+    private void askInOneSession() throws InterruptedException {
+        if (!pauseUntilRequest(backoffMillis)) return;
+        try (var connection = settings.logIn(node); var statement = connection.createStatement()) {
+            var server = Answer.identify(statement);
+            do {
+                answer = new Answer(statement, server);
+                if (answer.inRecovery) inRecoveryAt = answer.askedAt;
+                failureState = "";
+                backoffMillis = 0;
+            } while (pauseUntilRequest(INTERVAL_MILLIS));
+        } catch (SQLException failure) {
+            backoffMillis = Math.min(2 * Math.max(backoffMillis, INTERVAL_MILLIS), MAX_BACKOFF_MILLIS);
+            noteFailure(failure);
         }
     }
 

@@ -1,5 +1,6 @@
 package pgreplica.jdbc;
 
+import java.lang.ref.WeakReference;
 import java.net.InetSocketAddress;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
@@ -16,6 +17,9 @@ import org.postgresql.Driver;
 final class Settings {
     private final Properties properties = new Properties();
     private final Set<String> nodes = new LinkedHashSet<>();
+    /** The driver also looks in the application's class loader for the plugins that the properties name. */
+    private final WeakReference<ClassLoader> plugins = new WeakReference<>(
+            Thread.currentThread().getContextClassLoader());
 
     Settings(Properties given) {
         for (var name : given.stringPropertyNames()) properties.setProperty(name, given.getProperty(name));
@@ -66,7 +70,14 @@ final class Settings {
         var url = "jdbc:postgresql://" + node + "/" + URLEncoder.encode(get("PGDBNAME"), StandardCharsets.UTF_8)
                 + "?targetServerType=any&ApplicationName=pg-replica-jdbc&preferQueryMode=simple&autosave=never"
                 + "&loginTimeout=0&connectTimeout=2&socketTimeout=3";
-        return new Driver().connect(url, login);
+        var thread = Thread.currentThread();
+        var own = thread.getContextClassLoader();
+        thread.setContextClassLoader(plugins.get());
+        try {
+            return new Driver().connect(url, login);
+        } finally {
+            thread.setContextClassLoader(own);
+        }
     }
 
     private String get(String name) {

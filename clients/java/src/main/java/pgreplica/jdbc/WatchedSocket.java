@@ -6,21 +6,17 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.net.SocketAddress;
 import java.net.SocketException;
 import java.net.SocketTimeoutException;
 import java.util.logging.Level;
 
-import jdk.net.ExtendedSocketOptions;
-
 /** A socket that knows since when it has waited for its server. TLS is layered on top of it. */
-final class WatchedSocket extends Socket {
+final class WatchedSocket extends NodeSocket {
     private static final long NEVER = Long.MAX_VALUE;
     /** COPY, replication and LISTEN make short calls with pauses in between. A longer pause means an idle socket. */
     private static final long PAUSE_MILLIS = 3000;
 
-    final Settings settings;
     final long createdAt = Clock.now();
     private volatile String node;
     private volatile String successor;
@@ -29,7 +25,7 @@ final class WatchedSocket extends Socket {
     private volatile long idleFrom;
 
     WatchedSocket(Settings settings) {
-        this.settings = settings;
+        super(settings);
     }
 
     String node() {
@@ -59,24 +55,9 @@ final class WatchedSocket extends Socket {
         beginCall();
         Watcher.add(this);
         try {
-            // pgjdbc 42.7.13 has one connectTimeout for all hosts: after a lost one, it allows the next only 1 ms.
-            super.connect(address, Math.max(timeout, settings.connectTimeoutMillis()));
+            super.connect(address, timeout);
         } catch (IOException failure) {
             throw broken(failure);
-        }
-    }
-
-    /** A host that reboots and stays the primary has no successor. It answers a keepalive with a reset. */
-    @Override
-    public void setKeepAlive(boolean byUser) throws SocketException {
-        super.setKeepAlive(true);
-        if (byUser) return;
-        try {
-            setOption(ExtendedSocketOptions.TCP_KEEPCOUNT, 90);
-            setOption(ExtendedSocketOptions.TCP_KEEPINTERVAL, 10);
-            setOption(ExtendedSocketOptions.TCP_KEEPIDLE, 10);
-        } catch (IOException | UnsupportedOperationException failure) {
-            FollowPrimary.LOG.log(Level.FINE, "keepalives keep the system's timing", failure);
         }
     }
 

@@ -1,11 +1,14 @@
 package pgreplica.jdbc;
 
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -25,16 +28,23 @@ final class Watcher {
 
     private static final Map<List<Object>, Watcher> watchers = new ConcurrentHashMap<>();
 
-    private final Set<WatchedSocket> sockets = ConcurrentHashMap.newKeySet();
-    private final Thread thread = daemon(this::run, "watcher");
+    private final List<Object> key;
+    /** The sockets are held weakly: pgjdbc up to 42.3.1 leaves that of a refused login to the garbage collector. */
+    private final Set<WatchedSocket> sockets = Collections
+            .synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
+    private final Thread thread = Threads.daemon(this::run, "watcher");
     private final Map<String, Probe> probes = new HashMap<>();
     /** For each silent node, when another address claimed to be the primary since this node last did. */
     private final Map<String, Set<Long>> claims = new HashMap<>();
     private volatile boolean ended;
 
+    private Watcher(List<Object> key) {
+        this.key = key;
+    }
+
     static void add(WatchedSocket socket) {
         watchers.compute(socket.settings.key(), (key, running) -> {
-            var watcher = running == null ? new Watcher() : running;
+            var watcher = running == null ? new Watcher(key) : running;
             watcher.sockets.add(socket);
             if (running == null) watcher.thread.start();
             return watcher;
@@ -42,49 +52,53 @@ final class Watcher {
     }
 
     static void remove(WatchedSocket socket) {
-        watchers.computeIfPresent(socket.settings.key(), (key, watcher) -> {
-            watcher.sockets.remove(socket);
-            if (!watcher.sockets.isEmpty()) return watcher;
-            watcher.ended = true;
-            LockSupport.unpark(watcher.thread);
+        var watcher = watchers.get(socket.settings.key());
+        if (watcher == null) return;
+        watcher.sockets.remove(socket);
+        watcher.endIfUnused();
+    }
+
+    private void endIfUnused() {
+        watchers.computeIfPresent(key, (same, running) -> {
+            if (running != this || !sockets.isEmpty()) return running;
+            ended = true;
+            LockSupport.unpark(thread);
             return null;
         });
     }
 
-    /** The thread inherits no thread-local values from the request that happened to open the first connection. */
-    static Thread daemon(Runnable task, String name) {
-        var thread = new Thread(null, task, "pg-replica-jdbc " + name, 0, false);
-        thread.setDaemon(true);
-        return thread;
-    }
-
+    /** Only the end of the last socket ends this thread, since nothing would start it again. */
     private void run() {
-        try {
-            while (!ended && !thread.isInterrupted()) {
+        while (!ended) {
+            try {
+                Thread.interrupted();
                 LockSupport.parkNanos(TICK_NANOS);
                 tick();
+            } catch (RuntimeException | Error failure) {
+                Threads.report(failure);
             }
-        } finally {
-            probes.values().forEach(Probe::close);
         }
+        probes.values().forEach(Probe::close);
     }
 
     private void tick() {
         long now = Clock.now();
-        var waiting = sockets.stream()
+        List<WatchedSocket> open = new ArrayList<>(sockets);
+        if (open.isEmpty()) endIfUnused();
+        var waiting = open.stream()
                 .filter(socket -> socket
                         .waitsSince(Successors.of(socket.node()) != null ? now : now - PATIENCE_MILLIS))
                 .collect(Collectors.groupingBy(WatchedSocket::node));
         claims.keySet().retainAll(waiting.keySet());
-        waiting.forEach(this::examine);
+        waiting.forEach((node, ofNode) -> examine(node, ofNode, open));
         for (var probe : List.copyOf(probes.values())) {
             if (probe.isUnused()) probes.remove(probe.node).close();
         }
     }
 
-    private void examine(String node, List<WatchedSocket> waiting) {
+    private void examine(String node, List<WatchedSocket> waiting, List<WatchedSocket> open) {
         // The newest connection has the newest password.
-        var settings = sockets.stream().max(Comparator.comparingLong(socket -> socket.createdAt))
+        var settings = open.stream().max(Comparator.comparingLong(socket -> socket.createdAt))
                 .orElse(waiting.get(0)).settings;
         for (var other : settings.nodes()) {
             if (other.equals(node)) continue;
@@ -92,7 +106,7 @@ final class Watcher {
             var claim = probe.answer();
             if (claim == null || !claim.writable || !anyWaitsSince(waiting, claim.askedAt)) continue;
             // The other address may lead to the same server, which then lists our sockets unless there is NAT between.
-            if (sockets.stream().anyMatch(
+            if (open.stream().anyMatch(
                     socket -> socket.node().equals(node) && claim.clients.contains(socket.getLocalSocketAddress())))
                 continue;
             boolean promotedMeanwhile = anyWaitsSince(waiting, probe.inRecoveryAt());
@@ -116,7 +130,7 @@ final class Watcher {
     /** Whether the silent node has had its chance to say that it accepts writes, too, and has not. */
     private boolean isUndisputed(Answer claim, Probe silent) {
         var own = silent.answer();
-        if (silent.isRefused() || (own != null && own.startTime.equals(claim.startTime))) return false;
+        if (silent.isRefused() || (own != null && own.server.equals(claim.server))) return false;
         var times = claims.computeIfAbsent(silent.node, node -> new HashSet<>());
         times.add(claim.askedAt);
         if (own != null && own.writable) times.removeIf(time -> time <= own.askedAt);
@@ -126,11 +140,11 @@ final class Watcher {
     /** Spares sockets that are newer than the answer: for them, the node may be the primary again. */
     private void abort(String node, String primary, long askedAt) {
         var level = Successors.of(node) == null ? Level.WARNING : Level.FINE;
-        FollowPrimary.LOG.log(level, () -> "closing the connections to " + node + ": " + primary + " is the primary");
         Successors.note(node, primary);
         claims.remove(node);
-        for (var socket : sockets) {
+        for (var socket : new ArrayList<>(sockets)) {
             if (socket.node().equals(node) && socket.createdAt < askedAt) socket.abort(primary);
         }
+        FollowPrimary.LOG.log(level, () -> "closing the connections to " + node + ": " + primary + " is the primary");
     }
 }

@@ -39,6 +39,7 @@ import org.postgresql.PGConnection;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.clustertests.support.SlowLink;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -89,6 +90,23 @@ class FollowPrimaryTest {
         }
     }
 
+    /** The kernel of a frozen node accepts connections, as this port does. */
+    @Test
+    @Guards(P11)
+    void aReaderGetsPastAFrozenNodeAndSendsKeepalives() throws Exception {
+        try (var frozen = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+                var socket = socketFor("preferSecondary")) {
+            socket.setKeepAlive(false);
+            assertThat(socket.getKeepAlive()).isTrue();
+            SharedCluster.use(cluster -> {
+                var hosts = "127.0.0.1:" + frozen.getLocalPort() + "," + primaryFirst(cluster);
+                var parameters = FOLLOWING + "&targetServerType=preferSecondary&connectTimeout=1";
+                assertThat(begin(() -> query(connect(cluster, hosts, parameters),
+                        "select pg_is_in_recovery() from pg_sleep(1.5)"))).succeedsWithin(LIMIT).isEqualTo("t");
+            });
+        }
+    }
+
     private static Socket socketFor(String type) throws Exception {
         var url = "jdbc:postgresql://127.0.0.1:1,127.0.0.1:2/app?connectTimeout=1&targetServerType=" + type;
         return new FollowPrimary(Driver.parseURL(url, null)).createSocket();
@@ -102,6 +120,7 @@ class FollowPrimaryTest {
             Jdbc.offerTls(cluster);
             var former = cluster.awaitPrimary();
             former.sql("alter role app set default_transaction_isolation = serializable");
+            former.sql("app", "revoke execute on function pg_postmaster_start_time() from public");
             for (var standby : cluster.others(former)) Checks.awaitReceived(standby, former);
             // Each list has a watcher of its own, so no connection is closed for the wait of another.
             var connections = Stream.of(1, 2, 3, 4)
