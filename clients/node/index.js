@@ -3,6 +3,8 @@ import { findPrimary, ignore, setPassword } from './probe.js';
 import { watch } from './watch.js';
 
 const READ_ONLY = '25006';
+/** A host that reboots and stays the primary has no successor. It answers a TCP keepalive with a reset. */
+const KEEPALIVES = { keepAlive: true, keepAliveInitialDelayMillis: 10_000 };
 
 /**
  * Splits a connection string that names several servers into one configuration for each.
@@ -24,8 +26,24 @@ function servers(config) {
         url.searchParams.set('host', decodeURIComponent(url.hostname.replace(/^\[|]$/g, '')));
         // In pg the string wins over these options also where it has no user, as that of pg_replica.url().
         if (config.user) url.searchParams.set('user', config.user);
-        return { ...config, connectionString: url.href, connectionTimeoutMillis };
+        return {
+            ...(config.keepAlive === undefined && KEEPALIVES),
+            ...config,
+            connectionString: url.href,
+            connectionTimeoutMillis,
+        };
     });
+}
+
+/**
+ * A cursor or a query stream closes only when the server is ready again, which a lost one never is.
+ * @param {pg.Connection} lost
+ * @returns {void}
+ */
+function releaseCursors(lost) {
+    const sayReady = () => setImmediate(() => lost.emit('readyForQuery'));
+    lost.on('newListener', (event) => event === 'readyForQuery' && sayReady());
+    sayReady();
 }
 
 /** A pg.Pool whose new connections go to the server that takes writes. */
@@ -80,6 +98,7 @@ export class Pool extends pg.Pool {
         this.on('error', ignore);
         this.on('connect', (client) => {
             client.connection.on('errorMessage', ({ code }) => code === READ_ONLY && refused.add(client));
+            client.once('end', () => releaseCursors(client.connection));
             // Drizzle never releases a connection on which BEGIN has failed, so one failover could use up the pool.
             // release() is not called here, because it throws when the borrower calls it, too.
             client.once('end', () => {

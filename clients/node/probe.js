@@ -3,6 +3,7 @@ import pg from 'pg';
 
 export const POLL_MILLIS = 200;
 export const ignore = () => {};
+const INSUFFICIENT_PRIVILEGE = '42501';
 
 /**
  * In pg the connection string wins over this option also where it has no password. A function has no place in it.
@@ -17,6 +18,9 @@ export function setPassword(client, password) {
 
 /** A session that asks one server whether it takes writes. */
 export class Probe {
+    /** @type {pg.QueryResult | undefined} */
+    #started;
+
     /**
      * @param {pg.ClientConfig} server
      * @param {pg.ClientConfig['password']} password
@@ -28,15 +32,21 @@ export class Probe {
     }
 
     /**
-     * If the server takes writes: its start time, which identifies it under any of its addresses.
+     * If the server takes writes: its start time, which identifies it under any of its addresses. For a user who may
+     * not read that, the name of the node stands in for it.
      * @returns {Promise<string | undefined>}
      */
     async ask() {
         await this.connected;
         const { rows } = await this.client.query('SHOW in_hot_standby');
         if (rows[0].in_hot_standby !== 'off') return undefined;
-        const started = await this.client.query('SELECT extract(epoch FROM pg_postmaster_start_time())::text AS at');
-        return started.rows[0].at;
+        this.#started ??= await this.client
+            .query('SELECT extract(epoch FROM pg_postmaster_start_time())::text AS at')
+            .catch((error) => {
+                if (error.code !== INSUFFICIENT_PRIVILEGE) throw error;
+                return this.client.query("SELECT concat('node ', current_setting('pg_replica.node_name', true)) AS at");
+            });
+        return this.#started.rows[0].at;
     }
 
     /** @returns {void} */

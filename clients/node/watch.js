@@ -9,30 +9,45 @@ const DISPUTE_MILLIS = 800;
 const MAX_BACKOFF_MILLIS = 10_000;
 /** A probe's session is kept for so long, so that a series of slow statements costs one login. */
 const KEEP_MILLIS = 30_000;
+/** A listener waits all the time, so the other servers are asked less often for it than for a statement. */
+const LISTENER_POLL_MILLIS = 1000;
 
-/** @type {WeakMap<object, number>} When each statement was first seen running. */
+/** @type {WeakMap<object, number>} When each wait was first seen. */
 const begun = new WeakMap();
 
 /**
- * When the oldest running statement was first seen, or Infinity.
+ * What a client needs an answer for: a running statement, a queued one, or the end of its connection.
+ * @param {any} client
+ * @returns {object | undefined}
+ */
+const requestOf = (client) =>
+    client._activeQuery ?? client._queryQueue[0] ?? (client._ending ? client.connection : undefined);
+
+/** @type {(client: pg.Client) => object | undefined} */
+const requestOrListenerOf = (client) =>
+    requestOf(client) ?? (client.listenerCount('notification') ? client : undefined);
+
+/**
+ * When the oldest wait was first seen, or Infinity.
  * @param {Clients} clients
+ * @param {(client: pg.Client) => object | undefined} waitOf
  * @returns {number}
  */
-function waitingSince(clients) {
+function waitingSince(clients, waitOf) {
     let oldest = Infinity;
     for (const client of clients.keys()) {
-        const statement = Reflect.get(client, '_activeQuery');
-        if (!statement) continue;
-        const since = begun.get(statement) ?? performance.now();
-        begun.set(statement, since);
+        const wait = waitOf(client);
+        if (!wait) continue;
+        const since = begun.get(wait) ?? performance.now();
+        begun.set(wait, since);
         oldest = Math.min(oldest, since);
     }
     return oldest;
 }
 
 /**
- * Closes the connections to a server that was replaced while a statement waits for it. Node.js cannot set a TCP timeout,
- * so the statement would wait a quarter of an hour for a lost host. Ends with the last connection.
+ * Closes the connections to a server that was replaced while a statement or a listener waits for it. Node.js cannot set
+ * a TCP timeout, so a statement would wait a quarter of an hour for a lost host. Ends with the last connection.
  * @param {Clients} clients
  * @param {pg.ClientConfig} server
  * @param {pg.ClientConfig[]} all
@@ -51,7 +66,7 @@ export function watch(clients, server, all, password) {
 }
 
 /**
- * Asks one other server for its role while a statement waits.
+ * Asks one other server for its role while a statement or a listener waits.
  * @param {Clients} clients
  * @param {() => Probe} logIn To that other server.
  * @param {() => Promise<unknown>} ownTakesWrites Asks the server of the clients.
@@ -68,8 +83,8 @@ async function watchSuccessor(clients, logIn, ownTakesWrites) {
         probe = undefined;
     };
     for (; clients.size > 0; await setTimeout(POLL_MILLIS, null, { ref: false })) {
-        const since = waitingSince(clients);
         const now = performance.now();
+        const since = waitingSince(clients, now - askedAt < LISTENER_POLL_MILLIS ? requestOf : requestOrListenerOf);
         if (now - askedAt > KEEP_MILLIS) logOut();
         if (now - since < PATIENCE_MILLIS || now - askedAt < backoff) continue;
         askedAt = now;

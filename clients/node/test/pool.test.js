@@ -1,8 +1,10 @@
 // CLUSTER_URL names the servers of a running cluster, with a user and a password. ./dev clients starts one.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import net from 'node:net';
 import { test } from 'node:test';
+import QueryStream from 'pg-query-stream';
 import { Pool } from 'pg-replica-pool';
 
 const [, before, list, after] = /^(.*@)([^/]+)(.*)$/.exec(process.env.CLUSTER_URL ?? '') ?? [];
@@ -109,6 +111,27 @@ test('replaces a lost connection that is never released', async (t) => {
     await poolOf(t, hosts).query('SELECT pg_terminate_backend($1)', [pid]);
     assert.notEqual((await waiting).pid, pid);
     assert.equal(pool.totalCount, 1);
+});
+
+test('ends a loop over a query stream whose connection is lost', { timeout: 60_000 }, async (t) => {
+    const client = await poolOf(t, hosts).connect();
+    await assert.rejects(async () => {
+        for await (const _ of client.query(new QueryStream('SELECT generate_series(1, 1000000)'))) {
+            client.connection.stream.destroy(new Error('another server is the primary now'));
+        }
+    }, /another server/);
+});
+
+test('sends TCP keepalives unless it is told not to', async (t) => {
+    for (const config of [{}, { keepAlive: false }]) {
+        const client = await poolOf(t, hosts, config).connect();
+        const port = Object(client.connection.stream).localPort.toString(16).toUpperCase().padStart(4, '0');
+        // The sixth column of an established socket is its timer, and 02 is that for keepalives.
+        const timed = new RegExp(`^ *\\d+: \\w+:${port} \\S+ 01 \\S+ 02:`, 'm');
+        const sends = timed.test(readFileSync('/proc/net/tcp', 'utf8'));
+        client.release();
+        assert.equal(sends, config.keepAlive !== false);
+    }
 });
 
 /** @type {[{ text: string, query_timeout?: number }, RegExp, boolean][]} */
