@@ -7,7 +7,7 @@
   <!-- No parent, so that JDK 11 can install this module by itself. Its tests are in cluster-tests. -->
   <groupId>pgreplica</groupId>
   <artifactId>pg-replica-jdbc</artifactId>
-  <version>1.0.0</version>
+  <version>1.1.0</version>
   <description>A socket factory for pgjdbc that closes the connections to a primary that was replaced.</description>
 
   <licenses>
@@ -59,6 +59,28 @@
             </manifestEntries>
           </archive>
         </configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-install-plugin</artifactId>
+        <version>3.1.4</version>
+        <executions>
+          <execution>
+            <id>former-version</id>
+            <phase>install</phase>
+            <goals>
+              <goal>install-file</goal>
+            </goals>
+            <configuration>
+              <file>relocation.pom</file>
+              <pomFile>relocation.pom</pomFile>
+              <packaging>pom</packaging>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <artifactId>maven-deploy-plugin</artifactId>
+        <version>3.1.4</version>
       </plugin>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>

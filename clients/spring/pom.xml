@@ -9,6 +9,13 @@
   <version>1</version>
   <packaging>pom</packaging>
 
+  <repositories>
+    <repository>
+      <id>app</id>
+      <url>file://${project.basedir}/lib</url>
+    </repository>
+  </repositories>
+
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
@@ -18,7 +25,7 @@
     <dependency>
       <groupId>pgreplica</groupId>
       <artifactId>pg-replica-jdbc</artifactId>
-      <version>1.0.0</version>
+      <version>1.1.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -11,12 +11,29 @@ fetch_node_package() {
         (cd "$1" && npm ci --ignore-scripts --loglevel=error >&2 && cp package-lock.json node_modules/installed.json)
 }
 
+# Installs the Java library into an application for Spring Boot with the manual's command, and writes the application's
+# class path to the file $1. A build on another machine has no copy in Maven's local repository, so that is removed.
+install_java_library() (
+    local application=$1-application command
+    # shellcheck disable=SC2016 # eval expands it.
+    command=$(sed -n 's,^    mvn -f /path/to/pg_replica/,quiet_maven -f "$ROOT"/,p' docs/clients.md)
+    rm -rf "$application"
+    cp -r clients/spring "$application"
+    cd "$application" || return
+    eval "${command:?}"
+    # The recipe of pg_replica 1.6.0 names the version 1.0.0.
+    sed '/pg-replica-jdbc/{n;s/>.*</>1.0.0</}' pom.xml >former.xml
+    quiet_maven -f former.xml dependency:build-classpath -Dmdep.outputFile=former
+    quiet_maven dependency:purge-local-repository -DmanualInclude=pgreplica:pg-replica-jdbc -DreResolve=false
+    quiet_maven dependency:build-classpath -Dmdep.outputFile="$1"
+    cmp former "$1" || die "the version 1.0.0 of the Java library does not lead to the present one"
+)
+
 clients() {
     local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=("-Dpgreplica.rounds=${ROUNDS:-1}")
     mkdir -p "$work"
     need_java
-    # As a user does: the project for Spring Boot finds it in the local repository.
-    quiet_maven -f clients/java install
+    install_java_library "$work/spring"
     need_pgbouncer
     command -v haproxy >/dev/null || install_packages haproxy
     if fetch_node_package "$work/node"; then
@@ -30,7 +47,6 @@ clients() {
     if tools/servers "$SERVERS" drivers && "$drivers" true; then
         "$drivers" env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE="$work/go" CGO_ENABLED=0 \
             go build -o "$work/with_pgx" clients/recipes/with_pgx.go
-        quiet_maven -f clients/spring/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/spring"
         properties+=("-Dpgreplica.spring=$work/spring")
         properties+=("-Dpgreplica.drivers=$drivers" "-Dpgreplica.pgx=$work/with_pgx")
     else
@@ -44,7 +60,7 @@ clients() {
     say "NOT TESTED: Npgsql, which neither Debian nor conda-forge has"
     # One class at a time, so that no other test runs during the measurement.
     cluster_tests -Dcluster.forks=1 -Dpgreplica.speed=true "${properties[@]}" \
-        -Dtest=DriversTest,ExporterTest,ClientRecipesTest,HaproxyRecipesTest,FollowPrimaryTest,FollowPrimarySpeedTest
+        -Dtest='DriversTest,ExporterTest,ClientRecipesTest,HaproxyRecipesTest,FollowPrimary*Test'
     if [ "$EUID" = 0 ] && (servers 17 >/dev/null); then
         quiet_maven -f clients/debezium/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/debezium"
         cluster_tests --pg 17 -Dtest=DebeziumTest -Dpgreplica.debezium="$work/debezium"

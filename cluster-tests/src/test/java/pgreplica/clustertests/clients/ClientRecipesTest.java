@@ -5,10 +5,13 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -26,6 +29,7 @@ import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.Trees;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
@@ -54,7 +58,8 @@ class ClientRecipesTest {
             create extension pg_replica;
             set role app;
             create table orders (client text, id serial, at timestamptz default clock_timestamp(),
-                server inet default inet_server_addr(), waited text default pg_advisory_xact_lock_shared(1)::text);
+                server text default current_setting('pg_replica.node_name'),
+                waited text default pg_advisory_xact_lock_shared(1)::text);
             create index on orders (at);
             create view followed as table orders""";
 
@@ -120,6 +125,45 @@ class ClientRecipesTest {
                     primary.sql("app", "select distinct client from orders where at <@ tstzrange '" + meanwhile + "'")
                             .column(0))
                     .as(() -> "those that began again\n" + clients.logs()).containsExactly(TIGHT_JDBC);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void clientsOfAVirtualAddressCommitAgainThanksToKeepalives() throws Exception {
+        var programs = Files.createTempDirectory(Path.of("/var/tmp"), "pg_replica_role");
+        try (var cluster = Cluster.of(3).namespaces().set("listen_addresses", "*").start();
+                var clients = new PrintedClients(cluster)) {
+            var address = cluster.blueprint().network().addressOf(100);
+            var command = VirtualAddressTest.install(programs, address);
+            for (var node : cluster.awaitWhole().nodes()) {
+                node.reconfigure(Map.of("pg_replica.role_change_command", command));
+                node.sql("select pg_reload_conf()");
+            }
+            cluster.awaitPrimary().sql("app", TABLES);
+            var target = address + ":" + cluster.awaitPrimary().spec().port();
+            var names = clients.startOnVirtualAddress(target);
+            for (var fault : List.of("host gone", "freeze")) {
+                var slowest = new ArrayList<Double>();
+                for (int round = 0; round < ROUNDS; round++)
+                    slowest.add(Collections.max(measure(fault, cluster, clients, names).values()));
+                slowest.sort(null);
+                System.out.printf("Seconds until the next commit on a virtual IP address, %s: median %.1f of %s%n",
+                        fault, slowest.get(ROUNDS / 2), slowest);
+                assertThat(slowest.getLast()).as(fault).isLessThan(8);
+            }
+
+            var former = cluster.awaitWhole().awaitPrimary();
+            clients.python("control", "postgresql://app@" + target + "/app?connect_timeout=2");
+            awaitCommits(former, Instant.now(), List.of("control"), clients::logs);
+            var begun = cause("freeze", cluster, former);
+            var successor = successor(cluster, former);
+            awaitCommits(successor, begun, names, clients::logs);
+            var followed = "select from orders where client = 'control' and at > '" + Instant.now() + "'";
+            Await.staysTrue("without keepalives a client waits", Duration.ofSeconds(3),
+                    () -> successor.sql("app", followed).values().isEmpty(), clients::logs);
+        } finally {
+            Trees.delete(programs);
         }
     }
 
@@ -208,7 +252,7 @@ class ClientRecipesTest {
             Supplier<String> logs) {
         var seconds = new TreeMap<String, Double>();
         var firsts = "select client, extract(epoch from min(at) - '%1$s') from orders where at > '%1$s' "
-                .formatted(since) + "and server = '" + node.spec().host() + "' group by 1";
+                .formatted(since) + "and server = '" + node.name() + "' group by 1";
         Await.condition("all clients commit on " + node, LIMIT, () -> {
             for (var row : node.sql("app", firsts).values())
                 seconds.put(row.getFirst(), Double.valueOf(row.getLast()));

@@ -43,7 +43,8 @@ class ConnectionStringTest {
             for (var page : pages) lines.addAll(Files.readAllLines(page));
         }
         var parameters = parameters();
-        assertThat(lines).filteredOn(Pattern.compile("(?<!jdbc:)postgres(ql)?://(?!app@proxy)").asPredicate())
+        assertThat(lines)
+                .filteredOn(Pattern.compile("(?<!jdbc:)postgres(ql)?://(?!app@(proxy|10.0.0.100))").asPredicate())
                 .hasSizeGreaterThan(6).allSatisfy(line -> assertThat(line).contains(parameters));
         assertThat(lines).filteredOn(Pattern.compile("host=.*target_session_attrs").asPredicate()).isNotEmpty()
                 .allSatisfy(line -> assertThat(line).contains("tcp_user_timeout", "keepalives_idle"));
@@ -62,8 +63,8 @@ class ConnectionStringTest {
                 assertThat(recipe("PHP", 0)).contains('"' + strings.get(1) + '"');
                 assertThat(recipe("JDBC without the library", 1))
                         .isEqualTo(strings.get(2).replace(":5432", "") + "&socketTimeout=3");
-                assertThat(strings.get(6).replace(":5432", "")).isEqualTo(recipe("JDBC", 2)).endsWith(Jdbc.FOLLOWING);
-                assertThat(recipe("Spring Boot", 0)).contains("url=" + recipe("JDBC", 2) + "\n");
+                assertThat(strings.get(6).replace(":5432", "")).isEqualTo(recipe("JDBC", 3)).endsWith(Jdbc.FOLLOWING);
+                assertThat(recipe("Spring Boot", 0)).contains("url=" + recipe("JDBC", 3) + "\n");
                 assertThat(session.notices()).anyMatch(notice -> notice.contains("JDBC driver does not notice"));
                 assertThat(strings.get(3).replace("\"", "").lines()).hasSize(8)
                         .isSubsetOf(recipe("Rails", 0).replace("\"", "").lines().toList());

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.clients;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.contentOf;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
@@ -13,9 +14,12 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
+import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.run.Exec;
 
@@ -36,7 +40,51 @@ class DriversTest {
                     .containsAll(Recipe.blocksIn("clients.md", source.getKey()).getFirst());
         }
         assertThat(Files.readAllLines(CLIENTS.resolve("spring/pom.xml")).stream().map(String::strip))
-                .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(1));
+                .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(1))
+                .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(2));
+    }
+
+    /** The later builds run where the sources of pg_replica are not. */
+    @Test
+    @Guards(P11)
+    void theNodePackageSurvivesTheApplicationsNextBuilds(@TempDir Path home) throws IOException {
+        assumeTrue(NODE != null, "./dev clients runs this test");
+        var install = Recipe.page("../clients/node/README.md").lines().filter(line -> line.startsWith("    npm "))
+                .findFirst().orElseThrow().replace("/path/to/pg_replica", "../pg_replica");
+        var built = Exec.attempt(List.of("sh", "-ec", """
+                cd "$1"; mkdir -p pg_replica/clients shop; cp -r "$2/node" pg_replica/clients
+                cd shop; echo '{"type": "module"}' >package.json
+                %s
+                rm -r ../pg_replica node_modules
+                npm ci; npm install
+                node -e 'import("pg-replica-pool")'""".formatted(install), "sh", home.toString(), CLIENTS.toString()),
+                Map.of("npm_config_audit", "false"), "", LIMIT);
+        assertThat(built.ok()).as(built.output()).isTrue();
+    }
+
+    /** The user may not ask for the server's start time, as on a hardened site. */
+    @Test
+    @Guards(P11)
+    void noWaitOfTheNodePoolOutlastsAFrozenPrimary(@TempDir Path home) throws IOException {
+        assumeTrue(NODE != null, "./dev clients runs this test");
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("app", "revoke execute on function pg_postmaster_start_time() from public");
+            for (var standby : cluster.others(primary)) Checks.awaitReceived(standby, primary);
+            var log = home.resolve("log").toFile();
+            var node = Exec.builder(List.of("node", NODE + "/test/waits.js"), Map.of("CLUSTER_URL", cluster.uri()))
+                    .redirectErrorStream(true).redirectOutput(log).start();
+            try (var told = node.outputWriter()) {
+                Await.condition("it is ready", LIMIT, () -> contentOf(log).contains("ready"), () -> contentOf(log));
+                primary.freeze();
+                told.write("frozen\n");
+                told.flush();
+                Await.condition("all waits end", LIMIT, () -> !node.isAlive(), () -> contentOf(log));
+                assertThat(node.exitValue()).as(contentOf(log)).isZero();
+            } finally {
+                node.destroy();
+            }
+        }
     }
 
     @Test

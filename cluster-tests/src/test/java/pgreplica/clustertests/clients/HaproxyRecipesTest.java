@@ -24,7 +24,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/** What docs/clients.md says of reads and bulk loads through HAProxy. ./dev clients runs this. */
+/** What docs/proxies.md says of reads and bulk loads through HAProxy. ./dev clients runs this. */
 @Tag("cluster")
 @Tag("long")
 class HaproxyRecipesTest {

@@ -21,7 +21,7 @@ class PoolScriptTest {
     @Test
     @Guards(P11)
     void itFailsIfThePoolDoesNotGetTheNewAddress() throws IOException {
-        var script = String.join("\n", Recipe.blocksIn("clients.md", "PgBouncer without errors").getLast());
+        var script = String.join("\n", Recipe.blocksIn("proxies.md", "PgBouncer without errors").getLast());
         assertThat(afterPromotion(script, 0).output()).containsSubsequence("RELOAD", "RESUME");
 
         var failed = afterPromotion(script, 255);

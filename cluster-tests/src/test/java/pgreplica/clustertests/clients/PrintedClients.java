@@ -15,11 +15,13 @@ import java.util.Properties;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 
+import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
@@ -31,8 +33,8 @@ import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.Ports;
 
 /**
- * Clients and proxies with the settings that docs/clients.md prints, and the addresses of one cluster. Each writes its
- * name into the table "orders" every 50 ms.
+ * Clients and proxies with the settings that the manual prints, and the addresses of one cluster. Each writes its name
+ * into the table "orders" every 50 ms.
  */
 public final class PrintedClients implements AutoCloseable {
     public static final int SECONDS = 1800;
@@ -68,7 +70,7 @@ public final class PrintedClients implements AutoCloseable {
     public List<String> start() throws IOException {
         Jdbc.offerTls(cluster);
         python("HAProxy", "postgresql://app@127.0.0.1:" + startHaproxy() + "/app");
-        pgbouncer("PgBouncer behind HAProxy", blocks("PgBouncer").stream()
+        pgbouncer("PgBouncer behind HAProxy", blocks("proxies.md", "PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
         pgbouncerWithoutErrors();
         var libpq = withAddresses(blocks("libpq: psql, psycopg").getFirst());
@@ -78,16 +80,25 @@ public final class PrintedClients implements AutoCloseable {
             client(name, "env", urlFor(name), DRIVERS, "python3", RECIPES + "/with_" + name + ".py");
         client("rails", DRIVERS, "ruby", "-e", withLists(Files.readString(RECIPES.resolve("with_rails.rb"))));
         client("pgx", "env", urlFor("pgx"), System.getProperty("pgreplica.pgx"));
-        asyncpg();
+        asyncpg(withAddresses(blocks("asyncpg").getFirst()));
         pdo();
-        jdbc(blocks("JDBC").get(2) + REQUIRE_TLS);
-        hikari("HikariCP", blocks("JDBC").get(2) + REQUIRE_TLS, "");
+        jdbc(blocks("JDBC").get(3) + REQUIRE_TLS);
+        hikari("HikariCP", blocks("JDBC").get(3) + REQUIRE_TLS, "");
         var without = blocks("JDBC without the library");
         hikari("JDBC through HAProxy", without.getFirst() + "?sslmode=disable", "");
         hikari("JDBC with socketTimeout=3", without.get(1) + "&sslmode=disable", without.get(2));
         spring();
         if (NODE != null) node();
         return names;
+    }
+
+    /** Starts the clients of docs/virtual-address.md, and returns their names. */
+    List<String> startOnVirtualAddress(String addressAndPort) throws IOException {
+        var printed = blocks("virtual-address.md", "Clients of a virtual IP address").stream()
+                .map(block -> block.replace("10.0.0.100", addressAndPort)).toList();
+        python("libpq", printed.getFirst());
+        asyncpg(printed.get(1));
+        return List.copyOf(names);
     }
 
     private String urlFor(String driver) {
@@ -100,18 +111,18 @@ public final class PrintedClients implements AutoCloseable {
         names.add(name);
     }
 
-    private void asyncpg() throws IOException {
+    private void asyncpg(String printed) throws IOException {
         client("asyncpg", DRIVERS, "python3", "-uc", """
-                import asyncio, asyncpg
+                import asyncio, asyncpg, socket
                 async def main() -> None:
-                    %s
+                %s
                     while True:
                         try:
                             await pool.execute("INSERT INTO orders VALUES ('asyncpg')")
                         except Exception as error:
                             print(repr(error))
                         await asyncio.sleep(0.05)
-                asyncio.run(main())""".formatted(withAddresses(blocks("asyncpg").getFirst())));
+                asyncio.run(main())""".formatted(printed.indent(4)));
     }
 
     private void pdo() throws IOException {
@@ -152,7 +163,7 @@ public final class PrintedClients implements AutoCloseable {
                 }""".formatted(withAddresses(blocks("Node.js").getLast())));
     }
 
-    private void python(String name, String url) throws IOException {
+    void python(String name, String url) throws IOException {
         var loop = "import itertools, random, sys, time\nimport psycopg\nURL, order = sys.argv[1:]\n"
                 + blocks("libpq: psql, psycopg").get(1);
         if (name.equals(TRANSACTION_POOL))
@@ -204,18 +215,18 @@ public final class PrintedClients implements AutoCloseable {
 
     /** Returns its port. */
     public int startHaproxy() throws IOException {
-        return runHaproxy(blocks("HAProxy").getFirst());
+        return runHaproxy(blocks("proxies.md", "HAProxy").getFirst());
     }
 
     int startHaproxyWithTcpUt() throws IOException {
-        return runHaproxy(blocks("HAProxy").getFirst().replaceAll("server (db.) .*",
-                blocks("HAProxy").get(1).replace("db1", "$1")));
+        return runHaproxy(blocks("proxies.md", "HAProxy").getFirst().replaceAll("server (db.) .*",
+                blocks("proxies.md", "HAProxy").get(1).replace("db1", "$1")));
     }
 
     /** Returns the port for reads. */
     int startHaproxyForReads() throws IOException {
-        runHaproxy(blocks("HAProxy").getFirst() + "\n"
-                + blocks("HAProxy for reads").getFirst().replace("*:5001", "127.0.0.1:" + ports.get(3)));
+        runHaproxy(blocks("proxies.md", "HAProxy").getFirst() + "\n"
+                + blocks("proxies.md", "HAProxy for reads").getFirst().replace("*:5001", "127.0.0.1:" + ports.get(3)));
         return ports.get(3);
     }
 
@@ -254,7 +265,7 @@ public final class PrintedClients implements AutoCloseable {
 
     /** The servers share the pool's file system, so its socket stands for its host, and a shell for ssh. */
     private void pgbouncerWithoutErrors() throws IOException {
-        var blocks = blocks(TRANSACTION_POOL).stream()
+        var blocks = blocks("proxies.md", TRANSACTION_POOL).stream()
                 .map(block -> block.replace("/etc/pgbouncer", directory.toString())).toList();
         write("primary.ini", "");
         pgbouncer(TRANSACTION_POOL, blocks.subList(0, 2), ports.get(2));
@@ -268,15 +279,14 @@ public final class PrintedClients implements AutoCloseable {
         }
     }
 
-    static String section(String heading) throws IOException {
-        return Files.readString(Path.of(System.getProperty("user.dir")).resolveSibling("docs").resolve("clients.md"))
-                .split("\n## " + heading + "\n\n", 2)[1].split("\n## ", 2)[0];
+    private static List<String> blocks(String heading) throws IOException {
+        return blocks("clients.md", heading);
     }
 
     /** Unlike those of {@link Recipe}, these keep their indentation, which Python needs. */
-    private static List<String> blocks(String heading) throws IOException {
-        return List.of(section(heading).split("\n\n")).stream().filter(block -> block.startsWith("    "))
-                .map(block -> block.indent(-4).strip()).toList();
+    static List<String> blocks(String page, String heading) throws IOException {
+        return List.of(Recipe.section(page, Pattern.quote(heading)).split("\n\n")).stream()
+                .filter(block -> block.startsWith("    ")).map(block -> block.indent(-4).strip()).toList();
     }
 
     /** The program ends by itself if this JVM is killed. */

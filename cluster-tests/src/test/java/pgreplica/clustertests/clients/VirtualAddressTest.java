@@ -111,16 +111,22 @@ class VirtualAddressTest {
         }
     }
 
-    /** Installs the manual's script. Setuid copies of the programs stand in for the sudo rules of a real server. */
-    private static String install(Path directory, String address) throws IOException {
+    /**
+     * Installs the manual's script. Setuid copies of the programs stand in for sudo, and run only the commands that the
+     * manual's rule lists.
+     */
+    static String install(Path directory, String address) throws IOException {
         Exec.run(List.of("chmod", "755", directory.toString()));
         for (var program : List.of("ip", "arping")) {
             Exec.run(List.of("sh", "-c", "cp \"$(command -v $1)\" $2 && chmod 4755 $2/$1", "sh", program,
                     directory.toString()));
         }
-        write(directory.resolve("sudo"),
-                List.of("#!/bin/sh", "program=$1", "shift", "exec " + directory + "/$program \"$@\""));
-        var script = Recipe.blocksIn("virtual-address.md", "Virtual IP address").getFirst();
+        var blocks = Recipe.blocksIn("virtual-address.md", "Virtual IP address");
+        var rule = blocks.get(1).getFirst().split("NOPASSWD: ")[1].replace("10.0.0.100", address);
+        Files.writeString(directory.resolve("allowed"), rule.replaceAll("/usr/s?bin/", "").replace(", ", "\n"));
+        write(directory.resolve("sudo"), List.of("#!/bin/sh", "grep -qxF \"$*\" " + directory + "/allowed || exit",
+                "program=$1", "shift", "exec " + directory + "/$program \"$@\""));
+        var script = blocks.getFirst();
         assertThat(script).contains("address=10.0.0.100/24", "device=eth0");
         write(directory.resolve("pg_replica_role"),
                 script.stream().map(line -> line.replace("10.0.0.100", address)).toList());
