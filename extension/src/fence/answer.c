@@ -22,8 +22,10 @@
 #include "tcop/tcopprot.h"
 
 #include "base/hot.h"
+#include "fence/commit_token.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
+#include "settings/settings.h"
 
 /* A transaction was committed, and its client was not told yet. */
 static bool answer_waits PGR_HOT_DATA = false;
@@ -111,7 +113,11 @@ watched_putmessage(char type, const char *message, size_t length)
 {
 	look_again();
 	if (type == 'Z' && length == 1)
+	{
+		if (pgr_report_commit_token || pgr_token_is_reported)
+			pgr_token_report(message[0]);
 		ready = message[0];
+	}
 	return original->putmessage(type, message, length);
 }
 

@@ -262,6 +262,9 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 	/* the statement ran and has no xid: tell level three what to check */
 	if (kind == STATEMENT_ENDS_PREPARED)
 		pgr_commit_prepared_ended();
+	/* NOTIFY writes without an xid, as pg_notify() does */
+	if (IsA(planned->utilityStmt, NotifyStmt))
+		pgr_fence_function_has_written = true;
 }
 
 static PGR_HOT void

@@ -64,6 +64,7 @@ extern int pgr_sync_standbys;	/* 0: as many as a minority of the nodes */
 extern int pgr_sync_generation; /* of the settings file, see fence/sync_readers.h */
 extern bool pgr_witness;
 extern bool pgr_allow_weaker_commit;
+extern bool pgr_report_commit_token;
 extern bool pgr_allow_collation_mismatch;
 extern int pgr_election_timeout;
 extern int pgr_priority;

@@ -26,6 +26,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import pgreplica.clustertests.differential.DifferentialTools;
 import pgreplica.clustertests.install.JoinTest;
 import pgreplica.clustertests.settings.SharedSettingsTest;
+import pgreplica.clustertests.clients.Tokens;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -79,10 +80,14 @@ class AdoptTest {
 
             var consent = awaitConsent(node);
             primary.sql("app", "create table present ()");
+            var token = Tokens.committedOn(primary);
             var present = primary.sql("select pg_walfile_name(pg_current_wal_lsn())").single();
             recipes().get(2).followOn(cluster, node);
             recipes().get(3).with("db3-5c1e08a2", consent).followOn(cluster, node);
             assertAdopted(cluster, node, Integer.parseInt(present.substring(0, 8), 16));
+            var last = cluster.awaitPrimary();
+            assertThat(Tokens.ask(last, token)).as("of the discarded data").isEqualTo(Tokens.CANNOT_BE_KNOWN);
+            assertThat(Tokens.ask(last, Tokens.committedOn(last))).isEqualTo("t");
             awaitArchived(cluster, present);
         }
     }

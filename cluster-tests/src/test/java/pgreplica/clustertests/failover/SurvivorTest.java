@@ -9,6 +9,7 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import pgreplica.clustertests.clients.Tokens;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.Recipe;
@@ -26,6 +27,7 @@ class SurvivorTest {
             var primary = cluster.awaitWhole().awaitPrimary();
             var survivor = cluster.others(primary).getLast();
             primary.sql("postgres", "call pg_replica.set('pg_replica.priority', '0', '" + survivor + "')", LIMIT);
+            var token = Tokens.committedOn(primary);
             cluster.others(primary).getFirst().kill();
             primary.kill();
             var preview = Await.value("nobody else was heard lately", LIMIT, () -> {
@@ -39,6 +41,8 @@ class SurvivorTest {
             assertThat(steps).hasSize(2).isEqualTo(commandsIn(preview));
             new Recipe(steps).followOn(cluster, survivor);
             cluster.awaitPrimary().sql("create table orders ()");
+            assertThat(Tokens.ask(survivor, token)).as("of the lost cluster").isEqualTo(Tokens.CANNOT_BE_KNOWN);
+            assertThat(Tokens.ask(survivor, Tokens.committedOn(survivor))).isEqualTo("t");
         }
     }
 

@@ -35,7 +35,7 @@ import pgreplica.harness.wire.Target;
 @Tag("cluster")
 class ReferenceTest {
     private static final Map<String, String> CONTEXTS = Map.of("restart", "postmaster", "reload", "sighup", "at",
-            "superuser");
+            "superuser", "in", "user");
     private static final Map<String, Integer> UNITS = Map.of("ms", 1, "s", 1000, "min", 60_000, "minutes", 60_000,
             "hour", 3_600_000, "MB", 1);
 

@@ -56,7 +56,7 @@ class OrdinaryRoleTest {
             create extension pg_replica""";
 
     private static final String HARMLESS = ".*\\.\"?(status|members|history|rules|check|url|connection_string"
-            + "|last_commit|wait_for)\\b.*";
+            + "|last_commit|wait_for|commit_token|was_committed)\\b.*";
 
     @Test
     @Guards(P12)

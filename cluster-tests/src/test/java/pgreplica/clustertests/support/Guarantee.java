@@ -33,5 +33,7 @@ public enum Guarantee {
     /** A node whose collations differ from the last primary's is not promoted. */
     P15,
     /** An orderly stop loses no acknowledged commit in any mode. */
-    P16
+    P16,
+    /** The outcome of a commit is told rightly, or not at all. */
+    P17
 }

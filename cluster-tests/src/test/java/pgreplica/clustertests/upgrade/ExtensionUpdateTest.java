@@ -107,8 +107,8 @@ class ExtensionUpdateTest {
         try (var session = Session.open(node.superuser("updated"), LIMIT)) {
             session.query(DEFAULTS + "create extension pg_replica", LIMIT);
             assertThat(session.notices()).isEmpty();
-            assertThat(callable("everywhere")).containsExactly("apply_setting", "connection_string", "last_commit",
-                    "wait_for");
+            assertThat(callable("everywhere")).containsExactly("apply_setting", "commit_token", "connection_string",
+                    "last_commit", "wait_for", "was_committed");
             assertThat(sql("select proname from pg_proc where proacl::text ~ 'everywhere'")).isEmpty();
             assertThat(sql(mayCreate)).containsExactly("f");
 

@@ -14,6 +14,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+import pgreplica.clustertests.clients.Tokens;
 import pgreplica.clustertests.security.PrivilegesTest;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
@@ -42,6 +43,7 @@ class MajorUpgradeTest {
             var primary = cluster.awaitWhole().awaitPrimary();
             var writer = cluster.startWriter().awaitRows(100).stop();
             var system = systemIdentifier(primary);
+            var token = Tokens.committedOn(primary);
             for (var standby : cluster.others(primary)) standby.stop();
             primary.stop();
 
@@ -56,6 +58,7 @@ class MajorUpgradeTest {
 
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(primary);
             assertThat(systemIdentifier(primary)).isNotEqualTo(system);
+            assertThat(Tokens.ask(primary, token)).as("from before the upgrade").isEqualTo(Tokens.CANNOT_BE_KNOWN);
             assertThat(writer.acknowledgedButMissingFrom(primary)).isEmpty();
             assertThat(primary.sql("select string_agg(problem, '; ') from pg_replica.check() where not ok").single())
                     .isNull();

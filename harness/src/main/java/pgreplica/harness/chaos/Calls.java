@@ -18,6 +18,8 @@ final class Calls {
             "select count(*) from pg_replica.rules(), pg_replica.check()",
             "select pg_replica.url(), pg_replica.connection_string()",
             "call pg_replica.wait_for(pg_replica.last_commit())",
+            "begin; select pg_replica.commit_token(); commit",
+            "select pg_replica.was_committed('not a token')",
             "select pg_replica.found('LIST')",
             "select pg_replica.join('LIST', 'not the secret of this cluster', discard => true)",
             "select pg_replica.failover()",

@@ -45,6 +45,11 @@ public final class Session implements AutoCloseable {
                 && "off".equals(parameters.get("default_transaction_read_only"));
     }
 
+    /** What the server has last said about the open transaction, with pg_replica.report_commit_token; or empty. */
+    public String commitToken() {
+        return parameters.getOrDefault("pg_replica.commit_token", "");
+    }
+
     public int backendPid() {
         return backendPid;
     }
