@@ -20,6 +20,7 @@ public final class Checker {
 
     private final List<Append> appends;
     private final List<Read> reads;
+    private final List<Answer> answers;
     private final List<Contents> nodes;
     /** Present where loss is allowed, within bounds. */
     private final Optional<Forks> forks;
@@ -32,6 +33,7 @@ public final class Checker {
     private Checker(History history, List<Contents> nodes, Optional<Forks> forks) {
         this.appends = history.appends();
         this.reads = history.reads().stream().filter(Read::ofPrimary).toList();
+        this.answers = history.answers();
         this.nodes = nodes;
         this.forks = forks;
         this.held = nodes.getFirst().lists();
@@ -54,6 +56,7 @@ public final class Checker {
         acknowledgedStays();
         nodes.forEach(this::contents);
         nodesAgree();
+        answersAreRight();
         orderKept();
         if (forks.isEmpty()) seenStays();
         readsGoForward();
@@ -108,6 +111,19 @@ public final class Checker {
                     row -> broken(Rule.NODES_AGREE, "on " + first.node() + " and not on " + other.node() + ": " + row));
             actual.stream().filter(row -> !expected.contains(row)).forEach(
                     row -> broken(Rule.NODES_AGREE, "on " + other.node() + " and not on " + first.node() + ": " + row));
+        }
+    }
+
+    /** Where loss is allowed, a later failover may lose a commit that was_committed() has confirmed, as any other. */
+    private void answersAreRight() {
+        for (var answer : answers) {
+            boolean there = isHeld(answer.list(), answer.id());
+            boolean right = switch (answer.said()) {
+                case COMMITTED -> there || forks.filter(way -> answer.timeline() != way.current()).isPresent();
+                case NOT_COMMITTED -> !there;
+                case CANNOT_BE_KNOWN -> false;
+            };
+            if (!right) broken(Rule.ANSWER_IS_RIGHT, answer + ", and the append is " + (there ? "there" : "missing"));
         }
     }
 

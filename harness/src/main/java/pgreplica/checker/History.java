@@ -16,6 +16,7 @@ public final class History implements AutoCloseable {
     private final List<Append> appends = new ArrayList<>();
     private final List<Read> reads = new ArrayList<>();
     private final List<Waiver> waivers = new ArrayList<>();
+    private final List<Answer> answers = new ArrayList<>();
     private final BufferedWriter file;
 
     private History(BufferedWriter file) {
@@ -38,6 +39,7 @@ public final class History implements AutoCloseable {
             if (fields[0].equals("append")) history.add(Append.parse(fields));
             if (fields[0].equals("read")) history.add(Read.parse(fields));
             if (fields[0].equals("waiver")) history.add(Waiver.parse(fields));
+            if (fields[0].equals("answer")) history.add(Answer.parse(fields));
         }
         return history;
     }
@@ -57,6 +59,11 @@ public final class History implements AutoCloseable {
         write(waiver.line());
     }
 
+    public synchronized void add(Answer answer) {
+        answers.add(answer);
+        write(answer.line());
+    }
+
     /** The history to judge: an append that an operator gave up may be there or not, whoever saw it. */
     public synchronized History judged() {
         var judged = inMemory();
@@ -72,7 +79,19 @@ public final class History implements AutoCloseable {
             judged.add(new Read(read.reader(), read.node(), read.ofPrimary(), read.beganNanos(), read.endedNanos(),
                     lists));
         }
+        answers.stream().filter(answer -> !isWaived(answer)).forEach(judged::add);
         return judged;
+    }
+
+    /** A commit in doubt can happen at any moment between its append and the answer. */
+    private boolean isWaived(Answer answer) {
+        return waivers.stream().filter(waiver -> waiver.fromNanos() <= answer.nanos())
+                .anyMatch(waiver -> appends.stream().anyMatch(append -> append.list() == answer.list()
+                        && append.id() == answer.id() && append.sentNanos() <= waiver.untilNanos()));
+    }
+
+    public synchronized List<Answer> answers() {
+        return List.copyOf(answers);
     }
 
     public synchronized List<Append> appends() {

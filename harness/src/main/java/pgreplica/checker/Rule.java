@@ -5,6 +5,7 @@ public enum Rule {
     ACKNOWLEDGED_STAYS("every acknowledged append is on every node in the end"),
     ONCE("no append is there twice"),
     REFUSED_IS_ABSENT("an append that the server refused is nowhere"),
+    ANSWER_IS_RIGHT("was_committed() answers for each commit in doubt, and says whether the append is there"),
     NOTHING_INVENTED("nothing is there that no client sent"),
     NODES_AGREE("all nodes hold the same rows"),
     ORDER_KEPT("an append saw every append of its list that had been acknowledged before it was sent"),

@@ -73,6 +73,40 @@ class CheckerTest {
                 .containsExactly(Rule.ACKNOWLEDGED_STAYS, Rule.NODES_AGREE);
     }
 
+    private void inDoubt(int id, Answer.Said said, int timeline) {
+        append(id, "n1", 1, 10L * id, 10L * id + 2, UNKNOWN);
+        history.add(new Answer(7, id, said, timeline, 10L * id + 8));
+    }
+
+    @Test
+    void anAnswerThatTheRowsContradict() {
+        inDoubt(1, Answer.Said.COMMITTED, 2);
+        assertThat(broken()).containsExactly(Rule.ANSWER_IS_RIGHT);
+        row(1, 0);
+        inDoubt(2, Answer.Said.NOT_COMMITTED, 2);
+        assertThat(broken()).isEmpty();
+        row(2, 1);
+        assertThat(broken()).containsExactly(Rule.ANSWER_IS_RIGHT);
+    }
+
+    @Test
+    void onlyAnOperatorExcusesACommitWhoseOutcomeCannotBeKnown() {
+        inDoubt(1, Answer.Said.CANNOT_BE_KNOWN, 0);
+        history.add(new Waiver(0, 9, true));
+        history.add(new Waiver(19, 30, true));
+        assertThat(broken()).containsExactly(Rule.ANSWER_IS_RIGHT);
+        history.add(new Waiver(15, 16, true));
+        assertThat(broken()).isEmpty();
+    }
+
+    @Test
+    void whereLossIsAllowedOnlyALaterFailoverOverturnsAnAnswer() {
+        inDoubt(1, Answer.Said.COMMITTED, 2);
+        assertThat(allowingLoss(new Forks(3, Map.of(1, 500L, 2, 600L))).violations()).isEmpty();
+        assertThat(allowingLoss(new Forks(2, Map.of(1, 500L))).violations()).extracting(Verdict.Violation::rule)
+                .containsExactly(Rule.ANSWER_IS_RIGHT);
+    }
+
     @Test
     void anOperatorGivesUpOnlyTheAppendsOfHisTime() {
         acknowledged(1);

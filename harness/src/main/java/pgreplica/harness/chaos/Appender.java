@@ -16,11 +16,11 @@ final class Appender implements Runnable {
     enum Style {
         /** One statement, one transaction. */
         PLAIN,
-        /** BEGIN, INSERT, COMMIT. */
+        /** BEGIN, INSERT, COMMIT, with the commit token that the server reports. */
         BLOCK,
         /** As PLAIN, and queries are cancelled. */
         CANCELLED,
-        /** As BLOCK, and the backend is terminated. */
+        /** As BLOCK, with a token from commit_token(), and the backend is terminated. */
         TERMINATED,
         /** COMMIT inside of a DO block, the only place where a statement_timeout meets the wait of a commit. */
         TIMED,
@@ -38,6 +38,7 @@ final class Appender implements Runnable {
     private static final long STRAY_MILLIS = 200;
 
     private final Board board;
+    private final Asker asker;
     private final int number;
     private final Style style;
     private int list;
@@ -47,8 +48,9 @@ final class Appender implements Runnable {
     /** A prepared transaction that this client must see the end of. */
     private Optional<Append> pending = Optional.empty();
 
-    Appender(Board board, int number, Style style) {
+    Appender(Board board, Asker asker, int number, Style style) {
         this.board = board;
+        this.asker = asker;
         this.number = number;
         this.style = style;
         this.list = (number + 1) * LISTS_EACH;
@@ -101,6 +103,7 @@ final class Appender implements Runnable {
     private void begin(Node target, Session session) throws IOException, SqlFailure {
         node = target;
         timeline = Integer.parseInt(session.query("select " + Lists.TIMELINE, Board.STATEMENT_LIMIT).single());
+        if (style == Style.BLOCK) session.query("set pg_replica.report_commit_token = on", Board.STATEMENT_LIMIT);
         if (style == Style.TIMED) session.query("set statement_timeout = '30ms'", Board.STATEMENT_LIMIT);
         if (style == Style.STRAY) session.query("set synchronous_commit = local", Board.STATEMENT_LIMIT);
         if (style == Style.CANCELLED) board.mayBeDisturbed(session.backendPid(), false);
@@ -142,20 +145,27 @@ final class Appender implements Runnable {
 
     private void appendInBlock(Session session, Append attempt) throws IOException, SqlFailure {
         var told = attempt;
-        boolean committing = false;
+        Optional<String> token = Optional.empty();
         try {
             session.query("begin", Board.STATEMENT_LIMIT);
             told = at(attempt, position(session, attempt));
-            committing = true;
+            token = Optional.of(style == Style.BLOCK ? session.commitToken()
+                    : session.query("select pg_replica.commit_token()", Board.STATEMENT_LIMIT).single());
             session.query("commit", Board.STATEMENT_LIMIT);
         } catch (SqlFailure failure) {
-            end(told, committing && failure.isFatal() ? Outcome.UNKNOWN : Outcome.REFUSED);
+            endUnacknowledged(told, token.filter(_ -> failure.isFatal()));
             throw failure;
         } catch (IOException failure) {
-            end(told, committing ? Outcome.UNKNOWN : Outcome.REFUSED);
+            endUnacknowledged(told, token);
             throw failure;
         }
         end(told, Outcome.ACKNOWLEDGED);
+    }
+
+    /** Only a commit in doubt comes with its token. */
+    private void endUnacknowledged(Append attempt, Optional<String> token) {
+        end(attempt, token.isPresent() ? Outcome.UNKNOWN : Outcome.REFUSED);
+        token.ifPresent(it -> asker.asksFor(attempt, it));
     }
 
     /** An error proves nothing here: the time may have run out behind the commit. */

@@ -10,6 +10,7 @@ import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicIntegerArray;
 
+import pgreplica.checker.Answer;
 import pgreplica.checker.Append;
 import pgreplica.checker.History;
 import pgreplica.checker.Read;
@@ -66,6 +67,11 @@ final class Board {
     void note(Read read) {
         history.add(read);
         count(read.ofPrimary() ? "reads of the primary" : "reads of a fenced server");
+    }
+
+    void note(Answer answer) {
+        history.add(answer);
+        count("in doubt, and " + answer.said().toString().toLowerCase(Locale.ROOT).replace('_', ' '));
     }
 
     Optional<Append> newestAcknowledged() {

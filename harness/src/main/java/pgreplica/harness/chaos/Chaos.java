@@ -53,6 +53,7 @@ public final class Chaos implements AutoCloseable {
     private final History history;
     private final Board board;
     private final Disturber disturber;
+    private final Asker asker;
     private final Operator operator;
     private final Random random;
     private final Deck jobs;
@@ -73,6 +74,7 @@ public final class Chaos implements AutoCloseable {
         this.cluster = (options.namespaces() ? builder.namespaces() : builder).start();
         this.board = new Board(cluster.nodes(), history, STYLES.size());
         this.disturber = new Disturber(board, options.seed() + 1);
+        this.asker = new Asker(board);
         this.operator = new Operator(cluster, history, board, options);
     }
 
@@ -80,7 +82,7 @@ public final class Chaos implements AutoCloseable {
     public static ChaosReport run(Options options) throws IOException {
         try (var chaos = new Chaos(options)) {
             try {
-                chaos.cluster.awaitPrimary().sql(Blueprint.APPLICATION, Lists.TABLE);
+                chaos.cluster.awaitPrimary().sql(Blueprint.APPLICATION, "create extension pg_replica; " + Lists.TABLE);
                 Calls.requireEveryFunction(chaos.cluster.awaitPrimary());
                 chaos.operator.awaitSound();
                 chaos.startClients();
@@ -101,9 +103,10 @@ public final class Chaos implements AutoCloseable {
     }
 
     private void startClients() {
-        for (int i = 0; i < STYLES.size(); i++) start("appender " + i, new Appender(board, i, STYLES.get(i)));
+        for (int i = 0; i < STYLES.size(); i++) start("appender " + i, new Appender(board, asker, i, STYLES.get(i)));
         start("reader stays", new Reader(board, "stays", true));
         start("reader comes", new Reader(board, "comes", false));
+        start("asker", asker);
         start("disturber", disturber);
         awaitAppendAfter(System.nanoTime());
     }
@@ -207,6 +210,7 @@ public final class Chaos implements AutoCloseable {
         for (var name : primary.sql(Blueprint.APPLICATION, "select gid from pg_prepared_xacts").column(0)) {
             primary.sql(Blueprint.APPLICATION, "commit prepared '" + name + "'");
         }
+        asker.finish();
         cluster.others(primary).forEach(standby -> awaitReplayed(primary, standby));
         var nodes = new ArrayList<>(List.of(primary));
         nodes.addAll(cluster.others(primary));
