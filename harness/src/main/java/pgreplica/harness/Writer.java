@@ -29,35 +29,41 @@ public final class Writer implements AutoCloseable {
 
     /** How many clients write to which nodes, how fast, and how long they wait for an answer. */
     public record Options(List<Node> targets, int connections, Duration pace, Duration connectLimit,
-            Duration statementLimit, Optional<Path> file) {
+            Duration statementLimit, Optional<Path> file, boolean takesTokens) {
 
         /** Impatient clients that look for whichever node accepts writes. */
         public static Options following(List<Node> targets) {
             return new Options(targets, 2, Duration.ofMillis(5), Duration.ofMillis(500), Duration.ofMillis(1000),
-                    Optional.empty());
+                    Optional.empty(), false);
         }
 
         /** Clients that stay with one node and wait for its answer, however long it takes. */
         public static Options pinnedTo(Node node) {
             return new Options(List.of(node), 2, Duration.ofMillis(5), Duration.ofSeconds(2), Duration.ofMinutes(10),
-                    Optional.empty());
+                    Optional.empty(), false);
         }
 
         public Options connections(int count) {
-            return new Options(targets, count, pace, connectLimit, statementLimit, file);
+            return new Options(targets, count, pace, connectLimit, statementLimit, file, takesTokens);
         }
 
         public Options pace(Duration chosen) {
-            return new Options(targets, connections, chosen, connectLimit, statementLimit, file);
+            return new Options(targets, connections, chosen, connectLimit, statementLimit, file, takesTokens);
         }
 
         public Options statementLimit(Duration chosen) {
-            return new Options(targets, connections, pace, connectLimit, chosen, file);
+            return new Options(targets, connections, pace, connectLimit, chosen, file, takesTokens);
         }
 
         /** Every acknowledged row is appended to this file, and is there before the next one is written. */
         public Options file(Path chosen) {
-            return new Options(targets, connections, pace, connectLimit, statementLimit, Optional.of(chosen));
+            return new Options(targets, connections, pace, connectLimit, statementLimit, Optional.of(chosen),
+                    takesTokens);
+        }
+
+        /** Each row has a transaction block and a commit token, and the pause comes before its COMMIT. */
+        public Options withTokens() {
+            return new Options(targets, connections, pace, connectLimit, statementLimit, file, true);
         }
     }
 
@@ -65,6 +71,7 @@ public final class Writer implements AutoCloseable {
     private final List<Thread> threads = new ArrayList<>();
     private final Object lock = new Object();
     private final List<Acknowledgement> acknowledged = new ArrayList<>();
+    private final List<CommitInDoubt> inDoubt = new ArrayList<>();
     private final Map<String, Integer> failures = new TreeMap<>();
     private final Optional<BufferedWriter> file;
     private String lastFailure = "";
@@ -96,6 +103,13 @@ public final class Writer implements AutoCloseable {
     public List<Acknowledgement> acknowledged() {
         synchronized (lock) {
             return List.copyOf(acknowledged);
+        }
+    }
+
+    /** Only clients that take tokens note these. */
+    public List<CommitInDoubt> inDoubt() {
+        synchronized (lock) {
+            return List.copyOf(inDoubt);
         }
     }
 
@@ -201,13 +215,16 @@ public final class Writer implements AutoCloseable {
                     noteFailure("read-only", node + " is read-only");
                     return id;
                 }
+                if (options.takesTokens())
+                    session.query("set pg_replica.report_commit_token = on", options.statementLimit());
                 while (!stopping) {
                     id++;
                     long sent = System.nanoTime();
-                    session.query(Ledger.insert(connection, id), options.statementLimit());
+                    if (options.takesTokens()) commitWithToken(session, connection, id);
+                    else session.query(Ledger.insert(connection, id), options.statementLimit());
                     note(new Acknowledgement(connection, id, node.name(), sent, System.nanoTime(),
                             System.currentTimeMillis()));
-                    sleep(options.pace().toMillis());
+                    if (!options.takesTokens()) sleep(options.pace().toMillis());
                 }
             } finally {
                 session.abandon();
@@ -218,6 +235,21 @@ public final class Writer implements AutoCloseable {
             noteFailure(failure.getClass().getSimpleName(), node + ": " + failure.getMessage());
         }
         return id;
+    }
+
+    private void commitWithToken(Session session, long connection, long id) throws IOException, SqlFailure {
+        session.query("begin; " + Ledger.insert(connection, id), options.statementLimit());
+        var commit = new CommitInDoubt(connection, id, session.commitToken());
+        sleep(options.pace().toMillis());
+        try {
+            session.query("commit", options.statementLimit());
+        } catch (IOException | SqlFailure failure) {
+            boolean refused = failure instanceof SqlFailure error && !error.isFatal();
+            synchronized (lock) {
+                if (!refused) inDoubt.add(commit);
+            }
+            throw failure;
+        }
     }
 
     private void note(Acknowledgement acknowledgement) throws IOException {

@@ -64,7 +64,7 @@ public final class DemoCommand implements Callable<Integer> {
         var primary = cluster.awaitPrimary();
         display.highlight(primary + " is the primary, " + Display.list(cluster.others(primary)) + " stream from it");
 
-        var writer = cluster.startWriter();
+        var writer = cluster.startWriter(Writer.Options.following(cluster.nodes()).withTokens());
         display.event("two clients commit one row after the other; each commit waits for a standby");
         watchFor(cluster, writer, WATCH);
         var crash = crash(cluster, writer, primary);
@@ -124,12 +124,18 @@ public final class DemoCommand implements Callable<Integer> {
         int lost = writer.acknowledgedButMissingFrom(primary).size();
         var different = cluster.others(primary).stream()
                 .filter(standby -> !Fidelity.differences(primary, standby).isEmpty()).toList();
+        var doubts = writer.inDoubt();
+        var committed = doubts.stream().filter(commit -> commit.wasCommitted(primary)).toList();
+        boolean right = committed.equals(doubts.stream().filter(commit -> commit.isOn(primary)).toList());
         display.blank();
         System.out.printf("  after the crash, the next commit came in   %.0f ms%n", crash.millis());
         System.out.printf("  after failover(), the next commit came in  %.0f ms%n", handover.millis());
         System.out.printf("  the crashed primary was a standby in       %.1f s%n", back);
         System.out.printf("  rows acknowledged                          %d%n", writer.count());
         System.out.printf("  acknowledged rows lost                     %d%n", lost);
+        System.out.printf("  commits in doubt                           %d%n", doubts.size());
+        System.out.printf("  was_committed() said                       %d committed, %d not, %s%n", committed.size(),
+                doubts.size() - committed.size(), right ? "as the rows show" : "BUT THE ROWS DIFFER");
         System.out.printf("  nodes identical                            %s%n%n",
                 different.isEmpty() ? "yes" : "no: " + different);
         cluster.release();
@@ -141,7 +147,7 @@ public final class DemoCommand implements Callable<Integer> {
                         + "\nKill the primary meanwhile, look at the nodes, and end it all:\n"
                         + "  ./dev cluster kill " + primary
                         + " --name demo\n  ./dev cluster status --name demo\n  ./dev demo --stop");
-        return lost == 0 && different.isEmpty() ? 0 : 1;
+        return lost == 0 && right && different.isEmpty() ? 0 : 1;
     }
 
     private void watchFor(Cluster cluster, Writer writer, Duration span) {
