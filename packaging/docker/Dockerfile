@@ -61,6 +61,7 @@ COPY packaging/kubernetes/certificates /usr/local/bin/pg_replica-certificates
 COPY packaging/kubernetes/label /usr/local/bin/pg_replica-label
 COPY packaging/kubernetes/prestop /usr/local/bin/pg_replica-prestop
 COPY packaging/kubernetes/ready /usr/local/bin/pg_replica-ready
+COPY packaging/kubernetes/stanza /usr/local/bin/pg_replica-stanza
 # Docker's classic builder has no COPY --chmod.
 RUN dpkg --install /tmp/package/*.deb && chmod 755 /usr/local/bin/pg_replica-* \
     && rm -rf /tmp/package /var/cache/debconf/*-old /var/lib/dpkg/*-old

@@ -2,6 +2,7 @@
 # Part of the entrypoint: data that comes from a backup. In all functions, $@ are the server's arguments.
 #
 #   PGREPLICA_RESTORE      set by the Helm chart: options of "pgbackrest restore", one in each line
+#   PGREPLICA_BACKUP       set by the Helm chart if it archives: see pg_replica-stanza
 #   PGREPLICA_APPLICATION  set by the Helm chart: the application's role
 #   PGREPLICA_MAY_ARCHIVE  lets a copy write to its source's archive: the copy's PGREPLICA_DOMAIN, or yes without one
 
@@ -59,13 +60,42 @@ password_statement() {
         "EXECUTE format('ALTER ROLE \"$1\" PASSWORD %L', convert_from(decode('$hex', 'hex'), 'UTF8')); END IF; END \$\$"
 }
 
+# Notes in the data, and so in its clones, that it was restored: for pg_replica-stanza. $1 is a name for this restore,
+# and $2 the stanza that it is from, if that is known.
+mark_as_restored() {
+    local timeline
+    timeline=$(LC_ALL=C pg_controldata | sed -n "s/^Latest checkpoint's TimeLineID: *//p")
+    write "$data/restored" <<<"$1 $timeline ${2:-}"
+}
+
+# Marks a node's data that was restored without mark_as_restored: a volume that has run under another PGREPLICA_DOMAIN,
+# or what the chart of 1.6.0 has restored without backups. Each node does that by itself, and all get the same name.
+recognize_restored_volume() {
+    local domain=${PGREPLICA_DOMAIN:-} former=''
+    if [ -s "$state.domain" ]; then
+        former=$(<"$state.domain")
+        [ "$former" != "$domain" ] || return 0
+    elif grep -qsF '"archive_mode=off"' "$data/postmaster.opts" && [ ! -e "$data/restored" ]; then
+        former=unknown
+    elif [ -s "$data/.archived_by" ]; then
+        read -r _ former <"$data/.archived_by"
+    fi
+    if [[ -e $data/pg_replica.identity && -n $domain && ${former:-$domain} != "$domain" ]]; then
+        mark_as_restored "$(cat "$state.secret" - <<<"$domain" | sha256sum | cut -c-32)"
+    fi
+    # A full volume does not keep the server from starting.
+    write "$state.domain" <<<"$domain" || true
+}
+
 # Makes the data directory from a backup. It gets its name last, so a restore that fails or is interrupted is repeated.
 restore_data() {
-    local options final=$data data=$data.restoring
+    local options source said final=$data data=$data.restoring
     local -x PGDATA=$data
     command -v pgbackrest >/dev/null || fail "the image has no pgBackRest. Build it with --build-arg PGBACKREST=yes"
     [ -z "$(ls -A "$final")" ] || fail "$final is neither empty nor a data directory"
     mapfile -t options <<<"$PGREPLICA_RESTORE"
+    source=${options[0]#--stanza=}
+    [ -z "${PGREPLICA_BACKUP:-}" ] || said=$(pg_replica-stanza may-restore "$source") || fail "$said"
     mkdir -p "$data"
     chmod go= "$data"
     rm -f "$data/postmaster.pid"
@@ -85,9 +115,18 @@ restore_data() {
         [ -z "${PGREPLICA_APPLICATION:-}" ] ||
             password_statement "$PGREPLICA_APPLICATION" /etc/pg_replica-application/password
     } | run_sql "$@"
+    mark_as_restored "$(openssl rand -hex 16)" "$source"
     allow_replacement
     mv -T "$data" "$final"
     sync "${final%/*}"
+}
+
+# Sets archive_arguments for the chart's own stanza. Any node may get restored data by a clone, so each has the guard.
+guard_stanza() {
+    archive_arguments=(-c "archive_command=pg_replica-stanza guard $(postgres -C archive_command "$@")")
+    rm -f "$data/.archived_by"
+    timeout 10 pg_replica-stanza announce &
+    wait $! || true
 }
 
 # Prints a hash of the settings, and of the variables of pgBackRest and WAL-G, that say where WAL is archived.
@@ -119,7 +158,9 @@ is_new_copy() {
 # too. A second one beside the state directory outlasts a major upgrade.
 protect_archive_of_source() {
     local mode hash marks command record permit=${PGREPLICA_DOMAIN:-yes}
+    local problem="this server archives no WAL, because its data is a copy, and could write to its source's archive"
     local advice="If the archive is this cluster's own, set PGREPLICA_MAY_ARCHIVE=$permit on all nodes"
+    local otherwise="Otherwise set archive_mode=off."
     mode=$(postgres -C archive_mode "$@") archive_arguments=()
     # Who turns archiving on in the files later means it. An argument comes back with the source's values.
     if [[ ! $mode =~ ^(on|always)$ && $* != *archive[_-]mode=* ]]; then
@@ -138,13 +179,14 @@ protect_archive_of_source() {
     if [ -e "${marks[0]}" ]; then
         [[ -e $state.passfile || -z $(postgres -C archive_library "$@") ]] ||
             fail "this data is a copy, and its clones would run archive_library. Set archive_mode=off. $advice"
-        echo "pg_replica entrypoint: WARNING: archive_mode is turned off, because this data is a copy, and could" \
-            "write to its source's archive. $advice" >&2
+        echo "pg_replica entrypoint: WARNING: $problem. $advice" >&2
+        printf '%s\n' "$problem" "$advice. $otherwise" >"$data/pg_replica.not_archiving" || true
         archive_arguments=(-c archive_mode=off)
     elif [[ ! -e $data/pg_replica.identity && $* = *archive[_-]command=* && $command = *%[pf]* &&
         ${PGREPLICA_MAY_ARCHIVE:-} != "$permit" ]]; then
         # A new node may yet be cloned from a copy, and its server keeps these arguments then.
-        command="echo 'a copy archives nothing: see PGREPLICA_MAY_ARCHIVE' >&2 && exit; $command"
+        export PGREPLICA_NOT_ARCHIVING=$problem$'\n'"$advice. $otherwise"
+        command="{ printenv PGREPLICA_NOT_ARCHIVING | tee pg_replica.not_archiving >&2; exit 0; }; $command"
         archive_arguments=(-c "archive_command=test -e no_archive.$hash && $command")
     fi
     # A full volume does not keep the server from starting.

@@ -280,7 +280,9 @@ containers() {
         return
     fi
     has ip || install_packages iproute2
+    has pgbackrest || install_packages --no-install-recommends pgbackrest
     packaging/test/test-label
+    packaging/test/test-stanza "$("$PG_CONFIG" --bindir)"
     packaging/test/test-entrypoint "$BUILD" "$("$PG_CONFIG" --bindir)"
 }
 

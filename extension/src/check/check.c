@@ -37,6 +37,10 @@
 /* Barman starts its reader once a minute. */
 #define READERS_RETURN_WITHIN_S 120
 
+/* The container image writes it while it keeps WAL out of the archive: the problem in one line, the fix in another. */
+#define NOT_ARCHIVING_FILE "pg_replica.not_archiving"
+#define NOT_ARCHIVING_LIMIT 4096
+
 static const struct
 {
 	PgrFinding which;
@@ -169,6 +173,27 @@ report_judgement(PgrReport *to, const char *what, Judgement is_well, const char 
 	bool well = is_well(value, sizeof(value), why, sizeof(why));
 
 	pgr_check_report(to, what, value, well, why, well ? "" : fix);
+}
+
+/* With archive_mode = on, only archive_command keeps the image's file up to date, so a standby's may be outdated. */
+static void
+report_archiving(PgrReport *to)
+{
+	bool is_current = XLogArchiveMode != ARCHIVE_MODE_ON || !RecoveryInProgress();
+	char *file = is_current ? pgr_file_read(NOT_ARCHIVING_FILE, NOT_ARCHIVING_LIMIT, NULL) : NULL;
+	char *problem = file != NULL ? pchomp(file) : NULL;
+	char *fix = problem != NULL ? strchr(problem, '\n') : NULL;
+
+	free(file);
+	if (fix != NULL)
+	{
+		*fix++ = '\0';
+		pgr_check_report(to, "archiving", "turned off by the image", false, problem, fix);
+	}
+	else
+		report_judgement(to, "archiving", pgr_archiver_keeps_up,
+						 "See the server log for what the command says, and make room in the archive or fix "
+						 "archive_command. The server then goes on by itself.");
 }
 
 /* Postgres asks for WAL of another timeline only when it has replayed what it has. */
@@ -366,9 +391,7 @@ pgr_check_report_all(PgrReport *to)
 	{
 		report_rewound(to);
 		report_unarchived(to);
-		report_judgement(to, "archiving", pgr_archiver_keeps_up,
-						 "See the server log for what the command says, and make room in the archive or fix "
-						 "archive_command. The server then goes on by itself.");
+		report_archiving(to);
 	}
 	for (int i = 0; pgr_node_name != NULL && i < lengthof(settings); i++)
 	{
