@@ -1,4 +1,5 @@
 # docs/kubernetes.md is the manual of this chart.
+# An empty key has its default. Only resources, security contexts, labels and networkPolicy's lists are then left empty.
 
 # The image of docs/containers.md, from the same release of pg_replica as this chart. No public registry has it.
 image:
@@ -73,7 +74,8 @@ restore:
   time: ""
   # More options of "pgbackrest restore", such as {target-timeline: 3}.
   options: {}
-  # Lets a release with the namespace and name of its source go on in that stanza. The source must be gone for good.
+  # Restored data archives only into an empty stanza. This lets a release with the namespace and name of its source go
+  # on in that stanza. The source must be gone for good.
   replacesSource: false
 
 storage:

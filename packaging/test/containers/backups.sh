@@ -30,6 +30,34 @@ has_backups() {
 await_backups() { await "$2 $1 backups of $name" eval "has_backups $* || ! sleep 3"; }
 files_of_production() { backrest repo-ls --recurse | grep shop_db-pg-replica; }
 
+# Prints the sum of the rows that a plain restore of the stanza $1 gives. It runs beside the second pod's server.
+rows_in() {
+    kubectl exec -i "$name-1" -- sh -es "$1" 2>&1 <<'END' | tee answer | tail -n 1
+export PGDATA=/tmp/restored PGPORT=5999
+rm -rf $PGDATA && pgbackrest --stanza=$1 --pg1-path=$PGDATA restore
+cd $PGDATA && rm -f pg_replica.* standby.signal && sed -i '/^pg_replica\./d' postgresql.auto.conf
+options="--archive_mode=off --shared_preload_libraries= --listen_addresses= --hot_standby=off"
+pg_ctl -s -t 200 -l /tmp/log -o "$options" start
+until psql -Atc 'select sum(i) from t' >/tmp/rows 2>&1; do
+    pg_ctl status >/dev/null || { cat /tmp/log; exit 1; }
+    sleep 0.5
+done
+pg_ctl -s -m immediate stop && rm -rf $PGDATA && cat /tmp/rows
+END
+}
+
+# Each stanza gives the rows of the cluster that owns it. With $1, the present release owns its stanza, with that sum.
+stanzas_are_right() {
+    local stanza
+    if [ $# = 1 ]; then
+        owned[shop_$name]=$1
+        during backrest check
+    fi
+    for stanza in "${!owned[@]}"; do
+        [ "$(rows_in "$stanza")" = "${owned[$stanza]}" ] || fail "$stanza lacks the sum ${owned[$stanza]}: $(<answer)"
+    done
+}
+
 # Uninstalls the release $1, and deletes all that it leaves.
 destroy() {
     during helm uninstall "$1"
@@ -39,10 +67,13 @@ destroy() {
 
 is_backed_up_and_restored() {
     # shellcheck disable=SC2034 # printed and recipe read PAGE.
-    local PAGE=kubernetes-backup.md target
+    local PAGE=kubernetes-backup.md target before
+    local -A owned=()
     start_s3
     backs_up_through_a_failover
     restores_a_copy
+    restores_a_second_time
+    restores_under_the_names_of_production
     replaces_a_lost_cluster
     stop_daemon lan weed
     rm -r s3
@@ -63,6 +94,7 @@ backs_up_through_a_failover() {
     await_backups full 1
     recipe "Back up" 4
     all_are_content
+    stanzas_are_right 1
     passed "the manual's values archive WAL and take a full backup, as soon as the Secret has the right key"
 
     during helm upgrade db "$CHART" -f backup.yaml --set backup.options.repo1-retension-full=2
@@ -85,12 +117,12 @@ backs_up_through_a_failover() {
     recipe "Back up" 4
     recipe "Find a copy's timeline in an archive" 1
     [ "$(tail -n 2 answer | grep -o '[0-9A-F]\{8\}' | uniq -d)" ] || fail "the newest timeline is foreign: $(<answer)"
+    stanzas_are_right 7
     passed "a misspelled option stops at the first pod, and the schedule goes on after a failover"
 }
 
 # Production is gone first, so that any new file in its stanza would be the copy's.
 restores_a_copy() {
-    local before
     printed "Restore to a point in time" 1 | sed "s/2026-01-31 12:00:00+00/$target/" >restore.yaml
     is_refused "nothing would be restored" helm upgrade db "$CHART" -f backup.yaml --set restore.stanza=other
     destroy db
@@ -121,13 +153,67 @@ restores_a_copy() {
     await_cluster
     all_have 103
     ! has_logged "$name-0" "restore command begin" || fail "a new volume has got the backup again"
-    during backrest check
+    stanzas_are_right 103
     [ "$(files_of_production)" = "$before" ] || fail "the copy has written to production's stanza"
     destroy copy
     passed "a copy with the same values has the rows of its time, and writes only to its own stanza"
 }
 
+# The time of the first attempt was not the right one. The stanza of "copy" has that attempt.
+restores_a_second_time() {
+    add_volumes
+    recipe "Restore to a point in time" 2
+    use copy-pg-replica
+    await "the first pod refuses" has_logged "$name-0" "only into an empty stanza"
+    await "the second pod is up" is_up "$name-1"
+    stanzas_are_right
+    recipe "Restore again" 1
+    await_cluster
+    all_have 3
+    write "insert into t values (200)"
+    await_backups full 1
+    stanzas_are_right 203
+    destroy copy
+    passed "a second restore under one name waits until the first one's stanza is deleted"
+}
+
+is_not_archiving() { curl -sS "http://$primary:8008/metrics" | grep 'check_problem{check="archiving"} 1' >answer; }
+
+# Staging has production's names, and later gets production's values. Then it gets a repository of its own.
+restores_under_the_names_of_production() {
+    add_volumes
+    during helm install db "$CHART" -f backup.yaml -f restore.yaml --set backup.enabled=false
+    use db-pg-replica
+    await_cluster
+    write "insert into t values (300)"
+    await_rollout
+    during helm upgrade db "$CHART" -f backup.yaml
+    await_rollout
+    await_cluster
+    has_logged "$name-2" "only into an empty stanza" || fail "the first pod does not say what to do"
+    await "the metric of the alert" is_not_archiving
+    expect "$primary" "select fix ~ 'replacesSource' from pg_replica.check() where setting = 'archiving'" t
+    await "no backup is taken" eval "kubectl logs $primary -c backup | grep 'nothing is archived' >answer"
+    stanzas_are_right
+    [ "$(files_of_production)" = "$before" ] || fail "the copy has written to production's stanza"
+
+    # Pods that are replaced late find WAL in the stanza.
+    during helm upgrade db "$CHART" -f backup.yaml --set backup.options.repo1-path=/staging
+    await_rollout
+    await_cluster
+    await_backups full 1
+    switch_to "$(others_than "$primary" "${PODS[@]}" | head -n 1)"
+    await_cluster
+    write "insert into t values (1)"
+    during backrest check
+    [ "$(rows_in "shop_$name")" = 304 ] || fail "staging's own stanza gives: $(<answer)"
+    all_are_content
+    destroy db
+    passed "a copy with production's names and values archives nothing, says so, and can get a repository of its own"
+}
+
 replaces_a_lost_cluster() {
+    add_volumes
     is_refused replacesSource helm install db "$CHART" -f backup.yaml -f restore.yaml
     sed -i 's/schedule: {/&afterFailover: 1s, /' backup.yaml
     recipe "Replace a lost cluster" 1
@@ -137,5 +223,12 @@ replaces_a_lost_cluster() {
     await_backups diff 1
     recipe "Find a copy's timeline in an archive" 1
     grep -q "$(tail -n 1 answer).history" answer || fail "the archive lacks the new timeline: $(<answer)"
+    await_rollout
+    during helm upgrade db "$CHART" -f backup.yaml
+    await_rollout
+    await_cluster
+    write "insert into t values (8)"
+    stanzas_are_right 15
+    all_are_content
     passed "production is restored with its own rows, and goes on in its stanza"
 }

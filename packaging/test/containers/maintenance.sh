@@ -68,12 +68,14 @@ rotates_passwords() {
 
 # An upgrade with the present image and an address without a mask stops at pg-2, and is rolled back.
 survives_a_mistake_in_pghba() {
-    local container
+    local container file
     upgrade_pg --set image.tag=17 --set 'pgHba={host all all all scram-sha-256,host app app 10.78.1.5 scram-sha-256}'
     await "pg-2 names the mistake" has_logged pg-2 "could not load /etc/pg_replica-config/pg_hba.conf"
     refresh_mounts
     await_crash_loop pg-2
     updated_pods_are 1
+    # The pods that are left would need their ConfigMaps after a reboot.
+    for file in $(pods 'spec.volumes[*].configMap.name'); do during kubectl get configmap "$file"; done
     container=$(kubectl get pod pg-0 -o 'jsonpath={.status.containerStatuses[?(@.name=="postgres")].containerID}')
     on "$(host_of pg-0)" ctr -n k8s.io task kill --all -s KILL "${container##*/}"
     await "pg-0 has started again" is_served pg-0 pg-1

@@ -52,7 +52,7 @@ needs_only_docker() {
     PGPASSWORD=$(run_printed /demo/password)
     find_addresses pg_replica-demo
     await "a cluster" is_whole "${NODES[@]}"
-    [[ $(run_printed "members()") = *"(3 rows)"* ]] || fail "members() does not show three nodes"
+    [[ $(run_printed pg_replica.overview) = *"(3 rows)"* ]] || fail "the overview does not show three nodes"
     page=$(grep -om 1 'http://localhost:8008/[a-z]*' "$checkout/README.md")
     for port in 8008 8009 8010; do await "the status page on $port" has_page "${page/8008/$port}"; done
     ! has_page "${page/localhost/$(address_of db0)}" || fail "the status page is open to other hosts"

@@ -1,7 +1,4 @@
-{{/*
-The stanza that this release writes to. No value can name it, so a copy with its source's values has another one.
-The values that "helm upgrade --reuse-values" takes from an older chart lack "backup" and "restore".
-*/}}
+{{/* The stanza that this release writes to. No value can name it, so a copy with its source's values has another one. */}}
 {{- define "pg-replica.stanza" -}}
 {{ .Release.Namespace }}_{{ include "pg-replica.fullname" . }}
 {{- end }}
@@ -14,10 +11,13 @@ The values that "helm upgrade --reuse-values" takes from an older chart lack "ba
 {{/* pgBackRest's configuration. As variables it belongs to one revision of the pods, unlike a ConfigMap. */}}
 {{- define "pg-replica.backupEnv" -}}
 {{- $options := dict "log-level-file" "off" "start-fast" "y" "compress-type" "zst" "spool-path" "/tmp/pgbackrest-spool" -}}
-{{- range $option, $value := (.Values.backup).options }}{{ $_ := set $options $option $value }}{{ end -}}
+{{- range $option, $value := .Values.backup.options }}{{ $_ := set $options $option $value }}{{ end -}}
 - {name: PGBACKREST_STANZA, value: {{ include "pg-replica.stanza" . | quote -}} }
 - {name: PGBACKREST_PG1_PATH, value: /var/lib/postgresql/data/pgdata}
 - {name: PGBACKREST_PG1_USER, value: postgres}
+{{- if .Values.backup.enabled }}
+- {name: PGREPLICA_BACKUP, value: {{ ternary "replacesSource" "own" .Values.restore.replacesSource -}} }
+{{- end }}
 {{- range $option, $value := $options }}
 - name: PGBACKREST_{{ upper $option | replace "-" "_" }}
   value: {{ include "pg-replica.option" $value | replace "$" "$$" | quote }}
@@ -38,8 +38,7 @@ The values that "helm upgrade --reuse-values" takes from an older chart lack "ba
 
 {{- define "pg-replica.backupContainer" -}}
 {{- $backup := .Values.backup -}}
-{{- $schedule := merge (dict) ($backup.schedule | default dict)
-    (dict "every" "1d" "fullEvery" "7d" "at" "02:00" "afterFailover" "5m") -}}
+{{- $schedule := $backup.schedule -}}
 - name: backup
   image: {{ include "pg-replica.image" . }}
   imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -72,8 +71,8 @@ The values that "helm upgrade --reuse-values" takes from an older chart lack "ba
 
 {{- define "pg-replica.backupRefusals" -}}
 {{- $name := include "pg-replica.fullname" . -}}
-{{- $backup := .Values.backup | default dict -}}
-{{- $restore := .Values.restore | default dict -}}
+{{- $backup := .Values.backup -}}
+{{- $restore := .Values.restore -}}
 {{- if and (or $restore.time $restore.options) (not $restore.stanza) -}}
 {{- fail "restore.stanza: name the source, as NAMESPACE_FULLNAME" -}}
 {{- end -}}
@@ -104,7 +103,9 @@ The values that "helm upgrade --reuse-values" takes from an older chart lack "ba
 {{- if and $restore.time (not (regexMatch $pattern $restore.time)) -}}
 {{- fail "restore.time: write it with seconds and a time zone, as in 2026-01-31 12:00:00+00" -}}
 {{- end -}}
-{{- if and $backup.enabled (eq $restore.stanza (include "pg-replica.stanza" .)) (not $restore.replacesSource) -}}
+{{- /* The pods ask what the stanza holds. This only spares an installation that the first one would refuse. */ -}}
+{{- $same := eq $restore.stanza (include "pg-replica.stanza" .) -}}
+{{- if and .Release.IsInstall $backup.enabled $same (not $restore.replacesSource) -}}
 {{- fail (printf "restore: this release would archive into %s, the stanza of its source. %s %s" $restore.stanza
     "For a copy, choose another name or namespace, or set backup.enabled: false."
     "If the source is gone for good, set restore.replacesSource: true") -}}

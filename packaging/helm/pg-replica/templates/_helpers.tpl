@@ -75,6 +75,11 @@ host replication,postgres node_replicator all scram-sha-256
 {{ end -}}
 {{- end }}
 
+{{/* The ConfigMap of these rules. Other rules get another one, so a mistake does not reach pods that are not replaced. */}}
+{{- define "pg-replica.hbaName" -}}
+{{ include "pg-replica.fullname" . }}-hba-{{ include "pg-replica.hba" . | sha256sum | trunc 10 }}
+{{- end }}
+
 {{/* The files for /docker-entrypoint-initdb.d, as JSON. The chart's own sorts before a user's of the same name. */}}
 {{- define "pg-replica.scripts" -}}
 {{- $scripts := deepCopy (.Values.initScripts | default dict) -}}
@@ -107,11 +112,11 @@ ALTER DATABASE "{{ .database }}" OWNER TO "{{ .user }}";
 {{- $_ = set $all "pg_replica.conninfo_options" "sslmode=verify-full sslrootcert=/etc/pg_replica-tls/ca.crt" -}}
 {{- end -}}
 {{- end -}}
-{{- if (.Values.backup).enabled -}}
+{{- if .Values.backup.enabled -}}
 {{- $_ := set $all "archive_mode" "on" -}}
 {{- $_ = set $all "archive_command" (printf "pgbackrest --stanza=%s archive-push %%p" (include "pg-replica.stanza" .)) -}}
 {{- $_ = set $all "archive_timeout" "1min" -}}
-{{- else if (.Values.restore).stanza -}}
+{{- else if .Values.restore.stanza -}}
 {{- $_ := set $all "archive_mode" "off" -}}
 {{- end -}}
 {{- range $name, $value := .Values.settings -}}

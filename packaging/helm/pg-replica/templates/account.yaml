@@ -1,10 +1,11 @@
+{{- include "pg-replica.defaults" . -}}
 {{- $name := include "pg-replica.fullname" . -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
   {{- include "pg-replica.labels" $ }}
-  {{- with (.Values.serviceAccount).annotations }}
+  {{- with .Values.serviceAccount.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 automountServiceAccountToken: false

@@ -1,3 +1,4 @@
+{{- include "pg-replica.defaults" . -}}
 # A drain leaves a majority.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

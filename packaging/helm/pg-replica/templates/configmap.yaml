@@ -1,3 +1,4 @@
+{{- include "pg-replica.defaults" . -}}
 {{- $name := include "pg-replica.fullname" . -}}
 {{- /* Pods of a chart before 1.6.0 mount pg_hba.conf from here. So it does not change until they are replaced. */ -}}
 {{- $hba := include "pg-replica.hba" . -}}

@@ -1,3 +1,4 @@
+{{- include "pg-replica.defaults" . -}}
 {{- $name := include "pg-replica.fullname" . -}}
 {{- $common := .Values.commonLabels | default dict -}}
 {{- if .Values.podMonitor.enabled }}

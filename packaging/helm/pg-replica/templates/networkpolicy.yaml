@@ -1,3 +1,4 @@
+{{- include "pg-replica.defaults" . -}}
 {{- if .Values.networkPolicy.enabled -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -9,7 +10,7 @@ spec:
     matchLabels: { {{- include "pg-replica.selector" . -}} }
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 5432}, {port: 7432}{{ if (.Values.restore).stanza }}, {port: 8008}{{ end }}]
+    - ports: [{port: 5432}, {port: 7432}{{ if .Values.restore.stanza }}, {port: 8008}{{ end }}]
       from:
         - podSelector:
             matchLabels: { {{- include "pg-replica.selector" . -}} }

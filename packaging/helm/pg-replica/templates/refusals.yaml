@@ -1,3 +1,4 @@
+{{- include "pg-replica.defaults" . -}}
 {{- /* What values.schema.json cannot say, or not with a message that helps. This file renders nothing. */ -}}
 {{- $name := include "pg-replica.fullname" . -}}
 

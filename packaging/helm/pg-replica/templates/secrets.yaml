@@ -1,3 +1,4 @@
+{{- include "pg-replica.defaults" . -}}
 {{- /*
 A Secret that exists keeps its values. Both outlive the release, as the volumes do. They are immutable, so the API server
 refuses the new random values of a second "helm template", which would lock out nodes and application. To change a

@@ -1,3 +1,4 @@
+{{- include "pg-replica.defaults" . -}}
 {{- $name := include "pg-replica.fullname" . -}}
 {{- $services := include "pg-replica.services" . | fromJson -}}
 {{- $types := list $services.write.type $services.read.type -}}

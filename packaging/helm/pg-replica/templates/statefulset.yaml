@@ -1,6 +1,7 @@
+{{- include "pg-replica.defaults" . -}}
 {{- $name := include "pg-replica.fullname" . -}}
 {{- $image := include "pg-replica.image" . -}}
-{{- $pgbackrest := or (.Values.backup).enabled (.Values.restore).stanza -}}
+{{- $pgbackrest := or .Values.backup.enabled .Values.restore.stanza -}}
 {{- $hba := include "pg-replica.hba" . -}}
 {{- $scripts := include "pg-replica.scripts" . | fromJson -}}
 {{- $annotations := deepCopy (.Values.podAnnotations | default dict) -}}
@@ -29,14 +30,9 @@ spec:
         {{- with $labels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         {{- merge $annotations (dict "kubectl.kubernetes.io/default-container" "postgres") | toYaml | nindent 8 }}
-        {{- with $hba }}
-        # Each pod has its own pg_hba.conf, so a mistake in it does not reach the pods that are not replaced yet.
-        pg-replica/pg-hba: {{ quote . }}
-        {{- end }}
     spec:
       serviceAccountName: {{ $name }}
-      {{- /* The values that "helm upgrade --reuse-values" takes from an older chart lack this one. */}}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 60 | int }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | int }}
       # A service called "postgres" would set variables that begin with POSTGRES_.
       enableServiceLinks: false
       {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
@@ -90,7 +86,7 @@ spec:
             {{- end }}
             - {name: PGDATA, value: /var/lib/postgresql/data/pgdata}
             {{- if $pgbackrest }}{{ include "pg-replica.backupEnv" . | nindent 12 }}{{ end }}
-            {{- if (.Values.restore).stanza }}
+            {{- if .Values.restore.stanza }}
             - {name: PGREPLICA_RESTORE, value: {{ include "pg-replica.restoreOptions" .Values.restore | quote -}} }
             {{- if .Values.application.enabled }}
             - {name: PGREPLICA_APPLICATION, value: {{ quote .Values.application.user -}} }
@@ -135,7 +131,7 @@ spec:
             {{- if .Values.tls.existingSecret }}
             - {name: tls, mountPath: /etc/pg_replica-tls, readOnly: true}
             {{- end }}
-            {{- if and $pgbackrest (.Values.backup).existingSecret }}
+            {{- if and $pgbackrest .Values.backup.existingSecret }}
             - {name: pgbackrest-secret, mountPath: /etc/pgbackrest/conf.d, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -157,7 +153,7 @@ spec:
           volumeMounts:
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
             - {name: socket, mountPath: /var/run/postgresql}
-        {{- if (.Values.backup).enabled }}{{ include "pg-replica.backupContainer" . | nindent 8 }}{{ end }}
+        {{- if .Values.backup.enabled }}{{ include "pg-replica.backupContainer" . | nindent 8 }}{{ end }}
         {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         - name: secret
@@ -172,7 +168,7 @@ spec:
             sources:
               - serviceAccountToken: {path: token}
               - configMap: {name: kube-root-ca.crt}
-        {{- if or $hba $scripts }}
+        {{- if $scripts }}
         - name: config
           configMap: {name: {{ $name }}-config}
         {{- end }}
@@ -189,11 +185,9 @@ spec:
         {{- end }}
         {{- if $hba }}
         - name: pg-replica-hba
-          downwardAPI:
-            items:
-              - {path: pg_hba.conf, fieldRef: {fieldPath: "metadata.annotations['pg-replica/pg-hba']"}}
+          configMap: {name: {{ include "pg-replica.hbaName" . -}} }
         {{- end }}
-        {{- if and $pgbackrest (.Values.backup).existingSecret }}
+        {{- if and $pgbackrest .Values.backup.existingSecret }}
         - name: pgbackrest-secret
           secret: {secretName: {{ quote .Values.backup.existingSecret }}, defaultMode: 0440}
         {{- end }}
