@@ -85,7 +85,7 @@ report_connection(PgrReport *to, const char *name, int node)
 					: encryption[0] == '\0' ? "not encrypted"
 											: encryption,
 					could_follow(&query, connected), psprintf("%s %s", name, query.problem),
-					"Fix what it names: should that node be the primary, this one could not follow it.");
+					"Repair this connection. If that node became the primary, this one could not stream from it.");
 	return facts;
 }
 
@@ -115,7 +115,7 @@ report_other_server(PgrReport *to, const PgrOtherServer *server, OtherNodes *nod
 	CHECK_FOR_INTERRUPTS();
 	if (query.refusal == PGR_REFUSAL_DENIED && strcmp(query.sqlstate, "53300") != 0)
 		pgr_check_report(to, PGR_OTHER_CLUSTER, server->name, false, psprintf("%s %s", server->name, query.problem),
-						 "Fix what it names: this node could not follow that server over a new connection.");
+						 "Repair this connection. This node could not connect to that server for streaming again.");
 }
 
 /* Open connections to the other cluster outlast a change of password, rules or nodes, so this makes new ones. */

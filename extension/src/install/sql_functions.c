@@ -213,7 +213,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 		appendStringInfo(&next,
 						 "This server, %s, keeps its data, and the cluster starts from it.\n\n%s%sOn %s, as the user "
 						 "postgres:\n\n%s\n"
-						 "Then, within a day, restart the others. Restart this one last, because it takes no writes "
+						 "Then, within a day, restart the others. Restart this one last, because it accepts no writes "
 						 "until all have restarted; %s",
 						 it->config.nodes[it->config.self].name, describe_sync_mode(it), pgr_install_access(it),
 						 others(&it->config), join_line(it), pgr_restart_command());
@@ -430,8 +430,8 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 			it->witness || keeps_data ? "" : psprintf("%s.\nWhat is written here until then is lost, too", until),
 			pgr_install_access(it), copied,
 			it->cluster_runs ? "The cluster runs already. Restart this server alone,"
-							 : "When all servers of the list are this far, restart them, the one that founds the "
-							   "cluster last; this one",
+							 : "When all other servers have called join(), restart them, and last the one that "
+							   "called found(). Restart this one",
 			pgr_restart_command());
 	return answer(it, next, &by_hand);
 }

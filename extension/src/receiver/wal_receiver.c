@@ -66,7 +66,8 @@ leave_if_closed(void)
 	if (!was_closed())
 		return;
 	ereport(FATAL,
-			(errcode(ERRCODE_ADMIN_SHUTDOWN), errmsg("pg_replica ended streaming from node \"%s\"", my_upstream.node)));
+			(errcode(ERRCODE_ADMIN_SHUTDOWN), errmsg("pg_replica ended streaming from node \"%s\"", my_upstream.node),
+			 errdetail("This is normal in an election or a switchover. Only the WAL receiver ends.")));
 }
 
 static void

@@ -71,7 +71,7 @@ class WordsTest {
         cluster.kill("n1");
         cluster.run(5000);
         for (var node : List.of("n2", "n3")) {
-            assertThat(row(node, "checks", "primary").get("problem")).startsWith("no server takes writes")
+            assertThat(row(node, "checks", "primary").get("problem")).startsWith("no node accepts writes")
                     .contains("pg_replica.resume()");
         }
     }

@@ -69,7 +69,7 @@ public class JoinTest {
             founding.get(1).restart();
             founding.get(1).awaitAccepting(LIMIT);
             assertThat(install(founding.get(2), "join('" + list + asOne + ", witness => true)"))
-                    .contains("When all servers of the list are this far");
+                    .contains("When all other servers have called join()");
             for (var node : founding) {
                 Files.writeString(node.files().hba(), Files.readString(node.files().hba()).replaceFirst(
                         "(?m)^hostssl replication,postgres (.*)$",

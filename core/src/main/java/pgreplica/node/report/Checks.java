@@ -106,11 +106,12 @@ public final class Checks {
         var leader = turn.leaderNode().filter(node -> node.equals(turn.self()) || turn.peer(node).status().isPresent());
         if (leader.isEmpty()) {
             return row("primary", "", Membership.whyNoLeader(turn),
-                    "Start the servers that are missing, or fix the network or what other rows name. If they are "
-                            + "lost for good, pg_replica.force_new_cluster() says what it costs to go on alone.");
+                    "This node cannot tell whether the others have a primary, so look there first. Then start the "
+                            + "nodes that are down, or repair the network. If most nodes are lost for good, see "
+                            + "\"Permanent loss of quorum\" in troubleshooting.md.");
         }
         if (FollowedCluster.isFollowed(turn)) return row("primary", "in another cluster", "", "");
-        return row("primary", "", "no server takes writes" + wordsOf(turn, leader.get()),
+        return row("primary", "", "no node accepts writes" + wordsOf(turn, leader.get()),
                 "If this stays, see \"No node is promoted\" in troubleshooting.md.");
     }
 
@@ -118,7 +119,7 @@ public final class Checks {
         var other = turn.other.cluster();
         if (other.mayHavePrimary()) {
             return row("other cluster", "", "the other cluster " + other.words(),
-                    "Fix what it names. Until then this node neither follows that cluster nor notices its promotion.");
+                    "Repair this login. Until then this node neither follows that cluster nor notices its promotion.");
         }
         boolean follows = FollowedCluster.isFollowed(turn) && !turn.settings.witness();
         if (follows && !FollowedCluster.isReached(turn)) {

@@ -130,7 +130,8 @@ public final class Publisher {
         return new Action.Table("members",
                 List.of("node", "role", "state", "address", "timeline", "received_lsn", "replayed_lsn", "lag_bytes",
                         "lag_seconds", "last_heard_ms", "version", "voter", "priority", "reason",
-                        "can_take_over", "takeover_obstacle", "pending_restart", "replay_lag_bytes", "attention"),
+                        "can_take_over", "takeover_obstacle", "pending_restart", "replay_lag_bytes", "attention",
+                        "zone"),
                 judged(turn, rows));
     }
 
@@ -150,6 +151,9 @@ public final class Publisher {
             row.add(Texts.list(turn.restarts.server(node).waiting()));
             row.add(replayLagBytes(turn, node));
             row.add(Overview.attention(turn, node, member.getLast(), obstacle));
+            // Only the HTTP port shows the zone: the SQL function is released, and gets no more columns.
+            row.add(node.equals(turn.self()) ? turn.server.zone()
+                    : turn.peer(node).status().map(NodeStatus::zone).orElse(""));
             judged.add(List.copyOf(row));
         }
         return List.copyOf(judged);

@@ -44,6 +44,8 @@ public final class PictureCommand implements Callable<Integer> {
                 browser.open(pages.get(third.spec().number() - 1));
                 Await.condition("the page shows both standbys", LIMIT,
                         () -> browser.text("#members").split("streaming", -1).length == 3
+                                && browser.text("#members").split("zone", -1).length == 4
+                                && browser.text("#outlook").contains(" or ")
                                 && browser.text("#headline").startsWith(third.name()),
                         () -> browser.text("main"));
                 Files.write(file, browser.picture());
