@@ -59,15 +59,16 @@ static const struct
 	{PGR_FINDING_NAMES, "pg_replica.nodes",
 	 "Correct the name and restart the server, or fix the name service: getent ahosts shows what it says."},
 	{PGR_FINDING_UPSTREAM, "pg_replica.replication_user",
-	 "Fix what it names. The other rows, here and on that node, may say how."},
+	 "Check the replication user's password, its rights and pg_hba.conf on the primary: see \"A standby cannot "
+	 "connect\" in troubleshooting.md."},
 	{PGR_FINDING_VERSION, "protocol", "Install the same release of pg_replica on all nodes, one after the other."},
 	{PGR_FINDING_TWIN, "copy of a node",
 	 "Stop the copy. If it is to replace the node, stop both, and start it after ten seconds."},
 	{PGR_FINDING_IS_TWIN, "pg_replica.node_name",
 	 "If this server is a copy, stop it, or give it a secret and pg_replica.nodes of its own."},
 	{PGR_FINDING_SESSIONS, "new sessions",
-	 "Fix what it names, and restart the server if that is not enough. A postmaster that does not answer may be "
-	 "stopped, or the machine can start no processes."},
+	 "Remove the cause of this error, and restart the server if that is not enough. A postmaster that does not answer "
+	 "may be stopped by a signal, or its host may be unable to start processes."},
 	{PGR_FINDING_EFFECT, "effect of set()", "Remove the cause, or take the change back with pg_replica.set()."},
 	{PGR_FINDING_EDIT, "shared rules",
 	 "Call pg_replica.set() with the rules that you want, even if they are the same."},
@@ -207,7 +208,7 @@ report_replay(PgrReport *to)
 		(void) pgr_restart_failure_get(failure, sizeof(failure));
 	if (failure[0] != '\0')
 		pgr_check_report(to, "replay", "stopped", false, failure,
-						 "Fix what it names. The server goes on by itself, or when it is restarted.");
+						 "Remove the cause of this error: see \"A standby cannot replay WAL\" in troubleshooting.md.");
 	else
 		pgr_check_judge(
 			to, "replay", well ? "not paused" : "paused", well,
@@ -333,7 +334,9 @@ report_rewound(PgrReport *to)
 		pgr_check_report(
 			to, "rewound WAL",
 			psprintf("%d kept in \"%s\", " UINT64_FORMAT " bytes", sets, directory, pgr_file_tree_size(directory)),
-			true, "", "It holds commits that this server had and no other, for pg_waldump. Remove what nobody needs.");
+			true, "",
+			"This is WAL that the node discarded when it rejoined. It is saved as whole segments, so the size does not "
+			"say how much was discarded, or whether that had any commit. Read it with pg_waldump, and then remove it.");
 }
 
 void

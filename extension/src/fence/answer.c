@@ -80,8 +80,8 @@ end_refused_session(void)
 
 	pgr_fence_refusal = 0;
 	if (!pgr_fence_is_open())
-		ereport(FATAL, (errcode(sqlstate), errmsg("terminating connection because this server no longer takes writes"),
-						errhint("Connect again, to the server that takes writes.")));
+		ereport(FATAL, (errcode(sqlstate), errmsg("terminating connection because this node no longer accepts writes"),
+						errhint("Connect again, to the node that accepts writes.")));
 }
 
 static PGR_HOT int
