@@ -30,6 +30,7 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import pgreplica.clustertests.clients.Tokens;
 import pgreplica.clustertests.differential.Comparison;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -182,9 +183,13 @@ class SecondSiteTest {
             assertThatThrownBy(() -> second.nodes().getFirst().sql("select pg_replica.promote_cluster()"))
                     .hasMessageContaining("the other cluster has a primary");
 
+            var token = Tokens.committedOn(first.awaitPrimary());
             first.nodes().getFirst().kill();
             follow("When the first site is lost", 0, second);
             insert(second, 3);
+            var taker = second.awaitPrimary();
+            assertThat(Tokens.ask(taker, token)).as("of the other site").isEqualTo(Tokens.CANNOT_BE_KNOWN);
+            assertThat(Tokens.ask(taker, Tokens.committedOn(taker))).isEqualTo("t");
             assertThat(rows(second.awaitPrimary())).isEqualTo(3);
 
             first.startAll();
