@@ -208,13 +208,17 @@ password_line(const PgrInstallation *it)
 	return psprintf("*:*:*:%s:%s", it->user, it->password);
 }
 
+static bool
+forbids_tls(const PgrInstallation *it)
+{
+	return pgr_session_value("SELECT 'yes' WHERE $1 ~ $$\\msslmode\\s*=\\s*'?disable$$", it->conninfo_options) != NULL;
+}
+
 /* The line comes before the operator's own, which may demand TLS.  libpq uses TLS where it can, unless told not to. */
 static char *
 hba_line(const PgrInstallation *it)
 {
-	bool tls =
-		strcmp(GetConfigOption("ssl", false, false), "on") == 0 &&
-		pgr_session_value("SELECT 'no' WHERE $1 ~ $$\\msslmode\\s*=\\s*'?disable$$", it->conninfo_options) == NULL;
+	bool tls = strcmp(GetConfigOption("ssl", false, false), "on") == 0 && !forbids_tls(it);
 
 	return psprintf("%s replication,%s %s all scram-sha-256", tls ? "hostssl" : "host", PGR_DATABASE,
 					quote_identifier(it->user));
@@ -309,6 +313,9 @@ pgr_install_access(const PgrInstallation *it)
 	const char *rules = pgr_install_text_of(HbaFileName);
 	const char *line = rules != NULL ? strstr(rules, HBA_COMMENT "\n") : NULL;
 	const char *addresses = pgr_install_file_setting(ADDRESSES);
+	/* The files say what holds after the restart, and join() may just have copied the setting into them. */
+	const char *ssl = pgr_install_file_setting("ssl");
+	bool has_tls = false;
 	StringInfoData text;
 
 	initStringInfo(&text);
@@ -328,6 +335,10 @@ pgr_install_access(const PgrInstallation *it)
 	if (addresses != NULL && strcmp(addresses, "*") == 0 && strcmp(GetConfigOption(ADDRESSES, false, false), "*") != 0)
 		appendStringInfoString(&text,
 							   "After the restart this server listens on all addresses: " ADDRESSES " = '*'.\n\n");
+	(void) parse_bool(ssl != NULL ? ssl : GetConfigOption("ssl", false, false), &has_tls);
+	if (!it->witness && (!has_tls || forbids_tls(it)))
+		appendStringInfo(&text, "Replication will not be encrypted, because %s: see security.md in the manual.\n\n",
+						 has_tls ? "of sslmode=disable" : "ssl is off");
 	return text.data;
 }
 
