@@ -2,8 +2,8 @@
  * handshake.c
  *		Fuzz target: what a stranger says to our port, and what answers when we dial.
  *
- * Input: a byte whose lowest bit says who dialled, then the stream.  Nobody
- * here knows the secret, so no connection may ever be established.
+ * Input: a byte whose lowest bit says who dialled and whose next bit offers TLS, then the stream.
+ * Nobody here knows the secret, so no connection may ever be established.
  */
 #include "host.h"
 
@@ -33,6 +33,24 @@ pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length)
 	return true;
 }
 
+/* TLS has a target of its own, tls.c.  A stranger never gets so far. */
+bool
+pgr_buffer_queue_records(PgrConnection *c)
+{
+	abort();
+}
+
+bool
+pgr_buffer_decrypt(PgrConnection *c)
+{
+	abort();
+}
+
+void
+pgr_buffer_flush(PgrConnection *c)
+{
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 {
@@ -43,6 +61,7 @@ LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 		return 0;
 	memset(pgr_connections, 0, sizeof(pgr_connections));
 	c->outgoing = data[0] & 1;
+	pgr_handshake_versions.newest = (data[0] & 2) != 0 ? PGR_NET_VERSION_TLS : PGR_NET_VERSION_CLEAR;
 	c->node = c->outgoing ? 1 : -1;
 	c->state = PGR_CONNECTION_ACCEPTED;
 	if (c->outgoing)
@@ -53,7 +72,7 @@ LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 
 	if (!pgr_handshake_advance(c, &problem))
 		PROMISE(problem != NULL && problem[0] != '\0');
-	PROMISE(c->state != PGR_CONNECTION_ESTABLISHED);
+	PROMISE(c->state != PGR_CONNECTION_ESTABLISHED && c->state != PGR_CONNECTION_SECURING && c->tls == NULL);
 	PROMISE(c->node >= -1 && c->node < pgr_config.n_nodes && c->node != pgr_config.self);
 	PROMISE(c->in_at <= c->in_length);
 	PROMISE(queued <= PGR_NET_CHALLENGE_SIZE);

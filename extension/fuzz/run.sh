@@ -7,7 +7,7 @@ set -euo pipefail
 work=$1 generated=$2 inputs=$3 seconds=$4
 shift 4
 targets=("$@")
-[ ${#targets[@]} -gt 0 ] || targets=(frame handshake http actions files events)
+[ ${#targets[@]} -gt 0 ] || targets=(frame handshake tls http actions files events)
 cd "$(dirname "$0")"
 PG_CONFIG=${PG_CONFIG:-pg_config}
 CLANG=${CLANG:-clang}
@@ -18,7 +18,7 @@ mkdir -p "$work"
 host_flags=(-std=gnu11 -O1 -g -fwrapv -fno-strict-aliasing -Wall -Wno-unused-function -Werror -D_GNU_SOURCE
     -Wno-ignored-attributes -fsanitize=address,undefined -fno-sanitize-recover=undefined -I. -I../src
     -isystem "$("$PG_CONFIG" --includedir-server)")
-libraries=(-L"$("$PG_CONFIG" --pkglibdir)" -L"$("$PG_CONFIG" --libdir)" -lpgcommon -lpgport -lcrypto -lm)
+libraries=(-L"$("$PG_CONFIG" --pkglibdir)" -L"$("$PG_CONFIG" --libdir)" -lpgcommon -lpgport -lssl -lcrypto -lm)
 
 # The generated code takes a minute to compile: only when it is another, and optimised only where that pays.
 core_object() {
@@ -43,7 +43,9 @@ build() {
     local with_core=("$work/core.o" "$work/host_core.o" "$work/generated.o")
     case $target in
         frame) set -- frame.c host.c ../src/peers/frame.c ../src/peers/auth.c ../src/base/files.c ;;
-        handshake) set -- handshake.c host.c ../src/peers/handshake.c ../src/peers/auth.c ../src/base/files.c ;;
+        handshake) set -- handshake.c host.c ../src/peers/{handshake,auth,tls}.c ../src/base/files.c ;;
+        tls) set -- tls.c host.c ../src/peers/{handshake,auth,tls,buffer,connection_table,frame}.c \
+            ../src/base/files.c ;;
         http)
             sed -f ../src/http/page.sed ../src/http/page.html >"$work/page.c"
             core_object

@@ -25,6 +25,7 @@
 #include "node/worker.h"
 #include "peers/addresses.h"
 #include "peers/auth.h"
+#include "peers/encryption.h"
 #include "peers/other_cluster.h"
 #include "receiver/failover_slots.h"
 #include "receiver/first_segment.h"
@@ -176,6 +177,7 @@ _PG_init(void)
 	pgr_worker_init();
 	pgr_worker_register();
 	pgr_auth_init();
+	pgr_encryption_init();
 	pgr_addresses_init();
 	pgr_other_init();
 	pgr_nodes_init();

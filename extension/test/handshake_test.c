@@ -37,6 +37,24 @@ pgr_connections_drop(PgrConnection *c)
 {
 }
 
+/* TLS has a test of its own, tls_test.c: here its records go nowhere. */
+bool
+pgr_buffer_queue_records(PgrConnection *c)
+{
+	return false;
+}
+
+bool
+pgr_buffer_decrypt(PgrConnection *c)
+{
+	return false;
+}
+
+void
+pgr_buffer_flush(PgrConnection *c)
+{
+}
+
 /* So that a handshake is the same each time. */
 bool
 pg_strong_random(void *out, size_t length)

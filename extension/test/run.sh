@@ -30,7 +30,7 @@ build() {
         -ffunction-sections -fdata-sections -Wl,--gc-sections \
         -Wall -Werror -D_GNU_SOURCE -I../src -I"$("$PG_CONFIG" --includedir-server)" \
         "$@" -o "$work/$program" \
-        -L"$("$PG_CONFIG" --pkglibdir)" -L"$("$PG_CONFIG" --libdir)" -lpgcommon -lpgport -lcrypto -lm
+        -L"$("$PG_CONFIG" --pkglibdir)" -L"$("$PG_CONFIG" --libdir)" -lpgcommon -lpgport -lssl -lcrypto -lm
 }
 
 # Each of these calls of the system goes through the test.
@@ -39,9 +39,18 @@ through() { echo "-Wl$(printf ',--wrap=%s' "$@")"; }
 build wire_test wire_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/base/files.c "$(through fsync read renameat)"
 "$work/wire_test" "$work"
-build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/handshake.c ../src/peers/auth.c ../src/base/files.c \
+build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/{handshake,auth,tls}.c ../src/base/files.c \
     "$(through errstart)"
 "$work/handshake_test" "$work" "$PWD/goldens"
+with_tls=(tls_test.c ../fuzz/host.c
+    ../src/peers/{tls,encryption,handshake,buffer,connections,connection_table,frame,auth}.c)
+build tls_test "${with_tls[@]}"
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=stranger -keyout "$work/tls.pem" \
+    -out "$work/tls.pem" 2>/dev/null
+"$work/tls_test" "$work" "$PWD/goldens"
+rm "$work/tls_test"
+build tls_test "${with_tls[@]}" -include no_openssl.h
+"$work/tls_test" "$work" "$PWD/goldens"
 build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
 "$work/golden_test" "$work" "$PWD/goldens"

@@ -28,6 +28,7 @@
 #include "install/installation.h"
 #include "peers/addresses.h"
 #include "peers/auth.h"
+#include "peers/encryption.h"
 #include "peers/internal.h"
 #include "state/findings.h"
 
@@ -106,6 +107,9 @@ prepare(void)
 		pgr_findings_init();
 		pgr_addresses_init();
 	}
+	/* Nodes that have restarted already send their messages here, and are not to do so in clear against their setting.
+	 */
+	(void) pgr_encryption_offer(true);
 	pgr_connections_init(0);
 	pgr_connections_tick(pgr_now_ms());
 	take_shared()->listens = true;

@@ -11,7 +11,13 @@
 
 #define IN_MIN 1024
 #define READ_PER_TURN (64 * 1024)
-#define OUT_MAX (PGR_NET_QUEUE_MAX + PGR_FRAME_SIZE(PGR_FRAME_PAYLOAD_MAX))
+#define FRAME_MAX PGR_FRAME_SIZE(PGR_FRAME_PAYLOAD_MAX)
+
+/* TLS adds some bytes to each record, and a host's OpenSSL may be configured to fill the last one up. */
+#define OUT_MAX (PGR_NET_QUEUE_MAX + FRAME_MAX + 2 * PGR_TLS_RECORD_MAX)
+
+/* Less than a frame, a record that had arrived in part, one read, and room for the call that finds no more. */
+#define DECRYPTED_MAX (FRAME_MAX + 2 * PGR_TLS_RECORD_MAX + IN_MIN)
 
 /* Makes room for "more" bytes behind the used part, at most "limit" in all. */
 static bool
@@ -80,12 +86,76 @@ pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length)
 	return true;
 }
 
-void
+bool
+pgr_buffer_queue_records(PgrConnection *c)
+{
+	while (pgr_buffer_room(c, IN_MIN / 2))
+	{
+		int32 n = pgr_tls_take(c->tls, c->out + c->out_length, c->out_capacity - c->out_length);
+
+		if (n == 0)
+			return true;
+		c->out_length += n;
+	}
+	c->ended = true;
+	return false;
+}
+
+/* Takes all whole records, because poll() does not see what OpenSSL holds. */
+bool
+pgr_buffer_decrypt(PgrConnection *c)
+{
+	int32 n = 0;
+
+	while (n >= 0 && reserve(&c->in, &c->in_capacity, &c->in_at, &c->in_length, 1, DECRYPTED_MAX))
+	{
+		n = pgr_tls_decrypt(c->tls, c->in + c->in_length, c->in_capacity - c->in_length);
+		if (n == 0)
+			return true;
+		c->in_length += Max(n, 0);
+	}
+	c->ended = true;
+	return n >= 0;
+}
+
+/* Returns how many bytes have arrived. */
+static int32
+receive(PgrConnection *c, uint8 *bytes, int32 size)
+{
+	ssize_t n;
+
+	do
+		n = recv(c->fd, bytes, size, MSG_DONTWAIT);
+	while (n < 0 && errno == EINTR);
+	if (n == 0 || (n < 0 && errno != EAGAIN && errno != EWOULDBLOCK))
+		c->ended = true;
+	return (int32) Max(n, 0);
+}
+
+static bool
+read_records(PgrConnection *c)
+{
+	uint8 records[PGR_TLS_RECORD_MAX];
+	int32 n;
+
+	/* So many bytes hold a whole frame, which the loop takes first. */
+	if (c->in_length - c->in_at >= FRAME_MAX || (n = receive(c, records, sizeof(records))) == 0)
+		return true;
+	if (pgr_tls_give(c->tls, records, n))
+		return pgr_buffer_decrypt(c);
+	c->ended = true;
+	return false;
+}
+
+bool
 pgr_buffer_read(PgrConnection *c)
 {
-	int32 limit = PGR_FRAME_SIZE(PGR_FRAME_PAYLOAD_MAX);
+	int32 limit = FRAME_MAX;
 	int32 wanted = IN_MIN;
 
+	/* A dialler decrypts nothing: any byte after the handshake ends its connection. */
+	if (c->tls != NULL && c->state == PGR_CONNECTION_ESTABLISHED && !c->outgoing)
+		return read_records(c);
 	/* Memory is given only to whom we believe, and only as frames need it. */
 	if (c->state != PGR_CONNECTION_ESTABLISHED)
 		limit = IN_MIN;
@@ -93,20 +163,8 @@ pgr_buffer_read(PgrConnection *c)
 		wanted = Max(pgr_frame_size(c->in + c->in_at) - (c->in_length - c->in_at), 1);
 	wanted = Min(wanted, limit - (c->in_length - c->in_at));
 	if (wanted <= 0 || !reserve(&c->in, &c->in_capacity, &c->in_at, &c->in_length, wanted, limit))
-	{
 		c->ended = true;
-		return;
-	}
-	for (;;)
-	{
-		ssize_t n = recv(c->fd, c->in + c->in_length, Min(c->in_capacity - c->in_length, READ_PER_TURN), MSG_DONTWAIT);
-
-		if (n > 0)
-			c->in_length += n;
-		else if (n < 0 && errno == EINTR)
-			continue;
-		else if (n == 0 || (errno != EAGAIN && errno != EWOULDBLOCK))
-			c->ended = true;
-		return;
-	}
+	else
+		c->in_length += receive(c, c->in + c->in_length, Min(c->in_capacity - c->in_length, READ_PER_TURN));
+	return true;
 }

@@ -40,6 +40,7 @@ pgr_connections_drop(PgrConnection *c)
 	if (c->state == PGR_CONNECTION_UNUSED)
 		return;
 	close(c->fd);
+	pgr_tls_free(c->tls);
 	free(c->in);
 	free(c->out);
 	explicit_bzero(c->key, sizeof(c->key));

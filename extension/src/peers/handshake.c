@@ -16,6 +16,11 @@
  * follows is of that version.  Hello and challenge themselves never change,
  * so that nodes of any two releases can tell each other why they do not talk.
  *
+ * With version 2 the handshake of TLS follows the proofs, so a stranger does
+ * not reach OpenSSL.  The proofs cover the versions that were offered and
+ * chosen, and a failure of TLS never leads to version 1: without the secret
+ * nobody can make two nodes that offer TLS do without it.
+ *
  * Behind the name of the listener join() says which list of servers it was
  * called with.  The server where found() was called demands its own.
  */
@@ -254,14 +259,97 @@ on_challenge(PgrConnection *c, const uint8 *challenge, const char **problem)
 	return false;
 }
 
-/* A node that connects anew has given up its former connection. */
+static bool
+has_same_caller(const PgrConnection *other, const PgrConnection *c)
+{
+	return other != c && other->state == PGR_CONNECTION_ESTABLISHED &&
+		   strcmp(pgr_handshake_name(other), pgr_handshake_name(c)) == 0;
+}
+
+/*
+ * A node that connects anew has given up its former connection.  But the same process may be replacing it, and then
+ * speaks on it until it knows that the new one stands.
+ */
 static void
 drop_older(const PgrConnection *c)
 {
-	for (int i = PGR_MAX_NODES; i < pgr_connections_used; i++)
-		if (pgr_connections[i].state == PGR_CONNECTION_ESTABLISHED &&
-			strcmp(pgr_handshake_name(&pgr_connections[i]), pgr_handshake_name(c)) == 0)
-			pgr_connections_drop(&pgr_connections[i]);
+	for (PgrConnection *old = pgr_connections + PGR_MAX_NODES; old < pgr_connections + pgr_connections_used; old++)
+	{
+		if (!has_same_caller(old, c))
+			continue;
+		if (old->superseded || pgr_load_u64(old->transcript + HELLO_START) != pgr_load_u64(c->transcript + HELLO_START))
+			pgr_connections_drop(old);
+		else
+			old->superseded = true;
+	}
+}
+
+void
+pgr_handshake_drop_superseded(const PgrConnection *c)
+{
+	for (PgrConnection *old = pgr_connections + PGR_MAX_NODES; old < pgr_connections + pgr_connections_used; old++)
+		if (has_same_caller(old, c) && old->superseded)
+			pgr_connections_drop(old);
+}
+
+static void
+establish(PgrConnection *c)
+{
+	const uint8 *start = c->transcript + (c->outgoing ? PGR_NET_HELLO_SIZE + CHALLENGE_START : HELLO_START);
+
+	if (!c->outgoing)
+		drop_older(c);
+	c->state = PGR_CONNECTION_ESTABLISHED;
+	c->sequence = 0;
+	/* It is on no list yet. */
+	if (c->node < 0)
+		return;
+	note_start_number(c, (int64) pgr_load_u64(start));
+	if (c->outgoing)
+		return;
+
+	/* A node that has reached us is up, so we dial it at once. */
+	pgr_peers[c->node].retry_ms = PGR_NET_RETRY_MIN_MS;
+	pgr_peers[c->node].dial_at_ms = 0;
+}
+
+static void
+on_both_proved(PgrConnection *c)
+{
+	if (c->version != PGR_NET_VERSION_TLS)
+	{
+		establish(c);
+		return;
+	}
+	c->state = PGR_CONNECTION_SECURING;
+	/* The listener waits for two more answers. */
+	c->deadline_ms += PGR_NET_HANDSHAKE_MS;
+}
+
+/* Gives TLS all that has arrived.  The first frames may have come with the end of its handshake. */
+static bool
+advance_tls(PgrConnection *c, const char **problem)
+{
+	PgrTlsProgress progress = PGR_TLS_FAILED;
+
+	if (c->tls == NULL)
+		c->tls = pgr_tls_open(c->outgoing, c->key);
+	if (c->tls != NULL && pgr_tls_give(c->tls, c->in + c->in_at, c->in_length - c->in_at))
+	{
+		c->in_at = c->in_length;
+		progress = pgr_tls_shake_hands(c->tls);
+		/* After a failure this is an alert, which tells the other node the reason. */
+		if (pgr_buffer_queue_records(c))
+			pgr_buffer_flush(c);
+	}
+	if (progress == PGR_TLS_FAILED || (progress == PGR_TLS_READY && !pgr_buffer_decrypt(c)))
+	{
+		*problem = pgr_tls_problem();
+		return false;
+	}
+	if (progress == PGR_TLS_READY)
+		establish(c);
+	return true;
 }
 
 /* Secrets are exchanged node by node, so a dialler may know the former one only. */
@@ -300,17 +388,7 @@ on_proof_of_dialler(PgrConnection *c, const uint8 *proof, const char **problem)
 		*problem = "the proof could not be made or sent";
 		return false;
 	}
-	drop_older(c);
-	c->state = PGR_CONNECTION_ESTABLISHED;
-	c->sequence = 0;
-	/* It is on no list yet. */
-	if (c->node < 0)
-		return true;
-	note_start_number(c, (int64) pgr_load_u64(c->transcript + HELLO_START));
-
-	/* A node that has reached us is up, so we dial it at once. */
-	pgr_peers[c->node].retry_ms = PGR_NET_RETRY_MIN_MS;
-	pgr_peers[c->node].dial_at_ms = 0;
+	on_both_proved(c);
 	return true;
 }
 
@@ -326,9 +404,7 @@ on_proof_of_listener(PgrConnection *c, const uint8 *proof, const char **problem)
 		*problem = c->is_twin ? "it knows another server with the name of this node" : "it does not know the secret";
 		return false;
 	}
-	c->state = PGR_CONNECTION_ESTABLISHED;
-	c->sequence = 0;
-	note_start_number(c, (int64) pgr_load_u64(c->transcript + PGR_NET_HELLO_SIZE + CHALLENGE_START));
+	on_both_proved(c);
 	return true;
 }
 
@@ -346,6 +422,7 @@ expected_size(PgrConnectionState state)
 			return PGR_MAC_SIZE;
 		case PGR_CONNECTION_UNUSED:
 		case PGR_CONNECTION_DIALLING:
+		case PGR_CONNECTION_SECURING:
 		case PGR_CONNECTION_ESTABLISHED:
 			break;
 	}
@@ -374,7 +451,19 @@ pgr_handshake_advance(PgrConnection *c, const char **problem)
 		if (!good)
 			return false;
 	}
-	return true;
+	return c->state != PGR_CONNECTION_SECURING || advance_tls(c, problem);
+}
+
+/* A node whose offer has changed dials anew, and so the others learn of it from the version of that connection. */
+bool
+pgr_handshake_is_outdated(const PgrConnection *c)
+{
+	for (const PgrConnection *back = pgr_connections + PGR_MAX_NODES; back < pgr_connections + pgr_connections_used;
+		 back++)
+		if (back->state == PGR_CONNECTION_ESTABLISHED && back->node == c->node && back->version != c->version &&
+			back->since_ms >= c->since_ms)
+			return true;
+	return pgr_load_u16(c->transcript + HELLO_NEWEST) != pgr_handshake_versions.newest;
 }
 
 void

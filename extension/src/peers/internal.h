@@ -7,6 +7,7 @@
 
 #include "peers/auth.h"
 #include "peers/connections.h"
+#include "peers/tls.h"
 #include "settings/settings.h"
 
 #define PGR_NET_INCOMING_MAX 48
@@ -29,6 +30,7 @@ typedef enum PgrConnectionState
 	PGR_CONNECTION_PROVED,	   /* we proved ourselves, and expect a proof */
 	PGR_CONNECTION_ACCEPTED,   /* a stranger, who should say hello */
 	PGR_CONNECTION_CHALLENGED, /* a stranger, who should prove himself */
+	PGR_CONNECTION_SECURING,   /* both are proved, and the handshake of TLS is under way */
 	PGR_CONNECTION_ESTABLISHED
 } PgrConnectionState;
 
@@ -40,6 +42,8 @@ typedef struct PgrNetVersions
 } PgrNetVersions;
 
 #define PGR_NET_NO_VERSION (-1) /* none that both speak */
+#define PGR_NET_VERSION_CLEAR 1
+#define PGR_NET_VERSION_TLS 2 /* the same frames, inside TLS */
 
 typedef struct PgrConnection
 {
@@ -54,19 +58,21 @@ typedef struct PgrConnection
 	PgrAddress remote;
 	int version;		/* of what follows the challenge */
 	bool is_twin;		/* the listener hears this node from another address */
+	bool superseded;	/* the dialler has made another one, on which it has not spoken yet */
 	bool former_secret; /* both prove themselves with the one that is being replaced */
 	uint8 transcript[PGR_NET_TRANSCRIPT_SIZE];
 	uint8 key[PGR_MAC_SIZE];
 	uint64 sequence; /* of the next frame */
+	PgrTls *tls;	 /* NULL: frames travel in clear */
 
-	/* received and not yet used: [in_at, in_length) */
+	/* received, decrypted and not yet used: [in_at, in_length) */
 	uint8 *in;
 	int32 in_capacity;
 	int32 in_at;
 	int32 in_length;
 	int32 in_lent; /* size of the frame at in_at that the loop is reading */
 
-	/* to be sent: [out_at, out_length) */
+	/* to be sent as it is: [out_at, out_length) */
 	uint8 *out;
 	int32 out_capacity;
 	int32 out_at;
@@ -86,7 +92,8 @@ typedef struct PgrPeer
 	bool former_secret; /* it refused our new one: it may not have it yet */
 	int64 complained_ms;
 	int complain_every_ms;
-	int complaints; /* not logged since */
+	int complaints;			/* not logged since */
+	PgrConnection replaced; /* carries our messages while a connection of another version is made */
 } PgrPeer;
 
 /*
@@ -110,7 +117,13 @@ extern void pgr_socket_set_options(int fd);
 extern bool pgr_buffer_room(PgrConnection *c, int32 size);
 extern bool pgr_buffer_queue(PgrConnection *c, const uint8 *bytes, int32 length);
 extern void pgr_buffer_flush(PgrConnection *c);
-extern void pgr_buffer_read(PgrConnection *c);
+
+/* False: TLS has failed, and pgr_tls_problem() says why.  The connection has ended then. */
+extern bool pgr_buffer_read(PgrConnection *c);
+extern bool pgr_buffer_decrypt(PgrConnection *c);
+
+/* Queues what TLS has to send.  False: there is no room, and the connection has ended. */
+extern bool pgr_buffer_queue_records(PgrConnection *c);
 
 /* peers/handshake.c */
 extern PgrNetVersions pgr_handshake_versions;
@@ -121,6 +134,12 @@ extern bool pgr_handshake_begin(PgrConnection *c);
 
 /* False: "problem" says why the connection must be closed. */
 extern bool pgr_handshake_advance(PgrConnection *c, const char **problem);
+
+/* The first frame of a caller has come on this connection, so none may follow on its former one. */
+extern void pgr_handshake_drop_superseded(const PgrConnection *c);
+
+/* Would the two nodes of an established connection that we dialled agree on another version now? */
+extern bool pgr_handshake_is_outdated(const PgrConnection *c);
 
 /* As the node that has called us names itself. */
 extern const char *pgr_handshake_name(const PgrConnection *c);

@@ -62,6 +62,7 @@ int pgr_clone_max_rate = 0;
 int pgr_crash_restart_grace = 5000;
 int pgr_last_primary_wait = 300000;
 bool pgr_allow_other_replication = true;
+bool pgr_raft_tls = false;
 char *pgr_http_listen_at = "";
 char *pgr_expected_differences = "";
 char *pgr_zone = "";
@@ -155,6 +156,8 @@ static const struct Flag
 	 "Lets this node be promoted although its collation versions differ from those of the last primary."},
 	{"pg_replica.allow_other_replication", &pgr_allow_other_replication, true, PGC_SIGHUP,
 	 "Admits physical replication connections that are not of the cluster's nodes."},
+	{"pg_replica.raft_tls", &pgr_raft_tls, false, PGC_SIGHUP,
+	 "Encrypts Raft traffic to the nodes that have this setting too."},
 };
 
 void

@@ -37,7 +37,19 @@ public final class Links implements AutoCloseable {
 
     public void lengthen(Duration oneWay) {
         toServers.forEach(link -> link.lengthen(oneWay));
+        lengthenForRaft(oneWay);
+    }
+
+    public void lengthenForRaft(Duration oneWay) {
         toWorkers.forEach(link -> link.lengthen(oneWay));
+    }
+
+    /** Searches all connections that are made from now on for these words. */
+    public Capture capture(String... words) {
+        var capture = new Capture(List.of(words));
+        toServers.forEach(link -> link.tap(capture));
+        toWorkers.forEach(link -> link.tap(capture));
+        return capture;
     }
 
     public SlowLink toServer(Node node) {

@@ -8,6 +8,7 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
@@ -21,6 +22,7 @@ public final class SlowLink implements AutoCloseable {
     private final InetSocketAddress end;
     private volatile Duration delay = Duration.ZERO;
     private volatile long answerLimit = Long.MAX_VALUE;
+    private volatile Capture capture = new Capture(List.of());
     private final ServerSocket entrance;
     private final Set<Socket> open = ConcurrentHashMap.newKeySet();
 
@@ -42,6 +44,10 @@ public final class SlowLink implements AutoCloseable {
     void lengthen(Duration oneWay) {
         delay = oneWay;
         forget(open.toArray(Socket[]::new));
+    }
+
+    void tap(Capture chosen) {
+        capture = chosen;
     }
 
     /** Closes all connections. Each new one receives this many bytes and no more. */
@@ -80,10 +86,12 @@ public final class SlowLink implements AutoCloseable {
     private void carry(Socket from, Socket to, long limit) {
         try (var line = Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().factory())) {
             var buffer = new byte[1 << 16];
+            var tapped = capture.stream();
             long left = limit;
             for (int length; (length = read(from, buffer)) >= 0; left -= length) {
                 if (length > left) return;
                 var bytes = Arrays.copyOf(buffer, length);
+                tapped.accept(bytes);
                 line.schedule(() -> write(to, bytes), delay.toNanos(), TimeUnit.NANOSECONDS);
             }
             line.schedule(() -> forget(from, to), delay.toNanos(), TimeUnit.NANOSECONDS);

@@ -125,15 +125,15 @@ class UpgradeTest {
         }
     }
 
-    /** Version 1 with and among those that know no other; version 2, which has other signatures, as soon as both do. */
+    /** Version 1 with and among those that know no other; version 3, which has other signatures, as soon as both do. */
     private static void spokeInTheMixture(Cluster cluster, Node last, long upgradedAt) {
         for (var standby : cluster.others(last)) {
-            assertThat(spoken(standby.log(), last)).as("by " + standby).containsSequence(1, 2).doesNotContainSequence(2,
+            assertThat(spoken(standby.log(), last)).as("by " + standby).containsSequence(1, 3).doesNotContainSequence(3,
                     1);
             for (var other : cluster.others(last)) {
-                if (other != standby) assertThat(spoken(standby.log(), other)).contains(2);
+                if (other != standby) assertThat(spoken(standby.log(), other)).contains(3);
             }
-            assertThat(spoken(last.logSince(upgradedAt), standby).getLast()).isEqualTo(2);
+            assertThat(spoken(last.logSince(upgradedAt), standby).getLast()).isEqualTo(3);
         }
     }
 
