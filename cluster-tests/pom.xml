@@ -49,6 +49,25 @@
       <version>5.1.0</version>
       <scope>test</scope>
     </dependency>
+    <!-- These three are the application of CommitsInDoubtTest. -->
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-orm</artifactId>
+      <version>6.2.11</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.hibernate.orm</groupId>
+      <artifactId>hibernate-core</artifactId>
+      <version>6.6.29.Final</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-context</artifactId>
+      <version>6.2.11</version>
+      <scope>test</scope>
+    </dependency>
     <!-- ./dev clients fetches the engine itself: clients/debezium. -->
     <dependency>
       <groupId>io.debezium</groupId>

@@ -1,5 +1,6 @@
 import pg from 'pg';
-import { findPrimary, ignore, setPassword } from './probe.js';
+import { Resolver } from './commits.js';
+import { findPrimary, ignore, Probe, setPassword } from './probe.js';
 import { watch } from './watch.js';
 
 const READ_ONLY = '25006';
@@ -48,11 +49,15 @@ function releaseCursors(lost) {
 
 /** A pg.Pool whose new connections go to the server that takes writes. */
 export class Pool extends pg.Pool {
-    /** @param {pg.PoolConfig} config */
+    /** @param {pg.PoolConfig & { resolveCommits?: boolean, resolveTimeoutMillis?: number }} config */
     constructor(config) {
         const all = servers(config);
         /** @type {ReturnType<typeof findPrimary> | undefined} Connections that are made together share one search. */
         let search;
+        /** @type {(password: pg.ClientConfig['password']) => ReturnType<typeof findPrimary>} */
+        const find = (password) => (search ??= findPrimary(all, password).finally(() => (search = undefined)));
+        const logIn = async () => new Probe((await find(this.options.password)).server, this.options.password);
+        const resolver = config.resolveCommits ? new Resolver(logIn, config.resolveTimeoutMillis) : undefined;
         /** @type {Map<pg.ClientConfig, import('./watch.js').Clients>} For each server that has connections. */
         const open = new Map();
 
@@ -82,12 +87,16 @@ export class Pool extends pg.Pool {
 
             /** @type {(callback?: (error: any, client?: any) => void) => any} */
             connect(callback) {
-                search ??= findPrimary(all, this.#password).finally(() => (search = undefined));
-                const connected = search.then(({ server, address, startTime }) => {
+                const connected = find(this.#password).then(async ({ server, address, startTime }) => {
                     Object.assign(this, address);
                     Object.assign(Object(this).connectionParameters, address);
                     track(this, server, startTime);
-                    return super.connect();
+                    await super.connect();
+                    await resolver?.attach(this).catch((error) => {
+                        this.end();
+                        throw error;
+                    });
+                    return this;
                 });
                 return callback ? connected.then(() => callback(null, this), callback) : connected;
             }

@@ -16,12 +16,15 @@ const LISTENER_POLL_MILLIS = 1000;
 const begun = new WeakMap();
 
 /**
- * What a client needs an answer for: a running statement, a queued one, or the end of its connection.
+ * What a client needs an answer for: a running statement, a queued one, or else the end of a failed statement or of
+ * the connection.
  * @param {any} client
  * @returns {object | undefined}
  */
 const requestOf = (client) =>
-    client._activeQuery ?? client._queryQueue[0] ?? (client._ending ? client.connection : undefined);
+    client._activeQuery ??
+    client._queryQueue[0] ??
+    (client._ending || client.readyForQuery === false ? client.connection : undefined);
 
 /** @type {(client: pg.Client) => object | undefined} */
 const requestOrListenerOf = (client) =>

@@ -39,6 +39,8 @@ class DriversTest {
             assertThat(Files.readAllLines(CLIENTS.resolve(source.getValue())).stream().map(String::strip))
                     .containsAll(Recipe.blocksIn("clients.md", source.getKey()).getFirst());
         }
+        assertThat(Files.readAllLines(CLIENTS.resolve("node/test/payers.js")).stream().map(String::strip))
+                .containsAll(Recipe.blocksIn(Payers.PAGE, "Node.js").getFirst());
         assertThat(Files.readAllLines(CLIENTS.resolve("spring/pom.xml")).stream().map(String::strip))
                 .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(1))
                 .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(2));
@@ -92,6 +94,8 @@ class DriversTest {
     void theNodePackagePassesItsOwnTests() {
         assumeTrue(NODE != null, "./dev clients runs this test");
         try (var cluster = Cluster.of(3).start()) {
+            cluster.awaitWhole().awaitPrimary().sql("app", "create extension pg_replica");
+            cluster.awaitPrimary().sql("create database bare");
             var tests = Exec.attempt(List.of("npm", "--prefix", NODE, "test"),
                     Map.of("CLUSTER_URL", cluster.awaitWhole().uri()), "", LIMIT);
             assertThat(tests.ok()).as(tests.output()).isTrue();

@@ -139,7 +139,8 @@ public final class PrintedClients implements AutoCloseable {
     }
 
     private void spring() throws IOException {
-        var properties = write("application.properties", withAddresses(blocks("Spring Boot").getFirst()));
+        var properties = write("application.properties",
+                withAddresses(blocks("Spring Boot").getFirst()) + "\n" + blocks(Payers.PAGE, "Java").get(1));
         var libraries = Files.readString(Path.of(System.getProperty("pgreplica.spring"))).strip();
         client("Spring Boot", System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1", "-cp",
                 libraries + ":" + Path.of("target/test-classes").toAbsolutePath(),

@@ -1,0 +1,241 @@
+package pgreplica.clustertests.clients;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowableOfType;
+import static pgreplica.clustertests.clients.Jdbc.query;
+import static pgreplica.clustertests.support.Guarantee.P17;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.StringReader;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Properties;
+
+import com.zaxxer.hikari.HikariDataSource;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.postgresql.PGConnection;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.transaction.support.TransactionTemplate;
+
+import pgreplica.clustertests.clients.LossySockets.LossySocket;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.SharedCluster;
+import pgreplica.harness.Node;
+import pgreplica.jdbc.ResolvingDriver;
+
+/** What commit() of the driver in clients/java does when a socket loses the request or its answer. */
+@Tag("cluster")
+class ResolvingDriverTest {
+    private static Node primary;
+    private static String url;
+    private static final Properties login = new Properties();
+
+    private Connection connection;
+    private LossySocket socket;
+
+    @BeforeAll
+    static void createDatabase() throws Exception {
+        SharedCluster.use(cluster -> {
+            primary = cluster.awaitPrimary();
+            url = "jdbc:postgresql://" + Jdbc.at(primary) + "/%s?socketFactory=" + LossySockets.class.getName();
+            login.setProperty("user", "app");
+            login.setProperty("password", cluster.blueprint().passwords().application());
+        });
+        primary.sql("create database resolving");
+        primary.sql("resolving", "create extension pg_replica; "
+                + "create table paid (id text unique deferrable initially deferred); grant all on paid to app");
+    }
+
+    @AfterAll
+    static void dropDatabase() {
+        primary.sql("drop database resolving with (force)");
+    }
+
+    @AfterEach
+    void close() throws Exception {
+        LossySockets.refuse = false;
+        if (connection != null) connection.close();
+    }
+
+    private void begin(String database, String parameters) throws SQLException {
+        connection = new ResolvingDriver().connect(url.formatted(database) + parameters, login);
+        socket = LossySockets.newest;
+        connection.setAutoCommit(false);
+    }
+
+    private void pay(String id) throws SQLException {
+        query(connection, "insert into paid values ('" + id + "') returning id");
+    }
+
+    private static int rows(String id) {
+        return primary.sql("resolving", "select from paid where id = '" + id + "'").values().size();
+    }
+
+    private Throwable commitFails(String state) {
+        var failure = catchThrowableOfType(SQLException.class, connection::commit);
+        assertThat(Payers.stateOf(failure)).as("%s", failure).isEqualTo(state);
+        return failure;
+    }
+
+    @Test
+    @Guards(P17)
+    void aLostAnswerIsASuccessAndTidyingUpDoesNotSpoilIt() throws Exception {
+        begin("resolving", "");
+        pay("answer");
+        socket.losesAnswer = true;
+        connection.unwrap(Connection.class).commit();
+        assertThat(rows("answer")).isOne();
+
+        assertThat(connection.getAutoCommit() || connection.isReadOnly()).isFalse();
+        connection.rollback();
+        connection.setAutoCommit(true);
+        connection.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
+        connection.clearWarnings();
+        assertThat(connection.getAutoCommit()).isTrue();
+        assertThat(connection.isClosed() && !connection.isValid(1)).as("no other connection is swapped in").isTrue();
+        assertThatThrownBy(connection::createStatement).hasMessageContaining("closed");
+        commitFails("08003");
+    }
+
+    @Test
+    @Guards(P17)
+    void aLossJustAfterACommitDoesNotSpoilItEither() throws Exception {
+        begin("resolving", "");
+        pay("before the loss");
+        connection.commit();
+        socket.losesAnswer = true;
+        connection.setTransactionIsolation(Connection.TRANSACTION_SERIALIZABLE);
+        connection.setAutoCommit(true);
+        assertThat(connection.isClosed()).isTrue();
+        connection.close();
+        assertThatThrownBy(connection::rollback).hasMessageContaining("closed");
+    }
+
+    @Test
+    @Guards(P17)
+    void turningAutocommitOnDoesNotHideALostTransaction() throws Exception {
+        begin("resolving", "");
+        pay("hidden");
+        socket.close();
+        assertThatThrownBy(() -> connection.setAutoCommit(true)).hasMessageContaining("was not committed");
+    }
+
+    @Test
+    @Guards(P17)
+    void turningAutocommitOnIsACommitAndCopyIsAWrite() throws Exception {
+        begin("resolving", "");
+        connection.unwrap(PGConnection.class).getCopyAPI().copyIn("copy paid from stdin", new StringReader("copy\n"));
+        socket.losesAnswer = true;
+        connection.setAutoCommit(true);
+        assertThat(rows("copy")).isOne();
+    }
+
+    @Test
+    @Guards(P17)
+    void aLargeObjectIsAWrite() throws Exception {
+        begin("resolving", "");
+        long object = connection.unwrap(PGConnection.class).getLargeObjectAPI().createLO();
+        socket.losesAnswer = true;
+        connection.commit();
+        assertThat(primary.sql("resolving", "select oid from pg_largeobject_metadata").single()).isEqualTo("" + object);
+    }
+
+    @Test
+    @Guards(P17)
+    void aCommitThatNeverArrivesFailsWith40001() throws Exception {
+        begin("resolving", "");
+        pay("request");
+        socket.close();
+        commitFails("40001");
+        assertThat(rows("request")).isZero();
+    }
+
+    @Test
+    @Guards(P17)
+    void aSessionThatTheServerHasEndedGives40001() throws Exception {
+        begin("resolving", "");
+        pay("ended");
+        primary.sql("select pg_terminate_backend(" + connection.unwrap(PGConnection.class).getBackendPID() + ", "
+                + LIMIT.toMillis() + ")");
+        commitFails("40001");
+    }
+
+    @Test
+    @Guards(P17)
+    void nobodyIsAskedIfThereIsNothingToCommit() throws Exception {
+        for (boolean failed : new boolean[] {false, true}) {
+            LossySockets.refuse = false;
+            begin("resolving", "");
+            query(connection, "select 1");
+            if (failed) assertThatThrownBy(() -> query(connection, "select 1 / 0")).hasMessageContaining("by zero");
+            LossySockets.refuse = true;
+            socket.close();
+            commitFails("40001");
+        }
+    }
+
+    @Test
+    @Guards(P17)
+    void anErrorOfCommitItselfIsPassedOn() throws Exception {
+        begin("resolving", "");
+        pay("twice");
+        pay("twice");
+        commitFails("23505");
+        assertThat(query(connection, "select 1")).isEqualTo("1");
+    }
+
+    @Test
+    @Guards(P17)
+    void withoutATokenTheOutcomeIsUnknown() throws Exception {
+        begin("resolving", "");
+        query(connection, "select set_config('pg_replica.report_commit_token', 'off', false)");
+        pay("no token");
+        socket.losesAnswer = true;
+        assertThat(commitFails("08007")).hasMessageContaining("no commit token");
+    }
+
+    @Test
+    @Guards(P17)
+    void withoutAPrimaryTheOutcomeIsUnknownAndTheErrorHasTheToken() throws Exception {
+        begin("resolving", "&resolveTimeout=1");
+        pay("late");
+        LossySockets.refuse = true;
+        socket.losesAnswer = true;
+        var token = commitFails("08007").getMessage().replaceAll("(?s).*commit token ([^)]+).*", "$1");
+        assertThat(primary.sql("resolving", "select pg_replica.was_committed('" + token + "')").single())
+                .isEqualTo("t");
+        assertThatThrownBy(() -> begin("resolving", "&resolveTimeout=1s")).hasMessageContaining("resolveTimeout must");
+    }
+
+    /** The manual warns of this. */
+    @Test
+    @Guards(P17)
+    void springReportsItsRollbackInPlaceOf08007() {
+        try (var pool = new HikariDataSource()) {
+            pool.setDriverClassName(ResolvingDriver.class.getName());
+            pool.setJdbcUrl(url.formatted("template1"));
+            pool.setDataSourceProperties(login);
+            pool.setMaximumPoolSize(1);
+            var transactions = new TransactionTemplate(new JdbcTransactionManager(pool));
+            assertThatThrownBy(() -> transactions.executeWithoutResult(_ -> {
+                new JdbcTemplate(pool).execute("notify paid");
+                LossySockets.newest.losesAnswer = true;
+            })).hasMessageContaining("JDBC rollback failed");
+        }
+    }
+
+    @Test
+    @Guards(P17)
+    void aDatabaseWithoutTheExtensionIsToldWhatToDoAtOnce() throws Exception {
+        begin("template1", "&resolveTimeout=3600");
+        query(connection, "select pg_notify('paid', '')");
+        socket.losesAnswer = true;
+        assertThat(commitFails("08007")).hasMessageContaining("CREATE EXTENSION");
+    }
+}
