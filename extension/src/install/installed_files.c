@@ -380,7 +380,11 @@ pgr_install_write(PgrInstallation *it, StringInfo by_hand)
 	if (it->hba_line != NULL && !pgr_hba_write(psprintf("%s\n%s\n%s", HBA_COMMENT, it->hba_line, pgr_hba_read())))
 		describe_hba_line(it, by_hand);
 	if (it->n_settings > 0 && pgr_settings_may_alter_system())
+	{
 		pgr_auto_conf_change(it->settings, it->n_settings);
+		ereport(LOG, (errmsg("pg_replica has written settings that take effect at the next restart"),
+					  errdetail("Until then, a reload reports them as errors in the file. That needs no action.")));
+	}
 	else if (it->n_settings > 0)
 		describe_settings(it, by_hand);
 	(void) kill(PostmasterPid, SIGHUP);

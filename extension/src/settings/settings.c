@@ -501,6 +501,8 @@ pgr_settings_force(const PgrNeed *needs, int n_needs)
 	pgr_sync_method_choose();
 
 	if (changes.len > 0)
-		ereport(LOG, (errmsg("pg_replica sets %s", changes.data)));
+		ereport(LOG,
+				(errmsg("pg_replica sets %s", changes.data),
+				 errdetail("primary_conninfo is a placeholder: the cluster decides where a standby streams from.")));
 	pfree(changes.data);
 }
