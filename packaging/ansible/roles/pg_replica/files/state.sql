@@ -11,6 +11,7 @@ SELECT bool_and((voter AND state IN ('primary', 'streaming', 'witness')) IS TRUE
         AS other_nodes,
     array_agg(concat_ws(': ', node, coalesce(state, 'not in the cluster'), reason)) AS members,
     min(state) FILTER (WHERE node = current_setting('pg_replica.node_name')) AS state,
+    min(address) FILTER (WHERE node = current_setting('pg_replica.node_name')) AS address,
     count(pending_restart) > 0 AS has_pending_settings,
     -- A package has replaced the server or a preloaded library, perhaps in a run that was interrupted.
     pg_read_file('/proc/self/maps') ~ '/usr/lib/postgresql/\S+ \(deleted\)' AS runs_old_files,

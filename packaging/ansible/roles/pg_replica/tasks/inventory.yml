@@ -19,6 +19,7 @@
       entry: >-
         {{ ('%s=[%s]:%s' if ':' in pg_replica_address else '%s=%s:%s')
            | format(__pg_replica_name, pg_replica_address, pg_replica_port) }}
+      address: "{{ pg_replica_address }}:{{ pg_replica_port }}"
       witness: "{{ pg_replica_witness | bool }}"
       settings: "{{ pg_replica_node_settings or {} }}"
       shared: >-

@@ -2,6 +2,7 @@ package pgreplica.clustertests.install;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
@@ -11,6 +12,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
+import pgreplica.harness.Await;
 
 /** The role does what the inventory says, or says what it left. */
 @Tag("cluster")
@@ -54,6 +56,30 @@ class AnsibleInventoryTest extends OnAnsibleHosts {
         asRoot(db2, "systemctl start postgresql@15-main");
         awaitOutput(db2, "psql -XAtc \"" + APP_RULES + "\" | grep -x 0");
         assertThat(startTimes()).contains(started.getFirst(), started.getLast());
+    }
+
+    @Test
+    @Guards(P11)
+    void theVariablesOfOneHostDoNotCountWhenItIsThePrimary() throws IOException {
+        createClusterByHand();
+        sql(control, "select pg_replica.switchover('db3')");
+        Await.condition("two standbys stream from db3", LIMIT, () -> isWhole(control), this::logs);
+        sql(control, "call pg_replica.set('pg_replica.sync_mode', 'quorum')");
+        var before = sql(control, "table pg_replica.settings order by name");
+        edit("    db3:\n", """
+                    db3:
+                      pg_replica_sync_mode: "off"
+                      pg_replica_hba: [host all reports all scram-sha-256]
+                      pg_replica_settings: {jit: false}
+                      pg_replica_address: moved.example
+                """);
+
+        assertThat(succeeds(playbook))
+                .contains("different values of pg_replica_sync_mode", "different values of pg_replica_hba",
+                        "different values of jit", "The node db3 stays at db3:5432, not moved.example:5432")
+                .doesNotContain("The node db1 stays");
+
+        assertThat(sql(control, "table pg_replica.settings order by name")).isEqualTo(before);
     }
 
     private void aRunSaysWhatItLeaves() throws IOException {

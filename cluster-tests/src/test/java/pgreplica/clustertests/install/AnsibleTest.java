@@ -63,8 +63,9 @@ class AnsibleTest extends OnAnsibleHosts {
         asPostgres(machines.getFirst(), "sed -i /reports/d /etc/postgresql/15/main/pg_hba.conf");
         edit("pg_replica_hba:\n", "pg_replica_hba:\n      - host all reports all scram-sha-256\n");
         offerVersion(2, "");
-        succeeds(playbook);
+        var output = succeeds(playbook);
 
+        assertThat(output.contains("The witness db3 keeps the extension")).isEqualTo(former != null);
         assertThat(states()).isEqualTo("db1 streaming, db2 primary, db3 witness");
         assertThat(promotions()).isEqualTo(2);
         assertThat(onAll("show pg_replica.election_timeout")).containsOnly("3s");
