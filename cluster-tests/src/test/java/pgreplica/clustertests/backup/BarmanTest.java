@@ -27,11 +27,12 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
-/** docs/backup.md on Barman, followed: WAL and backups go on when the primary changes. */
+/** docs/backup.md on Barman, followed: WAL and backups go on when the primary changes, and after a restore. */
 @Tag("cluster")
 class BarmanTest {
     private static final String PAGE = "backup.md";
     private static final String HEADING = "Barman";
+    private static final String RESTORE = "Restore with Barman";
 
     @Test
     @Guards({P4, P11})
@@ -53,15 +54,15 @@ class BarmanTest {
 
                 Await.condition("every standby has a copy of the slot", LIMIT,
                         () -> cluster.nodes().stream().allMatch(node -> hasSlot(node)), cluster::describe);
-                var interrupted = CompletableFuture.runAsync(() -> attempt(home, commands.get(3)));
+                var interrupted = CompletableFuture.runAsync(() -> attempt(home, commands.get(4)));
                 first.sql("select pg_replica.failover()");
                 var second = cluster.awaitPrimaryOtherThan(first);
                 writer.awaitRows(50);
                 awaitReceiving(home, second);
                 interrupted.join();
                 var before = backups(home);
-                barman(home, commands.get(2));
                 barman(home, commands.get(3));
+                barman(home, commands.get(4));
                 assertThat(backups(home)).isEqualTo(before + 1);
 
                 // The lost host is the first of Barman's list.
@@ -74,14 +75,72 @@ class BarmanTest {
                         () -> cluster.nodes().stream().allMatch(node -> hasSlot(node)), cluster::describe);
                 cluster.isolateCompletely(first);
                 awaitReceiving(home, cluster.awaitPrimaryOtherThan(first));
-                barman(home, commands.get(2));
                 barman(home, commands.get(3));
+                barman(home, commands.get(4));
                 assertThat(backups(home)).isEqualTo(before + 2);
                 assertThat(segmentsMissing(home)).as("gaps in the archive").isEmpty();
             } finally {
                 attempt(home, "barman receive-wal --stop main");
             }
         }
+    }
+
+    @Test
+    @Guards({P4, P11})
+    @Tag("long")
+    void aPointBehindASwitchoverIsRestoredAndBarmanGoesOn() throws IOException {
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v barman")).ok(), "no Barman");
+        DifferentialTools.assumeThisMachinesServer();
+        assumeTrue(Account.isRoot(), "network namespaces need root");
+        try (var cluster = Cluster.of(3).namespaces().start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            var home = configure(cluster);
+            Recipe.in(PAGE, HEADING).get(1).followOn(cluster, first);
+            try {
+                for (var command : Recipe.blocksIn(PAGE, HEADING).get(2)) barman(home, command);
+                var second = cluster.others(first).getFirst();
+                var restored = cluster.others(first).getLast();
+                Await.condition(second + " has a copy of the slot", LIMIT, () -> hasSlot(second), cluster::describe);
+                Checks.switchOver(first, second);
+                cluster.awaitWhole();
+                awaitReceiving(home, second);
+                second.sql("create table orders as select 1 as i");
+                var moment = second.sql("select clock_timestamp()").single();
+                second.sql("drop table orders");
+
+                restore(restored, home, moment);
+                assertThat(restored.sql("select sum(i) from orders").single()).isEqualTo("1");
+                restored.sql("select pg_replica.adopt('" + AdoptTest.awaitConsent(restored) + "')");
+                Await.condition(restored + " takes writes", LIMIT, restored::isWritable, cluster::describe);
+                cluster.awaitWhole();
+                for (var command : Recipe.blocksIn(PAGE, RESTORE).get(2)) barman(home, command);
+
+                awaitReceiving(home, restored);
+                assertThat(backups(home)).isEqualTo(2);
+                restored.sql("insert into orders values (2)");
+                var later = restored.sql("select clock_timestamp()").single();
+                restored.sql("drop table orders");
+                restore(first, home, later);
+                assertThat(first.sql("select sum(i) from orders").single()).isEqualTo("3");
+            } finally {
+                attempt(home, "barman receive-wal --stop main");
+            }
+        }
+    }
+
+    /** Restores the newest backup on a standby. A shell on this machine stands in for SSH. */
+    private static void restore(Node standby, Path home, String moment) throws IOException {
+        var blocks = Recipe.blocksIn(PAGE, RESTORE);
+        var ssh = Files.writeString(home.resolve("ssh"), "#!/bin/sh\nexec sh -c \"$*\"\n");
+        assertThat(ssh.toFile().setExecutable(true, false)).isTrue();
+        standby.stop();
+        barman(home, blocks.getFirst().getFirst());
+        var backup = barman(home, blocks.getFirst().getLast()).split(" ")[1];
+        barman(home, blocks.get(1).getFirst().replace("ssh postgres@db3", ssh.toString())
+                .replace("2026-01-31 12:00:00+00", moment).replace("20260131T020000", backup)
+                .replace("/var/lib/postgresql/15/main", standby.files().data().toString()));
+        standby.start();
+        AdoptTest.awaitConsent(standby);
     }
 
     private static void awaitReceiving(Path home, Node primary) {

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Recipe;
 import pgreplica.clustertests.support.SmallDisk;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -119,11 +120,8 @@ class RejoinTest {
         }
         assertThat(kept).hasSize(KEPT_SETS).containsAll(older.subList(1, KEPT_SETS)).doesNotContain(older.getFirst());
         var set = kept.stream().filter(path -> !older.contains(path)).findFirst().orElseThrow();
-        // pg_waldump ends with an error where the WAL ends.
-        var dump = Exec.attempt(
-                cluster.blueprint().install().command("pg_waldump", "--path", set.toString(), "--timeline", "2",
-                        "--start", fork, "--rmgr", "Transaction"))
-                .output();
+        var dump = Recipe.in("backup.md", "Recover commits that a failover lost").getFirst()
+                .with("--path .", "--path " + set).with("0/3000148", fork).outputOn(cluster, node);
         assertThat(dump.lines().filter(line -> line.contains("COMMIT")).count()).as("commits in\n" + dump)
                 .isGreaterThanOrEqualTo(20);
         assertThat(node.log()).contains("kept the rewound WAL in \"" + set + "\"");
