@@ -56,6 +56,10 @@ class KeptWorkTest {
             cluster.startAll();
             var former = cluster.awaitWhole().awaitPrimary();
             assertThat(former.name()).isEqualTo(disk.node().name());
+            former.sql("create extension if not exists pg_replica");
+            // The rewind reads the WAL from this checkpoint on. The one after the fork removes older segments.
+            former.sql("postgres", "checkpoint", LIMIT);
+            cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
             var files = Checks.dataFileIdentity(former);
             former.freezeTitled("walsender");
             former.sql("postgres", "checkpoint", LIMIT);
