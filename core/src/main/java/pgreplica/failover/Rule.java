@@ -50,10 +50,10 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "the primary here is not healthy, a standby is",
                     "clients cannot connect or commit here, and could do both on a standby",
                     v -> v.ailment().orElse("") + "; " + text(v.heir()) + " takes over"),
-            new Rule(NO_STANDBYS, v -> !v.paused() && v.relief().isPresent(), Decision.HAND_OVER_TO_RELIEF,
+            new Rule(NO_STANDBYS, v -> !v.paused() && v.needsRelief(), Decision.HAND_OVER_TO_RELIEF,
                     "commits cannot wait for enough standbys here",
                     "standbys cannot stream from here, or this server does not apply synchronous_standby_names",
-                    v -> text(v.relief())),
+                    v -> text(v.successor())),
             new Rule(30, View::servesHere, Decision.SERVE,
                     "an appointed primary runs here",
                     "the primary here is appointed for its timeline and nobody was appointed since"),
@@ -91,7 +91,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "that member may hold acknowledged commits that this node lacks, so it takes over even if this "
                             + "node was told to",
                     v -> text(v.successor())),
-            new Rule(87, v -> v.walSource().isPresent() && v.better().isEmpty(), Decision.FETCH_WAL,
+            new Rule(87, v -> v.walSource().isPresent() && !v.outranked(), Decision.FETCH_WAL,
                     "a standby that must not be promoted is ahead of this node",
                     "a standby that must not be promoted has more WAL, which this node fetches first",
                     v -> text(v.walSource())),
@@ -115,10 +115,10 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "the last primary may have more WAL, and is waited for up to last_primary_wait; "
                             + "failover(allow_loss => true) does without",
                     v -> text(v.awaitedPrimary()) + "; " + atStake(v)),
-            new Rule(100, v -> v.better().isPresent() && v.lossAllowed(), Decision.HAND_OVER_TO_BETTER,
+            new Rule(100, v -> v.outranked() && v.lossAllowed(), Decision.HAND_OVER_TO_BETTER,
                     "another node is better",
                     "a reachable node holds more WAL, or as much and has the higher priority or less to replay",
-                    v -> text(v.better())),
+                    v -> text(v.successor())),
             new Rule(110, v -> v.selfObstacle().isPresent() && v.successor().isPresent() && v.lossAllowed(),
                     Decision.HAND_OVER_TO_SUCCESSOR,
                     "this node cannot be primary, another can",
@@ -171,7 +171,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
     }
 
     private static boolean isFetchedByBetter(View view) {
-        return view.walSource().isPresent() && view.better().isPresent();
+        return view.walSource().isPresent() && view.outranked();
     }
 
     /** Whether one of the rules would decide that offer to accept a loss. */

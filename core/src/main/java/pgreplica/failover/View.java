@@ -28,8 +28,8 @@ public interface View {
     /** A primary appointed for its timeline runs here, and no later timeline was reserved. */
     boolean servesHere();
 
-    /** The node to take over from a primary whose synchronous standbys have been unable to stream for long (B9). */
-    Optional<NodeId> relief();
+    /** Commits here have long lacked synchronous standbys, which the {@link #successor} may have (B9). */
+    boolean needsRelief();
 
     /**
      * Why this server has not been able to serve clients for a while although it runs; empty if it can, or if it is
@@ -84,8 +84,8 @@ public interface View {
     /** Why this node may not become primary itself; empty if it may. */
     Optional<String> selfObstacle();
 
-    /** A node not tried yet whose WAL reaches further, or as far and whose priority is higher. */
-    Optional<NodeId> better();
+    /** The {@link #successor} goes before this node, as with more WAL, or as much and a higher priority. */
+    boolean outranked();
 
     /** The best node not tried yet that may become primary. */
     Optional<NodeId> successor();

@@ -24,7 +24,7 @@ class RuleTest {
         Optional<String> replacedBy = Optional.empty();
         Optional<NodeId> stillReceiving = Optional.empty();
         Optional<NodeId> handingOverTo = Optional.empty();
-        Optional<NodeId> relief = Optional.empty();
+        boolean needsRelief;
         boolean servesHere;
         Optional<String> ailment = Optional.empty();
         Optional<NodeId> heir = Optional.empty();
@@ -38,7 +38,7 @@ class RuleTest {
         Optional<NodeId> returned = Optional.empty();
         int reportsMissing;
         Optional<String> selfObstacle = Optional.empty();
-        Optional<NodeId> better = Optional.empty();
+        boolean outranked;
         Optional<NodeId> successor = Optional.empty();
         boolean ahead;
         boolean lossAllowed = true;
@@ -51,10 +51,10 @@ class RuleTest {
         int decidingRule() {
             return Rule.decide(
                     new Facts(missingFounders, ownTermCommitted, followsAnotherCluster, replacedBy, stillReceiving,
-                            handingOverTo, relief, servesHere,
+                            handingOverTo, needsRelief, servesHere,
                             ailment, heir, outdatedPrimaryHere,
                             promoting, promotionOverdue, awaitedReports, recoveringPrimary, paused, standsIn,
-                            returned, reportsMissing, selfObstacle, better,
+                            returned, reportsMissing, selfObstacle, outranked,
                             successor, ahead, "", 0, lossAllowed, oldData, awaitedPrimary, walSource, barredAhead,
                             missingStandbys))
                     .id();
@@ -63,11 +63,11 @@ class RuleTest {
 
     private record Facts(Optional<String> missingFounders, boolean ownTermCommitted, boolean followsAnotherCluster,
             Optional<String> replacedBy, Optional<NodeId> stillReceiving, Optional<NodeId> handingOverTo,
-            Optional<NodeId> relief, boolean servesHere, Optional<String> ailment, Optional<NodeId> heir,
+            boolean needsRelief, boolean servesHere, Optional<String> ailment, Optional<NodeId> heir,
             boolean outdatedPrimaryHere, boolean promoting, boolean promotionOverdue,
             Optional<String> awaitedReports, Optional<NodeId> recoveringPrimary, boolean paused,
             boolean standsIn, Optional<NodeId> returned, int reportsMissing,
-            Optional<String> selfObstacle, Optional<NodeId> better, Optional<NodeId> successor,
+            Optional<String> selfObstacle, boolean outranked, Optional<NodeId> successor,
             boolean ahead, String heldBack, long lossBytes, boolean lossAllowed, Optional<String> oldData,
             Optional<NodeId> awaitedPrimary, Optional<NodeId> walSource, Optional<String> barredAhead,
             Optional<String> missingStandbys) implements View {}
@@ -162,14 +162,14 @@ class RuleTest {
         all.get(6).awaitedReports = Optional.of("no report from n3 yet");
         all.get(7).recoveringPrimary = Optional.of(OTHER);
         all.get(8).reportsMissing = 1;
-        all.get(9).better = Optional.of(OTHER);
+        all.get(9).outranked = true;
         all.get(10).selfObstacle = Optional.of("Postgres is starting");
         all.get(10).successor = Optional.of(OTHER);
         all.get(11).selfObstacle = Optional.of("Postgres is starting");
         all.get(12).lossAllowed = false;
         all.get(14).handingOverTo = Optional.of(OTHER);
         all.get(15).servesHere = true;
-        all.get(15).relief = Optional.of(OTHER);
+        all.get(15).needsRelief = true;
         all.get(16).servesHere = true;
         all.get(16).ailment = Optional.of("its disk does not take writes");
         all.get(16).heir = Optional.of(OTHER);

@@ -7,9 +7,9 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
-import pgreplica.node.facts.CopySource;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
+import pgreplica.node.server.CopySource;
 
 /** A copy of the data is taken from a standby that can give one, and from the primary otherwise. */
 class CopySourceTest {

@@ -2,6 +2,7 @@ package pgreplica.node.consensus;
 
 import java.util.Optional;
 import java.util.function.Predicate;
+import pgreplica.base.Invariant;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 import pgreplica.cluster.ClusterCommand;
@@ -40,6 +41,9 @@ public final class Consensus {
     private Consensus() {}
 
     public static void feed(Turn turn, Input input) {
+        if (input instanceof Input.Transfer(_, var releasesLease))
+            Invariant.check(!releasesLease || turn.fence.untilMillis() == 0,
+                    "a lease is given up behind a closed fence");
         var step = Raft.step(turn.raft, turn.now, input);
         turn.raft = step.state();
         for (var output : step.outputs()) carryOut(turn, output);

@@ -16,6 +16,8 @@ import pgreplica.node.message.PeerMessage.CommitsEnd;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.WalFinding;
 import pgreplica.node.message.WalFinding.Summary;
+import pgreplica.node.state.Leaving.HandingOver;
+import pgreplica.node.state.Leaving.Sending;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Payload;
 
@@ -26,13 +28,12 @@ public final class OldData {
 
     /**
      * Whether this node, as the leader, hands over without applying its own limits of data loss. It is never promoted,
-     * so its settings are not compared with those of the others, and a witness takes no shared ones. A successor of a
-     * release before 1.5.0 relies on the leader.
+     * so its settings are not compared with those of the others, and a witness takes no shared ones.
      */
     public static boolean isJudgedBySuccessor(Turn turn) {
         if (!turn.settings.witness() && turn.settings.priority() > 0) return false;
         for (var node : Membership.standbys(turn)) {
-            if (Membership.answers(turn, node) && turn.peer(node).runsBefore("1.5.0")) return false;
+            if (Membership.answers(turn, node) && !turn.peer(node).judgesLossItself()) return false;
         }
         return !Primary.isLatest(turn, turn.self());
     }
@@ -109,12 +110,16 @@ public final class OldData {
         if (its.isEmpty()) return true;
         if (bestReport(turn).filter(best -> best.compareProgress(its.get()) >= 0).isPresent()) return false;
         var question = questionAboutCommits(turn, primary.node());
-        for (var asked : turn.questions.values()) {
-            boolean same = question.isPresent() && asked.node().equals(primary.node())
-                    && asked.summary().equals(question);
-            if (same && asked.answer().equals(Optional.of(new WalFinding.Contained()))) return false;
-        }
+        if (question.isPresent() && foundNoCommit(turn, primary.node(), question.get())) return false;
         return its.get().timeline().equals(primary.timeline());
+    }
+
+    private static boolean foundNoCommit(Turn turn, NodeId node, Summary question) {
+        for (var asked : turn.questions.values()) {
+            boolean same = asked.node().equals(node) && asked.summary().equals(Optional.of(question));
+            if (same && asked.answer().equals(Optional.of(new WalFinding.Contained()))) return true;
+        }
+        return false;
     }
 
     /**
@@ -190,6 +195,33 @@ public final class OldData {
     /** Where the flushed commits of the primary here end at most. */
     public static CommitsEnd ownCommits(Turn turn) {
         return new CommitsEnd(turn.observed.timeline(), commitsWithin(turn, turn.observed.flushed()));
+    }
+
+    /** Where the written commits of the primary here end, if a standby's WAL has them all. */
+    public static Optional<CommitsEnd> commitsIn(Turn turn, WalReport wal) {
+        var commits = writtenCommits(turn);
+        if (includes(turn, wal.timeline(), wal.end(), commits)) return Optional.of(commits);
+        return questionAboutParent(turn, wal).filter(question -> foundNoCommit(turn, turn.self(), question))
+                .map(_ -> new CommitsEnd(wal.timeline(), wal.end()));
+    }
+
+    /**
+     * What to ask the primary here about a standby that is still on the parent timeline. Without a commit since the
+     * promotion, that standby may lack just the checkpoint of a shutdown before it.
+     */
+    public static Optional<Summary> questionAboutParent(Turn turn, WalReport wal) {
+        boolean applies = writtenCommits(turn).end().equals(turn.observed.fork()) && wal.endProven()
+                && wal.timeline().equals(turn.observed.parentTimeline());
+        return applies ? Optional.of(Summary.askingForCommits(wal.timeline(), wal.end())) : Optional.empty();
+    }
+
+    /** What the primary here writes after it has closed its fence for a handover is not acknowledged. */
+    private static CommitsEnd writtenCommits(Turn turn) {
+        var written = turn.observed.replayed();
+        if (turn.leaving instanceof HandingOver handover && handover.step() instanceof Sending sending
+                && sending.written().isAfter(Lsn.ZERO))
+            written = sending.written();
+        return new CommitsEnd(turn.observed.timeline(), commitsWithin(turn, written));
     }
 
     /** Where the commits end at most that the primary here has in its WAL up to {@code end}. */

@@ -4,6 +4,7 @@ import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.Appointment;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.cluster.Following;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.PeerMessage.NodeStatus;
@@ -54,6 +55,28 @@ public final class Primary {
             if (promoted) return Optional.of(appointment);
         }
         return turn.cluster.latest();
+    }
+
+    /** Why the last primary that served has left, as far as any node that answers knows. */
+    public static ChangeCause whyLastLeft(Turn turn) {
+        if (turn.cluster.lastServing().isEmpty()) return ChangeCause.FOUNDING;
+        var last = turn.cluster.lastServing().get();
+        var own = turn.reported.departure();
+        if (own.explains(last.timeline())) return own.cause();
+        boolean wasSeen = own.timeline().equals(last.timeline());
+        for (var node : turn.peers.keySet()) {
+            if (!Membership.answers(turn, node)) continue;
+            var said = turn.peer(node).status().get().departure();
+            if (said.explains(last.timeline())) return said.cause();
+            wasSeen = wasSeen || said.timeline().equals(last.timeline());
+        }
+        // A primary with priority 0 that has never accepted writes notes no cause.
+        if (turn.mandate().isApproved() && Membership.answers(turn, last.node())
+                && turn.peer(last.node()).status().filter(said -> said.priority() == 0).isPresent())
+            return ChangeCause.SWITCHOVER;
+        if (OldData.endOfStopped(turn, last).isPresent()) return ChangeCause.STOP;
+        if (!wasSeen) return ChangeCause.UNKNOWN;
+        return last.node().equals(turn.self()) ? ChangeCause.CRASH : ChangeCause.SILENT_HOST;
     }
 
     public static Lsn lastKnownEndOf(Turn turn, Appointment appointment) {

@@ -240,7 +240,7 @@ public final class Quorum {
     /**
      * Whether the member goes on confirming. Postgres keeps a silent stream for a minute, so it is judged here (B9).
      */
-    static boolean answers(Turn turn, Member member) {
+    public static boolean answers(Turn turn, Member member) {
         var flushed = confirmed(turn, member);
         if (flushed.equals(Lsn.ZERO)) return false;
         boolean all = !turn.observed.flushed().isAfter(flushed);

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.instance.WalReport;
+import pgreplica.node.facts.Candidates.Purpose;
 import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.state.Turn;
 
@@ -16,7 +17,8 @@ public final class UnhealthyPrimary {
     private UnhealthyPrimary() {}
 
     public static Optional<NodeId> heir(Turn turn) {
-        return SwitchoverTarget.best(turn).filter(node -> turn.peer(node).status().get().health() == Health.SOUND)
+        return Candidates.first(turn, Purpose.ILL_HEALTH)
+                .filter(node -> turn.peer(node).status().get().health() == Health.SOUND)
                 .filter(node -> !OldData.isOld(turn, positionOf(turn, node)));
     }
 

@@ -12,9 +12,11 @@ import pgreplica.failover.View;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
-import pgreplica.node.facts.Attempt;
+import pgreplica.node.facts.Candidates;
+import pgreplica.node.facts.Candidates.Purpose;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.LastResort;
 import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.NextQuorum;
@@ -26,7 +28,9 @@ import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.facts.UnhealthyPrimary;
+import pgreplica.node.facts.WalSource;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.server.Attempt;
 import pgreplica.node.state.Leaving;
 import pgreplica.node.state.Peer;
 import pgreplica.node.state.PendingOperation;
@@ -83,12 +87,12 @@ public final class LeaderView implements View {
     }
 
     @Override
-    public Optional<NodeId> relief() {
+    public boolean needsRelief() {
         boolean waited = Primary.servesHere(turn) && Quorum.awaitsReliefFor(turn, reliefPatience(turn));
-        if (!waited) return Optional.empty();
+        var next = waited ? successor() : Optional.<NodeId>empty();
         // A fault that all nodes share, such as a wrong password, would leave the next primary without streams, too.
-        return Candidates.bestOther(turn)
-                .filter(node -> !Logins.areStreamsDown(turn) || Logins.obstacle(turn, node).isEmpty());
+        // To pass that node over would not help: it would be handed leadership for its WAL.
+        return next.isPresent() && (!Logins.areStreamsDown(turn) || Logins.obstacle(turn, next.get()).isEmpty());
     }
 
     @Override
@@ -133,8 +137,8 @@ public final class LeaderView implements View {
     /** Whether another node will be promoted, and decides by its own limits and waits. Then those here do not count. */
     private boolean passesOn() {
         if (OldData.isJudgedBySuccessor(turn) && !LastResort.isNeeded(turn, turn.self())) return true;
-        var next = selfObstacle().isEmpty() ? better() : successor();
-        return next.isPresent() && !turn.peer(next.get()).runsBefore("1.5.0") && !Primary.isLatest(turn, turn.self());
+        var next = selfObstacle().isEmpty() ? Candidates.better(turn) : successor();
+        return next.isPresent() && turn.peer(next.get()).judgesLossItself() && !Primary.isLatest(turn, turn.self());
     }
 
     @Override
@@ -158,9 +162,10 @@ public final class LeaderView implements View {
     public Optional<NodeId> returned() {
         var last = turn.cluster.latest().map(Appointment::node);
         if (last.isEmpty() || last.get().equals(turn.self())) return Optional.empty();
+        var candidate = Candidates.other(turn, Purpose.FAILOVER, last.get());
+        if (!candidate.qualifies()) return Optional.empty();
+        var report = candidate.wal();
         var reports = Reports.of(turn);
-        var report = reports.get(last.get());
-        if (report == null || !Candidates.mayLead(turn, last.get(), report)) return Optional.empty();
         reports.put(turn.self(), OwnData.report(turn));
         // If another node has more WAL, that may have been acknowledged: then an operator decides.
         for (var other : reports.values()) {
@@ -194,7 +199,7 @@ public final class LeaderView implements View {
 
     @Override
     public Optional<String> selfObstacle() {
-        return Candidates.selfObstacle(turn, OwnData.report(turn));
+        return Candidates.words(turn, Candidates.self(turn, OwnData.report(turn)));
     }
 
     /**
@@ -234,7 +239,7 @@ public final class LeaderView implements View {
         if (turn.cluster.sync().waits() && reportsMissing() == 0 && !OldData.isOld(turn, own)) return Optional.empty();
         var its = source.get().report();
         var fetched = new WalReport(own.voidReason(), own.incarnation(), its.timeline(), its.end(), true, false);
-        return Candidates.selfObstacle(turn, fetched).isEmpty() ? source.map(WalSource::node) : Optional.empty();
+        return Candidates.self(turn, fetched).qualifies() ? source.map(WalSource::node) : Optional.empty();
     }
 
     @Override
@@ -258,8 +263,8 @@ public final class LeaderView implements View {
     }
 
     @Override
-    public Optional<NodeId> better() {
-        return Candidates.best(turn, Reports.of(turn), OwnData.report(turn), true);
+    public boolean outranked() {
+        return Candidates.better(turn).isPresent();
     }
 
     /**
@@ -267,16 +272,14 @@ public final class LeaderView implements View {
      */
     @Override
     public Optional<NodeId> successor() {
-        var better = better();
-        return better.isPresent() ? better : Candidates.bestOther(turn);
+        return Candidates.better(turn).or(() -> Candidates.first(turn, Purpose.FAILOVER));
     }
 
     @Override
     public boolean ahead() {
         var own = OwnData.report(turn);
-        for (var report : Reports.of(turn).entrySet()) {
-            boolean more = own.isValid() && report.getValue().compareProgress(own) > 0;
-            if (more && Candidates.mayLead(turn, report.getKey(), report.getValue())) return true;
+        for (var other : Candidates.others(turn, Purpose.FAILOVER)) {
+            if (other.qualifies() && own.isValid() && other.wal().compareProgress(own) > 0) return true;
         }
         return false;
     }
@@ -299,7 +302,7 @@ public final class LeaderView implements View {
     public long lossBytes() {
         var primary = Primary.last(turn);
         if (primary.isEmpty()) return 0;
-        var other = selfObstacle().isEmpty() ? better() : successor();
+        var other = selfObstacle().isEmpty() ? Candidates.better(turn) : successor();
         var report = other.isPresent() ? WalSource.afterFetch(turn, other.get(), Reports.of(turn).get(other.get()))
                 : OwnData.report(turn);
         var end = other.isPresent() || selfObstacle().isEmpty() ? report.end() : OldData.mostWal(turn);

@@ -1,5 +1,7 @@
 package pgreplica.node.leader;
 
+import static pgreplica.base.Invariant.check;
+
 import java.util.Optional;
 import pgreplica.base.FrozenSet;
 import pgreplica.base.NodeId;
@@ -14,7 +16,8 @@ import pgreplica.failover.Rule;
 import pgreplica.failover.View;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.Consensus;
-import pgreplica.node.facts.Attempt;
+import pgreplica.node.facts.Candidates;
+import pgreplica.node.facts.Candidates.Purpose;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
@@ -23,10 +26,12 @@ import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Reports;
+import pgreplica.node.facts.WalSource;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.server.Attempt;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.WalComparison;
 import pgreplica.node.state.Leadership;
@@ -86,7 +91,7 @@ public final class Leading {
         boolean paused = turn.cluster.paused() && Consensus.everythingKnown(turn).paused();
         // Any other leader passes leadership on at once, and leaves the waits and the limit on loss to its successor.
         boolean hasChosen = paused || turn.mandate().isHandover() || isLastPrimary(turn, by)
-                || turn.peer(by).runsBefore("1.5.0");
+                || !turn.peer(by).judgesLossItself();
         return hasChosen ? Origin.HANDOVER : Origin.ELECTION;
     }
 
@@ -99,7 +104,7 @@ public final class Leading {
     /** A running primary knows the loss best. A release before 1.5.0 does not say that an operator has accepted it. */
     private static boolean vouchesForLoss(Turn turn, NodeId leader) {
         var peer = turn.peer(leader);
-        if (peer.runsBefore("1.5.0")) return !peer.isWitness();
+        if (!peer.judgesLossItself()) return !peer.isWitness();
         return isLastPrimary(turn, leader) && switch (peer.status().map(NodeStatus::phase).orElse(Phase.PRIMARY)) {
             case STARTING, STANDBY -> false;
             case CRASH_RECOVERY -> turn.cluster.sync().waits();
@@ -151,10 +156,9 @@ public final class Leading {
             case RESTART -> {
                 if (!turn.operation.restarting()) OwnServer.restart(turn, true, rule.why());
             }
-            case HAND_OVER_TO_RELIEF -> handOver(turn, view.relief().get());
-            case HAND_OVER_TO_BETTER -> handOver(turn, view.better().get());
             case HAND_OVER_TO_RETURNED -> handOver(turn, view.returned().get());
-            case HAND_OVER_TO_SUCCESSOR -> handOver(turn, view.successor().get());
+            case HAND_OVER_TO_RELIEF, HAND_OVER_TO_BETTER, HAND_OVER_TO_SUCCESSOR ->
+                handOver(turn, view.successor().get());
             case FETCH_WAL -> WalFetch.begin(turn, WalSource.find(turn).get());
             case APPOINT -> appoint(turn, view);
         }
@@ -171,14 +175,15 @@ public final class Leading {
     }
 
     private static void handOver(Turn turn, NodeId target) {
+        check(turn.raft.handover().isEmpty(), "one handover of leadership runs at a time");
+        check(Candidates.other(turn, Purpose.FAILOVER, target).qualifies(), "leadership goes only to a candidate");
         var voter = Membership.voterOf(turn, target);
-        if (voter.isEmpty() || turn.raft.handover().isPresent()) return;
         noteTried(turn, target);
         turn.log("handing leadership to " + target);
-        if (isLossAcceptedFor(turn, target) && !turn.peer(target).runsBefore("1.5.0"))
+        if (isLossAcceptedFor(turn, target) && turn.peer(target).judgesLossItself())
             turn.send(target, new PeerMessage.LossAccepted(turn.term()));
         else if (turn.mandate().isHandover() && turn.peer(target).format() >= Format.FOURTH
-                && Predecessor.whyItLeft(turn) == ChangeCause.CRASH)
+                && Primary.whyLastLeft(turn) == ChangeCause.CRASH)
             turn.send(target, new PeerMessage.WaitIsOver(turn.term()));
         // The target must know of a crash in this step, or it relies on this node's limit of data loss.
         if (turn.observed.phase() == Phase.CRASH_RECOVERY && !turn.cluster.sync().waits())
@@ -200,6 +205,9 @@ public final class Leading {
 
     private static void appoint(Turn turn, LeaderView view) {
         if (turn.leadership.appointing() || !WalFetch.end(turn)) return;
+        check(!turn.observed.isPrimary() && view.selfObstacle().isEmpty(), "only a candidate appoints itself");
+        check(view.reportsMissing() == 0, "an appointment has the reports of enough members of the sync set (A8)");
+        check(!view.outranked() && view.lossAllowed(), "an appointment loses no more than it must and may (P4)");
         // The timeline this node stands on may never have been recorded; its history must be known before a new one
         // grows out of it.
         var standing = turn.cluster.appointmentOf(turn.observed.timeline());
@@ -232,7 +240,7 @@ public final class Leading {
                 : turn.peer(before.get().node()).status().flatMap(status -> status.report())
                         .map(report -> report.voidReason()).orElse("");
         return "replaces " + before.get().node() + (said.isEmpty() ? "" : " (" + said + ")")
-                + Predecessor.whyItLeft(turn).clause()
+                + Primary.whyLastLeft(turn).clause()
                 + ", WAL ends here at " + OwnData.end(turn) + ", " + loss(turn, view)
                 + (difference.isEmpty() ? "" : "; " + difference + ": REINDEX the indexes on text");
     }
@@ -241,7 +249,7 @@ public final class Leading {
     private static String loss(Turn turn, LeaderView view) {
         var primary = Primary.last(turn).get().node();
         String wal = view.lossBytes() + " bytes of the WAL of " + primary;
-        boolean hasAllCommits = turn.mandate().isApproved() && Predecessor.whyItLeft(turn) == ChangeCause.UNREACHABLE;
+        boolean hasAllCommits = turn.mandate().isApproved() && Primary.whyLastLeft(turn) == ChangeCause.UNREACHABLE;
         if (turn.cluster.sync().waits() || hasAllCommits)
             return view.lossBytes() == 0 ? "no data loss" : "no data loss: " + wal + " were not acknowledged";
         if (!view.isLossKnown())

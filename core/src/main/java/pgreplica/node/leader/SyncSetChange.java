@@ -12,6 +12,8 @@ import pgreplica.cluster.SyncSet;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Lease;
 import pgreplica.node.consensus.OwnWal;
+import pgreplica.node.facts.Candidates;
+import pgreplica.node.facts.Candidates.Purpose;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
@@ -67,7 +69,7 @@ public final class SyncSetChange {
         var sync = turn.cluster.sync();
         boolean starved = Quorum.answering(turn, sync) < sync.standbys();
         boolean deaf = sync.waits() && !Quorum.isReady(turn);
-        boolean relief = (starved || deaf) && Candidates.bestOther(turn).isPresent();
+        boolean relief = (starved || deaf) && Candidates.first(turn, Purpose.FAILOVER).isPresent();
         turn.syncing = syncing.withStarvedSince(
                 since(turn, starved || Quorum.awaitsCatchUp(turn, sync), syncing.starvedSinceMillis()),
                 since(turn, relief, syncing.reliefSinceMillis()));

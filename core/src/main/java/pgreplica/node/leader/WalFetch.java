@@ -5,6 +5,7 @@ import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.WalSource;
 import pgreplica.node.message.Action;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.state.Leadership.Fetch;

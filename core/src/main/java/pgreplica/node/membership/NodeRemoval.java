@@ -6,10 +6,10 @@ import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Requests;
-import pgreplica.node.facts.Copies;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Request;
+import pgreplica.node.server.Copies;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Payload;
 

@@ -4,6 +4,7 @@ import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
 import pgreplica.base.Division;
+import pgreplica.base.Invariant;
 import pgreplica.base.NodeId;
 import pgreplica.base.SharedNumbers.Failure;
 import pgreplica.base.Term;
@@ -23,9 +24,7 @@ import pgreplica.node.consensus.Lease;
 import pgreplica.node.consensus.Overloads;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.consensus.Peers;
-import pgreplica.node.facts.Attempt;
 import pgreplica.node.facts.Collations;
-import pgreplica.node.facts.CopySource;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OldData;
@@ -259,6 +258,8 @@ public final class OwnServer {
     }
 
     public static void promote(Turn turn, Timeline timeline) {
+        Invariant.check(turn.raft.isLeader() && turn.cluster.isAppointed(turn.self(), timeline),
+                "only a leader is promoted, and to a timeline whose reservation is committed (A3)");
         turn.remember(turn.instance.explaining(only(timeline)));
         long moved = turn.operation.promotingTo().equals(timeline) ? turn.operation.movedMillis() : turn.now;
         turn.operation = PendingOperation.promotion(timeline, turn.now).movedAt(moved);

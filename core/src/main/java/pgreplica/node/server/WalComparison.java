@@ -8,6 +8,7 @@ import pgreplica.base.FrozenMap;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
+import pgreplica.instance.WalReport;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OwnStatus;
@@ -66,10 +67,12 @@ public final class WalComparison {
         if (question.isPresent()) ask(turn, primary, question);
     }
 
-    /** Whether the primary here has found no commit between that position and the end of that earlier timeline. */
-    public static boolean hasNoCommitAfter(Turn turn, Timeline timeline, Lsn position) {
-        return ask(turn, turn.self(), Optional.of(Summary.askingForCommits(timeline, position)))
-                .equals(Optional.of(new WalFinding.Contained()));
+    /**
+     * Asks the primary here whether that WAL of its parent timeline lacks commits; {@link OldData} reads the answer.
+     */
+    public static void askAboutParent(Turn turn, WalReport wal) {
+        var question = OldData.questionAboutParent(turn, wal);
+        if (question.isPresent()) ask(turn, turn.self(), question);
     }
 
     /** Whether the server was a primary before it became a node, as far as that is known. */

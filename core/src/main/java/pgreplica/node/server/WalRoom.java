@@ -3,7 +3,6 @@ package pgreplica.node.server;
 import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
-import pgreplica.node.facts.Copies;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;

@@ -112,6 +112,21 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
         return status.isPresent() && Releases.isBefore(status.get().version(), release);
     }
 
+    /** Whether the node applies its own waits and limit of data loss when it is handed leadership. */
+    public boolean judgesLossItself() {
+        return !runsBefore("1.5.0");
+    }
+
+    /** Whether the node can fetch WAL from a standby before its promotion, and can be that standby. */
+    public boolean passesWalBetweenStandbys() {
+        return !runsBefore("1.5.0");
+    }
+
+    /** Whether the node keeps its fence closed if it is promoted with priority 0. */
+    public boolean refusesWritesWithPriorityZero() {
+        return !runsBefore("1.5.0");
+    }
+
     /** The newest format that the node is known to read. */
     public int format() {
         return status.isEmpty() ? Format.FIRST : Format.of(status.get().version());

@@ -1,4 +1,4 @@
-package pgreplica.node.leader;
+package pgreplica.node.facts;
 
 import java.util.ArrayList;
 import java.util.Optional;
@@ -9,24 +9,15 @@ import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
-import pgreplica.node.facts.Collations;
-import pgreplica.node.facts.Logins;
-import pgreplica.node.facts.Membership;
-import pgreplica.node.facts.OldData;
-import pgreplica.node.facts.OnlyReads;
-import pgreplica.node.facts.OwnData;
-import pgreplica.node.facts.OwnStatus;
-import pgreplica.node.facts.Primary;
-import pgreplica.node.facts.Reports;
 import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
 
-/** A standby that must not be promoted, and has more WAL than all nodes that may be. {@link WalFetch} gets that WAL. */
+/** A standby that must not be promoted, and has more WAL than all nodes that may be. {@code WalFetch} gets that WAL. */
 @OnlyReads
-record WalSource(NodeId node, WalReport report) {
+public record WalSource(NodeId node, WalReport report) {
     /** The one with the most WAL, which may be this node. */
-    static Optional<WalSource> find(Turn turn) {
+    public static Optional<WalSource> find(Turn turn) {
         if (turn.cluster.following() == Following.YES) return Optional.empty();
         var reports = Reports.of(turn);
         reports.put(turn.self(), OwnData.report(turn));
@@ -53,19 +44,18 @@ record WalSource(NodeId node, WalReport report) {
     private static boolean hasGivenWay(Turn turn, NodeId node, WalReport report) {
         if (turn.vacancy.tried().contains(node) && Primary.isPromotedInVain(turn, node)) return true;
         return report.primary() && turn.mandate().isApproved() && !node.equals(turn.self())
-                && Predecessor.whyItLeft(turn) == ChangeCause.ILL_HEALTH;
+                && Primary.whyLastLeft(turn) == ChangeCause.ILL_HEALTH;
     }
 
     /** A server that is being promoted is left out: it could begin a new timeline at any moment. */
-    static boolean isBarredStandby(Turn turn, NodeId node) {
+    public static boolean isBarredStandby(Turn turn, NodeId node) {
         var status = OwnStatus.of(turn, node);
         return status.phase() == Phase.STANDBY && status.state() != State.PROMOTING
-                && (status.priority() == 0 && !LastResort.isNeeded(turn, node)
-                        || Collations.obstacle(turn, status.collation()).isPresent());
+                && Candidates.isBarred(turn, status) && !LastResort.isNeeded(turn, node);
     }
 
     /** Names a standby that has more WAL than all others and whose report is void, as with a full disk, and why. */
-    static Optional<String> unhealthy(Turn turn) {
+    public static Optional<String> unhealthy(Turn turn) {
         var reports = Reports.of(turn);
         reports.put(turn.self(), OwnData.report(turn));
         for (var node : reports.keySet()) {
@@ -81,16 +71,16 @@ record WalSource(NodeId node, WalReport report) {
     }
 
     /** Names this standby, and what keeps the leader from getting its WAL. */
-    String hindrance(Turn turn) {
+    public String hindrance(Turn turn) {
         var own = OwnData.report(turn);
-        String why = turn.peer(node).runsBefore("1.5.0") ? "it runs a release before 1.5.0"
+        String why = !turn.peer(node).passesWalBetweenStandbys() ? "it runs a release before 1.5.0"
                 : own.isValid() && !continues(turn, own) ? turn.self() + " would need a rewind"
                         : Logins.failure(turn, turn.self(), node).orElse(turn.server.streamFailure());
         return node + (why.isEmpty() ? "" : ": " + why);
     }
 
     /** The WAL that a candidate can be expected to have when it is promoted. */
-    static WalReport afterFetch(Turn turn, NodeId candidate, WalReport its) {
+    public static WalReport afterFetch(Turn turn, NodeId candidate, WalReport its) {
         return find(turn).filter(source -> source.canServe(turn, candidate, its)).map(WalSource::report).orElse(its);
     }
 
@@ -98,8 +88,9 @@ record WalSource(NodeId node, WalReport report) {
      * Whether the candidate's WAL may be a prefix of the WAL here, and no fetch has stalled in this term. Bytes past a
      * fork that are not replayed yet can be half a record, or belong to the next timeline (B17).
      */
-    boolean canServe(Turn turn, NodeId candidate, WalReport its) {
-        if (turn.peer(node).runsBefore("1.5.0") || turn.peer(candidate).runsBefore("1.5.0")) return false;
+    public boolean canServe(Turn turn, NodeId candidate, WalReport its) {
+        if (!turn.peer(node).passesWalBetweenStandbys() || !turn.peer(candidate).passesWalBetweenStandbys())
+            return false;
         // A failed trial login counts only if that server knows of a failure itself, such as a smart shutdown.
         if (Logins.failure(turn, candidate, node).isPresent() && OwnStatus.of(turn, node).health() == Health.FAILED)
             return false;
@@ -109,11 +100,11 @@ record WalSource(NodeId node, WalReport report) {
     }
 
     /** Whether that WAL is known to be a prefix of the WAL here (A1). */
-    boolean continues(Turn turn, WalReport its) {
+    public boolean continues(Turn turn, WalReport its) {
         return ancestry(turn).relationOf(its.timeline(), its.end()) == Ancestry.Relation.PREFIX;
     }
 
-    Ancestry ancestry(Turn turn) {
+    public Ancestry ancestry(Turn turn) {
         return Ancestry.recorded(turn.cluster, report.timeline());
     }
 }

@@ -1,9 +1,11 @@
-package pgreplica.node.facts;
+package pgreplica.node.server;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.instance.DataCondition;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnData;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Turn;
 

@@ -1,9 +1,13 @@
-package pgreplica.node.facts;
+package pgreplica.node.server;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.instance.DataCondition;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnData;
+import pgreplica.node.facts.OwnStatus;
+import pgreplica.node.facts.Quorum;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Payload;
 

@@ -1,10 +1,12 @@
-package pgreplica.node.facts;
+package pgreplica.node.server;
 
 import java.util.Optional;
 import pgreplica.base.SharedNumbers.Failure;
 import pgreplica.base.SharedNumbers.Millis;
 import pgreplica.cluster.Appointment;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.facts.OnlyReads;
+import pgreplica.node.facts.OwnHealth;
 import pgreplica.node.message.Event.ReplayStopped;
 import pgreplica.node.state.PendingOperation;
 import pgreplica.node.state.Turn;

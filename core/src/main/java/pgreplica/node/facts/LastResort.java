@@ -1,4 +1,4 @@
-package pgreplica.node.leader;
+package pgreplica.node.facts;
 
 import java.util.SortedMap;
 import pgreplica.base.NodeId;
@@ -7,15 +7,6 @@ import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
-import pgreplica.node.facts.Collations;
-import pgreplica.node.facts.Membership;
-import pgreplica.node.facts.OldData;
-import pgreplica.node.facts.OnlyReads;
-import pgreplica.node.facts.OwnData;
-import pgreplica.node.facts.OwnHealth;
-import pgreplica.node.facts.OwnStatus;
-import pgreplica.node.facts.Primary;
-import pgreplica.node.facts.Reports;
 import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.state.Turn;
 
@@ -24,10 +15,10 @@ import pgreplica.node.state.Turn;
  * primary gives that. It accepts no writes, and hands over as soon as one of them streams (decision 46).
  */
 @OnlyReads
-final class LastResort {
+public final class LastResort {
     private LastResort() {}
 
-    static boolean isNeeded(Turn turn, NodeId node) {
+    public static boolean isNeeded(Turn turn, NodeId node) {
         if (!hasPriorityZero(turn, node) || turn.cluster.lastServing().isEmpty()) return false;
         var reports = Reports.of(turn);
         reports.put(turn.self(), OwnData.report(turn));
@@ -36,12 +27,12 @@ final class LastResort {
         return turn.cluster.following() == Following.NO && !OldData.isOld(turn, its) && allNeed(turn, reports, node);
     }
 
-    /** A server with a failure reports priority 0, too. An older release would accept writes. */
+    /** A server with a failure reports priority 0, too. */
     private static boolean hasPriorityZero(Turn turn, NodeId node) {
         if (node.equals(turn.self()))
             return turn.settings.priority() == 0 && !OwnHealth.fails(turn) && Collations.obstacle(turn).isEmpty();
         var peer = turn.peer(node);
-        return !peer.runsBefore("1.5.0") && !Collations.isHeldBack(turn, node)
+        return peer.refusesWritesWithPriorityZero() && !Collations.isHeldBack(turn, node)
                 && peer.status().filter(said -> said.priority() == 0 && said.health() != Health.FAILED).isPresent();
     }
 
@@ -52,7 +43,7 @@ final class LastResort {
         for (var node : reports.keySet()) {
             if (!Membership.answers(turn, node)) continue;
             var status = OwnStatus.of(turn, node);
-            if (status.priority() == 0 || Collations.obstacle(turn, status.collation()).isPresent()) continue;
+            if (Candidates.isBarred(turn, status)) continue;
             var report = reports.get(node);
             if (report.isValid() && !Reports.isOutside(turn, node, report) && canReach(turn, report, source))
                 return false;
