@@ -54,9 +54,10 @@ typedef struct PgrLoop
 	int64 health_failing_ms;
 	int health_grace;
 	int64 slots_told_ms;
-	uint32 n_slots_told;  /* in "seen", when they were told */
-	uint32 other_cluster; /* version of what is known of it, as told */
-	uint32 next_start;	  /* version of what waits for it, as told */
+	uint32 n_slots_told;	 /* in "seen", when they were told */
+	uint32 n_receivers_told; /* likewise */
+	uint32 other_cluster;	 /* version of what is known of it, as told */
+	uint32 next_start;		 /* version of what waits for it, as told */
 
 	bool sealing;
 	int64 seal_term;

@@ -134,7 +134,10 @@ pgr_loop_tell_handover(PgrLoop *loop)
 	pgr_loop_step(loop);
 }
 
-/* Readers move these slots all the time, so their positions are told only now and then. */
+/*
+ * Readers move these slots all the time, so their positions are told only now and then.  A standby that begins to
+ * stream is told at once: after a rewind or clone it has no copies, and may be promoted in a moment.
+ */
 void
 pgr_loop_tell_slots(PgrLoop *loop, int64 now)
 {
@@ -142,13 +145,15 @@ pgr_loop_tell_slots(PgrLoop *loop, int64 now)
 	int n;
 
 	if (loop->broken || loop->seen.phase != PGR_POSTGRES_PRIMARY ||
-		(now < loop->slots_told_ms + SLOTS_EVERY_MS && loop->n_slots_told == loop->seen.n_slots))
+		(now < loop->slots_told_ms + SLOTS_EVERY_MS && loop->n_slots_told == loop->seen.n_slots &&
+		 loop->n_receivers_told == loop->seen.n_receivers))
 		return;
 	n = pgr_slots_to_copy(slots);
 	if (n < 0)
 		return;
 	loop->slots_told_ms = now;
 	loop->n_slots_told = loop->seen.n_slots;
+	loop->n_receivers_told = loop->seen.n_receivers;
 	pgr_event_slots_seen(&loop->event, slots, n);
 	pgr_loop_step(loop);
 }

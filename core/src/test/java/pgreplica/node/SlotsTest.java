@@ -7,6 +7,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.message.Action;
@@ -85,6 +86,16 @@ class SlotsTest {
         cluster.give("n1", new Event.SlotsSeen(List.of()));
         cluster.run(100);
         for (var node : List.of("n1", "n2", "n3")) assertThat(copies(node)).as(node).isEmpty();
+    }
+
+    @Test
+    void aStandbyThatIsNotConsistentYetCopiesThemToo() {
+        var backup = new Slot("backup", new Lsn(0x1500000), false);
+        cluster.member("n2").phase = Phase.STARTING;
+        cluster.run(100);
+        cluster.give("n1", new Event.SlotsSeen(List.of(backup)));
+        cluster.run(100);
+        assertThat(copies("n2")).containsExactly(backup);
     }
 
     /** A standby's own slots are nobody else's affair, and a former primary's are out of date. */

@@ -102,6 +102,24 @@ class SwitchoverTargetTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void oneThatWasJustClonedHasTheSlotOfABackupTool() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var cloned = cluster.others(primary).getFirst();
+            primary.sql("select pg_create_physical_replication_slot('barman', true)");
+            long mark = cloned.logMark();
+            primary.sql("select pg_replica.reinit('" + cloned + "')");
+            cloned.awaitLog("consistent recovery state reached", mark, LIMIT);
+            awaitShown(primary, cloned, "can_take_over");
+            Checks.switchOver(primary, cloned);
+            assertThat(cluster.awaitPrimaryOtherThan(primary).sql("select slot_name from pg_replication_slots")
+                    .column(0)).contains("barman");
+        }
+    }
+
     private static void awaitShown(Node primary, Node node, String condition) {
         var query = "select " + condition + " from pg_replica.members() where node = '" + node + "'";
         Await.condition(query, Cluster.PRIMARY_LIMIT, () -> "t".equals(primary.sql(query).single()), node::describe);

@@ -3,6 +3,7 @@ package pgreplica.node.server;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
@@ -28,9 +29,13 @@ public final class SlotsOfOthers {
         }
     }
 
-    /** Takes slots only from the primary that this standby follows: those of another node may be out of date. */
+    /**
+     * Takes slots only from the primary that this standby follows: those of another node may be out of date. After a
+     * rewind or clone they come before the server is consistent.
+     */
     public static void heard(Turn turn, NodeId from, List<Slot> slots) {
-        if (!turn.observed.isStandby() || !turn.gate.upstream().equals(Optional.of(from))) return;
+        boolean replays = turn.observed.isStandby() || turn.observed.phase() == Phase.STARTING;
+        if (!replays || !turn.gate.upstream().equals(Optional.of(from))) return;
         turn.act(new Action.CopySlots(slots));
     }
 }
